@@ -99,5 +99,9 @@ fn why_says_what_happens() {
         }
         seen.insert(barred.map_or("", |barred| barred.name()));
     }
-    assert_eq!(seen, ["", "denied", "disabled", "in_no_group", "no_second_factor"].into(), "each came up");
+    assert_eq!(
+        seen,
+        ["", "denied", "disabled", "in_no_group", "no_second_factor", "out_of_use"].into(),
+        "each came up"
+    );
 }
