@@ -8,6 +8,7 @@ pub mod bench;
 pub mod checks;
 pub mod cli;
 pub mod coverage;
+pub mod errands;
 pub mod history;
 pub mod measure;
 pub mod model;

@@ -25,6 +25,7 @@ mod members;
 mod observation;
 mod outsiders;
 mod peace;
+mod promises;
 mod quiet;
 mod refreshes;
 mod removals;
@@ -136,6 +137,7 @@ impl Checks {
             ("consents", Box::new(consents::Consents)),
             ("devices", Box::new(devices::Devices)),
             ("access", Box::new(access::Access)),
+            ("promises", Box::new(promises::Promises)),
             ("visits", Box::new(visits::Visits::default())),
             ("members", Box::new(members::Members::default())),
             ("outsiders", Box::new(outsiders::Outsiders::default())),

@@ -104,6 +104,8 @@ pub enum Heard {
     Codes(Vec<String>),
     // Whether a token is good.
     Active(bool),
+    // An errand is over. The error describes a promise that a node broke.
+    Errand(Result<(), String>),
     // The call succeeded, and there is nothing else to say.
     Done,
 }
@@ -213,6 +215,7 @@ impl Heard {
         match self {
             Heard::Session(_) | Heard::Code(_) | Heard::Tokens { .. } | Heard::Device(_) | Heard::Link(_) => true,
             Heard::Client(_) | Heard::Secret(_) | Heard::Token(_) | Heard::Codes(_) => false,
+            Heard::Errand(_) => true,
             Heard::Active(_) | Heard::Done => false,
         }
     }
@@ -231,7 +234,8 @@ impl Heard {
             Heard::Link(_) => "a link".into(),
             Heard::Codes(codes) => format!("{} recovery codes", codes.len()),
             Heard::Active(active) => format!("active: {active}"),
-            Heard::Done => "done".into(),
+            Heard::Errand(Err(broken)) => broken.clone(),
+            Heard::Errand(Ok(())) | Heard::Done => "done".into(),
         }
     }
 }

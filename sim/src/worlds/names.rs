@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::SigningKey;
+use tokio::sync::Mutex;
 
 use super::calls::Heard;
 use super::client::api::{Client, Session};
+use crate::errands::Ledger;
 use crate::plan::verb::{PasswordLink, Shown};
 
 /// What the names of a plan stand for.
@@ -32,6 +34,8 @@ pub struct Names {
     pub recovery_codes: BTreeMap<String, Vec<String>>,
     /// The node on which each password link was used first.
     used_links: BTreeMap<String, usize>,
+    /// The record that errands keep. One errand at a time holds it.
+    pub ledger: Arc<Mutex<Ledger>>,
     /// Wrapping keys.
     pub keys: BTreeMap<String, [u8; 32]>,
     /// The key with which the node signs whose key the present step withdraws.

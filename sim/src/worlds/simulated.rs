@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use symbolon_core::admin::PeerInfo;
-use symbolon_core::ask::{Attested, Work, Worked};
+use symbolon_core::ask::{Work, Worked};
 use symbolon_core::config::{Config, StaticUser, Without};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
@@ -16,22 +16,24 @@ use symbolon_core::wire::row;
 
 use super::calls::ADMINS;
 use super::names::Names;
-use crate::plan::{Chance, ClockError, Plan};
+use crate::errands;
+use crate::plan::{Chance, ClockError, Plan, Verb};
 
 /// The wall clock at the beginning. Purge marks move five seconds later, in the middle of the storm, so that some
 /// clocks are stepped across them.
 pub const EPOCH_MS: u64 = 1_800_000_015_000;
+pub const ISSUER: &str = "https://issuer.example";
 pub const USER: &str = "alice";
 pub const PASSWORD: &str = "alice123";
 
 /// The configuration with which a node of the plan starts, in this cluster and under a URL with this scheme.
 pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config {
     let name = plan.nodes[place].clone();
-    Config {
+    let mut config = Config {
         cluster: cluster.into(),
         address: format!("{scheme}://{name}"),
         name,
-        issuer: "https://issuer.example".into(),
+        issuer: ISSUER.into(),
         gossip: plan.gossip.config(),
         tokens: plan.tokens.config(),
         users: vec![StaticUser {
@@ -43,7 +45,11 @@ pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config 
         admin_group: ADMINS.into(),
         without: if plan.is_older(place) { older() } else { Without::default() },
         ..Config::default()
+    };
+    if plan.steps().any(|step| matches!(step.verb, Verb::Errand(_))) {
+        errands::configure(&mut config);
     }
+    config
 }
 
 /// What a node of an older build does not know.
@@ -104,7 +110,7 @@ pub fn work(work: Work) -> Worked {
         Work::VerifyPassword { password, hash } => Worked::Verified { matches: *password == hash, hash },
         Work::HashPassword { password } => Worked::Hashed(password.to_string()),
         Work::Call(call) => Worked::Called { address: call.address, text: None, is_new: true },
-        Work::AskDirectory(_) => Worked::Attested(Attested::Silent),
+        Work::AskDirectory(inquiry) => Worked::Attested(errands::directory(&inquiry)),
         Work::Settle(_) => unreachable!("the replica does this itself"),
         Work::Tell { app, .. } => Worked::Told { app, heard: true },
         Work::Fetch { address, .. } => Worked::Fetched { address, text: None, is_fresh: true },

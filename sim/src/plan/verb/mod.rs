@@ -12,6 +12,7 @@ mod cluster;
 mod code;
 mod device;
 mod disk;
+mod errand;
 mod hostile;
 mod link;
 mod network;
@@ -36,6 +37,7 @@ pub use cluster::*;
 pub use code::*;
 pub use device::*;
 pub use disk::*;
+pub use errand::*;
 pub use hostile::*;
 pub use link::*;
 pub use network::*;
@@ -243,6 +245,7 @@ verbs! {
     "revoke" Revoke Request,
     "rotate-key" RotateKey Request,
     "withdraw-key" WithdrawKey Request,
+    "errand" Errand Request,
     "traffic" Traffic Care,
     "wait" Wait Care,
     "partition" Partition Fault,

@@ -188,7 +188,7 @@ async fn add_factor(replica: Asker, session: Session) -> Result<Heard> {
     let session = replica.ask(OpenSession { cookie: session.secret() }).await?;
     let started = replica.ask(SetUpAuthenticator { session: session.clone() }).await?;
     let secret = BASE32_NOPAD.decode(started.secret.as_bytes())?;
-    let code = totp::code(&secret, replica.wall());
+    let code = totp::code(&secret, replica.now().wall);
     let codes = replica.ask(NewAuthenticator { session, hidden: started.hidden.clone(), code }).await?;
     Ok(Heard::Codes(codes.iter().map(|code| code.to_string()).collect()))
 }

@@ -18,14 +18,17 @@ use symbolon_core::login::OpenSession;
 use symbolon_core::oauth::{Introspect, IssueToken};
 use symbolon_core::replica::{CallId, Event};
 use symbolon_core::state::View;
-use symbolon_core::time::Wall;
+use symbolon_core::time::Now;
 
-use super::world::World;
+use super::world::{World, WorldEvent};
 use crate::checks::Observation;
 use crate::coverage::Situation;
 use crate::worlds::Heard;
 use crate::worlds::calls::Questions;
-use crate::worlds::stage::answers;
+use crate::worlds::stage::{answers, end};
+
+/// How often a waiting call looks whether the nodes agree.
+const LOOK_MS: u64 = 20;
 
 /// One call, as it asks a replica.
 #[derive(Clone)]
@@ -38,9 +41,13 @@ struct Desk {
     answer: Option<Result<AnyAnswer, Unavailable>>,
     /// Questions for whose answers the call does not wait.
     beside: Vec<Box<dyn AnyQuestion>>,
+    /// Such questions for the next node.
+    at_peer: Vec<Box<dyn AnyQuestion>>,
+    awaits_agreement: bool,
     /// What the node publishes, and its clock.
     view: Option<Arc<View>>,
-    wall: Option<Wall>,
+    now: Option<Now>,
+    has_peer: bool,
 }
 
 /// A call that is under way.
@@ -70,6 +77,21 @@ impl Asker {
         self.0.borrow_mut().beside.push(Box::new(question));
     }
 
+    pub fn has_peer(&self) -> bool {
+        self.0.borrow().has_peer
+    }
+
+    /// Asks another node a question, in the same instant as the next question here, and does not wait.
+    pub fn pose_at_peer(&self, question: impl Question) {
+        self.0.borrow_mut().at_peer.push(Box::new(question));
+    }
+
+    /// Waits until all nodes hold the same state, and serve.
+    pub async fn await_agreement(&self) {
+        self.0.borrow_mut().awaits_agreement = true;
+        poll_fn(|_| if self.0.borrow().awaits_agreement { Poll::Pending } else { Poll::Ready(()) }).await;
+    }
+
     async fn pose_any(&self, question: Box<dyn AnyQuestion>) -> Result<AnyAnswer, Unavailable> {
         self.0.borrow_mut().question = Some(question);
         poll_fn(|_| self.0.borrow_mut().answer.take().map_or(Poll::Pending, Poll::Ready)).await
@@ -81,8 +103,8 @@ impl Asker {
     }
 
     /// The time by the clock of the node.
-    pub fn wall(&self) -> Wall {
-        self.0.borrow().wall.unwrap_or(Wall(0))
+    pub fn now(&self) -> Now {
+        self.0.borrow().now.expect("the world sets the time before it polls a call")
     }
 }
 
@@ -105,16 +127,22 @@ impl World<'_> {
             let (node, place) = (asking.node, &self.nodes[asking.node]);
             let now = place.now(self.at_ms);
             let mut desk = asking.asker.0.borrow_mut();
-            (desk.view, desk.wall) = (self.view(node), Some(now.wall));
+            (desk.view, desk.now, desk.has_peer) = (self.view(node), Some(now), self.nodes.len() > 1);
             drop(desk);
             let heard = asking.call.as_mut().poll(&mut Context::from_waker(Waker::noop()));
             let beside = std::mem::take(&mut asking.asker.0.borrow_mut().beside);
-            for question in beside {
-                let number = self.run.name_call();
-                self.pose(node, number, question);
+            let at_peer = std::mem::take(&mut asking.asker.0.borrow_mut().at_peer);
+            for (to, questions) in [(node, beside), ((node + 1) % self.nodes.len(), at_peer)] {
+                for question in questions {
+                    let number = self.run.name_call();
+                    self.pose(to, number, question);
+                }
             }
             if let Poll::Ready(heard) = heard {
                 return answers::answered(self, asking.number, heard.map_err(|error| error.to_string()));
+            }
+            if asking.asker.0.borrow().awaits_agreement {
+                return self.schedule(self.at_ms + LOOK_MS, WorldEvent::Awaits(asking));
             }
             let question = asking.asker.0.borrow_mut().question.take().expect("a call waits for answers alone");
             let place = &self.nodes[node];
@@ -136,6 +164,17 @@ impl World<'_> {
             self.pending.insert(call, asking);
             self.see(node, &Observation::Asked(call));
             return self.handle(node, Event::Ask { call, actor: Actor::Operator, question, concern: None });
+        }
+    }
+
+    /// Lets a call go on if all nodes agree, and looks again soon if they do not.
+    pub(super) fn go_on_if_agreed(&mut self, asking: Asking) {
+        let mut views = self.nodes.iter().filter_map(|node| node.view.as_ref());
+        if end::agree(self) && views.all(|view| view.is_caught_up) {
+            asking.asker.0.borrow_mut().awaits_agreement = false;
+            self.go_on(asking);
+        } else if self.run.open.contains_key(&asking.number) {
+            self.schedule(self.at_ms + LOOK_MS, WorldEvent::Awaits(asking));
         }
     }
 

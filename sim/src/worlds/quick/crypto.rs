@@ -107,16 +107,22 @@ fn sign(key: &[u8; 32], message: &[u8]) -> Signature {
 }
 
 /// Signs as the holder of this public key would.
-pub(super) fn sign_as(public: &PublicPoint, message: &[u8]) -> Signature {
+pub fn sign_as(public: &PublicPoint, message: &[u8]) -> Signature {
     sign(&digest(b"sign", &[public]), message)
+}
+
+/// The public key of a private one.
+pub fn point(scalar: &[u8]) -> PublicPoint {
+    let x = digest(b"point", &[scalar]);
+    let mut public = [4; 65];
+    public[1..33].copy_from_slice(&x);
+    public[33..].copy_from_slice(&digest(b"curve", &[&x]));
+    public
 }
 
 impl Ecdsa for Light {
     fn signing_key(&self, scalar: &[u8; 32]) -> Option<Arc<dyn SigningKey>> {
-        let x = digest(b"point", &[scalar]);
-        let mut public = [4; 65];
-        public[1..33].copy_from_slice(&x);
-        public[33..].copy_from_slice(&digest(b"curve", &[&x]));
+        let public = point(scalar);
         Some(Arc::new(Signer { key: digest(b"sign", &[&public]), public }))
     }
 

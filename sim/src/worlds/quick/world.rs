@@ -34,6 +34,8 @@ pub(super) enum WorldEvent {
     Commits { node: usize, incarnation: u64, commit: u64 },
     // The plan may go on with its next act.
     Act,
+    // A call looks whether the nodes agree by now.
+    Awaits(Asking),
     Starts { node: usize },
     // A fault ends whose time is limited.
     Ends(End),
@@ -131,6 +133,7 @@ impl World<'_> {
             WorldEvent::Returns { to, outcome, message } => self.returns(to, outcome, message),
             WorldEvent::Commits { node, incarnation, commit } => self.commits(node, incarnation, commit),
             WorldEvent::Act => acts::go_on(self),
+            WorldEvent::Awaits(asking) => self.go_on_if_agreed(asking),
             WorldEvent::Starts { node } => self.start(node),
             WorldEvent::Ends(end) => end(self),
             WorldEvent::GivesUp { node, incarnation } => self.give_up(node, incarnation),

@@ -161,7 +161,7 @@ fn standing(stage: &dyn Stage) -> Vec<Shown> {
 }
 
 /// Whether all healed members hold the same state, are ready to serve, and have no write under way.
-fn agree(stage: &dyn Stage) -> bool {
+pub fn agree(stage: &dyn Stage) -> bool {
     let nodes = standing(stage);
     let in_doubt = &stage.run().said.in_doubt;
     nodes.len() == members(stage).count()

@@ -30,5 +30,5 @@ use crate::plan::{Plan, Verb};
 
 /// The first thing in a plan that this world cannot do, if there is any.
 pub fn cannot(plan: &Plan) -> Option<Cannot> {
-    super::undone(plan, "whole", |verb| !matches!(verb, Verb::Traffic(_)))
+    super::undone(plan, "whole", |verb| !matches!(verb, Verb::Traffic(_) | Verb::Errand(_)))
 }

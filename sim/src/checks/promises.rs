@@ -1,0 +1,16 @@
+//! While all nodes agree, a credential works exactly as long as nothing has ended it, for its owner alone, and tells an
+//! app no more than the person gave it. Errands find that out; see [`crate::errands`].
+
+use super::{Check, Log, Logged, Moment, Result, bail};
+use crate::worlds::Heard;
+
+pub(super) struct Promises;
+
+impl Check for Promises {
+    fn heard(&mut self, _: Moment<'_>, last: &Logged, _: &Log) -> Result<()> {
+        match &last.heard {
+            Heard::Errand(Err(broken)) => bail!("{broken}"),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Errands about who may use which app: groups, rules, denials and withdrawn consents.
+
+use symbolon_core::admin::{DeleteGroup, EditClient, EditGroup, SetDenial, SetMembership, Why};
+use symbolon_core::oauth::TakeBack;
+
+use super::apps::GROUPS;
+use super::ledger::Rule;
+use super::*;
+use crate::worlds::ADMINS;
+
+impl Rule {
+    pub fn set_at(&self, app: App) -> EditClient {
+        let profile = json!({ "for": self.groups, "second_factor": self.wants_second_factor.then_some("required") });
+        EditClient { id: app.to_string(), profile }
+    }
+}
+
+impl Caller {
+    /// Demands that `symbolon why` agrees with the ledger, for everybody at every app.
+    pub fn compare_why(&self) -> Result<()> {
+        let probe = self.probe();
+        for who in self.ledger.people.keys() {
+            for app in self.ledger.secrets.keys() {
+                let verdict = probe.ask(Why { user: who.to_string(), client: app.to_string() })?;
+                let may = self.ledger.shuts(Gate::MayUse(*who, *app)).is_none();
+                ensure!(verdict.barred.is_none() == may, "`why` wrongly says {}", verdict.sentence());
+            }
+        }
+        Ok(())
+    }
+
+    pub async fn membership(&mut self) -> Result<()> {
+        let group = self.one_of(&[GROUPS[0], GROUPS[1], HELPERS, ADMINS]);
+        let belongs = self.account().groups.insert(group);
+        if !belongs {
+            self.account().groups.remove(group);
+        }
+        self.ask(SetMembership { user: self.name(), group: group.into(), belongs }).await
+    }
+
+    pub async fn delete_group(&mut self) -> Result<()> {
+        ensure!(self.probe().ask(DeleteGroup { name: ADMINS.into() }).is_err(), "the administrators can be deleted");
+        let group = self.one_of(&GROUPS);
+        self.ask(DeleteGroup { name: group.into() }).await?;
+        self.ledger.people.values_mut().for_each(|account| account.groups.retain(|other| *other != group));
+        self.ask(EditGroup { name: group.into(), fields: json!({}) }).await.map(drop)
+    }
+
+    pub async fn restrict(&mut self) -> Result<()> {
+        let groups = self.once_in(2).then(|| GROUPS.into_iter().filter(|_| !self.once_in(3)).collect());
+        let rule = Rule { groups, wants_second_factor: self.once_in(5) };
+        self.ask(rule.set_at(self.app)).await?;
+        // A change of one field leaves the others as they are.
+        let profile = if self.once_in(2) { json!({ "for": rule.groups }) } else { json!({ "client_name": "new" }) };
+        self.ask(EditClient { id: self.app.to_string(), profile }).await?;
+        self.ledger.rules.insert(self.app, vec![rule]);
+        Ok(())
+    }
+
+    pub fn denial(&self, denied: bool) -> SetDenial {
+        SetDenial { user: self.name(), client: self.app.to_string(), denied, by: "operator".into() }
+    }
+
+    pub async fn deny(&mut self) -> Result<()> {
+        let app = self.app;
+        let denied = self.account().denied.insert(app);
+        if !denied {
+            self.account().denied.remove(&app);
+        }
+        self.ledger.end(Tie::Access(self.who, app), "the person was shut out of the app since");
+        self.ask(self.denial(denied)).await
+    }
+
+    pub async fn take_back(&mut self) -> Result<()> {
+        let app = self.app;
+        self.replica.pose(TakeBack { user: self.name(), client: app.to_string() }).await?;
+        self.account().consents.retain(|(other, _)| *other != app);
+        self.ledger.end(Tie::Access(self.who, app), "the person took back what the app may");
+        Ok(())
+    }
+}

@@ -1,0 +1,197 @@
+//! Errands at the authorization endpoint: an app sends a browser, the person may be asked, and a code comes back.
+
+use std::collections::BTreeMap;
+
+use symbolon_core::oauth::{Allow, Authorization, Authorize, PushRequest};
+
+use super::apps::{LOOPBACK, ORDERS};
+use super::codes::{IssuedCode, VERIFIER};
+use super::grants::{Terms, payment};
+use super::keys::{Jwt, sha256};
+use super::request::Request;
+use super::sessions::SignedIn;
+use super::*;
+
+/// The authorization request of a client.
+pub(super) fn parameters(id: impl ToString, back: &str, scope: &str) -> Request {
+    Request::default()
+        .with("client_id", id)
+        .with("response_type", "code")
+        .with("redirect_uri", back)
+        .with("scope", scope)
+        .with("state", "a b&c")
+        .with("code_challenge", sha256(VERIFIER))
+        .with("code_challenge_method", "S256")
+}
+
+/// A parameter with which the browser returns to the app.
+pub(super) fn returned(answer: &Authorization, name: &str) -> Option<String> {
+    let Authorization::Back(address) = answer else { return None };
+    serde_urlencoded::from_str::<BTreeMap<String, String>>(address.split_once('?')?.1).ok()?.remove(name)
+}
+
+impl Probe {
+    pub fn visit(&self, query: &str, browser: &SignedIn) -> Authorization {
+        self.ask(Authorize::new(query, Some(browser.cookie.clone())))
+    }
+
+    fn gives_code(&self, query: &str, browser: &SignedIn) -> bool {
+        returned(&self.visit(query, browser), "code").is_some()
+    }
+}
+
+impl Caller {
+    /// The query with which the app sends a browser. It is empty if the app pushes its request, and is refused.
+    fn query(&self, request: &Request) -> String {
+        if self.app != App::Bank {
+            return request.query();
+        }
+        let probe = self.probe();
+        let push = Request { form: request.form.clone(), ..Request::by(&probe, &self.ledger, self.app, "/par") };
+        let Ok(pushed) = probe.ask(PushRequest(push.sent(&probe))) else { return String::new() };
+        Request::default().with("client_id", self.app).with("request_uri", pushed.request_uri).query()
+    }
+
+    /// Gets a code. `None` if the person cannot sign in, or may not use the app.
+    pub async fn authorize(&mut self) -> Result<Option<IssuedCode>> {
+        let Some(browser) = self.browser().await? else { return Ok(None) };
+        let (who, app) = (self.who, self.app);
+        let (nonce, has_pkce) = (self.probe().unique(), app != App::Wiki || self.once_in(2));
+        let mut terms = self.draw_terms(&browser);
+        terms.is_narrow = app != App::Stock && self.once_in(3);
+        terms.is_payment = self.once_in(6);
+        // The scope `payroll` exists, but is for no app.
+        let scope = format!("{} payroll", terms.scopes.join(" "));
+        let mut request = parameters(app, &app.address("back"), &scope).with("nonce", &nonce);
+        request.form.retain(|name, _| has_pkce || !name.starts_with("code_challenge"));
+        request.form.extend(terms.is_narrow.then(|| ("resource", ORDERS.into())));
+        request.form.extend(terms.is_payment.then(|| ("authorization_details", payment(5).to_string())));
+        if !self.may_use(app) {
+            for request in [request.with("prompt", "none"), request] {
+                let gives = self.probe().gives_code(&self.query(&request), &browser);
+                ensure!(!gives, "{app} gets a code for {who}, who may not use it");
+            }
+            return Ok(None);
+        }
+        let answer = self.pass_pages(&request, &terms).await?;
+        let value = returned(&answer, "code").with_context(|| format!("{app} gets no code for {who}"))?;
+        ensure!(returned(&answer, "state").as_ref() == request.form.get("state"), "a code comes without its state");
+        ensure!(returned(&answer, "iss").as_deref() == Some(ISSUER), "a code comes without the issuer");
+        let request = request.without("authorization_details");
+        self.try_wrong_addresses(&request, &browser)?;
+        self.try_wrong_requests(&request, &browser)?;
+        self.hold_code(IssuedCode { number: 0, value, nonce, has_pkce, terms }).map(Some)
+    }
+
+    /// Takes the browser through the authorization endpoint. The person consents if they are asked.
+    async fn pass_pages(&mut self, request: &Request, terms: &Terms) -> Result<Authorization> {
+        let (who, app, browser) = (self.who, self.app, terms.browser.clone());
+        let (query, probe) = (self.query(request), self.probe());
+        let is_allowed = terms.scopes.iter().all(|scope| self.account().consents.contains(&(app, *scope)));
+        let must_ask = terms.is_payment || app == App::Shop && !is_allowed;
+        for query in [&query, &self.query(&request.with("prompt", "none"))] {
+            ensure!(!must_ask || !probe.gives_code(query, &browser), "{app} gets more than {who} has allowed");
+        }
+        let pushed = (app == App::Bank).then(|| self.hold_pushed(query.clone())).transpose()?;
+        let mut answer = self.replica.pose(Authorize::new(&query, Some(browser.cookie.clone()))).await?;
+        if let Authorization::Consent(page) = answer {
+            ensure!(must_ask || app == App::Shop, "{who} is asked about {app}, which needs no consent");
+            ensure!(!probe.gives_code(&page.request, &browser), "seeing the consent page counts as consent");
+            let allow = |request: &str, by: &SignedIn| Allow { request: request.into(), cookie: by.cookie.clone() };
+            ensure!(probe.ask(allow(&query, &browser)).is_none(), "a consent counts whose page nobody saw");
+            let next = self.replica.pose(allow(&page.request, &browser)).await?.context("a consent is refused")?;
+            if let Some(other) = self.open_session(who.other()) {
+                ensure!(probe.ask(allow(&page.request, &other)).is_none(), "a consent page works for another person");
+                let is_borrowed = probe.gives_code(&next, &other) && !probe.gives_code(&query, &other);
+                ensure!(!is_borrowed, "the consent of {who} counts for another person");
+            }
+            let wider = next.replace("payroll", "phone");
+            ensure!(wider == next || !probe.gives_code(&wider, &browser), "a consent counts for another request");
+            self.account().consents.extend(terms.scopes.iter().map(|scope| (app, *scope)));
+            answer = self.replica.pose(Authorize::new(&next, Some(browser.cookie))).await?;
+        }
+        pushed.into_iter().for_each(|number| self.ledger.end(Tie::Credential(number), "it was used before"));
+        Ok(answer)
+    }
+
+    fn hold_pushed(&mut self, query: String) -> Result<usize> {
+        let is_read = |probe: &Probe, query: &str| {
+            !matches!(probe.ask(Authorize::new(query, None)), Authorization::Broken { .. })
+        };
+        let foreign = query.replace("client_id=bank", "client_id=stranger");
+        ensure!(!is_read(&self.probe(), &foreign), "a pushed request works for another app");
+        ensure!(!is_read(&self.probe().later(90), &query), "a pushed request works after 90 seconds");
+        self.hold(Credential::new("a pushed request".into(), move |probe, _| Ok(is_read(probe, &query))))
+    }
+
+    fn try_wrong_addresses(&self, request: &Request, browser: &SignedIn) -> Result<()> {
+        let (probe, right) = (self.probe(), self.app.address("back"));
+        let wrong = [
+            format!("{right}/more"),
+            format!("{right}?more"),
+            right.replace("back", "BACK"),
+            right.replace("back", "bye"),
+            right.replace("https", "http"),
+            right.replace(".example", ".example:8443"),
+            right.replace(".example", ".example.evil.example"),
+            LOOPBACK.replace("/back", ":81/other"),
+            LOOPBACK.replace("/back", ".evil.example/back"),
+            LOOPBACK.replace("/back", ":81@evil.example/back"),
+        ];
+        let visit = |address: &str| probe.visit(&self.query(&request.with("redirect_uri", address)), browser);
+        for address in wrong {
+            ensure!(matches!(visit(&address), Authorization::Broken { .. }), "a browser is sent to {address}");
+        }
+        if self.app == App::Phone {
+            let is_asked = matches!(visit(&LOOPBACK.replace("/back", ":81/back")), Authorization::Consent(_));
+            ensure!(is_asked, "nobody is asked about an app at a port of their own machine");
+        }
+        Ok(())
+    }
+
+    fn try_wrong_requests(&self, request: &Request, browser: &SignedIn) -> Result<()> {
+        let (app, probe) = (self.app, self.probe().later(ledger::MARGIN_S));
+        ensure!(probe.gives_code(&self.query(request), browser), "{app} gets no second code for the same request");
+        let mut flawed = vec![
+            ("by the implicit flow", request.with("response_type", "token")),
+            ("with plain PKCE", request.with("code_challenge_method", "plain")),
+            ("for a foreign resource", request.with("resource", "https://evil.example")),
+            ("without the sign-in that it demands", request.with("prompt", "login")),
+            ("without the consent that it demands", request.with("prompt", "consent")),
+            ("for a sign-in beyond its max_age", request.with("max_age", self.below(2))),
+            (
+                "for another person than it expects",
+                request.with("id_token_hint", Jwt::new(&probe, ISSUER, "x").signed()),
+            ),
+        ];
+        if app != App::Wiki {
+            flawed.push(("without PKCE", request.without("code_challenge").without("code_challenge_method")));
+        }
+        if app == App::Shop {
+            let claims = json!({ self.one_of(&["userinfo", "id_token"]): { "phone_number": null } });
+            flawed.push(("for a claim that nobody allowed", request.with("claims", claims)));
+        }
+        for (flaw, request) in flawed {
+            ensure!(!probe.gives_code(&self.query(&request), browser), "{app} gets a code {flaw}");
+        }
+        ensure!(app != App::Bank || !probe.gives_code(&request.query(), browser), "{app} need not push its requests");
+        Ok(())
+    }
+
+    /// Sends a request object (RFC 9101), beside parameters that somebody changed on the way.
+    pub async fn sign_request(&mut self) -> Result<()> {
+        self.turn_to(App::Wiki).await?;
+        let Some(browser) = self.browser().await?.filter(|_| self.may_use(App::Wiki)) else { return Ok(()) };
+        let (probe, plain) = (self.probe(), parameters(self.app, &self.app.address("back"), "openid"));
+        let object =
+            plain.form.iter().fold(Jwt::new(&probe, "wiki", ""), |jwt, (name, value)| jwt.with(name, &**value));
+        let query = |object: &Jwt| plain.with("state", "changed").with("request", object.signed()).query();
+        let answer = probe.visit(&query(&object), &browser);
+        ensure!(returned(&answer, "code").is_some(), "a signed request gets no code");
+        ensure!(returned(&answer, "state").as_ref() == plain.form.get("state"), "an unsigned parameter counts");
+        for (flaw, object) in object.flawed(&probe) {
+            ensure!(!probe.gives_code(&query(&object), &browser), "a request object {flaw} gets a code");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,98 @@
+//! Errands in which apps redeem authorization codes.
+
+use symbolon_core::oauth::IssueToken;
+
+use super::grants::{Grant, Terms};
+use super::keys::{altered, claims_of, sha256};
+use super::request::Request;
+use super::*;
+
+pub(super) const VERIFIER: &str = "the-verifier-that-only-the-honest-app-of-an-errand-knows";
+const CODE_S: u64 = 50;
+
+#[derive(Clone)]
+pub(super) struct IssuedCode {
+    /// The number of the code in the ledger.
+    pub number: usize,
+    pub value: String,
+    pub nonce: String,
+    pub has_pkce: bool,
+    pub terms: Terms,
+}
+
+impl IssuedCode {
+    fn redemption(&self, probe: &Probe, ledger: &Ledger, by: App) -> Request {
+        let request = Request::grant(probe, ledger, by, "authorization_code");
+        let request = request.with("code", &self.value).with("redirect_uri", self.terms.app.address("back"));
+        if self.has_pkce { request.with("code_verifier", VERIFIER) } else { request }
+    }
+}
+
+impl Caller {
+    pub fn hold_code(&mut self, mut code: IssuedCode) -> Result<IssuedCode> {
+        let (who, app, held) = (self.who, self.app, code.clone());
+        let credential = Credential::new(format!("a code of {who} for {app}"), move |probe, ledger| {
+            Ok(probe.grants(&held.redemption(probe, ledger, app)))
+        });
+        code.number = self.hold(code.terms.bind(credential, self.now_s() + CODE_S))?;
+        self.ledger.codes.push(code.clone());
+        Ok(code)
+    }
+
+    /// Redeems a code that is still good, or a new one. `None` if the app gets no code.
+    pub async fn redeem(&mut self) -> Result<Option<Grant>> {
+        let (who, app) = (self.who, self.app);
+        let waiting = self.ledger.codes.iter().find(|code| code.terms.are_of(who, app) && self.is_good(code.number));
+        let code = if waiting.is_some() { waiting.cloned() } else { self.authorize().await? };
+        let Some(code) = code else { return Ok(None) };
+        let request = code.redemption(&self.probe(), &self.ledger, app);
+        self.try_wrong_redemptions(&code, &request).await?;
+        let reply = self.tokens(&request).await?;
+        self.ledger.end(Tie::Credential(code.number), "it was redeemed before");
+        let id_token = reply.id_token.clone().context("there is no ID token")?;
+        let claims = claims_of(&id_token);
+        ensure!(claims["nonce"] == code.nonce, "the ID token lacks the nonce of its request");
+        for browser in self.ledger.sessions.iter_mut().filter(|browser| browser.number == code.terms.browser.number) {
+            let is_shared =
+                |(other, token): &(App, String)| *other != app && claims_of(token)["sid"] == claims["sid"];
+            ensure!(!browser.id_tokens.iter().any(is_shared), "two apps know a session by one sid");
+            browser.id_tokens.push((app, id_token.clone()));
+        }
+        self.hold_grant(code.number, code.terms, reply).map(Some)
+    }
+
+    async fn try_wrong_redemptions(&self, code: &IssuedCode, right: &Request) -> Result<()> {
+        let (app, probe) = (self.app, self.probe());
+        let mut flawed = vec![
+            ("to another app", code.redemption(&probe, &self.ledger, App::Stranger)),
+            ("though it was altered", right.with("code", altered(&code.value))),
+            ("for another redirect URI", right.with("redirect_uri", app.address("back/more"))),
+            ("without its redirect URI", right.without("redirect_uri")),
+            ("for a wrong verifier", right.with("code_verifier", altered(VERIFIER))),
+            ("for its challenge as the verifier", right.with("code_verifier", sha256(VERIFIER))),
+            ("as a refresh token", right.with("grant_type", "refresh_token").with("refresh_token", &code.value)),
+        ];
+        flawed.extend(code.has_pkce.then(|| ("without its verifier", right.without("code_verifier"))));
+        flawed.extend((app == App::Bank).then(|| ("for another DPoP key", right.by_key_of_thief(&probe))));
+        // One attempt is made in earnest: it must not use the code up.
+        let attempt = flawed[self.below(flawed.len() as u64) as usize].1.sent(&probe);
+        probe.grants_none("a code", flawed.into_iter().chain(code.terms.exceeded(right)))?;
+        probe.grants_none("a code", right.unproven(&probe, app))?;
+        if app.uses_dpop() {
+            let [first, second, third] = [(); 3].map(|()| probe.unique());
+            let grants = |assertion, proof| probe.ask(IssueToken(right.sent_as(assertion, proof))).is_ok();
+            ensure!(grants(&first, &first) && !grants(&second, &first), "a DPoP proof does not work exactly once");
+            ensure!(app != App::Bank || !grants(&first, &third), "a client assertion works twice");
+        }
+        self.replica.pose(IssueToken(attempt)).await.map(drop)
+    }
+
+    pub async fn redeem_again(&mut self) -> Result<()> {
+        let Some(grant) = self.redeem().await? else { return Ok(()) };
+        let code = self.ledger.codes.iter().find(|code| code.number == grant.code).expect("it was just redeemed");
+        let request = code.redemption(&self.probe(), &self.ledger, self.app);
+        ensure!(self.tokens(&request).await.is_err(), "a code gives tokens twice");
+        self.ledger.end(Tie::Grant(grant.code), "its code was redeemed twice");
+        Ok(())
+    }
+}

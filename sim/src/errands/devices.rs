@@ -1,0 +1,87 @@
+//! Errands of programs without a browser: the device grant (RFC 8628), and tokens for a password.
+
+use symbolon_core::oauth::{AnswerDevice, AuthorizeDevice, FindDevice, IssueForLogin, RenewLogin};
+
+use super::request::Request;
+use super::*;
+
+pub(super) const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
+const DEVICE_CODE_S: u64 = 10 * MINUTE_S;
+
+impl Caller {
+    pub async fn device(&mut self) -> Result<()> {
+        let Some(browser) = self.browser().await? else { return Ok(()) };
+        let (who, app, probe, terms) = (self.who, self.app, self.probe(), self.draw_terms(&browser));
+        let request = Request::by(&probe, &self.ledger, app, "/device_authorization");
+        let presentation = request.with("scope", format!("{} payroll", terms.scopes.join(" "))).sent(&probe);
+        let begin = AuthorizeDevice { presentation, address: "198.51.100.24".into() };
+        if app == App::Bank {
+            ensure!(probe.ask(begin).is_err(), "{app} begins a grant that its profile does not have");
+            return Ok(());
+        }
+        let begun = self.ask(begin).await?;
+        let (code, typed, probe) = (begun.device_code, begun.user_code, self.probe());
+        let poll = move |probe: &Probe, ledger: &Ledger, by| {
+            Request::grant(probe, ledger, by, GRANT).with("device_code", &code)
+        };
+        let own = poll(&probe, &self.ledger, app);
+        ensure!(!probe.grants(&own), "a device gets tokens before anybody has answered");
+        let late = probe.later(DEVICE_CODE_S + ledger::MARGIN_S);
+        ensure!(late.ask(FindDevice { typed: typed.clone() }).is_err(), "the code of a device is found too late");
+        let answer = |client: App, allows| AnswerDevice {
+            typed: typed.clone(),
+            client: client.to_string(),
+            session: browser.session.clone(),
+            allows,
+        };
+        ensure!(
+            probe.ask(answer(App::Stranger, true)).is_err(),
+            "an answer counts for another app than its page named"
+        );
+        let allows = !self.once_in(4);
+        let is_answered = self.replica.pose(answer(app, allows)).await?.is_ok();
+        ensure!(!is_answered || self.probe().ask(answer(app, true)).is_err(), "a device is answered twice");
+        if !allows || !self.may_use(app) {
+            ensure!(!self.probe().grants(&own), "a device gets tokens of {who}, who refused or may not use {app}");
+            return Ok(());
+        }
+        ensure!(!self.probe().grants(&poll(&probe, &self.ledger, App::Stranger)), "a device code serves another app");
+        self.account().consents.extend(terms.scopes.iter().map(|scope| (app, *scope)));
+        let credential = Credential::new(format!("a device code of {who} at {app}"), move |probe, ledger| {
+            Ok(probe.grants(&poll(probe, ledger, app)))
+        });
+        let number = self.hold(terms.bind(credential, probe.now_s() + DEVICE_CODE_S))?;
+        let reply = self.tokens(&own).await?;
+        self.hold_grant(number, terms, reply).map(drop)
+    }
+
+    /// Gets tokens for a password, and renews them twice. Sometimes a second holder of the first renewal turns up.
+    pub async fn password_login(&mut self) -> Result<()> {
+        self.turn_to(App::Wiki).await?;
+        let Some(browser) = self.sign_in().await?.filter(|browser| browser.factors == 1) else { return Ok(()) };
+        let (who, app) = (self.who, self.app);
+        let issue = IssueForLogin { session: browser.session, wish: Default::default() };
+        if !self.may_use(app) {
+            ensure!(
+                self.probe().ask(issue).is_err(),
+                "{who} gets tokens of {app} for a password, and may not use it"
+            );
+            return Ok(());
+        }
+        let first = self.ask(issue).await?.sign().refresh_token.context("there is no renewal")?;
+        let mut renewal = first.clone();
+        for _ in 0..2 {
+            renewal = self.ask(RenewLogin { renewal }).await?.sign().refresh_token.context("there is no renewal")?;
+        }
+        let credential = Credential::new(format!("a renewal of the log-in of {who}"), move |probe, _| {
+            Ok(probe.ask(RenewLogin { renewal: renewal.clone() }).is_ok())
+        });
+        let credential = credential.at(who, app).ends_with([Tie::Credential(browser.number)]);
+        let number = self.hold(credential.until(self.now_s() + app.access_ttl_s()))?;
+        if self.once_in(2) {
+            ensure!(self.ask(RenewLogin { renewal: first }).await.is_err(), "an old renewal works");
+            self.ledger.end(Tie::Credential(number), "a second holder turned up");
+        }
+        Ok(())
+    }
+}

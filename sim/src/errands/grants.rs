@@ -1,0 +1,279 @@
+//! The tokens that an app has of a person: what they say, and the errands that refresh and revoke them.
+
+use std::collections::BTreeSet;
+
+use symbolon_core::oauth::{Revoke, TokenReply};
+
+use super::apps::{FILES, GROUPS, ORDERS};
+use super::keys::{altered, certificate, claims_of};
+use super::request::{KIOSK_HOST, Request};
+use super::sessions::SignedIn;
+use super::*;
+
+const OFFLINE: &str = "offline_access";
+const OFFLINE_S: u64 = 29 * DAY_S;
+/// A refresh token ends after this time without use.
+const IDLE_S: u64 = 15 * DAY_S;
+/// A rotated refresh token may come again for this long, since its answer may have been lost.
+const RETRY_S: u64 = 5 * MINUTE_S;
+
+/// What a person gave an app.
+#[derive(Clone)]
+pub(super) struct Terms {
+    pub app: App,
+    pub browser: SignedIn,
+    pub scopes: Vec<&'static str>,
+    pub given_s: u64,
+    /// Whether the app named one of its two resources (RFC 8707).
+    pub is_narrow: bool,
+    /// Whether the app asked for one payment (RFC 9396).
+    pub is_payment: bool,
+}
+
+/// The tokens that came from one code, each with its number in the ledger.
+#[derive(Clone)]
+pub(super) struct Grant {
+    pub code: usize,
+    pub terms: Terms,
+    pub access: (usize, String),
+    /// All refresh tokens so far, the latest one last.
+    refresh: Vec<(usize, String)>,
+}
+
+pub(super) fn payment(amount: u64) -> Value {
+    json!([{ "type": "payment", "amount": amount }])
+}
+
+/// The scopes in the claims of a token.
+pub(super) fn scopes_in(claims: &Value) -> BTreeSet<&str> {
+    claims["scope"].as_str().unwrap_or_default().split_whitespace().collect()
+}
+
+fn refreshing(probe: &Probe, ledger: &Ledger, by: App, token: &str) -> Request {
+    Request::grant(probe, ledger, by, "refresh_token").with("refresh_token", token)
+}
+
+impl Grant {
+    /// The request in which the app presents its latest refresh token.
+    pub fn refreshing(&self, probe: &Probe, ledger: &Ledger) -> Request {
+        refreshing(probe, ledger, self.terms.app, &self.refresh.last().expect("a grant has a refresh token").1)
+    }
+}
+
+impl Terms {
+    pub fn are_of(&self, who: Who, app: App) -> bool {
+        self.browser.who == who && self.app == app
+    }
+
+    /// Ties a code or a refresh token to the sign-in. With `offline_access` it outlives the session.
+    pub fn bind(&self, credential: Credential, expires_s: u64) -> Credential {
+        let credential = credential.at(self.browser.who, self.app);
+        if self.scopes.contains(&OFFLINE) {
+            return credential.until(expires_s.min(self.given_s + OFFLINE_S));
+        }
+        credential.ends_with([Tie::Credential(self.browser.number)]).until(expires_s.min(self.browser.expires_s()))
+    }
+
+    /// Copies of a token request that ask for more than the person gave.
+    pub fn exceeded(&self, request: &Request) -> [(&'static str, Request); 2] {
+        let resource = if self.is_narrow { FILES } else { "https://evil.example" };
+        [
+            ("for another resource", request.with("resource", resource)),
+            ("for another payment", request.with("authorization_details", payment(500))),
+        ]
+    }
+
+    /// Demands that claims tell the app what its scopes stand for, as it is now, and nothing else.
+    fn check_claims(&self, ledger: &Ledger, claims: &Value) -> Result<()> {
+        let who = self.browser.who;
+        let Some(account) = ledger.people.get(&who) else { return Ok(()) };
+        let groups = account.groups.iter().filter(|group| self.app != App::Wiki || **group == GROUPS[0]);
+        let known = [
+            ("email", "email", json!(account.email)),
+            ("email", "email_verified", json!(account.is_email_verified)),
+            ("profile", "name", json!(who)),
+            ("profile", "preferred_username", json!(who)),
+            ("phone", "phone_number", Value::Null),
+            ("groups", "groups", json!(groups.collect::<Vec<_>>())),
+        ];
+        for (scope, claim, value) in known {
+            let due = if self.scopes.contains(&scope) { value } else { Value::Null };
+            ensure!(claims[claim] == due, "the claim {claim} is {}, and not {due}", claims[claim]);
+        }
+        Ok(())
+    }
+}
+
+impl Caller {
+    pub fn draw_terms(&self, browser: &SignedIn) -> Terms {
+        let mut scopes = vec!["openid"];
+        scopes.extend(["email", "profile", "groups", "read", OFFLINE].into_iter().filter(|_| self.once_in(2)));
+        let browser = browser.clone();
+        Terms { app: self.app, browser, scopes, given_s: self.now_s(), is_narrow: false, is_payment: false }
+    }
+
+    /// Checks the answer of the token endpoint, and enters its tokens as those of this code.
+    pub fn hold_grant(&mut self, code: usize, terms: Terms, reply: TokenReply) -> Result<Grant> {
+        let (who, app) = (self.who, self.app);
+        self.check_id_token(&terms, &reply)?;
+        self.check_access_token(&terms, &reply)?;
+        self.try_stolen_access_token(&reply)?;
+        let access = self.access_token(terms.clone(), reply.access_token.clone()).ends_with([Tie::Grant(code)]);
+        let access = (self.hold(access)?, reply.access_token);
+        let former = self.ledger.grants.extract_if(.., |grant| grant.code == code).next();
+        let mut refresh = former.map(|grant| grant.refresh).unwrap_or_default();
+        if let Some(token) = reply.refresh_token {
+            let held = token.clone();
+            let credential = Credential::new(format!("a refresh token of {who} at {app}"), move |probe, ledger| {
+                Ok(probe.grants(&refreshing(probe, ledger, app, &held)))
+            });
+            let credential = terms.bind(credential.ends_with([Tie::Grant(code)]), self.now_s() + IDLE_S);
+            refresh.push((self.hold(credential)?, token));
+        }
+        ensure!(!refresh.is_empty(), "{app} gets no refresh token");
+        let grant = Grant { code, terms, access, refresh };
+        self.ledger.grants.push(grant.clone());
+        Ok(grant)
+    }
+
+    fn access_token(&self, terms: Terms, token: String) -> Credential {
+        let (who, app, own) = (self.who, self.app, claims_of(&token));
+        let credential = Credential::new(format!("an access token of {who} at {app}"), move |probe, ledger| {
+            let userinfo = probe.userinfo(&Request::bearing(probe, ledger, app, &token));
+            let found = probe.introspect(ledger, App::Auditor, &token);
+            ensure!(userinfo.is_some() == found.is_some(), "only one of userinfo and introspection accepts it");
+            let Some((userinfo, found)) = userinfo.zip(found) else { return Ok(false) };
+            for name in ["sub", "scope", "aud", "exp", "client_id", "cnf", "authorization_details"] {
+                ensure!(found[name] == own[name], "introspection tells another {name} than the token");
+            }
+            ensure!(userinfo["sub"] == own["sub"], "userinfo tells another sub than the token");
+            terms.check_claims(ledger, &userinfo).map(|()| true)
+        });
+        credential.at(who, app).until(self.now_s() + app.access_ttl_s())
+    }
+
+    fn check_id_token(&mut self, terms: &Terms, reply: &TokenReply) -> Result<()> {
+        let (app, claims) = (self.app, claims_of(reply.id_token.as_deref().context("there is no ID token")?));
+        ensure!(claims["iss"] == ISSUER && claims["aud"] == json!(app), "the ID token is not from us for {app}");
+        let is_at = |name: &str, due_s: u64| claims[name].as_u64().is_some_and(|at_s| at_s.abs_diff(due_s) <= 2);
+        ensure!(is_at("auth_time", terms.browser.since_s), "auth_time is not the time of the sign-in");
+        ensure!(is_at("exp", self.now_s() + app.access_ttl_s()), "the ID token has a wrong lifetime");
+        ensure!(claims["acr"] == json!(terms.browser.factors.to_string()), "acr is not the number of factors");
+        let scopes = if app == App::Wiki { terms.scopes.clone() } else { Vec::new() };
+        Terms { scopes, ..terms.clone() }.check_claims(&self.ledger, &claims).context("the ID token")?;
+        let sub = claims["sub"].as_str().context("the ID token names nobody")?;
+        ensure!(claims_of(&reply.access_token)["sub"] == sub, "access token and ID token name different people");
+        let meant = (self.account().number, app == App::Shop);
+        for (known, whose) in &self.ledger.subjects {
+            ensure!(known != sub || *whose == meant, "{app} gets a sub that stood for another person or sector");
+            ensure!(known == sub || *whose != meant, "{app} gets a new sub for a person whom it knows");
+        }
+        self.ledger.subjects.insert(sub.to_owned(), meant);
+        Ok(())
+    }
+
+    fn check_access_token(&self, terms: &Terms, reply: &TokenReply) -> Result<()> {
+        let claims = claims_of(&reply.access_token);
+        let (scopes, given) = (scopes_in(&claims), terms.scopes.iter().copied().collect());
+        ensure!(scopes == given, "the access token has the scopes {scopes:?}, and not {given:?}");
+        ensure!(!terms.is_narrow || claims["aud"] == ORDERS, "the access token is for more than its resource");
+        let details = json!(terms.is_payment.then(|| payment(5)));
+        ensure!(claims["authorization_details"] == details, "the access token is for another payment");
+        ensure!(reply.expires_in == self.app.access_ttl_s(), "expires_in is not the lifetime of the token");
+        Ok(())
+    }
+
+    fn try_stolen_access_token(&self, reply: &TokenReply) -> Result<()> {
+        let (app, probe, token) = (self.app, self.probe(), &reply.access_token);
+        for by in [App::Stranger, App::Phone] {
+            ensure!(probe.introspect(&self.ledger, by, token).is_none(), "{by} introspects a token of {app}");
+        }
+        let bearing = |token: &str| Request::bearing(&probe, &self.ledger, app, token);
+        let right = bearing(token);
+        let mut flawed = vec![
+            ("an altered token", bearing(&altered(token))),
+            ("an ID token", bearing(reply.id_token.as_deref().unwrap_or_default())),
+        ];
+        if let Some(proof) = &right.proof {
+            flawed.push(("a bound token without a proof", right.proving(None)));
+            flawed.push(("a proof by another key", right.by_key_of_thief(&probe)));
+            flawed.push(("a proof for another token", right.proving(Some(proof.with("ath", "other")))));
+            flawed.push(("a proof for no token", right.proving(Some(keys::OWN.proof(&probe, "/userinfo")))));
+        }
+        if right.certificate.is_some() {
+            for certificate in [None, certificate(KIOSK_HOST, 2041, true)] {
+                flawed.push(("a bound token without its certificate", Request { certificate, ..right.clone() }));
+            }
+        }
+        for (flaw, request) in flawed {
+            ensure!(probe.userinfo(&request).is_none(), "userinfo accepts {flaw}");
+        }
+        Ok(())
+    }
+
+    /// A grant of the person at the app that can be refreshed, or a new one.
+    pub async fn grant(&mut self) -> Result<Option<Grant>> {
+        let is_good = |grant: &&Grant| {
+            grant.terms.are_of(self.who, self.app) && grant.refresh.last().is_some_and(|last| self.is_good(last.0))
+        };
+        match self.ledger.grants.iter().find(is_good) {
+            Some(grant) => Ok(Some(grant.clone())),
+            None => self.redeem().await,
+        }
+    }
+
+    pub async fn refresh(&mut self) -> Result<()> {
+        let Some(Grant { code, terms, refresh, .. }) = self.grant().await? else { return Ok(()) };
+        let ((number, token), older) = refresh.split_last().expect("a grant has a refresh token");
+        let (app, probe) = (self.app, self.probe());
+        let right = refreshing(&probe, &self.ledger, app, token);
+        let mut flawed = vec![
+            ("to another app", refreshing(&probe, &self.ledger, App::Stranger, token)),
+            ("though it was altered", right.with("refresh_token", altered(token))),
+            ("with more scopes", right.with("scope", "openid write")),
+            ("with more claims", right.with("scope", "openid phone")),
+        ];
+        flawed.extend((app == App::Wallet).then(|| ("for another DPoP key", right.by_key_of_thief(&probe))));
+        probe.grants_none("a refresh token", flawed.into_iter().chain(terms.exceeded(&right)))?;
+        probe.grants_none("a refresh token", right.unproven(&probe, app))?;
+        let reply = self.tokens(&right).await?;
+        ensure!(app != App::Phone || reply.refresh_token.is_some(), "the refresh token of {app} is not rotated");
+        self.hold_grant(code, terms, reply)?;
+        if app != App::Phone {
+            return Ok(());
+        }
+        self.ledger.shorten(*number, self.now_s() + RETRY_S);
+        let Some((number, copy)) = older.last() else { return Ok(()) };
+        self.ledger.end(Tie::Credential(*number), "its successor was used");
+        // A copy that lay unused for too long is merely refused.
+        if self.once_in(2) && probe.grants(&right.with("refresh_token", copy)) {
+            ensure!(self.tokens(&right.with("refresh_token", copy)).await.is_err(), "an old refresh token works");
+            self.ledger.end(Tie::Grant(code), "somebody came with an old refresh token");
+        }
+        Ok(())
+    }
+
+    pub async fn revoke(&mut self) -> Result<()> {
+        let Some(Grant { code, access, refresh, .. }) = self.grant().await? else { return Ok(()) };
+        match refresh.last().filter(|_| self.once_in(2)) {
+            Some((_, token)) => self.revoke_token(token, Tie::Grant(code)).await,
+            None => self.revoke_token(&access.1, Tie::Credential(access.0)).await,
+        }
+    }
+
+    /// The app revokes a token. Sometimes another app tries that instead, which ends nothing.
+    pub async fn revoke_token(&mut self, token: &str, tie: Tie) -> Result<()> {
+        let (by, probe) = (if self.once_in(4) { App::Stranger } else { self.app }, self.probe());
+        let request = Request::by(&probe, &self.ledger, by, "/revoke").with("token", token);
+        let revoke = || Revoke::new(request.sent(&probe));
+        if by == App::Stranger {
+            return self.replica.pose(revoke()).await.map(drop);
+        }
+        if self.once_in(2) {
+            self.replica.pose_beside(revoke());
+        }
+        self.ask(revoke()).await?;
+        self.ledger.end(tie, "it was revoked");
+        Ok(())
+    }
+}

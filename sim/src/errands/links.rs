@@ -1,0 +1,77 @@
+//! Errands about links by which people set a password.
+
+use symbolon_core::ask::Actor;
+use symbolon_core::login::{ForgotPassword, Link, MakeLink, NewPasskeyByLink, Purpose, ReadLink, Session, UseLink};
+
+use super::*;
+
+pub(super) fn set_by(link: &str, user: impl ToString, session: Option<Session>, password: &str) -> UseLink {
+    UseLink { link: link.to_owned().into(), user: user.to_string(), session, password: password.to_owned().into() }
+}
+
+pub(super) fn value_of(link: &Link) -> String {
+    link.address.rsplit('/').next().unwrap_or_default().to_owned()
+}
+
+impl Caller {
+    /// The operator or the other person makes a link, or the person says that they forgot their password.
+    pub async fn make_link(&mut self) -> Result<()> {
+        let (who, probe, account) = (self.who, self.probe(), self.account().clone());
+        let make = |purpose, maker| probe.ask(MakeLink { user: who.to_string(), purpose, maker }).ok().flatten();
+        ensure!(make(Purpose::Invitation, Actor::Operator).is_none(), "{who} has a password, and is invited");
+        let (link, gate, tie) = match self.below(4) {
+            0 => (make(Purpose::Reset, Actor::Operator), Gate::Enabled(who), None),
+            1 => {
+                let mailed = probe.ask(ForgotPassword { typed: self.name() });
+                if !account.is_email_verified {
+                    ensure!(mailed.is_none(), "a link is mailed to an address that nobody verified");
+                    return Ok(());
+                }
+                ensure!(mailed.iter().all(|mailed| mailed.email == account.email), "a link goes to a wrong address");
+                (mailed.map(|mailed| mailed.link), Gate::NoAdministrator(who), None)
+            }
+            _ => {
+                let link = make(Purpose::Reset, Actor::User(who.other().to_string()));
+                (link, Gate::HelpedByOther(who), Some(Tie::Account(who.other())))
+            }
+        };
+        if let Some(why) = self.ledger.shuts(Gate::Enabled(who)).or(self.ledger.shuts(gate)) {
+            ensure!(link.is_none(), "a link is made for {who}, though {why}");
+            return Ok(());
+        }
+        let link = value_of(&link.context("no link is made")?);
+        let held = link.clone();
+        let credential = Credential::new(format!("a password link of {who}"), move |probe, _| {
+            Ok(probe.ask(ReadLink { link: held.clone().into(), session: None }).is_ok())
+        });
+        let number = self.hold(credential.of(who).ends_with(tie).needs(gate).until(probe.now_s() + DAY_S))?;
+        self.ledger.links.push((number, who, link));
+        Ok(())
+    }
+
+    pub async fn use_link(&mut self) -> Result<()> {
+        self.make_link().await?;
+        let (who, probe) = (self.who, self.probe());
+        let good = self.ledger.links.iter().find(|(number, owner, _)| *owner == who && self.is_good(*number));
+        let Some((_, _, link)) = good.cloned() else { return Ok(()) };
+        let password = probe.unique();
+        ensure!(probe.ask(set_by(&link, who.other(), None, &password)).is_err(), "a link works for another person");
+        let passkey = NewPasskeyByLink { link: link.clone().into(), user: self.name(), session: None };
+        ensure!(probe.ask(passkey).is_err(), "a link for a new password adds a passkey");
+        let mut session = None;
+        if self.account().authenticator.is_some() {
+            for shown in [None, self.open_session(who.other()).map(|browser| browser.session)] {
+                ensure!(
+                    probe.ask(set_by(&link, who, shown, &password)).is_err(),
+                    "a link replaces the second factor"
+                );
+            }
+            let read = self.ask(ReadLink { link: link.clone().into(), session: None }).await?;
+            let ticket = read.ticket.context("a link asks for no second factor")?;
+            let Some(logged_in) = self.show_second_factor(ticket.0).await? else { return Ok(()) };
+            session = Some(logged_in.session);
+        }
+        self.ask(set_by(&link, who, session, &password)).await?;
+        self.hold_password(password)
+    }
+}

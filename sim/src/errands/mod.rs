@@ -1,0 +1,134 @@
+//! Errands: the everyday business of people, apps and administrators, one after the other, at nodes that agree.
+//!
+//! During a storm a node may lack news, so checks can demand little of a single answer. Between errands nothing is in
+//! doubt. The [`Ledger`] lists every credential that a caller was given, and what the manual says ends it. Each errand
+//! presents them again: a good one has to work, and an ended one must not. Each new credential is also presented in
+//! the wrong ways that a thief would try.
+//!
+//! Errands see answers alone. They never read the replicated state, and import no limit of the product.
+
+mod access;
+mod accounts;
+mod apps;
+mod authorization;
+mod caller;
+mod codes;
+mod devices;
+mod factors;
+mod grants;
+mod keys;
+mod ledger;
+mod links;
+mod passkeys;
+mod providers;
+mod races;
+mod registration;
+mod request;
+mod services;
+mod sessions;
+
+use anyhow::{Context, Result, bail, ensure};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use symbolon_core::config::{Config, Registration};
+
+pub use apps::App;
+pub use ledger::{Ledger, Who};
+pub use providers::directory;
+
+use self::caller::{Caller, Probe};
+use self::ledger::{Credential, Gate, Tie};
+use crate::plan::verb::Errand;
+use crate::worlds::quick::Asker;
+use crate::worlds::simulated::ISSUER;
+
+const MINUTE_S: u64 = 60;
+const HOUR_S: u64 = 60 * MINUTE_S;
+const DAY_S: u64 = 24 * HOUR_S;
+const HELPERS: &str = "helpers";
+
+/// Declares all tasks: the method that does each, its weight in drawn plans, and its title.
+macro_rules! tasks {
+    ($($name:ident $method:ident $weight:literal $title:literal,)*) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case")]
+        pub enum Task { $($name,)* }
+
+        impl Task {
+            /// All tasks, each with its weight in drawn plans.
+            pub const ALL: &[(Task, usize)] = &[$((Task::$name, $weight),)*];
+
+            /// The title, in which `PERSON` and `APP` stand for the names.
+            pub fn title(self) -> &'static str {
+                match self { $(Task::$name => $title,)* }
+            }
+
+            async fn run(self, caller: &mut Caller) -> Result<()> {
+                match self { $(Task::$name => Box::pin(caller.$method()).await.map(drop),)* }
+            }
+        }
+    };
+}
+
+tasks! {
+    Look look 0 "everybody presents what they hold",
+    SignIn sign_in 3 "PERSON signs in",
+    SignOut sign_out 3 "PERSON signs out",
+    SignOutAtApp sign_out_at_app 1 "APP signs PERSON out",
+    SignInElsewhere sign_in_elsewhere 1 "a namesake of PERSON signs in at another provider",
+    SignInByDirectory sign_in_by_directory 1 "somebody signs in with the password of the directory",
+    EndSessions end_sessions 1 "end all sessions of PERSON",
+    EndEverything end_everything 1 "end everything that anybody has open",
+    ChangePassword change_password 1 "PERSON changes their password",
+    SetPassword set_password 1 "give PERSON another password",
+    ChangeAddress change_address 1 "give PERSON another e-mail address",
+    Disable disable 1 "disable PERSON",
+    DeletePerson delete_person 2 "delete PERSON",
+    AddAuthenticator add_authenticator 2 "PERSON sets up an authenticator app",
+    RenewRecoveryCodes renew_recovery_codes 1 "PERSON makes new recovery codes",
+    DropFactors drop_factors 1 "the second factor of PERSON is turned off",
+    Passkey passkey 2 "PERSON adds, uses or removes a passkey",
+    MakeLink make_link 2 "make a link by which PERSON sets a password",
+    UseLink use_link 1 "PERSON sets a password by a link",
+    Membership membership 4 "PERSON joins or leaves a group",
+    DeleteGroup delete_group 1 "delete a group, and create it anew",
+    Restrict restrict 2 "say for whom APP is",
+    Deny deny 2 "shut PERSON out of APP, or let them in again",
+    TakeBack take_back 1 "PERSON takes back what APP may",
+    Authorize authorize 3 "APP gets a code for PERSON",
+    SignRequest sign_request 1 "an app signs its request for PERSON",
+    Redeem redeem 8 "APP gets tokens for PERSON",
+    RedeemAgain redeem_again 1 "APP redeems a code of PERSON again",
+    Refresh refresh 4 "APP refreshes tokens of PERSON",
+    Revoke revoke 2 "APP revokes a token of PERSON",
+    Device device 2 "PERSON answers for a device of APP",
+    PasswordLogin password_login 1 "a program gets tokens for the password of PERSON",
+    Exchange exchange 3 "a service exchanges a token that APP has of PERSON",
+    ServiceToken service_token 2 "APP gets a token for itself",
+    OutsideToken outside_token 1 "a program shows a token of another issuer",
+    RotateSecret rotate_secret 1 "rotate the secret of APP",
+    DeleteApp delete_app 1 "delete APP",
+    Register register 1 "an app registers itself, and asks for PERSON",
+    Race race 3 "two nodes change PERSON or APP at once",
+}
+
+/// Turns on the options that errands use.
+pub fn configure(config: &mut Config) {
+    config.helper_group = HELPERS.into();
+    config.registration = Registration::Token;
+    config.tokens.password_login = App::Wiki.to_string();
+    config.upstreams = vec![providers::settings(providers::PROVIDER)];
+    config.directory = Some(providers::settings(providers::DIRECTORY));
+}
+
+/// Runs one errand, and returns the ledger for the next one. An error describes a broken promise.
+pub async fn run(replica: Asker, errand: Errand, ledger: Ledger) -> Result<Ledger> {
+    let mut caller = Caller::new(replica, &errand, ledger);
+    caller.look().await?;
+    caller.prepare_apps().await?;
+    caller.prepare_person().await?;
+    errand.task.run(&mut caller).await?;
+    // This node has acknowledged the changes, so it has to obey them at once.
+    caller.ledger.present_just_ended(&caller.probe())?;
+    Ok(caller.ledger)
+}

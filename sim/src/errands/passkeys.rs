@@ -1,0 +1,141 @@
+//! Errands about passkeys, with a browser and an authenticator in software (Web Authentication Level 3).
+
+use sha2::{Digest, Sha256};
+use symbolon_core::login::webauthn::{Answer, Response};
+use symbolon_core::login::{AddPasskey, AskForPasskey, LogInWithPasskey, NewPasskey, RemovePasskey};
+
+use super::keys::{Key, THIEF};
+use super::*;
+
+// Flags of authenticator data (section 6.1).
+const PRESENT: u8 = 0x01;
+const VERIFIED: u8 = 0x04;
+const ATTESTED: u8 = 0x40;
+
+/// Everything that goes into the answer to one challenge.
+#[derive(Clone)]
+struct Ceremony {
+    credential: Vec<u8>,
+    key: Key,
+    challenge: Value,
+    kind: &'static str,
+    origin: &'static str,
+    site: &'static str,
+    flags: u8,
+    /// The cookie of the browser that sends the answer.
+    browser: String,
+}
+
+impl Ceremony {
+    /// Begins a sign-in in the browser with this cookie.
+    fn begin(probe: &Probe, key: Key, browser: &str) -> Result<Ceremony> {
+        Ok(Ceremony {
+            credential: key.point().to_vec(),
+            key,
+            challenge: probe.ask(AskForPasskey { browser: browser.to_owned().into() })?["challenge"].take(),
+            kind: "webauthn.get",
+            origin: ISSUER,
+            site: ISSUER.trim_start_matches("https://"),
+            flags: PRESENT | VERIFIED,
+            browser: browser.to_owned(),
+        })
+    }
+
+    fn answer(&self) -> Answer {
+        let client = json!({ "type": self.kind, "challenge": self.challenge, "origin": self.origin }).to_string();
+        let data = [&Sha256::digest(self.site)[..], &[self.flags], &[0; 4]].concat();
+        let signature = self.key.sign(&[&data[..], &Sha256::digest(&client)].concat());
+        let response = Response {
+            client_data: client.into_bytes(),
+            attestation_object: if self.flags & ATTESTED == 0 { Vec::new() } else { self.attestation(&data) },
+            authenticator_data: data,
+            // DER. Both numbers of a signature of the quick world fill 32 bytes.
+            signature: [&[0x30, 68, 2, 32], &signature[..32], &[2, 32], &signature[32..]].concat(),
+            user_handle: Vec::new(),
+        };
+        Answer { id: self.credential.clone(), response }
+    }
+
+    /// The attestation object of the format `none` in CBOR, with the public key as COSE writes it.
+    fn attestation(&self, head: &[u8]) -> Vec<u8> {
+        let point = self.key.point();
+        let key =
+            [b"\xa5\x01\x02\x03\x26\x20\x01\x21\x58\x20", &point[1..33], b"\x22\x58\x20", &point[33..]].concat();
+        let data = [head, &[0; 17], &[self.credential.len() as u8], &self.credential, &key].concat();
+        [&b"\xa3\x63fmt\x64none\x67attStmt\xa0\x68authData\x58"[..], &[data.len() as u8], &data].concat()
+    }
+
+    fn log_in(&self) -> LogInWithPasskey {
+        LogInWithPasskey { browser: self.browser.clone().into(), answer: self.answer() }
+    }
+}
+
+impl Caller {
+    pub async fn passkey(&mut self) -> Result<()> {
+        let account = self.account();
+        match account.passkey {
+            _ if account.is_disabled => Ok(()),
+            None => self.add_passkey().await,
+            Some(key) => self.use_passkey(key).await,
+        }
+    }
+
+    async fn add_passkey(&mut self) -> Result<()> {
+        let Some(browser) = self.sign_in().await? else { return Ok(()) };
+        let (who, key) = (self.who, Key(self.ledger.errands));
+        let challenge = self.ask(NewPasskey { session: browser.session.clone() }).await?["challenge"].take();
+        let begun = Ceremony::begin(&self.probe(), key, "own")?;
+        let made = Ceremony { challenge, kind: "webauthn.create", flags: begun.flags | ATTESTED, ..begun };
+        let add = |made: &Ceremony| AddPasskey {
+            session: browser.session.clone(),
+            name: String::new(),
+            answer: made.answer(),
+        };
+        if let Some(others) = self.ledger.people.get(&who.other()).and_then(|other| other.passkey) {
+            let taken = Ceremony { credential: others.point().to_vec(), ..made.clone() };
+            ensure!(self.probe().ask(add(&taken)).is_err(), "{who} takes over the id of another's passkey");
+        }
+        self.change_account(|| add(&made)).await?;
+        self.account().passkey = Some(key);
+        let credential = Credential::new(format!("a passkey of {who}"), move |probe, _| {
+            Ok(probe.ask(Ceremony::begin(probe, key, "own")?.log_in()).is_ok())
+        });
+        self.hold(credential.ends_with([Tie::Passkey(who), Tie::Account(who)]).needs(Gate::Enabled(who))).map(drop)
+    }
+
+    /// Signs in with a passkey, and sometimes removes it afterwards.
+    async fn use_passkey(&mut self, key: Key) -> Result<()> {
+        let (who, probe) = (self.who, self.probe());
+        let right = Ceremony::begin(&probe, key, "own")?;
+        let mut flawed = vec![
+            ("signed by a thief", Ceremony { key: THIEF, ..right.clone() }),
+            ("from another origin", Ceremony { origin: "https://issuer.example.evil.example", ..right.clone() }),
+            ("for another site", Ceremony { site: "evil.example", ..right.clone() }),
+            ("of another ceremony", Ceremony { kind: "webauthn.create", ..right.clone() }),
+            ("without a PIN or a finger", Ceremony { flags: PRESENT, ..right.clone() }),
+            ("without anybody present", Ceremony { flags: VERIFIED, ..right.clone() }),
+            ("in another browser", Ceremony { browser: "other".into(), ..right.clone() }),
+        ];
+        if let Some(ticket) = probe.ticket(&self.ledger, who.other()) {
+            flawed.push(("after the password of another person", Ceremony::begin(&probe, key, &ticket)?));
+        }
+        for (flaw, ceremony) in flawed {
+            ensure!(probe.ask(ceremony.log_in()).is_err(), "the answer of a passkey works {flaw}");
+        }
+        let log_in = right.log_in();
+        let credential = Credential::new(format!("an answer of the passkey of {who}"), move |probe, _| {
+            Ok(probe.ask(right.log_in()).is_ok())
+        });
+        let number = self.hold(credential.until(probe.now_s() + 5 * MINUTE_S))?;
+        let logged_in = self.ask(log_in).await?;
+        self.ledger.end(Tie::Credential(number), "it was used before");
+        let session = self.hold_session(logged_in, 2, self.now_s())?.session;
+        if self.once_in(3) {
+            self.change_account(|| RemovePasskey { session: session.clone(), credential: key.point().to_vec() })
+                .await?;
+            self.account().passkey = None;
+            self.ledger.end(Tie::Passkey(who), "it was removed");
+        }
+        Ok(())
+    }
+}

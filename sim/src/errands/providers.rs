@@ -1,0 +1,219 @@
+//! Errands of people whom others vouch for: an upstream OpenID provider, and a directory. Both are played here.
+
+use std::collections::BTreeMap;
+
+use symbolon_core::admin::SetDisabled;
+use symbolon_core::ask::{Actor, Attested, Inquiry, Work, Worked};
+use symbolon_core::config::Upstream;
+use symbolon_core::login::{
+    ChangePassword, LogIn, LogInFromUpstream, MakeLink, Passed, Purpose, TieUpstream, Vouched,
+};
+use symbolon_core::oauth::{ComeBack, Form, LeaveFor};
+
+use super::keys::{Jwt, OWN};
+use super::request::Request;
+use super::*;
+use crate::worlds::{ADMINS, simulated};
+
+pub(super) const PROVIDER: &str = "partner";
+pub(super) const DIRECTORY: &str = "directory";
+const CLIENT_ID: &str = "symbolon";
+const DIRECTORY_PASSWORD: &str = "the password in the directory";
+/// The one group of providers that counts here: its members are helpers.
+const SUPPORT: &str = "support";
+
+/// What a provider and a browser say when a person comes back.
+#[derive(Clone)]
+struct Return {
+    query: Request,
+    cookie: Option<String>,
+    id_token: Jwt,
+    userinfo: Value,
+}
+
+pub(super) fn settings(name: &str) -> Upstream {
+    Upstream {
+        name: name.into(),
+        title: String::new(),
+        issuer: format!("https://{name}.example"),
+        client_id: CLIENT_ID.into(),
+        client_secret: "a secret".to_owned().into(),
+        adds_users: true,
+        trusts_email: false,
+        groups_claim: "groups".into(),
+        groups: vec![(SUPPORT.into(), HELPERS.into())],
+    }
+}
+
+/// The directory of simulated nodes. It knows `clerk`, and `retired`, whose account has ended. Like many real ones, it
+/// reports success for an empty password (RFC 4513, section 5.1.2).
+pub fn directory(inquiry: &Inquiry) -> Attested {
+    let name = match inquiry {
+        Inquiry::Password { username, password } if [DIRECTORY_PASSWORD, ""].contains(&password.as_str()) => username,
+        Inquiry::Password { .. } => return Attested::Nobody,
+        Inquiry::Named { username: name } | Inquiry::Person { subject: name } => name,
+    };
+    let claim = match name.as_str() {
+        "clerk" => ("preferred_username".to_owned(), json!(name)),
+        "retired" => (Vouched::STAYS_OUT.to_owned(), json!(Vouched::HAS_ENDED)),
+        _ => return Attested::Nobody,
+    };
+    Attested::Person { subject: name.clone(), claims: [claim].into_iter().collect() }
+}
+
+/// Answers a call of a node to the provider.
+fn provider(work: Work, back: Option<&Return>) -> Worked {
+    let Work::Call(call) = work else { return simulated::work(work) };
+    let issuer = settings(PROVIDER).issuer;
+    let answer = match (call.address.rsplit('/').next(), back) {
+        (Some("token"), Some(back)) => json!({ "id_token": back.id_token.signed(), "access_token": "opaque" }),
+        (Some("userinfo"), Some(back)) => back.userinfo.clone(),
+        (Some("jwks"), _) => OWN.jwks(),
+        _ => json!({
+            "issuer": issuer,
+            "authorization_endpoint": format!("{issuer}/authorize"),
+            "token_endpoint": format!("{issuer}/token"),
+            "userinfo_endpoint": format!("{issuer}/userinfo"),
+            "jwks_uri": format!("{issuer}/jwks"),
+        }),
+    };
+    Worked::Called { address: call.address, text: Some(answer.to_string().into()), is_new: true }
+}
+
+impl Return {
+    fn vouched(&self, probe: &Probe) -> Option<Vouched> {
+        let answer = Form::parse(self.query.query().as_bytes()).ok()?;
+        let question = ComeBack { upstream: PROVIDER.into(), answer, cookie: self.cookie.clone().map(Into::into) };
+        probe.ask_with(question, &mut |work| provider(work, Some(self))).who.ok()
+    }
+}
+
+impl Probe {
+    /// Goes to the provider and back, for a page that wants a fresh sign-in.
+    fn travel(&self, userinfo: Value) -> Result<Vouched> {
+        let leave = LeaveFor { upstream: PROVIDER.into(), request: "to=/ui/account".into(), ties: None };
+        let left = self.ask_with(leave, &mut |work| provider(work, None))?;
+        let sent: BTreeMap<String, String> = serde_urlencoded::from_str(&left.address)?;
+        let (state, nonce) = sent.get("state").zip(sent.get("nonce")).context("state or nonce is missing")?;
+        let id_token = Jwt::new(self, &settings(PROVIDER).issuer, "").with("sub", userinfo["sub"].clone());
+        let right = Return {
+            query: Request::default().with("code", "opaque").with("state", state),
+            cookie: Some(left.cookie.to_string()),
+            id_token: id_token.with("aud", CLIENT_ID).with("nonce", nonce.as_str()),
+            userinfo,
+        };
+        let mut tokens = right.id_token.flawed(self);
+        tokens.extend([
+            ("with another nonce", right.id_token.with("nonce", "other")),
+            ("without a nonce", id_token.with("aud", CLIENT_ID)),
+            ("for another party", right.id_token.with("azp", "other")),
+            ("of an old sign-in", right.id_token.with("auth_time", self.now_s() - HOUR_S)),
+        ]);
+        let flawed = [
+            ("in another browser", Return { cookie: Some("other".into()), ..right.clone() }),
+            ("in a browser without cookies", Return { cookie: None, ..right.clone() }),
+            (
+                "from another provider",
+                Return { query: right.query.with("iss", "https://evil.example"), ..right.clone() },
+            ),
+            (
+                "beside the userinfo of another person",
+                Return { userinfo: json!({ "sub": "other" }), ..right.clone() },
+            ),
+        ];
+        let tokens = tokens.into_iter().map(|(flaw, id_token)| (flaw, Return { id_token, ..right.clone() }));
+        for (flaw, back) in tokens.chain(flawed) {
+            ensure!(back.vouched(self).is_none(), "an ID token of a provider is accepted {flaw}");
+        }
+        right.vouched(self).context("a proper answer of a provider is refused")
+    }
+
+    pub fn may_help(&self, maker: &str, user: &str) -> bool {
+        self.ask(MakeLink { user: user.into(), purpose: Purpose::Reset, maker: Actor::User(maker.into()) }).is_ok()
+    }
+}
+
+impl Caller {
+    /// Somebody comes from the provider who has the name and the address of the person, and claims to administer.
+    pub async fn sign_in_elsewhere(&mut self) -> Result<()> {
+        let (who, account) = (self.who, self.account().clone());
+        let mut vouched = self.probe().travel(json!({
+            "sub": self.probe().unique(),
+            "preferred_username": who,
+            "email": account.email,
+            "email_verified": true,
+            "groups": [ADMINS, SUPPORT],
+            Vouched::OWN_GROUPS: [ADMINS],
+        }))?;
+        if self.once_in(2) {
+            return self.tie(vouched).await;
+        }
+        let first =
+            self.ask(LogInFromUpstream(vouched.clone())).await?.signed_in().map(|logged_in| logged_in.session);
+        let first = first.filter(|session| session.sub != account.sub && session.user != self.name());
+        let first = first.with_context(|| format!("a namesake from a provider is taken for {who}"))?;
+        ensure!(!self.probe().may_help(&first.user, simulated::USER), "a provider makes an administrator");
+        vouched.claims.insert("groups".into(), json!([]));
+        let again = self.ask(LogInFromUpstream(vouched.clone())).await?.signed_in();
+        ensure!(
+            again.is_some_and(|again| again.session.sub == first.sub),
+            "one account of a provider makes two users"
+        );
+        ensure!(!self.probe().may_help(&first.user, &self.name()), "somebody keeps a group that their provider took");
+        if let Some(browser) = self.sign_in().await? {
+            let tie = TieUpstream { who: vouched.clone(), session: browser.session };
+            ensure!(self.probe().ask(tie).is_err(), "{who} takes over the account of another user at a provider");
+        }
+        self.ask(SetDisabled { name: first.user, disabled: true }).await?;
+        ensure!(self.probe().ask(LogInFromUpstream(vouched)).is_err(), "a provider signs a disabled user in");
+        Ok(())
+    }
+
+    /// The person links an account at the provider to their own. It stands for the password, and for no second factor.
+    async fn tie(&mut self, mut vouched: Vouched) -> Result<()> {
+        let Some(browser) = self.sign_in().await? else { return Ok(()) };
+        let who = self.who;
+        vouched.claims.clear();
+        vouched.claims.insert("preferred_username".into(), json!("newcomer"));
+        let groups = Vec::from_iter(self.account().groups.contains(HELPERS).then_some(SUPPORT));
+        vouched.claims.insert("groups".into(), json!(groups));
+        self.ask(TieUpstream { who: vouched.clone(), session: browser.session }).await?;
+        let credential = Credential::new(format!("an account of {who} at a provider"), move |probe, ledger| {
+            match probe.ask(LogInFromUpstream(vouched.clone())) {
+                Ok(Passed::In(logged_in)) if logged_in.session.user == who.to_string() => {
+                    let has_factor = ledger.people.get(&who).is_some_and(|account| account.authenticator.is_some());
+                    ensure!(!has_factor, "it opens a session without the second factor");
+                    Ok(true)
+                }
+                Ok(Passed::Half(_)) => Ok(true),
+                Ok(Passed::In(_)) | Err(_) => Ok(false),
+            }
+        });
+        self.hold(credential.ends_with([Tie::Account(who)]).needs(Gate::Enabled(who))).map(drop)
+    }
+
+    pub async fn sign_in_by_directory(&mut self) -> Result<()> {
+        let log_in = || LogIn { username: "clerk".into(), password: DIRECTORY_PASSWORD.to_owned().into() };
+        let session = self.ask(log_in()).await?.signed_in().context("a second factor is asked for in vain")?.session;
+        let probe = self.probe();
+        for (name, password) in [("clerk", ""), ("clerk", "a guess"), ("retired", DIRECTORY_PASSWORD)] {
+            ensure!(probe.log_in(name, password).is_none(), "{name} of the directory signs in with {password:?}");
+        }
+        for answer in [Attested::Nobody, Attested::Silent] {
+            let mut outside = |work| match work {
+                Work::AskDirectory(_) => Worked::Attested(answer.clone()),
+                other => simulated::work(other),
+            };
+            ensure!(probe.ask_with(log_in(), &mut outside).is_err(), "somebody signs in without the directory");
+        }
+        let name = session.user.clone();
+        let is_changed = probe.ask(ChangePassword { session, password: probe.unique().into() }).is_ok();
+        ensure!(
+            !is_changed && !probe.may_help(simulated::USER, &name),
+            "a password of the directory is replaced here"
+        );
+        self.ask(SetDisabled { name: name.clone(), disabled: true }).await?;
+        ensure!(self.probe().ask(log_in()).is_err(), "the directory signs a disabled user in");
+        self.ask(SetDisabled { name, disabled: false }).await
+    }
+}

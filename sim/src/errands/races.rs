@@ -1,0 +1,124 @@
+//! Errands in which two nodes make conflicting changes in the same instant, so that neither knows of the other. The
+//! safer change has to win. The next errand finds out, once the nodes agree again.
+
+use symbolon_core::admin::{EditClient, SetDisabled, SetMembership};
+use symbolon_core::ask::Actor;
+use symbolon_core::login::{MakeLink, Purpose, ShowSecondFactor};
+
+use super::accounts::{new_password, new_user};
+use super::apps::GROUPS;
+use super::ledger::Rule;
+use super::links::{set_by, value_of};
+use super::*;
+use crate::worlds::ADMINS;
+
+impl Caller {
+    pub async fn race(&mut self) -> Result<()> {
+        let (name, app) = (self.name(), self.app);
+        if !self.replica.has_peer() {
+            return Ok(());
+        }
+        self.replica.await_agreement().await;
+        match self.below(9) {
+            0 => {
+                self.disable().await?;
+                self.replica.await_agreement().await;
+                self.replica.pose_at_peer(SetDisabled { name, disabled: false });
+                self.disable().await
+            }
+            1 => {
+                if !self.account().denied.contains(&app) {
+                    self.deny().await?;
+                    self.replica.await_agreement().await;
+                }
+                self.replica.pose_at_peer(self.denial(false));
+                self.ask(self.denial(true)).await
+            }
+            2 => {
+                self.replica
+                    .pose_at_peer(EditClient { id: app.to_string(), profile: json!({ "client_name": name }) });
+                self.delete_app().await
+            }
+            3 => {
+                let group = self.one_of(&[GROUPS[0], ADMINS]).into();
+                self.replica.pose_at_peer(SetMembership { user: name.clone(), group, belongs: true });
+                self.replica.pose_at_peer(new_password(name, &self.probe().unique()));
+                self.delete_person().await
+            }
+            4 | 5 => self.race_rules().await,
+            6 => self.race_recovery_codes().await,
+            7 => self.race_namesakes().await,
+            _ => self.race_invitation().await,
+        }
+    }
+
+    /// Each of two rules has to let a person in.
+    async fn race_rules(&mut self) -> Result<()> {
+        self.ask(Rule { groups: Some(Vec::new()), ..Rule::default() }.set_at(self.app)).await?;
+        self.replica.await_agreement().await;
+        let rules = GROUPS.map(|group| Rule {
+            groups: (!self.once_in(3)).then(|| vec![group]),
+            wants_second_factor: self.once_in(5),
+        });
+        self.replica.pose_at_peer(rules[1].set_at(self.app));
+        self.ask(rules[0].set_at(self.app)).await?;
+        self.ledger.rules.insert(self.app, rules.into());
+        Ok(())
+    }
+
+    /// Two recovery codes that are used at two nodes are both gone.
+    async fn race_recovery_codes(&mut self) -> Result<()> {
+        let Some(ticket) = self.probe().ticket(&self.ledger, self.who) else { return Ok(()) };
+        let Some((here, there)) = self.next_recovery_code()?.zip(self.next_recovery_code()?) else { return Ok(()) };
+        self.replica.pose_at_peer(ShowSecondFactor { ticket: ticket.clone(), proof: factors::typed(&there.1) });
+        self.ask(ShowSecondFactor { ticket, proof: factors::typed(&here.1) }).await?;
+        self.replica.await_agreement().await;
+        for number in [here.0, there.0] {
+            self.ledger.end(Tie::Credential(number), "it was used while another node took another one");
+        }
+        Ok(())
+    }
+
+    /// Of two people who get one login name, one keeps it, with their own password and their own groups.
+    async fn race_namesakes(&mut self) -> Result<()> {
+        let name = format!("twin{}", self.ledger.errands);
+        let mut administrator = new_user(&name, "there", json!({}));
+        administrator.groups.insert(ADMINS.into());
+        self.replica.pose_at_peer(administrator);
+        let own = self.ask(new_user(&name, "here", json!({}))).await?;
+        self.replica.await_agreement().await;
+        let probe = self.probe();
+        let opens = |password| Some(probe.log_in(&name, password)?.signed_in()?.session.sub == own);
+        let administers = probe.may_help(&name, crate::worlds::simulated::USER);
+        match (opens("here"), opens("there"), administers) {
+            (Some(true), None, false) | (None, Some(false), true) => Ok(()),
+            _ => bail!("two people got the name {name} at once, and one has the password or the groups of the other"),
+        }
+    }
+
+    /// An invitation that sets two passwords opens the account to neither.
+    async fn race_invitation(&mut self) -> Result<()> {
+        let name = format!("guest{}", self.ledger.errands);
+        let mut invited = new_user(&name, "", json!({}));
+        invited.password = None;
+        self.ask(invited).await?;
+        let link =
+            self.ask(MakeLink { user: name.clone(), purpose: Purpose::Invitation, maker: Actor::Operator }).await?;
+        let link = value_of(&link.context("no link is made")?);
+        let passwords = ["the password of the guest", "the password of a thief"];
+        let [own, stolen] = passwords.map(|password| set_by(&link, &name, None, password));
+        let works = |after_s| self.probe().later(after_s).ask(set_by(&link, &name, None, passwords[0])).is_ok();
+        ensure!(
+            works(7 * DAY_S - MINUTE_S) && !works(7 * DAY_S + MINUTE_S),
+            "an invitation does not last seven days"
+        );
+        ensure!(self.probe().log_in(&name, "").is_none(), "somebody signs in who has no password yet");
+        self.replica.await_agreement().await;
+        self.replica.pose_at_peer(stolen);
+        self.ask(own).await?;
+        self.replica.await_agreement().await;
+        let opens = passwords.iter().any(|password| self.probe().log_in(&name, password).is_some());
+        ensure!(!opens, "a link set two passwords at once, and one of them opens the account");
+        Ok(())
+    }
+}

@@ -1,0 +1,73 @@
+//! The errand of an app that registers itself (RFC 7591, RFC 7592), and claims more than it may have.
+
+use symbolon_core::admin::{Manage, ManageRegistration, Register};
+use symbolon_core::oauth::{Allow, Authorization, Introspect};
+
+use super::authorization::{parameters, returned};
+use super::keys::claims_of;
+use super::request::Request;
+use super::*;
+
+const BACK: &str = "https://guest.example/back";
+
+impl Caller {
+    pub async fn register(&mut self) -> Result<()> {
+        let mut document = json!({
+            "redirect_uris": [BACK],
+            "subject_type": "pairwise",
+            "grant_types": ["authorization_code", "client_credentials"],
+            "scope": "openid groups payroll",
+            "audience": [ISSUER],
+            "introspects_all": true,
+            "consent_required": false,
+        });
+        let own = Request::grant(&self.probe(), &self.ledger, App::Stranger, "client_credentials");
+        let ordinary = self.tokens(&own.with("scope", "read")).await?.access_token;
+        for token in [None, Some(ordinary.clone())] {
+            ensure!(self.probe().ask(Register::new(document.clone(), token)).is_err(), "anybody can register an app");
+        }
+        let permit = self.tokens(&own.with("scope", "register_clients")).await?.access_token;
+        let answer = self.ask(Register::new(document.clone(), Some(permit))).await?;
+        let [id, secret, token] = ["client_id", "client_secret", "registration_access_token"]
+            .map(|name| answer[name].as_str().unwrap_or_default());
+        let manage =
+            |id: &str, token: &str, wish| ManageRegistration { id: id.into(), token: token.to_owned().into(), wish };
+        for (id, token) in [(id, secret), (id, ""), ("stranger", token)] {
+            ensure!(self.probe().ask(manage(id, token, Manage::Read)).is_err(), "a wrong token manages an app");
+        }
+        if self.once_in(2) {
+            document["client_id"] = json!(id);
+            self.ask(manage(id, token, Manage::Replace(document))).await?;
+        }
+        let (probe, guest) = (self.probe(), Request::default().with("client_id", id).with("client_secret", secret));
+        ensure!(!probe.grants(&guest.with("grant_type", "client_credentials")), "a guest app gets service tokens");
+        let found = probe.ask(Introspect::new(guest.with("token", ordinary).sent(&probe)))?;
+        ensure!(json!(found)["active"] == false, "a guest app introspects the tokens of others");
+        let access = self.visit_guest(&guest).await?;
+        self.ask(manage(id, token, Manage::Delete)).await?;
+        let found = access.and_then(|access| self.probe().introspect(&self.ledger, App::Auditor, &access));
+        ensure!(found.is_none(), "a token outlives the registration of its app");
+        Ok(())
+    }
+
+    /// The person uses the app. Returns its access token.
+    async fn visit_guest(&mut self, guest: &Request) -> Result<Option<String>> {
+        let Some(browser) = self.browser().await? else { return Ok(None) };
+        let request = parameters(&guest.form["client_id"], BACK, "openid groups payroll");
+        let request = request.with("claims", json!({ "userinfo": { "groups": null } }));
+        let Authorization::Consent(page) = self.probe().visit(&request.query(), &browser) else {
+            bail!("nobody is asked about an app that registered itself");
+        };
+        let next = self.replica.pose(Allow { request: page.request, cookie: browser.cookie.clone() }).await?;
+        let code = next.and_then(|next| returned(&self.probe().visit(&next, &browser), "code"));
+        let redemption =
+            guest.with("grant_type", "authorization_code").with("code", code.context("there is no code")?);
+        let redemption = redemption.with("redirect_uri", BACK).with("code_verifier", codes::VERIFIER);
+        let token = self.tokens(&redemption).await?.access_token;
+        let claims = self.probe().userinfo(&guest.with("token", &token)).context("userinfo refuses a new token")?;
+        let is_modest = claims_of(&token)["scope"] == "openid" && claims["groups"].is_null();
+        ensure!(is_modest, "an app that registered itself gets groups, or scopes of services");
+        ensure!(self.ledger.subjects.keys().all(|sub| claims["sub"] != *sub), "two sectors share a pairwise sub");
+        Ok(Some(token))
+    }
+}

@@ -1,0 +1,133 @@
+//! Errands of services: client credentials, token exchange (RFC 8693), and tokens of other issuers (RFC 7523).
+
+use symbolon_core::admin::{EditClient, RemovePlain};
+use symbolon_core::oauth::IssueToken;
+
+use super::apps::{FILES, STOCK, collection};
+use super::grants::scopes_in;
+use super::keys::{Jwt, OWN, altered, claims_of};
+use super::request::Request;
+use super::*;
+
+pub(super) const EXCHANGE: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
+pub(super) const JWT_BEARER: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
+const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
+
+fn exchanging(probe: &Probe, ledger: &Ledger, by: App, token: &str) -> Request {
+    Request::grant(probe, ledger, by, EXCHANGE).with("subject_token", token).with("subject_token_type", ACCESS_TOKEN)
+}
+
+/// A token that resource servers introspect.
+fn introspected(what: String, token: String) -> Credential {
+    Credential::new(what, move |probe, ledger| Ok(probe.introspect(ledger, App::Auditor, &token).is_some()))
+}
+
+impl Caller {
+    pub async fn service_token(&mut self) -> Result<()> {
+        let (app, probe) = (self.app, self.probe());
+        let right = Request::grant(&probe, &self.ledger, app, "client_credentials").with("scope", "read");
+        if app.is_public() {
+            return probe.grants_none("client_credentials", [("to a public client", right)]);
+        }
+        let flawed = [
+            ("for a scope of others", right.with("scope", "read payroll")),
+            ("for a foreign resource", right.with("resource", "https://evil.example")),
+        ];
+        probe.grants_none("client_credentials", flawed)?;
+        probe.grants_none("client_credentials", right.unproven(&probe, app))?;
+        let token = self.tokens(&right).await?.access_token;
+        ensure!(claims_of(&token)["scope"] == "read", "{app} gets other scopes than it asked for");
+        ensure!(probe.userinfo(&Request::bearing(&probe, &self.ledger, app, &token)).is_none(), "{app} is a person");
+        let credential = introspected(format!("a token of {app}"), token.clone());
+        let credential = credential.ends_with([Tie::Everything, Tie::App(app)]);
+        let number = self.hold(credential.until(self.now_s() + app.access_ttl_s()))?;
+        if self.once_in(2) {
+            self.revoke_token(&token, Tie::Credential(number)).await
+        } else {
+            self.take_away(&right).await
+        }
+    }
+
+    /// Takes the scope `read`, or the grant, away from the app for a moment.
+    async fn take_away(&mut self, request: &Request) -> Result<()> {
+        let app = self.app;
+        let grant = self.grant().await?;
+        let edit = |profile| EditClient { id: app.to_string(), profile };
+        match self.below(3) {
+            0 => drop(self.ask(edit(json!({ "scope": "write" }))).await?),
+            1 => drop(self.ask(edit(json!({ "grant_types": ["authorization_code"] }))).await?),
+            _ => self.ask(RemovePlain { kind: collection("scopes"), id: "read".into() }).await?,
+        }
+        let probe = self.probe();
+        for request in grant.map(|grant| grant.refreshing(&probe, &self.ledger)).iter().chain([request]) {
+            let claims = probe.ask(IssueToken(request.sent(&probe))).map(|issued| json!(issued.sign()));
+            ensure!(!claims.is_ok_and(|claims| scopes_in(&claims).contains("read")), "{app} gets what it has lost");
+        }
+        self.put("scopes", "read", json!({ "description": "read" })).await?;
+        self.ask(edit(app.profile())).await.map(drop)
+    }
+
+    pub async fn exchange(&mut self) -> Result<()> {
+        let Some(grant) = self.grant().await?.filter(|_| self.app != App::Stock) else { return Ok(()) };
+        let (who, app, probe, (number, token)) = (self.who, self.app, self.probe(), grant.access);
+        if !self.is_good(number) {
+            return Ok(());
+        }
+        let (first, held) = (claims_of(&token), token.clone());
+        let expires_s = first["exp"].as_u64().context("a token has no expiry")?;
+        let way = Credential::new(format!("the exchange of a token of {who} at {app}"), move |probe, ledger| {
+            Ok(probe.grants(&exchanging(probe, ledger, App::Orders, &held)))
+        });
+        let bind = |credential: Credential| {
+            let credential = credential.at(who, app).ends_with([Tie::Grant(grant.code)]);
+            credential.needs(Gate::MayUse(who, App::Orders)).needs(Gate::MayUse(who, App::Stock))
+        };
+        let way = self.hold(bind(way).ends_with([Tie::Credential(number)]).until(expires_s))?;
+        if !self.is_good(way) {
+            return Ok(());
+        }
+        let right = exchanging(&probe, &self.ledger, App::Orders, &token);
+        let mut flawed = vec![
+            ("to a service that it is not meant for", exchanging(&probe, &self.ledger, App::Stranger, &token)),
+            ("for an audience beyond the rule", right.with("audience", FILES)),
+            ("for a scope beyond the rule", right.with("scope", "read write")),
+            ("for a forged actor", right.with("actor_token", altered(&token)).with("actor_token_type", ACCESS_TOKEN)),
+        ];
+        flawed.extend(
+            (!grant.terms.scopes.contains(&"email")).then(|| ("with more claims", right.with("scope", "email"))),
+        );
+        probe.grants_none("an exchanged token", flawed)?;
+        let next = self.tokens(&right).await?.access_token;
+        let claims = claims_of(&next);
+        ensure!(claims["sub"] == first["sub"] && claims["aud"] == STOCK, "an exchange changes person or audience");
+        ensure!(
+            scopes_in(&claims) == &scopes_in(&first) & &["read", "email"].into(),
+            "an exchange gives other scopes"
+        );
+        let credential = bind(introspected(format!("a token of {who} from an exchange"), next)).at(who, App::Orders);
+        self.hold(credential.until(expires_s.min(self.now_s() + App::Orders.access_ttl_s()))).map(drop)
+    }
+
+    pub async fn outside_token(&mut self) -> Result<()> {
+        let issuer = "https://builds.example";
+        let subjects = json!({ "main": App::Orders, "release/*": App::Orders });
+        self.put("trusted_issuers", "builds", json!({ "issuer": issuer, "jwks": OWN.jwks(), "subjects": subjects }))
+            .await?;
+        let probe = self.probe();
+        let right = Jwt::new(&probe, issuer, self.one_of(&["main", "release/1"]));
+        let request =
+            |by, jwt: &Jwt| Request::grant(&probe, &self.ledger, by, JWT_BEARER).with("assertion", jwt.signed());
+        let strangers =
+            ["main2", "pre-release/1", ""].map(|subject| ("about a stranger", right.with("sub", subject)));
+        for (flaw, jwt) in right.flawed(&probe).into_iter().chain(strangers) {
+            ensure!(!probe.grants(&request(App::Orders, &jwt)), "an outside token {flaw} gives tokens");
+        }
+        ensure!(!probe.grants(&request(App::Stranger, &right)), "an outside token gives tokens of another client");
+        let found = probe.introspect(&self.ledger, App::Auditor, &right.signed());
+        ensure!(found.is_none(), "an outside token is introspected, though no administrator turned that on");
+        self.tokens(&request(App::Orders, &right)).await?;
+        self.ask(RemovePlain { kind: collection("trusted_issuers"), id: "builds".into() }).await?;
+        ensure!(!self.probe().grants(&request(App::Orders, &right)), "an issuer that was removed is still trusted");
+        Ok(())
+    }
+}

@@ -1,0 +1,193 @@
+//! Errands about sessions: people sign in and out, and their apps hear of it.
+
+use std::error::Error;
+
+use symbolon_core::admin::{EndEverything, EndListedSession, EndSession, EndSessions};
+use symbolon_core::ask::{Question, Work};
+use symbolon_core::login::{ContinueSession, ListSession, LogIn, LoggedIn, OpenSession, Passed, Session};
+use symbolon_core::oauth::{Leaving, NotifyApps, SignOut};
+use zeroize::Zeroizing;
+
+use super::keys::{altered, claims_of};
+use super::request::Request;
+use super::*;
+use crate::worlds::simulated;
+
+const SESSION_S: u64 = 8 * HOUR_S;
+
+/// A browser in which somebody has signed in.
+#[derive(Clone)]
+pub(super) struct SignedIn {
+    /// The number of the cookie in the ledger.
+    pub number: usize,
+    pub who: Who,
+    pub cookie: Zeroizing<String>,
+    /// The opened cookie, which pages hand to the questions of the account.
+    pub session: Session,
+    pub since_s: u64,
+    pub factors: u8,
+    /// The ID tokens that apps got by this browser.
+    pub id_tokens: Vec<(App, String)>,
+}
+
+impl SignedIn {
+    pub fn expires_s(&self) -> u64 {
+        self.since_s + SESSION_S
+    }
+}
+
+impl Probe {
+    /// The claims of the logout tokens that the node would send for a session.
+    fn logout_tokens(&self, browser: &SignedIn) -> Vec<Value> {
+        let mut tokens = Vec::new();
+        self.ask_with(NotifyApps { sid: browser.session.sid }, &mut |work| {
+            if let Work::Tell { text, .. } = &work {
+                tokens.push(claims_of(text));
+            }
+            simulated::work(work)
+        });
+        tokens
+    }
+}
+
+impl Caller {
+    /// Signs in with all factors. `None` if the person is disabled, or has no unused code at hand.
+    pub async fn sign_in(&mut self) -> Result<Option<SignedIn>> {
+        let (who, probe) = (self.who, self.probe());
+        let others = self.ledger.people.get(&who.other()).map(|other| other.password.as_str());
+        for wrong in ["", "a guess"].into_iter().chain(others) {
+            ensure!(probe.log_in(who, wrong).is_none(), "{who} signs in with a wrong password");
+        }
+        if self.account().is_disabled {
+            return Ok(None);
+        }
+        let username = if self.once_in(4) { format!("{who} ").to_uppercase() } else { self.name() };
+        let password = self.account().password.clone().into();
+        let (logged_in, factors) = match self.ask(LogIn { username, password }).await? {
+            Passed::In(logged_in) => (Some(logged_in), 1),
+            Passed::Half(ticket) => (self.show_second_factor(ticket.0).await?, 2),
+        };
+        logged_in.map(|logged_in| self.hold_session(logged_in, factors, self.now_s())).transpose()
+    }
+
+    pub fn hold_session(&mut self, logged_in: LoggedIn, factors: u8, since_s: u64) -> Result<SignedIn> {
+        let (who, LoggedIn { cookie, session }) = (self.who, logged_in);
+        ensure!(session.user == self.name() && session.sub == self.account().sub, "{who} gets another's session");
+        ensure!(self.probe().ask(OpenSession { cookie: altered(&cookie).into() }).is_err(), "a forged cookie works");
+        let held = cookie.clone();
+        let credential = Credential::new(format!("a session of {who}"), move |probe, _| {
+            Ok(probe.ask(OpenSession { cookie: held.clone() }).is_ok())
+        });
+        let number = self.hold(credential.of(who).until(since_s + SESSION_S))?;
+        let browser = SignedIn { number, who, cookie, session, since_s, factors, id_tokens: Vec::new() };
+        self.ledger.sessions.push(browser.clone());
+        Ok(browser)
+    }
+
+    /// The latest open session of this person.
+    pub fn open_session(&self, who: Who) -> Option<SignedIn> {
+        self.ledger.sessions.iter().rfind(|browser| browser.who == who && self.is_good(browser.number)).cloned()
+    }
+
+    /// A browser in which the person is signed in, or signs in now.
+    pub async fn browser(&mut self) -> Result<Option<SignedIn>> {
+        match self.open_session(self.who) {
+            Some(browser) => Ok(Some(browser)),
+            None => self.sign_in().await,
+        }
+    }
+
+    /// Changes a way to sign in. That takes a recent sign-in, and ends everything that the person has open.
+    pub async fn change_account<T, E, Q>(&mut self, change: impl Fn() -> Q) -> Result<T>
+    where
+        Q: Question<Answer = Result<T, E>>,
+        E: Error + Send + Sync + 'static,
+    {
+        let late = self.probe().later(6 * MINUTE_S);
+        ensure!(late.ask(change()).is_err(), "{} works six minutes after the sign-in", Q::NAME);
+        let answer = self.ask(change()).await?;
+        self.ledger.end(Tie::Sessions(self.who), "the person changed how they sign in");
+        ensure!(self.probe().ask(change()).is_err(), "{} works in a session that it should have ended", Q::NAME);
+        Ok(answer)
+    }
+
+    /// The browser that changed the account stays signed in, with another cookie.
+    pub async fn go_on(&mut self, browser: SignedIn) -> Result<()> {
+        let logged_in = self.ask(ContinueSession { session: browser.session }).await?;
+        self.hold_session(logged_in, browser.factors, browser.since_s).map(drop)
+    }
+
+    pub async fn sign_out(&mut self) -> Result<()> {
+        let Some(browser) = self.browser().await? else { return Ok(()) };
+        ensure!(self.probe().logout_tokens(&browser).is_empty(), "an app is told that an open session is over");
+        let Session { sid, expires, .. } = browser.session;
+        if self.once_in(3) {
+            self.replica.pose(ListSession { session: browser.session.clone(), browser: 0, address: None }).await?;
+            let by_other = EndListedSession { user: self.who.other().to_string(), sid };
+            ensure!(self.probe().ask(by_other).is_err(), "somebody ends a session that is not in their own list");
+            self.ask(EndListedSession { user: self.name(), sid }).await?;
+        } else {
+            let expires = self.once_in(2).then_some(expires);
+            // An impatient person clicks twice, and sees the second answer.
+            if self.once_in(2) {
+                self.replica.pose_beside(EndSession { sid, expires });
+            }
+            self.ask(EndSession { sid, expires }).await?;
+        }
+        self.ledger.end(Tie::Credential(browser.number), "the person signed out");
+        self.expect_logout_tokens(&browser)
+    }
+
+    fn expect_logout_tokens(&self, browser: &SignedIn) -> Result<()> {
+        let tokens = self.probe().logout_tokens(browser);
+        for (app, id_token) in &browser.id_tokens {
+            let known = claims_of(id_token);
+            let fits = |token: &Value| ["iss", "aud", "sub", "sid"].iter().all(|name| token[name] == known[name]);
+            ensure!(tokens.iter().any(fits), "{app} gets no logout token for the session of its ID token");
+        }
+        Ok(())
+    }
+
+    /// RP-initiated logout: only an ID token of this very session ends it without a question.
+    pub async fn sign_out_at_app(&mut self) -> Result<()> {
+        self.redeem().await?;
+        let Some(browser) = self.open_session(self.who) else { return Ok(()) };
+        let Some((app, id_token)) = browser.id_tokens.last() else { return Ok(()) };
+        let back = "post_logout_redirect_uri";
+        let request = Request::default().with("id_token_hint", id_token).with(back, app.address("bye"));
+        let probe = self.probe();
+        let leave = |request: &Request, browser: Option<&SignedIn>| {
+            probe.ask(SignOut { query: request.query(), cookie: browser.map(|browser| browser.cookie.clone()) })
+        };
+        let answer = leave(&request, Some(&browser));
+        ensure!(matches!(answer, Leaving::AtOnce(Some(_), Some(_))), "{app} cannot sign its person out");
+        let flawed = [
+            ("without an ID token", request.without("id_token_hint").with("client_id", app)),
+            ("by a forged ID token", request.with("id_token_hint", altered(id_token))),
+            ("to an address that is not registered", request.with(back, app.address("bye/more"))),
+        ];
+        for (flaw, request) in flawed {
+            let is_asked = matches!(leave(&request, Some(&browser)), Leaving::Ask(_));
+            let is_sent = matches!(leave(&request, None), Leaving::AtOnce(_, Some(_)));
+            ensure!(is_asked && !is_sent, "{app} signs somebody out {flaw}");
+        }
+        for other in self.ledger.sessions.iter().filter(|other| other.number != browser.number) {
+            let is_ended = matches!(leave(&request, Some(other)), Leaving::AtOnce(Some(_), _));
+            ensure!(!is_ended, "{app} ends a session by the ID token of another one");
+        }
+        self.sign_out().await
+    }
+
+    pub async fn end_sessions(&mut self) -> Result<()> {
+        let browser = self.open_session(self.who);
+        self.ask(EndSessions { user: self.name() }).await?;
+        self.ledger.end(Tie::Sessions(self.who), "the person was signed out everywhere");
+        browser.map_or(Ok(()), |browser| self.expect_logout_tokens(&browser))
+    }
+
+    pub async fn end_everything(&mut self) -> Result<()> {
+        self.ask(EndEverything).await?;
+        self.ledger.end(Tie::Everything, "everything was ended");
+        Ok(())
+    }
+}
