@@ -21,12 +21,12 @@ pub(super) enum Spreading {
     Record(NodeId, u64),
 }
 
-/// A summary of a message with so many cells, revocations and node records. Its items are not known yet.
-fn carried(what: &str, cargo: Cargo, [cells, revocations, records]: [usize; 3]) -> Carried {
-    let parts = [(cells, "cell"), (revocations, "revocation"), (records, "record")].into_iter();
-    let parts = parts.filter(|(count, _)| *count > 0);
-    let parts = parts.map(|(count, one)| format!(" · {count} {one}{}", if count == 1 { "" } else { "s" }));
-    let cargo = if revocations > 0 { Cargo::Changes } else { cargo };
+/// A summary of a message with so many cells, entries and node records. Its items are not known yet.
+fn carried(what: &str, cargo: Cargo, [cells, entries, records]: [usize; 3]) -> Carried {
+    let parts = [(cells, "cell", "cells"), (entries, "entry", "entries"), (records, "record", "records")].into_iter();
+    let parts = parts.filter(|(count, ..)| *count > 0);
+    let parts = parts.map(|(count, one, many)| format!(" · {count} {}", if count == 1 { one } else { many }));
+    let cargo = if entries > 0 { Cargo::Changes } else { cargo };
     Carried { what: [what.to_owned()].into_iter().chain(parts).collect(), cargo, items: Vec::new() }
 }
 
@@ -83,7 +83,7 @@ impl Opener {
 
 fn read(message: &Message) -> (Carried, Vec<Spreading>) {
     let cells = message.part.as_ref().map_or(0, |part| part.cells.len());
-    let (revocations, records) = (message.arrivals.len(), message.records.len());
+    let (entries, records) = (message.arrivals.len(), message.records.len());
     let asks = message.want.is_some() || message.resync || !message.buckets.is_empty() || message.epochs.is_some();
     let (what, cargo) = match &message.part {
         // It carries the whole state of its sender.
@@ -93,7 +93,7 @@ fn read(message: &Message) -> (Carried, Vec<Spreading>) {
         // It tells that its sender is alive, and what the sender holds.
         None => ("beat", if records > 0 { Cargo::Question } else { Cargo::Beat }),
     };
-    let carried = carried(what, cargo, [cells, revocations, records]);
+    let carried = carried(what, cargo, [cells, entries, records]);
     let ops = message.part.iter().flat_map(ops).map(Spreading::Op);
     let entries = message.arrivals.iter().flat_map(|entry| entries(EntryId::new(entry.kind, entry.id), &entry.value));
     let records = message.records.iter().filter_map(|(raw, signature)| {

@@ -37,7 +37,7 @@ struct Node {
     /// Its last step, and the time until which its writes are attributed to that step.
     lately: Option<(Place, u64)>,
     view: Option<Arc<View>>,
-    lives: usize,
+    incarnations: usize,
     /// The number of its signing keys that were seen.
     keys: usize,
     /// For each item, the messages that brought it: one of each sender, the latest at the end.
@@ -113,10 +113,19 @@ impl Recorder {
         self.book.entry(node, Kind::Step { title, fault, asked }, about);
     }
 
-    /// Records that a caller got what they asked for, unless the result of the step has an entry already. The plan may wait for the answer.
-    pub fn went_well(&mut self, node: usize, is_awaited: bool) {
-        let step = if is_awaited { self.asked } else { self.step.or(self.asked_lately(node)) };
-        let Some(step) = step else { return };
+    /// The last step that was asked of a node.
+    pub fn last_asked(&self) -> Option<Place> {
+        self.asked
+    }
+
+    /// The answer to this step has come. Results that are recorded now belong to it.
+    pub fn resume(&mut self, step: Option<Place>) {
+        self.step = step;
+    }
+
+    /// Records that a caller got what they asked for, unless the result of the step has an entry already.
+    pub fn went_well(&mut self, node: usize) {
+        let Some(step) = self.step else { return };
         let is_result = |entry: &Entry| match &entry.kind {
             Kind::Changed { step: of, .. } | Kind::Answer { step: of, .. } => *of == Some(step),
             _ => false,
@@ -137,8 +146,8 @@ impl Recorder {
     pub fn up(&mut self, node: usize, view: &Arc<View>, kept: bool) {
         let identity = &view.identity;
         let id = ReplicaId { node: identity.node, incarnation: identity.incarnation };
-        self.nodes[node].lives += 1;
-        let name = match self.nodes[node].lives {
+        self.nodes[node].incarnations += 1;
+        let name = match self.nodes[node].incarnations {
             1 => self.book.history.node(node).to_owned(),
             incarnation => format!("{}/incarnation {incarnation}", self.book.history.node(node)),
         };

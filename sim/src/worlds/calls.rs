@@ -210,16 +210,6 @@ impl Requests {
 }
 
 impl Heard {
-    /// Whether the history has no other entry from which the success of the call can be seen.
-    pub fn is_all(&self) -> bool {
-        match self {
-            Heard::Session(_) | Heard::Code(_) | Heard::Tokens { .. } | Heard::Device(_) | Heard::Link(_) => true,
-            Heard::Client(_) | Heard::Secret(_) | Heard::Token(_) | Heard::Codes(_) => false,
-            Heard::Errand(_) => true,
-            Heard::Active(_) | Heard::Done => false,
-        }
-    }
-
     /// In a few words, for people.
     pub fn words(&self) -> String {
         match self {

@@ -12,8 +12,8 @@ const BEGINNING: &[&str] = &["starting", "no_signing_key", "no_wrapping_key", "c
 
 /// The way of changes and records in [`Kind::Merged`].
 pub(super) const CHANGES: u8 = 0;
-/// The way of revocations.
-pub(super) const REVOCATIONS: u8 = 1;
+/// The way of expiring entries, such as revocations.
+pub(super) const ENTRIES: u8 = 1;
 
 impl Recorder {
     pub fn fact(&mut self, node: usize, fact: &Fact) {
@@ -35,8 +35,8 @@ impl Recorder {
                 plain(format!("a delta of {from} broke off after {parts} {unit}"))
             }
             Fact::Learned { from, entries } => {
-                let what = format!("learn {entries} {}", plural(*entries, "revocation", "revocations"));
-                return self.merged(node, *from, what, (false, REVOCATIONS));
+                let what = format!("learn {entries} {}", plural(*entries, "entry", "entries"));
+                return self.merged(node, *from, what, (false, ENTRIES));
             }
             Fact::Rejected { from, reason } => {
                 self.refuse_arriving(reason.name());

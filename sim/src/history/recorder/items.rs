@@ -153,6 +153,13 @@ impl Recorder {
         let kind = match id.kind {
             EntryKind::TOKEN => "token",
             EntryKind::SESSION => "session",
+            EntryKind::REDEMPTION => return self.names.subject("a redeemed code"),
+            EntryKind::ROTATION => return self.names.subject("a used refresh token"),
+            EntryKind::USER_CODE => return self.names.subject("a device code"),
+            EntryKind::SESSION_CLIENTS => return self.names.subject("the apps of a session"),
+            EntryKind::PUSHED => return self.names.subject("a pushed request"),
+            EntryKind::USED_FACTOR => return self.names.subject("a used factor"),
+            EntryKind::LISTED => return self.names.subject("a list of sessions"),
             _ if id == Subject::Everybody.entry() => return self.names.subject("everybody"),
             _ => {
                 let ends = |known: &str| match known.strip_prefix("users/") {

@@ -1,7 +1,7 @@
 //! Plays the acts of a plan one after the other: it decides when each one begins, and notices when it has ended. It
 //! carries out none of them itself.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use symbolon_core::state::View;
@@ -18,7 +18,7 @@ const PATIENCE_MS: u64 = 30_000;
 
 #[derive(Default)]
 pub struct Script {
-    next: usize,
+    pub next: usize,
     /// What the act that is under way waits for, and since when.
     awaits: Option<(Awaits, u64)>,
     /// Calls of the step that is under way.
@@ -31,7 +31,21 @@ pub struct Script {
     refusal: Option<String>,
     /// When the act that is under way began.
     began_ms: Option<u64>,
-    pub done: Vec<Done>,
+    done: Vec<Done>,
+    /// The reasons why steps with `at` were refused, by their places. Nobody waits for these, so they fail no run.
+    pub refused_unawaited: BTreeMap<usize, String>,
+}
+
+impl Script {
+    /// The results of all acts that were reached.
+    pub fn take_results(&mut self) -> Vec<Done> {
+        for done in &mut self.done {
+            if let (Ok(saw), Some(why)) = (&mut done.saw, self.refused_unawaited.get(&done.act)) {
+                *saw = format!("refused, and nobody waited: {why}");
+            }
+        }
+        std::mem::take(&mut self.done)
+    }
 }
 
 enum Awaits {
@@ -111,6 +125,10 @@ fn ended(stage: &mut dyn Stage, act: &Act) {
 fn done(stage: &mut dyn Stage, saw: Result<String, String>) {
     let ended_ms = stage.at_ms();
     let script = &mut stage.run_mut().script;
+    // An act that has failed ends afterwards, too.
+    if script.done.last().is_some_and(|last| last.act == script.next) {
+        return;
+    }
     let began_ms = script.began_ms.take().unwrap_or(ended_ms);
     script.done.push(Done { act: script.next, began_ms, ended_ms, saw });
 }

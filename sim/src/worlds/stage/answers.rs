@@ -21,6 +21,9 @@ use crate::worlds::calls::{Call, Heard, Learn};
 pub struct Open {
     pub node: usize,
     pub verb: Verb,
+    /// The place of its step among the acts of the plan, and in the history.
+    act: usize,
+    step: Option<usize>,
     call: Call,
     learn: Option<Learn>,
     asked_ms: u64,
@@ -34,7 +37,7 @@ pub struct Open {
 }
 
 impl Open {
-    pub fn of(stage: &dyn Stage, node: usize, verb: &Verb, (call, learn): (Call, Learn)) -> Open {
+    pub fn of(stage: &mut dyn Stage, node: usize, verb: &Verb, (call, learn): (Call, Learn)) -> Open {
         let token = match verb {
             Verb::Introspect(introspect) => introspected(stage, introspect),
             _ => None,
@@ -43,6 +46,8 @@ impl Open {
         Open {
             node,
             verb: verb.clone(),
+            act: stage.run().script.next,
+            step: stage.recorder().and_then(|recorder| recorder.last_asked()),
             call,
             learn: Some(learn),
             asked_ms: stage.at_ms(),
@@ -75,11 +80,10 @@ pub fn begin(stage: &mut dyn Stage, open: Open) -> u64 {
 pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>) {
     let is_scripts = acts::answered(stage, number);
     let Some(mut open) = stage.run_mut().open.remove(&number) else { return };
+    stage.tell(|recorder| recorder.resume(open.step));
+    let went_well = heard.is_ok();
     match &heard {
         Ok(heard) => {
-            if heard.is_all() || matches!(open.verb, Verb::OpenLink(_)) {
-                stage.tell(|recorder| recorder.went_well(open.node, is_scripts));
-            }
             if let Call::PasswordLink(PasswordLinkCall::Use { link, .. }) = &open.call
                 && stage.run_mut().names.was_used(link, open.node)
             {
@@ -90,7 +94,10 @@ pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>
             learn.into_iter().for_each(|learn| learn(&mut stage.run_mut().names, heard));
         }
         Err(why) if is_scripts => stage.refuse(why),
-        Err(why) => stage.tell(|recorder| recorder.in_vain(why)),
+        Err(why) => {
+            stage.tell(|recorder| recorder.in_vain(why));
+            stage.run_mut().script.refused_unawaited.insert(open.act, why.clone());
+        }
     }
     match (&open.verb, heard) {
         (Verb::Token(token), Ok(Heard::Token(value))) => issued(stage, open.node, &token.token, value),
@@ -102,6 +109,9 @@ pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>
             judged(stage, &open, &introspect.token, active);
         }
         _ => {}
+    }
+    if went_well {
+        stage.tell(|recorder| recorder.went_well(open.node));
     }
 }
 

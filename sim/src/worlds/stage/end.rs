@@ -64,7 +64,7 @@ pub fn verdict(run: &mut Run, (converged_ms, failure): (Option<u64>, Option<Fail
         }
         Box::new(recorder.finish())
     });
-    let acts = std::mem::take(&mut run.script.done);
+    let acts = run.script.take_results();
     Verdict { failure, trace, counts: run.counts, converged_ms, acts, coverage: run.coverage, history }
 }
 
