@@ -5,7 +5,7 @@ use symbolon_engine::shrink::Bound;
 use symbolon_engine::{Bug, Build, How};
 
 use crate::coverage::Situation;
-use crate::mutants::MEMBERS;
+use crate::mutants::CATALOGUE;
 use crate::plan::{Plan, draw, draw_busy, draw_everyday};
 use crate::worlds::quick::{self, Planted};
 use crate::worlds::whole;
@@ -57,7 +57,7 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn bugs(&self) -> Vec<Bug> {
-        MEMBERS.iter().map(|member| Bug { name: member.name, does: member.does }).collect()
+        CATALOGUE.iter().map(|member| Bug { name: member.name, does: member.does }).collect()
     }
 
     fn bug(&self) -> Option<&str> {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use symbolon_sim::plan::Plan;
 use symbolon_sim::worlds::live::cluster::Misconfigured;
-use symbolon_sim::worlds::live::{Live, Outcome, Ports, Progress, cannot};
+use symbolon_sim::worlds::live::{ActOutcome, Live, Ports, Progress, cannot};
 
 /// No plan here may take longer, however busy the machine is.
 const BOUND: Duration = Duration::from_secs(90);
@@ -27,7 +27,7 @@ fn plan(text: &str) -> Plan {
 }
 
 /// Runs the plan to its end, and returns what came of each act and of the end.
-async fn run(text: &str) -> Vec<Outcome> {
+async fn run(text: &str) -> Vec<ActOutcome> {
     let run = async {
         let plan = plan(text);
         assert_eq!(cannot(&plan), None);
@@ -48,7 +48,7 @@ async fn run(text: &str) -> Vec<Outcome> {
 }
 
 /// Runs a plan in which everything holds.
-async fn holds(text: &str) -> Vec<Outcome> {
+async fn holds(text: &str) -> Vec<ActOutcome> {
     let outcomes = run(text).await;
     let failed: Vec<_> = outcomes.iter().filter(|outcome| outcome.saw.is_err()).collect();
     assert!(failed.is_empty(), "{failed:#?}");

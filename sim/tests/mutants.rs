@@ -7,7 +7,8 @@ use std::time::Duration;
 use symbolon_engine::World as _;
 use symbolon_engine::fleet::named;
 use symbolon_engine::shrink::{Bound, Limit};
-use symbolon_sim::mutants::{Catch, MEMBERS, Member, Shown, hunt};
+use symbolon_sim::hunt::{Catch, hunt};
+use symbolon_sim::mutants::{CATALOGUE, CatalogueEntry, Noticed};
 use symbolon_sim::plan::{Plan, draw};
 use symbolon_sim::simulation::World;
 use symbolon_sim::worlds::quick::{Planted, run, run_planted};
@@ -21,23 +22,23 @@ const BUDGET: Duration = Duration::from_secs(60);
 const SHORT: Bound = Bound { runs: 16, time: Duration::from_secs(120) };
 
 /// The runs that notice one of the bugs that random seeds find, and all bugs that have a plan of their own.
-fn one_and_the_rare() -> impl Iterator<Item = (&'static Member, Catch)> {
-    let is_wanted = |member: &&Member| member.name == "order-of-arrival" || is_rare(member);
-    MEMBERS.iter().filter(is_wanted).map(|member| {
+fn one_and_the_rare() -> impl Iterator<Item = (&'static CatalogueEntry, Catch)> {
+    let is_wanted = |member: &&CatalogueEntry| member.name == "order-of-arrival" || is_rare(member);
+    CATALOGUE.iter().filter(is_wanted).map(|member| {
         let catch = hunt(member, None, BUDGET).catch;
         (member, catch.unwrap_or_else(|| panic!("{} is not caught", member.name)))
     })
 }
 
-fn is_rare(member: &Member) -> bool {
-    matches!(member.shown, Shown::ByPlan(_))
+fn is_rare(member: &CatalogueEntry) -> bool {
+    matches!(member.shown, Noticed::ByPlan(_))
 }
 
 #[test]
 fn every_planted_bug_is_caught() {
     std::panic::set_hook(Box::new(|_| {}));
     let (mut missed, mut obscure) = (Vec::new(), Vec::new());
-    for member in MEMBERS {
+    for member in CATALOGUE {
         let hunt = hunt(member, None, BUDGET);
         let check = hunt.catch.as_ref().map(|catch| catch.failure.check);
         println!("{:<26} {check:?} after {} runs, {:?}", member.name, hunt.runs, hunt.spent);
@@ -66,10 +67,10 @@ fn is_plain(sentence: &str) -> bool {
 
 #[test]
 fn every_bug_has_its_own_name_and_a_description() {
-    let mut names: Vec<_> = MEMBERS.iter().map(|member| member.name).collect();
+    let mut names: Vec<_> = CATALOGUE.iter().map(|member| member.name).collect();
     names.sort_unstable();
     assert!(names.windows(2).all(|pair| pair[0] != pair[1]));
-    for member in MEMBERS {
+    for member in CATALOGUE {
         assert_eq!(member.name.parse(), Ok(member.planted));
         assert!(member.does.ends_with('.') && !member.source.is_empty(), "{}", member.name);
     }
@@ -112,10 +113,10 @@ fn a_shrunk_plan_shows_the_same_bug_and_nothing_else() {
 
 #[test]
 fn few_bugs_need_a_plan_and_it_is_the_one_on_disk() {
-    let rare: Vec<_> = MEMBERS.iter().filter(|member| is_rare(member)).collect();
-    assert!(!rare.is_empty() && rare.len() * 8 <= MEMBERS.len(), "{} of {}", rare.len(), MEMBERS.len());
+    let rare: Vec<_> = CATALOGUE.iter().filter(|member| is_rare(member)).collect();
+    assert!(!rare.is_empty() && rare.len() * 8 <= CATALOGUE.len(), "{} of {}", rare.len(), CATALOGUE.len());
     for member in rare {
-        let Shown::ByPlan(directed) = member.shown else { continue };
+        let Noticed::ByPlan(directed) = member.shown else { continue };
         let text = std::fs::read_to_string(format!("{ROOT}/{}", directed.file)).expect("the file is there");
         let read = Plan::parse(directed.file, &text).expect("the text is a plan");
         assert_eq!(read, directed.plan(), "{}: this build has an older one", directed.file);
@@ -125,7 +126,7 @@ fn few_bugs_need_a_plan_and_it_is_the_one_on_disk() {
 #[test]
 fn a_forgotten_caller_is_noticed_in_the_whole_world() {
     let member =
-        MEMBERS.iter().find(|member| member.name == "caller-forgotten").expect("the bug is in the catalogue");
+        CATALOGUE.iter().find(|member| member.name == "caller-forgotten").expect("the bug is in the catalogue");
     let failure = whole::run_planted(&World::Whole.with(None).draw(0), Some(member.planted)).verdict.failure;
     assert_eq!(failure.map(|failure| failure.check), Some("answers"));
 }
@@ -139,7 +140,7 @@ fn accepted_lies_are_noticed_in_the_whole_world() {
         ("clone-goes-on", "cloned-node", "lies"),
     ];
     for (bug, scenario, check) in told {
-        let member = MEMBERS.iter().find(|member| member.name == bug).expect("the bug is in the catalogue");
+        let member = CATALOGUE.iter().find(|member| member.name == bug).expect("the bug is in the catalogue");
         let text = std::fs::read_to_string(format!("{ROOT}/scenarios/{scenario}.toml")).expect("the file is there");
         let plan = Plan::parse(scenario, &text).expect("the text is a plan");
         let failure = whole::run_planted(&plan, Some(member.planted)).verdict.failure;

@@ -24,7 +24,7 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 
 use super::bare_flow;
-use crate::cli::Ended;
+use symbolon_engine::cli::Ended;
 
 /// The options of the bare handlers.
 #[derive(Args)]
@@ -37,14 +37,14 @@ pub struct Bare {
     flows: Option<PathBuf>,
 }
 
-pub(super) struct Keys {
+pub(super) struct BareKeys {
     pair: EcdsaKeyPair,
     public: ParsedPublicKey,
     random: SystemRandom,
     header: String,
 }
 
-impl Keys {
+impl BareKeys {
     pub(super) fn sign(&self, message: &[u8]) -> Option<Signature> {
         self.pair.sign(&self.random, message).ok()
     }
@@ -87,7 +87,7 @@ pub fn bare(arguments: &Bare) -> Result<Ended> {
         let public = ParsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, pair.public_key().as_ref())?;
         let header = URL_SAFE_NO_PAD
             .encode(r#"{"alg":"ES256","kid":"-x0bare0x-x0bare0x-x0bare0x-x0bare0x-x0bare0x-","typ":"at+jwt"}"#);
-        let keys = Keys { pair, public, random: SystemRandom::new(), header };
+        let keys = BareKeys { pair, public, random: SystemRandom::new(), header };
         let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, arguments.port)).await?;
         if let Some(dir) = &arguments.flows {
             bare_flow::serve(keys, listener, dir).await?;
@@ -105,7 +105,7 @@ pub fn bare(arguments: &Bare) -> Result<Ended> {
 }
 
 async fn token(
-    State(keys): State<Arc<Keys>>,
+    State(keys): State<Arc<BareKeys>>,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<impl IntoResponse, StatusCode> {
@@ -120,7 +120,7 @@ async fn token(
 }
 
 async fn introspect(
-    State(keys): State<Arc<Keys>>,
+    State(keys): State<Arc<BareKeys>>,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<impl IntoResponse, StatusCode> {
@@ -141,7 +141,7 @@ pub(super) fn basic(headers: &HeaderMap) -> Option<String> {
 }
 
 /// A signed token for this client.
-pub(super) fn issue(keys: &Keys, client: &str) -> Option<String> {
+pub(super) fn issue(keys: &BareKeys, client: &str) -> Option<String> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
     let mut jti = [0; 16];
     aws_lc_rs::rand::fill(&mut jti).ok()?;
@@ -164,7 +164,7 @@ pub(super) fn issue(keys: &Keys, client: &str) -> Option<String> {
     Some(token)
 }
 
-fn verify(keys: &Keys, token: &str) -> Option<serde_json::Value> {
+fn verify(keys: &BareKeys, token: &str) -> Option<serde_json::Value> {
     let (signed, signature) = token.rsplit_once('.')?;
     let signature = URL_SAFE_NO_PAD.decode(signature).ok()?;
     keys.public.verify_sig(signed.as_bytes(), &signature).ok()?;

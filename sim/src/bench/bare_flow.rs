@@ -24,10 +24,10 @@ use tokio::sync::oneshot;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::bare::{Keys, basic, issue};
+use super::bare::{BareKeys, basic, issue};
 
 struct Flow {
-    keys: Keys,
+    keys: BareKeys,
     sealing: LessSafeKey,
     redeemed: mpsc::Sender<Redeemed>,
 }
@@ -49,7 +49,7 @@ struct TokenRequest {
 }
 
 #[derive(Serialize)]
-struct TokenReply {
+struct FlowReply {
     access_token: String,
     id_token: String,
     refresh_token: Option<String>,
@@ -65,7 +65,7 @@ struct OverTls {
 }
 
 /// Serves the handlers until the process ends, with the certificate of the node in this directory.
-pub(super) async fn serve(keys: Keys, listener: TcpListener, dir: &Path) -> Result<()> {
+pub(super) async fn serve(keys: BareKeys, listener: TcpListener, dir: &Path) -> Result<()> {
     let mut key = [0; 32];
     aws_lc_rs::rand::fill(&mut key)?;
     let sealing = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key)?);
@@ -152,7 +152,7 @@ async fn token(
     let granted = || {
         let [access_token, id_token] = [issue(&flow.keys, &client)?, issue(&flow.keys, &client)?];
         let person = flow.hide(&person)?;
-        Some(TokenReply { access_token, id_token, refresh_token, person, token_type: "Bearer", expires_in: 600 })
+        Some(FlowReply { access_token, id_token, refresh_token, person, token_type: "Bearer", expires_in: 600 })
     };
     let reply = granted().ok_or(StatusCode::INTERNAL_SERVER_ERROR)?;
     Ok(([(header::CACHE_CONTROL, "no-store")], axum::Json(reply)))

@@ -23,7 +23,7 @@ use crate::worlds::{Heard, redemption, refreshing};
 const PEOPLE: usize = 16;
 
 /// A server, and the people who use an app there.
-struct Side {
+struct FlowServer {
     pid: u32,
     people: Vec<Person>,
 }
@@ -38,7 +38,7 @@ struct Person {
 
 /// How often something was done, and the processor time that the server needed for it.
 #[derive(Default)]
-struct Sum {
+struct FlowCost {
     count: usize,
     cpu: Duration,
 }
@@ -48,15 +48,16 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
     let mut cluster = Cluster::lay_out(&Layout::of(1)).await?;
     cluster.start().await?;
     let node = cluster.nodes().first().context("one node")?;
-    let mut ours = Side { pid: node.pid().await?, people: sign_in(&node.api, register(&node.api).await?).await? };
+    let mut ours =
+        FlowServer { pid: node.pid().await?, people: sign_in(&node.api, register(&node.api).await?).await? };
     let dir = cluster.dir().to_str().context("the directory has a plain name")?;
     let (process, port) = launch_bare(&["--flows", dir], None, &cluster.dir().join("bare.log")).await?;
     let trust = Trust::pinned(CertificateDer::from_pem_file(cluster.ca_file().context("there is TLS")?)?)?;
     let mut bare =
-        Side { pid: process.pid(), people: sign_in(&Api::new(loopback(port, trust)), bare_client()).await? };
+        FlowServer { pid: process.pid(), people: sign_in(&Api::new(loopback(port, trust)), bare_client()).await? };
     let mut figures = Vec::new();
     for (name, is_refresh, goal) in [("code_flow", false, Some(Wanted::AtMost(1.6))), ("refresh", true, None)] {
-        let (mut our_sum, mut bare_sum) = (Sum::default(), Sum::default());
+        let (mut our_sum, mut bare_sum) = (FlowCost::default(), FlowCost::default());
         for turn in 0..pace.slices * 2 {
             let (side, sum) =
                 if turn % 4 == 0 || turn % 4 == 3 { (&mut bare, &mut bare_sum) } else { (&mut ours, &mut our_sum) };
@@ -75,7 +76,7 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
 async fn register(api: &Api) -> Result<Client> {
     let admin = api.login(USER, PASSWORD).await?;
     for number in 0..PEOPLE {
-        api.add_user(&admin, &name(number), (Some(PASSWORD), false)).await?;
+        api.add_user(&admin, &name(number), Some(PASSWORD), false).await?;
     }
     let auth = Auth::ClientSecretBasic;
     api.create(&admin, &CreateClient { client: "bench".into(), auth, app: true, ..CreateClient::default() }).await
@@ -94,9 +95,9 @@ fn name(number: usize) -> String {
     format!("person-{number}")
 }
 
-impl Side {
+impl FlowServer {
     /// Has all people get tokens at the same time, again and again for this long.
-    async fn slice(&mut self, by_refresh: bool, lasts: Duration, sum: &mut Sum) -> Result<()> {
+    async fn slice(&mut self, by_refresh: bool, lasts: Duration, sum: &mut FlowCost) -> Result<()> {
         let cpu = || proc::cpu(self.pid).context("the processor time of the server cannot be read");
         let (before, until) = (cpu()?, Instant::now() + lasts);
         let mut tasks = JoinSet::new();
@@ -145,7 +146,7 @@ impl Person {
     }
 }
 
-impl Sum {
+impl FlowCost {
     fn cpu_us(&self) -> f64 {
         self.cpu.as_micros() as f64 / self.count.max(1) as f64
     }

@@ -9,9 +9,10 @@ use anyhow::{Context, Result, bail};
 
 use super::figure::Figure;
 use super::{Pace, allowed, spread, together};
+use crate::numbers::quantile;
 use crate::plan::verb::{Auth, CreateClient};
-use crate::report::{quantile, remark};
-use crate::worlds::live::api::{Api, Client, Gossip, Session};
+use crate::report::remark;
+use crate::worlds::live::api::{Api, Client, GossipStats, Session};
 use crate::worlds::live::{Cluster, Layout, proc};
 use crate::worlds::{Heard, redemption, refreshing};
 
@@ -24,7 +25,7 @@ const FEW: usize = 2;
 const SETTLES_WITHIN: Duration = Duration::from_secs(120);
 
 /// Somebody who is signed in, and the last refresh token that the app has for them.
-struct Person {
+struct GrantHolder {
     api: Api,
     client: Arc<Client>,
     session: Session,
@@ -42,13 +43,13 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
     let (mut figures, mut open) = (Vec::new(), 0);
     for wanted in pace.grants {
         remark(&format!("{wanted} open grants …"));
-        let before = Gossip::of(&cluster.nodes()[0].api.stats(&admins[0]).await?);
+        let before = GossipStats::of(&cluster.nodes()[0].api.stats(&admins[0]).await?);
         let (begin, added) = (Instant::now(), wanted - open);
         people = together(PEOPLE, people, |person| person.open_grants(added / PEOPLE)).await?;
         let opened_per_s = added as f64 / begin.elapsed().as_secs_f64();
         open = *wanted;
         agreed(&cluster, &admins).await?;
-        let after = Gossip::of(&cluster.nodes()[0].api.stats(&admins[0]).await?);
+        let after = GossipStats::of(&cluster.nodes()[0].api.stats(&admins[0]).await?);
         let bytes = (after.bytes_out - before.bytes_out) as f64 / added as f64;
         let until = Instant::now() + pace.slice;
         let few = people.split_off(PEOPLE - FEW);
@@ -75,16 +76,16 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
 }
 
 /// Adds the people, and signs them in at the first node.
-async fn sign_in(cluster: &Cluster, admin: &Session) -> Result<Vec<Person>> {
+async fn sign_in(cluster: &Cluster, admin: &Session) -> Result<Vec<GrantHolder>> {
     let api = &cluster.nodes()[0].api;
     let app = CreateClient { client: "bench".into(), auth: Auth::None, ..CreateClient::default() };
     let client = Arc::new(api.create(admin, &app).await?);
     let mut people = Vec::with_capacity(PEOPLE);
     for number in 0..PEOPLE {
         let (name, password) = (format!("person-{number}"), format!("the password of person {number}"));
-        api.add_user(admin, &name, (Some(&password), false)).await?;
+        api.add_user(admin, &name, Some(&password), false).await?;
         let session = api.login(&name, &password).await?;
-        people.push(Person { api: api.clone(), client: client.clone(), session, refresh: String::new() });
+        people.push(GrantHolder { api: api.clone(), client: client.clone(), session, refresh: String::new() });
     }
     Ok(people)
 }
@@ -105,9 +106,9 @@ async fn agreed(cluster: &Cluster, admins: &[Session]) -> Result<()> {
     bail!("the second node does not hear of all grants")
 }
 
-impl Person {
+impl GrantHolder {
     /// Opens this many grants, each as if the app were on another device, and refreshes the tokens of each grant once.
-    async fn open_grants(mut self, count: usize) -> Result<Person> {
+    async fn open_grants(mut self, count: usize) -> Result<GrantHolder> {
         for _ in 0..count {
             let code = self.api.authorize(&self.client, &self.session, &allowed()).await?;
             self.refresh = self.asks(redemption(&code)).await?;
@@ -116,7 +117,7 @@ impl Person {
         Ok(self)
     }
 
-    async fn refresh_until(mut self, until: Instant) -> Result<(Person, Vec<u32>)> {
+    async fn refresh_until(mut self, until: Instant) -> Result<(GrantHolder, Vec<u32>)> {
         let mut latencies_us = Vec::new();
         while Instant::now() < until {
             let begin = Instant::now();

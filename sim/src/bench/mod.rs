@@ -24,12 +24,12 @@ use clap::{Args, ValueEnum};
 use symbolon_engine::cli::Misasked;
 use tokio::task::JoinSet;
 
-use crate::cli::Ended;
 use crate::plan::verb::Authorize;
 use crate::report::{out, remark};
 use crate::worlds::live::Cluster;
 pub use bare::{Bare, bare};
 use figure::Figure;
+use symbolon_engine::cli::Ended;
 
 /// The options of the bench.
 #[derive(Args)]

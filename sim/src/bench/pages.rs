@@ -9,11 +9,12 @@ use serde_json::{Value, json};
 
 use super::figure::{Figure, Wanted};
 use super::{Pace, allowed, together};
+use crate::numbers::quantile;
 use crate::plan::verb::{Auth, CreateClient};
-use crate::report::{quantile, remark};
+use crate::report::remark;
 use crate::worlds::live::api::{Api, Session};
 use crate::worlds::live::cluster::{PASSWORD, USER};
-use crate::worlds::live::http::Call;
+use crate::worlds::live::http::HttpRequest;
 use crate::worlds::live::{Cluster, Layout};
 
 /// The goal for each page, in milliseconds.
@@ -42,7 +43,7 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
     let admin = api.login(USER, PASSWORD).await?;
     let apps = pace.people.div_ceil(PEOPLE_PER_APP);
     remark(&format!("{} people and {apps} apps …", pace.people));
-    let app = fill(&api, &admin, (pace.people, apps)).await?;
+    let app = fill(&api, &admin, pace.people, apps).await?;
 
     remark(&format!("{} visits of each page …", pace.visits));
     let mut pages = pages(&api, &admin, &app).await?;
@@ -114,7 +115,7 @@ async fn pages(api: &Api, admin: &Session, app: &str) -> Result<Vec<Page>> {
 
 async fn get(api: &Api, session: &Session, path: &str) -> Result<String> {
     let (cookie, accept) = (Some(session.cookie.clone()), ("accept", "text/html".to_owned()));
-    let call = Call { path: path.to_owned(), cookie, headers: vec![accept], ..Call::default() };
+    let call = HttpRequest { path: path.to_owned(), cookie, headers: vec![accept], ..HttpRequest::default() };
     let reply = api.http().send(&call).await?;
     ensure!(reply.status == StatusCode::OK, "{path}: {}", reply.status);
     Ok(String::from_utf8(reply.body.to_vec())?)
@@ -123,13 +124,14 @@ async fn get(api: &Api, session: &Session, path: &str) -> Result<String> {
 async fn post(api: &Api, session: &Session, body: &Value) -> Result<()> {
     let (cookie, body) = (Some(session.cookie.clone()), Some(("application/json", body.to_string().into_bytes())));
     let path = "/api/admin/users".to_owned();
-    let reply = api.http().send(&Call { method: Method::POST, path, cookie, body, ..Call::default() }).await?;
+    let reply =
+        api.http().send(&HttpRequest { method: Method::POST, path, cookie, body, ..HttpRequest::default() }).await?;
     ensure!(reply.status == StatusCode::CREATED, "{}: {}", reply.status, String::from_utf8_lossy(&reply.body));
     Ok(())
 }
 
 /// Adds all people and apps. Returns the id of one app, from which many people are kept out.
-async fn fill(api: &Api, admin: &Session, (people, apps): (u64, u64)) -> Result<String> {
+async fn fill(api: &Api, admin: &Session, people: u64, apps: u64) -> Result<String> {
     for group in [EVERYBODY, TEAM] {
         api.put(admin, "groups", group, &json!({ "description": "For the bench" })).await?;
     }
@@ -149,7 +151,7 @@ async fn fill(api: &Api, admin: &Session, (people, apps): (u64, u64)) -> Result<
     }
     let app = clients.first().context("one app")?.id.clone();
     for number in 0..people.min(MANY as u64) {
-        api.set_denial(admin, &app, (&login_name(number), true)).await?;
+        api.set_denial(admin, &app, &login_name(number), true).await?;
         api.set_disabled(admin, &login_name(number + people / 2), true).await?;
     }
     Ok(app)

@@ -7,9 +7,9 @@ use anyhow::{Context, Result, bail};
 
 use super::figure::{Figure, Wanted};
 use super::together;
+use crate::numbers::quantile;
 use crate::plan::verb::Auth;
-use crate::report::quantile;
-use crate::worlds::live::api::{Api, Gossip, Session};
+use crate::worlds::live::api::{Api, GossipStats, Session};
 use crate::worlds::live::cluster::{PASSWORD, USER};
 use crate::worlds::live::{Cluster, proc};
 
@@ -44,7 +44,7 @@ pub(super) async fn changes(cluster: &Cluster, admins: &[Session], count: usize)
     let spread_us = times(cluster, admins, count).await?;
     settled(cluster, admins, VISIBLE_WITHIN).await?;
     let after = gossip(cluster, admins).await?;
-    let sum = |gossip: &[Gossip], field: fn(&Gossip) -> u64| gossip.iter().map(field).sum::<u64>();
+    let sum = |gossip: &[GossipStats], field: fn(&GossipStats) -> u64| gossip.iter().map(field).sum::<u64>();
     let bytes = (sum(&after, |gossip| gossip.bytes_out) - sum(&before, |gossip| gossip.bytes_out)) as f64;
     let frames = (sum(&after, |gossip| gossip.frames_out) - sum(&before, |gossip| gossip.frames_out)) as f64;
     let ms = |share| f64::from(quantile(&spread_us, share).unwrap_or_default()) / 1000.0;
@@ -116,10 +116,10 @@ fn greatest(values: &[f64]) -> f64 {
     values.iter().copied().fold(0.0, f64::max)
 }
 
-async fn gossip(cluster: &Cluster, admins: &[Session]) -> Result<Vec<Gossip>> {
+async fn gossip(cluster: &Cluster, admins: &[Session]) -> Result<Vec<GossipStats>> {
     let mut all = Vec::with_capacity(admins.len());
     for (node, admin) in cluster.nodes().iter().zip(admins) {
-        all.push(Gossip::of(&node.api.stats(admin).await?));
+        all.push(GossipStats::of(&node.api.stats(admin).await?));
     }
     Ok(all)
 }

@@ -8,8 +8,8 @@ use serde_json::json;
 
 use super::figure::{Figure, Wanted};
 use super::{Pace, load};
+use crate::numbers::quantile;
 use crate::plan::verb::Auth;
-use crate::report::quantile;
 use crate::worlds::live::api::{Api, Client, basic};
 use crate::worlds::live::cluster::{PASSWORD, USER};
 use crate::worlds::live::dial::{Trust, loopback};

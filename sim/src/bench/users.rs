@@ -8,7 +8,8 @@ use anyhow::{Context, Result};
 use super::figure::{Figure, Wanted};
 use super::tokens::{Sum, node};
 use super::{Pace, spread, together};
-use crate::report::{quantile, remark};
+use crate::numbers::quantile;
+use crate::report::remark;
 use crate::worlds::live::{Cluster, Layout, proc};
 
 const AT_ONCE: usize = 64;

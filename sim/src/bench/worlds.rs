@@ -19,7 +19,7 @@ const THREE: usize = 3;
 pub(super) fn quick_world(slice: Duration) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     for nodes in [3, FIVE, 25, 100] {
-        let run = Sum::of(slice, |seed| {
+        let run = SeedCost::of(slice, |seed| {
             let verdict = quick::run(&draw_for(seed, nodes));
             ensure!(verdict.failure.is_none(), "seed {seed} of {nodes} nodes fails: {:?}", verdict.failure);
             Ok(One { delivered: verdict.counts.delivered, ..One::default() })
@@ -38,7 +38,7 @@ pub(super) fn quick_world(slice: Duration) -> Result<Vec<Figure>> {
 pub(super) fn whole_world(slice: Duration) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     for nodes in [THREE, 5, 9, 25] {
-        let run = Sum::of(slice, |seed| {
+        let run = SeedCost::of(slice, |seed| {
             let outcome = whole::run(&draw_busy_for(seed, nodes));
             let failure = outcome.verdict.failure;
             ensure!(failure.is_none(), "seed {seed} of {nodes} nodes fails: {failure:?}");
@@ -70,18 +70,18 @@ struct One {
 }
 
 /// The cost of several seeds of one cluster size.
-struct Sum {
+struct SeedCost {
     seeds: u64,
     all: One,
     cpu: Duration,
 }
 
-impl Sum {
+impl SeedCost {
     /// Runs seeds from 0 on until the time is up, at least one.
-    fn of(slice: Duration, run: impl Fn(u64) -> Result<One>) -> Result<Sum> {
+    fn of(slice: Duration, run: impl Fn(u64) -> Result<One>) -> Result<SeedCost> {
         let cpu = || proc::cpu(std::process::id()).context("the processor time of this process cannot be read");
         let (begin, before) = (Instant::now(), cpu()?);
-        let mut sum = Sum { seeds: 0, all: One::default(), cpu: Duration::ZERO };
+        let mut sum = SeedCost { seeds: 0, all: One::default(), cpu: Duration::ZERO };
         while begin.elapsed() < slice || sum.seeds == 0 {
             let One { delivered, answered, lasted_ms } = run(sum.seeds)?;
             sum.seeds += 1;

@@ -6,17 +6,17 @@ use std::collections::BTreeMap;
 
 use super::log::Grant;
 use super::{Check, End, Log, Logged, Moment, Result, bail};
-use crate::plan::Codes as Mode;
+use crate::plan::Codes;
 use crate::worlds::{Call, Heard};
 
-pub(super) struct Codes;
+pub(super) struct Redemptions;
 
-impl Check for Codes {
+impl Check for Redemptions {
     fn heard(&mut self, moment: Moment<'_>, last: &Logged, log: &Log) -> Result<()> {
         let (Call::Redeem { code, .. }, Heard::Tokens { .. }) = (&last.call, &last.heard) else { return Ok(()) };
         let mut grants = log.grants().filter(|grant| grant.code == code);
         // A node that lost its disk may have been one of those that knew of the first redemption.
-        let is_strict = moment.plan.tokens.codes == Mode::Strict && log.is_whole();
+        let is_strict = moment.plan.tokens.codes == Codes::Strict && log.is_whole();
         match (grants.next(), grants.next()) {
             (Some(first), Some(_)) if is_strict => {
                 let first = &moment.plan.nodes[first.by];

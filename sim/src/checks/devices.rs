@@ -11,7 +11,7 @@ use crate::worlds::{Call, DeviceCall, Heard, polling};
 
 pub(super) struct Devices;
 
-struct Device<'a> {
+struct DeviceGrant<'a> {
     client: &'a Client,
     code: &'a str,
     ends_ms: u64,
@@ -31,7 +31,7 @@ impl Check for Devices {
 
     fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
         let drift_ms = end.plan.gossip.config().max_clock_drift.as_millis() as u64;
-        for (name, Device { client, code, ends_ms, answers }) in devices(log) {
+        for (name, DeviceGrant { client, code, ends_ms, answers }) in devices(log) {
             if end.converged_ms.is_none() || !answers.iter().all(|(by, _)| log.is_known(end, *by)) {
                 continue;
             }
@@ -55,13 +55,14 @@ impl Check for Devices {
 }
 
 /// The devices that got a code, by their names in the plan.
-fn devices(log: &Log) -> BTreeMap<&str, Device<'_>> {
-    let mut devices: BTreeMap<&str, Device<'_>> = BTreeMap::new();
+fn devices(log: &Log) -> BTreeMap<&str, DeviceGrant<'_>> {
+    let mut devices: BTreeMap<&str, DeviceGrant<'_>> = BTreeMap::new();
     for logged in log.calls() {
         match (&logged.call, &logged.heard) {
             (Call::Device(DeviceCall::Begin { device, client }), Heard::Device(shown)) => {
                 let ends_ms = logged.at_ms + shown.expires_in_s * 1000;
-                devices.insert(device, Device { client, code: &shown.device_code, ends_ms, answers: Vec::new() });
+                devices
+                    .insert(device, DeviceGrant { client, code: &shown.device_code, ends_ms, answers: Vec::new() });
             }
             (Call::Device(DeviceCall::Answer { device, allows, .. }), _) => {
                 let device = devices.get_mut(device.as_str());

@@ -68,7 +68,7 @@ impl Lies {
 
     /// Fails if a timestamp from the future has moved the clock of a node. The node's own changes must have timestamps
     /// of its own clock, within the allowed drift.
-    fn is_dragged(moment: Moment<'_>, (before, after): (&View, &View), wall: Wall) -> Result<()> {
+    fn is_dragged(moment: Moment<'_>, before: &View, after: &View, wall: Wall) -> Result<()> {
         let latest = wall.after(moment.plan.gossip.config().max_clock_drift * 2 + SLACK);
         // An attacker with the keys of this node writes under other incarnations.
         let own = ReplicaId { node: after.identity.node, incarnation: after.identity.incarnation };
@@ -142,7 +142,7 @@ impl Check for Lies {
             Observation::Published { before, after, wall } => {
                 self.latest.insert(moment.node, Arc::clone(after));
                 self.holds(after)?;
-                return Lies::is_dragged(moment, (before, after), self.latest_clock(moment, *wall));
+                return Lies::is_dragged(moment, before, after, self.latest_clock(moment, *wall));
             }
             Observation::Cloned => {
                 self.clones.insert(moment.node, moment.at_ms);

@@ -8,17 +8,17 @@ use crate::plan::{Plan, Verb};
 /// this.
 const PARTING_MS: u64 = 1_000;
 
-pub(super) struct Links {
+pub(super) struct ReplicaLinks {
     /// What each node knows of the link secret, and since when.
     nodes: Vec<(Entrusted, u64)>,
     /// True if the plan clones a node. Then two nodes have one identity, and the check cannot tell them apart.
     has_clone: bool,
 }
 
-impl Links {
-    pub(super) fn new(plan: &Plan) -> Links {
+impl ReplicaLinks {
+    pub(super) fn new(plan: &Plan) -> ReplicaLinks {
         let has_clone = plan.steps().any(|step| matches!(step.verb, Verb::Clone(_)));
-        Links { nodes: vec![Default::default(); plan.nodes.len()], has_clone }
+        ReplicaLinks { nodes: vec![Default::default(); plan.nodes.len()], has_clone }
     }
 
     /// What a node knows of the link secret. `None` if that changed so shortly before this time that requests may still
@@ -29,7 +29,7 @@ impl Links {
     }
 }
 
-impl Check for Links {
+impl Check for ReplicaLinks {
     fn watches(&self) -> Kinds {
         Kinds::ENTRUSTED | Kinds::LET_IN
     }

@@ -54,7 +54,7 @@ pub(super) struct Grant<'a> {
 }
 
 impl Log {
-    pub(super) fn add(&mut self, moment: Moment<'_>, (call, heard): (&Call, &Heard), asked_ms: u64) {
+    pub(super) fn add(&mut self, moment: Moment<'_>, call: &Call, heard: &Heard, asked_ms: u64) {
         let (call, heard) = (call.clone(), heard.clone());
         self.calls.push(Logged { call, heard, node: moment.node, asked_ms, at_ms: moment.at_ms });
     }

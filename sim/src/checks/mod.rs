@@ -122,7 +122,7 @@ impl Checks {
             ("vector", Box::new(vector::Vector::default())),
             ("digests", Box::new(digests::Digests::default())),
             ("revocation", Box::new(revocation::Revocation::default())),
-            ("tokens", Box::new(tokens::Tokens::default())),
+            ("tokens", Box::new(tokens::TokenValidity::default())),
             ("verdicts", Box::new(verdicts::Verdicts)),
             ("denials", Box::new(denials::Denials)),
             ("sessions", Box::new(sessions::Sessions)),
@@ -132,7 +132,7 @@ impl Checks {
             ("void-links", Box::new(void_links::VoidLinks)),
             ("second-factors", Box::new(second_factors::SecondFactors)),
             ("good-links", Box::new(good_links::GoodLinks)),
-            ("codes", Box::new(codes::Codes)),
+            ("codes", Box::new(codes::Redemptions)),
             ("refreshes", Box::new(refreshes::Refreshes)),
             ("consents", Box::new(consents::Consents)),
             ("devices", Box::new(devices::Devices)),
@@ -141,7 +141,7 @@ impl Checks {
             ("visits", Box::new(visits::Visits::default())),
             ("members", Box::new(members::Members::default())),
             ("outsiders", Box::new(outsiders::Outsiders::default())),
-            ("links", Box::new(links::Links::new(plan))),
+            ("links", Box::new(links::ReplicaLinks::new(plan))),
             ("keys", Box::new(keys::Keys::default())),
             ("stages", Box::new(stages::Stages::default())),
             ("wrapping", Box::new(wrapping::WrappingKeys::default())),
@@ -171,7 +171,7 @@ impl Checks {
             // A call that is answered later may have changed the nodes after the state that is judged was taken.
             Observation::Heard { .. } if self.stood => return,
             Observation::Heard { call, asked_ms, heard } => {
-                self.log.add(moment, (call, heard), *asked_ms);
+                self.log.add(moment, call, heard, *asked_ms);
                 return self.heard(moment);
             }
             Observation::Booted { disk: Continuity::Broken, .. } => self.log.breaks(moment.node),

@@ -14,7 +14,7 @@ pub(super) struct Refreshes;
 
 /// The refresh tokens of one holder: the app itself, or a thief with a copy.
 #[derive(Default)]
-struct Line<'a> {
+struct RefreshChain<'a> {
     last: Option<(&'a Client, &'a str)>,
     /// Tokens that were exchanged for new ones. One may be shown twice, if the first answer is late.
     shown: BTreeSet<&'a str>,
@@ -45,8 +45,8 @@ impl Check for Refreshes {
 }
 
 /// The refresh tokens that came from each code of a public client: those of the app, and those of a thief.
-fn families(log: &Log) -> BTreeMap<&str, [Line<'_>; 2]> {
-    let mut families: BTreeMap<&str, [Line<'_>; 2]> = BTreeMap::new();
+fn families(log: &Log) -> BTreeMap<&str, [RefreshChain<'_>; 2]> {
+    let mut families: BTreeMap<&str, [RefreshChain<'_>; 2]> = BTreeMap::new();
     for logged in log.calls() {
         let Call::Refresh { client, how, token } = &logged.call else { continue };
         let Heard::Tokens { refresh: Some(refresh), .. } = &logged.heard else { continue };
@@ -63,7 +63,7 @@ fn families(log: &Log) -> BTreeMap<&str, [Line<'_>; 2]> {
 
 /// Whether no step of the plan ends the access that the app got for this code, as a second redemption would. Refresh
 /// tokens that were signed with a withdrawn key are void, too.
-fn goes_on(end: &End<'_>, code: &str, own: &Line<'_>) -> bool {
+fn goes_on(end: &End<'_>, code: &str, own: &RefreshChain<'_>) -> bool {
     let plan: &Plan = end.plan;
     let signed = |node: &String| own.by.iter().any(|by| end.name(*by) == node);
     let is_void = plan.steps().any(|step| matches!(&step.verb, Verb::WithdrawKey(withdraw) if signed(&withdraw.of)));
@@ -71,7 +71,7 @@ fn goes_on(end: &End<'_>, code: &str, own: &Line<'_>) -> bool {
     !is_void && redemptions.count() == 1 && keeps_access(plan, code)
 }
 
-impl Line<'_> {
+impl RefreshChain<'_> {
     /// Whether this node would exchange the latest token for a new one.
     fn is_good(&self, on: &FinalState<'_>) -> bool {
         self.last.is_some_and(|(client, token)| on.gives_tokens(client, refreshing(token)))

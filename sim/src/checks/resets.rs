@@ -7,7 +7,7 @@ use crate::worlds::{Call, Heard, refreshing};
 pub(super) struct Resets;
 
 /// Something that a user opened.
-struct Open<'a> {
+struct UserHolding<'a> {
     user: &'a str,
     what: String,
     /// Whether a node still takes it.
@@ -17,7 +17,7 @@ struct Open<'a> {
 impl Check for Resets {
     fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
         for logged in log.calls() {
-            let Some(Open { user, what, is_taken }) = opened(log, logged) else { continue };
+            let Some(UserHolding { user, what, is_taken }) = opened(log, logged) else { continue };
             let ends = |later: &&Logged| {
                 later.used_link().is_some_and(|link| link.user == user) && logged.at_ms < later.asked_ms
             };
@@ -32,19 +32,21 @@ impl Check for Resets {
 }
 
 /// What a call opened for a user, if it opened anything.
-fn opened<'a>(log: &'a Log, logged: &'a Logged) -> Option<Open<'a>> {
+fn opened<'a>(log: &'a Log, logged: &'a Logged) -> Option<UserHolding<'a>> {
     Some(match (&logged.call, &logged.heard) {
-        (call, Heard::Session(session)) => {
-            Open { user: call.signs_in()?, what: "a session".into(), is_taken: Box::new(|on| on.opens(session)) }
-        }
+        (call, Heard::Session(session)) => UserHolding {
+            user: call.signs_in()?,
+            what: "a session".into(),
+            is_taken: Box::new(|on| on.opens(session)),
+        },
         (_, Heard::Link(link)) => {
             let what = format!("link {}", link.name);
-            Open { user: &link.user, what, is_taken: Box::new(|on| on.sets_password_by(link)) }
+            UserHolding { user: &link.user, what, is_taken: Box::new(|on| on.sets_password_by(link)) }
         }
         (Call::Redeem { client, code }, Heard::Tokens { refresh: Some(token), .. }) => {
             let user = log.user(log.code(code)?.session)?;
             let is_taken = Box::new(|on: &FinalState<'_>| on.gives_tokens(client, refreshing(token)));
-            Open { user, what: "a refresh token".into(), is_taken }
+            UserHolding { user, what: "a refresh token".into(), is_taken }
         }
         _ => return None,
     })

@@ -26,7 +26,7 @@ impl Check for Sessions {
         for logged in log.calls().filter(|logged| end.plan.invites(logged.node)) {
             let Some((user, session)) = opened(logged) else { continue };
             let at_ms = logged.at_ms;
-            match log.calls().find(|later| ends(later, logged, (user, session))) {
+            match log.calls().find(|later| ends(later, logged, user, session)) {
                 Some(ending) => {
                     let is_known = log.is_known(end, ending.node);
                     if let Some(here) = end.find(|one| is_known && one.opens(session)) {
@@ -54,7 +54,7 @@ fn opened(logged: &Logged) -> Option<(&str, &Session)> {
 }
 
 /// Whether a call ended the session that `opening` opened for this user.
-fn ends(logged: &Logged, opening: &Logged, (user, session): (&str, &Session)) -> bool {
+fn ends(logged: &Logged, opening: &Logged, user: &str, session: &Session) -> bool {
     match &logged.call {
         Call::Logout(_) => logged.signs_out(session),
         Call::EndEverything => opening.at_ms < logged.asked_ms,

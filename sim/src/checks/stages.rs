@@ -16,7 +16,7 @@ type Kid = Arc<str>;
 #[derive(Default)]
 pub(super) struct Stages {
     /// For each node, its own signing keys.
-    own: BTreeMap<usize, BTreeMap<Kid, Life>>,
+    own: BTreeMap<usize, BTreeMap<Kid, KeyHistory>>,
     /// For each node, the keys of others that it has seen retired.
     retired: BTreeMap<usize, BTreeSet<Kid>>,
     broken: BTreeSet<usize>,
@@ -26,9 +26,9 @@ pub(super) struct Stages {
 }
 
 #[derive(Clone, Copy)]
-struct Life {
+struct KeyHistory {
     /// The furthest stage that the key has reached.
-    stage: Stage,
+    stage: KeyPhase,
     /// The true time at which it was published.
     since_ms: u64,
     /// The time until which it is needed. `None` until it is retired.
@@ -36,17 +36,17 @@ struct Life {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Stage {
+enum KeyPhase {
     Upcoming,
     Active,
     Over,
 }
 
-fn stage(key: &PublishedKey) -> Stage {
+fn stage(key: &PublishedKey) -> KeyPhase {
     match key.stage {
-        KeyStage::Upcoming => Stage::Upcoming,
-        KeyStage::Active => Stage::Active,
-        KeyStage::Retiring(_) => Stage::Over,
+        KeyStage::Upcoming => KeyPhase::Upcoming,
+        KeyStage::Active => KeyPhase::Active,
+        KeyStage::Retiring(_) => KeyPhase::Over,
     }
 }
 
@@ -55,17 +55,17 @@ impl Stages {
         let Some(own) = view.nodes.get(&view.identity.node) else { return Ok(()) };
         let known = self.own.entry(moment.node).or_default();
         let signed = |kid: &Kid| {
-            let was_active = known.get(kid).is_some_and(|incarnation| incarnation.stage == Stage::Active);
+            let was_active = known.get(kid).is_some_and(|incarnation| incarnation.stage == KeyPhase::Active);
             was_active && !self.restored.contains(kid)
         };
-        let takes_over = own.token_keys.iter().any(|key| stage(key) == Stage::Over && signed(&key.kid));
+        let takes_over = own.token_keys.iter().any(|key| stage(key) == KeyPhase::Over && signed(&key.kid));
         let tokens = moment.plan.tokens.config();
         for key in &own.token_keys {
-            let new = Life { stage: Stage::Upcoming, since_ms: moment.at_ms, until: None };
+            let new = KeyHistory { stage: KeyPhase::Upcoming, since_ms: moment.at_ms, until: None };
             let before = known.get(&key.kid).copied().unwrap_or(new);
             let (now, known_ms) = (stage(key), moment.at_ms - before.since_ms);
             ensure!(now >= before.stage, "{} is {} again", key.kid, names::stage(key.stage));
-            let begins = before.stage == Stage::Upcoming && now == Stage::Active;
+            let begins = before.stage == KeyPhase::Upcoming && now == KeyPhase::Active;
             if begins && takes_over && known_ms < tokens.jwks_max_age.as_millis() as u64 {
                 bail!("{} signs, but was published only {known_ms} ms ago", key.kid);
             }
@@ -74,21 +74,21 @@ impl Stages {
                 KeyStage::Upcoming | KeyStage::Active => None,
             };
             let last = wall.after(tokens.access_ttl);
-            if before.stage == Stage::Active
+            if before.stage == KeyPhase::Active
                 && let Some(early) = until.filter(|until| *until < last)
             {
                 let early_ms = last.distance(early).as_millis();
                 bail!("{} is to go {early_ms} ms before its last token has expired", key.kid);
             }
-            known.insert(key.kid.clone(), Life { stage: now, until, ..before });
+            known.insert(key.kid.clone(), KeyHistory { stage: now, until, ..before });
         }
         let names = |kid: &Kid| own.token_keys.iter().any(|key| key.kid == *kid);
         for (kid, incarnation) in known.iter_mut().filter(|(kid, _)| !names(kid)) {
-            let needed = incarnation.stage == Stage::Active || incarnation.until.is_some_and(|until| until > wall);
+            let needed = incarnation.stage == KeyPhase::Active || incarnation.until.is_some_and(|until| until > wall);
             if needed && !view.key_is_withdrawn(kid) && !self.broken.contains(&moment.node) {
                 bail!("{} is gone before its last token has expired", kid);
             }
-            (incarnation.stage, incarnation.until) = (Stage::Over, None);
+            (incarnation.stage, incarnation.until) = (KeyPhase::Over, None);
         }
         Ok(())
     }
@@ -96,7 +96,7 @@ impl Stages {
     fn others(&mut self, moment: Moment<'_>, view: &View) {
         let seen = self.retired.entry(moment.node).or_default();
         for record in view.nodes.values().filter(|record| record.node != view.identity.node) {
-            let over = record.token_keys.iter().filter(|key| stage(key) == Stage::Over);
+            let over = record.token_keys.iter().filter(|key| stage(key) == KeyPhase::Over);
             seen.extend(over.map(|key| key.kid.clone()));
         }
     }

@@ -8,11 +8,11 @@ use symbolon_core::state::{EntryId, View, status};
 use super::{Check, End, Kinds, Log, Moment, Observation, Result, bail, verdicts};
 
 #[derive(Default)]
-pub(super) struct Tokens {
+pub(super) struct TokenValidity {
     ids: BTreeSet<EntryId>,
 }
 
-impl Check for Tokens {
+impl Check for TokenValidity {
     fn watches(&self) -> Kinds {
         Kinds::ISSUED | Kinds::JUDGED
     }

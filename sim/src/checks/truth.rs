@@ -13,13 +13,13 @@ use crate::model::{Model, batch};
 #[derive(Default)]
 pub(super) struct Truth {
     model: Model,
-    nodes: BTreeMap<usize, Node>,
+    nodes: BTreeMap<usize, NodeModel>,
     /// Changes that were acknowledged to callers, each with the time.
     promised: Vec<(u64, (ReplicaId, u64))>,
 }
 
 #[derive(Default)]
-struct Node {
+struct NodeModel {
     id: ReplicaId,
     /// The version vector that all batches written to the disk so far amount to.
     pending: VersionVector,

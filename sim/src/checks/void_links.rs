@@ -30,9 +30,9 @@ impl Check for VoidLinks {
 }
 
 /// A link that was made, with the call and the administrator who made it.
-type Made<'a> = (&'a Logged, &'a PasswordLink, &'a str);
+type MadeLink<'a> = (&'a Logged, &'a PasswordLink, &'a str);
 
-fn made(log: &Log) -> impl Iterator<Item = Made<'_>> {
+fn made(log: &Log) -> impl Iterator<Item = MadeLink<'_>> {
     log.calls().filter_map(|logged| match (&logged.call, &logged.heard) {
         (Call::PasswordLink(PasswordLinkCall::Make { maker, .. }), Heard::Link(link)) => {
             Some((logged, link, maker.as_str()))
@@ -42,7 +42,12 @@ fn made(log: &Log) -> impl Iterator<Item = Made<'_>> {
 }
 
 /// The reason why a link must be void on nodes that know of these disabled and deleted users.
-fn why(plan: &Plan, log: &Log, (made, link, maker): Made<'_>, is_known: impl Fn(&Logged) -> bool) -> Option<String> {
+fn why(
+    plan: &Plan,
+    log: &Log,
+    (made, link, maker): MadeLink<'_>,
+    is_known: impl Fn(&Logged) -> bool,
+) -> Option<String> {
     log.calls().filter(|shut| is_known(shut)).find_map(|shut| {
         let user = shut.shuts_out()?;
         let is_owner = user == link.user && made.at_ms < shut.asked_ms;

@@ -31,7 +31,7 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Verb {
     /// Runs a plan, on real processes unless another world is named.
-    Run(run::Run),
+    Run(run::RunOptions),
     /// Runs the plans of many seeds, and prints the command that repeats each failure.
     Fuzz(In<Fuzz>),
     /// Adds up the results that `fuzz --json` printed on several machines.
@@ -41,7 +41,7 @@ enum Verb {
     /// Prints only the timeline of a seed or a plan. Nodes with the same letter hold the same state.
     Timeline(In<Timeline>),
     /// Tells what happened on real nodes, from the files that they recorded. Nodes with the same letter hold the same state.
-    Recording(recording::Recording),
+    Recording(recording::RecordingOptions),
     /// Finds the moment after which a failure could no longer be avoided.
     Explain(In<Explain>),
     /// Finds the smallest plan that fails in the same way as a seed or a plan.
@@ -62,7 +62,7 @@ enum Verb {
     /// Plants known bugs one by one, and looks for a seed at which a check notices each of them.
     Mutants(mutants::Mutants),
     /// Measures how long changes and revocations take to reach every node.
-    Convergence(crate::measure::Arguments),
+    Convergence(crate::measure::MeasureOptions),
     /// Measures the speed of nodes, clusters and simulated worlds.
     Bench(crate::bench::Bench),
     /// Runs the plain HTTP handlers that `bench` compares a node with.

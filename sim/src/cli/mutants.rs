@@ -12,7 +12,8 @@ use symbolon_engine::cli::{Misasked, Shrinking};
 use symbolon_engine::fleet::{command, named, quietly};
 
 use super::Ended;
-use crate::mutants::{self, Catch, MEMBERS, Member};
+use crate::hunt::Catch;
+use crate::mutants::{self, CATALOGUE, CatalogueEntry};
 use crate::report::out;
 use crate::worlds::quick::Planted;
 
@@ -45,7 +46,7 @@ pub struct Mutants {
 }
 
 #[derive(Default, Serialize)]
-struct Line<'a> {
+struct HuntReport<'a> {
     name: &'a str,
     /// Whether the bug has a plan of its own, so that no seed is searched.
     directed: bool,
@@ -64,7 +65,7 @@ struct Line<'a> {
 
 pub(super) fn mutants(arguments: &Mutants) -> Result<Ended> {
     if arguments.list {
-        for member in MEMBERS {
+        for member in CATALOGUE {
             let by = member.directed().map_or(String::new(), |directed| format!("\n    shown by {}", directed.file));
             writeln!(out(), "{}\n    {}\n    {}{by}", member.name, member.does, member.source)?;
         }
@@ -73,9 +74,9 @@ pub(super) fn mutants(arguments: &Mutants) -> Result<Ended> {
     if !cfg!(feature = "mutants") {
         bail!(Misasked(mutants::NOT_BUILT.into()));
     }
-    let wanted = |member: &&Member| arguments.only.is_none_or(|only| only == member.planted);
+    let wanted = |member: &&CatalogueEntry| arguments.only.is_none_or(|only| only == member.planted);
     let (by_plan, by_seeds): (Vec<_>, Vec<_>) =
-        MEMBERS.iter().filter(wanted).partition(|member| member.directed().is_some());
+        CATALOGUE.iter().filter(wanted).partition(|member| member.directed().is_some());
     let mut missed = 0;
     for (members, of) in [(by_seeds, "hunted with seeds"), (by_plan, "each with a plan of its own")] {
         let mut caught = 0;
@@ -91,12 +92,12 @@ pub(super) fn mutants(arguments: &Mutants) -> Result<Ended> {
 }
 
 /// Looks for one bug, and prints the result. Returns whether a check noticed the bug.
-fn one(arguments: &Mutants, member: &Member) -> Result<bool> {
+fn one(arguments: &Mutants, member: &CatalogueEntry) -> Result<bool> {
     let (name, world, directed) = (member.name, member.world(), member.directed());
     let first = (!arguments.known).then_some(arguments.from);
-    let hunt = quietly(|| mutants::hunt(member, first, Duration::from_secs(arguments.seconds)));
+    let hunt = quietly(|| crate::hunt::hunt(member, first, Duration::from_secs(arguments.seconds)));
     let cpu_s = (hunt.spent.as_secs_f64() * 1000.0).round() / 1000.0;
-    let line = Line { name, directed: directed.is_some(), seeds: hunt.runs, cpu_s, ..Line::default() };
+    let line = HuntReport { name, directed: directed.is_some(), seeds: hunt.runs, cpu_s, ..HuntReport::default() };
     let Some(Catch { found, plan, failure }) = &hunt.catch else {
         match arguments.json {
             true => writeln!(out(), "{}", serde_json::to_string(&line)?)?,
@@ -110,7 +111,7 @@ fn one(arguments: &Mutants, member: &Member) -> Result<bool> {
     let (check, acts) = (failure.check, plan.acts.len());
     let failure = quietly(|| named(&world, plan, failure.clone())).sentence(&plan.nodes);
     if arguments.json {
-        let line = Line {
+        let line = HuntReport {
             caught: true,
             check: Some(check),
             seed: found.parse().ok(),

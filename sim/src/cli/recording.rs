@@ -17,7 +17,7 @@ use crate::report::{out, remark};
 
 /// The recordings, and how to tell them.
 #[derive(Args)]
-pub struct Recording {
+pub struct RecordingOptions {
     /// The file of each node, as its option `record.file` names it. All times are those of the first node, so name one first whose clock was right.
     #[arg(required = true)]
     files: Vec<PathBuf>,
@@ -36,7 +36,7 @@ fn span(text: &str) -> Result<Span, String> {
     Span::parse(text).ok_or_else(|| "write a number and s, m, h or d, such as 30m".into())
 }
 
-pub(super) fn recording(arguments: &Recording) -> Result<Ended> {
+pub(super) fn recording(arguments: &RecordingOptions) -> Result<Ended> {
     let recordings: Result<Vec<File>, String> = arguments.files.iter().map(|path| File::read(path)).collect();
     let recordings = recordings.map_err(Misasked)?;
     recordings.iter().flat_map(|one| &one.unread).for_each(|line| remark(line));

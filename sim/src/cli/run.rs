@@ -12,20 +12,21 @@ use symbolon_engine::cli::{Misasked, text_of};
 use symbolon_engine::fleet::named;
 
 use super::Ended;
+use crate::numbers::milliseconds;
 use crate::plan::Plan;
-use crate::report::{ActRecord, Failed, Record, Screen, Simulated, milliseconds, out};
+use crate::report::{ActRecord, Failed, RunReport, Screen, Simulated, out};
 use crate::simulation;
 use crate::worlds::live::Ports;
 use crate::worlds::{Cannot, quick, whole};
 
 /// The plan to run, and where.
 #[derive(Args)]
-pub struct Run {
+pub struct RunOptions {
     /// The file of the plan, as in scenarios/demo.toml.
     file: PathBuf,
     /// The world in which the plan runs.
     #[arg(long, value_enum, default_value = "live")]
-    world: World,
+    world: WorldChoice,
     /// Makes traffic as short as the plan allows (only in the live world).
     #[arg(long)]
     short: bool,
@@ -41,7 +42,7 @@ pub struct Run {
 }
 
 #[derive(Clone, Copy, ValueEnum)]
-enum World {
+enum WorldChoice {
     /// Replicas without sockets and disks, in simulated time: a run takes milliseconds.
     Quick,
     /// The production node on a simulated network: a run takes seconds.
@@ -51,29 +52,29 @@ enum World {
 }
 
 /// Reads the plan, runs it in its world, and prints the result.
-pub(super) fn run(arguments: &Run) -> Result<Ended> {
+pub(super) fn run(arguments: &RunOptions) -> Result<Ended> {
     let file = arguments.file.display().to_string();
     let plan = Plan::parse(&file, &text_of(&arguments.file)?).map_err(|error| Misasked(error.to_string()))?;
     let cannot = match arguments.world {
-        World::Quick => quick::cannot(&plan),
-        World::Whole => whole::cannot(&plan),
-        World::Live => crate::worlds::live::cannot(&plan),
+        WorldChoice::Quick => quick::cannot(&plan),
+        WorldChoice::Whole => whole::cannot(&plan),
+        WorldChoice::Live => crate::worlds::live::cannot(&plan),
     };
     if let Some(Cannot { line, problem }) = cannot {
         bail!(Misasked(format!("{file}:{line}: {problem}")));
     }
     match arguments.world {
-        World::Quick | World::Whole if arguments.interactive => {
+        WorldChoice::Quick | WorldChoice::Whole if arguments.interactive => {
             bail!(Misasked("--interactive needs nodes that stay: --world live".into()))
         }
-        World::Quick => simulated(arguments, &file, &plan, simulation::World::Quick),
-        World::Whole => simulated(arguments, &file, &plan, simulation::World::Whole),
-        World::Live => live::run(arguments, &file, &plan),
+        WorldChoice::Quick => simulated(arguments, &file, &plan, simulation::World::Quick),
+        WorldChoice::Whole => simulated(arguments, &file, &plan, simulation::World::Whole),
+        WorldChoice::Live => live::run(arguments, &file, &plan),
     }
 }
 
 /// Runs the plan in a simulated world, and then prints each act with its simulated time.
-fn simulated(arguments: &Run, file: &str, plan: &Plan, world: simulation::World) -> Result<Ended> {
+fn simulated(arguments: &RunOptions, file: &str, plan: &Plan, world: simulation::World) -> Result<Ended> {
     let screen = Screen::new(arguments.json);
     screen.story(file, plan.nodes.len(), world.name(), &plan.story);
     screen.line("");
@@ -84,7 +85,7 @@ fn simulated(arguments: &Run, file: &str, plan: &Plan, world: simulation::World)
     };
     verdict.failure = verdict.failure.map(|failure| named(&world.with(None), plan, failure));
     let mut record =
-        Record { plan: file.into(), world: world.name(), pass: verdict.failure.is_none(), ..Record::default() };
+        RunReport { plan: file.into(), world: world.name(), pass: verdict.failure.is_none(), ..RunReport::default() };
     record.elapsed_ms = milliseconds(begin.elapsed());
     for done in &verdict.acts {
         let act = &plan.acts[done.act];

@@ -34,11 +34,11 @@ fn carried(what: &str, cargo: Cargo, [cells, entries, records]: [usize; 3]) -> C
 pub struct Opener {
     form: Arc<dyn Envelope>,
     crypto: Crypto,
-    keys: Vec<Keys>,
+    keys: Vec<FrameKeys>,
 }
 
 /// The key that verifies the signatures of a node, and the key that opens frames for it.
-type Keys = (Option<Arc<dyn VerifyingKey>>, Arc<dyn DecapsulationKey>);
+type FrameKeys = (Option<Arc<dyn VerifyingKey>>, Arc<dyn DecapsulationKey>);
 
 impl Opener {
     /// An opener for these nodes and this form of frames.
@@ -83,7 +83,7 @@ impl Opener {
 
 fn read(message: &Message) -> (Carried, Vec<Spreading>) {
     let cells = message.part.as_ref().map_or(0, |part| part.cells.len());
-    let (entries, records) = (message.arrivals.len(), message.records.len());
+    let (arrivals, records) = (message.arrivals.len(), message.records.len());
     let asks = message.want.is_some() || message.resync || !message.buckets.is_empty() || message.epochs.is_some();
     let (what, cargo) = match &message.part {
         // It carries the whole state of its sender.
@@ -93,7 +93,7 @@ fn read(message: &Message) -> (Carried, Vec<Spreading>) {
         // It tells that its sender is alive, and what the sender holds.
         None => ("beat", if records > 0 { Cargo::Question } else { Cargo::Beat }),
     };
-    let carried = carried(what, cargo, [cells, entries, records]);
+    let carried = carried(what, cargo, [cells, arrivals, records]);
     let ops = message.part.iter().flat_map(ops).map(Spreading::Op);
     let entries = message.arrivals.iter().flat_map(|entry| entries(EntryId::new(entry.kind, entry.id), &entry.value));
     let records = message.records.iter().filter_map(|(raw, signature)| {

@@ -6,7 +6,7 @@ pub mod recorded;
 mod recorder;
 
 pub use carried::Opener;
-pub use names::{Names, Subject};
+pub use names::{Glossary, Subject};
 pub use recorder::Recorder;
 pub use symbolon_engine::history::{
     Carried, Entry, Fate, History, Holding, Item, Kind, Loss, MOST, Message, Place, Weight,

@@ -69,7 +69,7 @@ pub fn without_ids(text: &str) -> String {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Names {
+pub struct Glossary {
     subjects: Vec<Subject>,
     places: BTreeMap<Subject, Place>,
     ids: BTreeMap<String, Place>,
@@ -79,7 +79,7 @@ pub struct Names {
     items: BTreeMap<String, (Place, String)>,
 }
 
-impl Names {
+impl Glossary {
     /// The place of a subject, which is added if it is new.
     pub fn subject(&mut self, name: &str) -> Place {
         if let Some(place) = self.places.get(name) {

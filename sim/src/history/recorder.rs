@@ -9,7 +9,7 @@ use symbolon_core::state::View;
 use symbolon_engine::history::{Cargo, Scribe};
 
 use super::carried::Spreading;
-use super::{Carried, Entry, History, Holding, Item, Kind, Loss, Names, Opener, Place, Subject, names};
+use super::{Carried, Entry, Glossary, History, Holding, Item, Kind, Loss, Opener, Place, Subject, names};
 use crate::checks::Failure;
 use crate::plan::Verb;
 
@@ -18,7 +18,7 @@ mod items;
 
 pub struct Recorder {
     book: Scribe,
-    names: Names,
+    names: Glossary,
     opener: Option<Opener>,
     ids: Vec<NodeId>,
     /// The step that causes what happens now.
@@ -29,11 +29,11 @@ pub struct Recorder {
     /// The message that is being delivered.
     arriving: Option<Place>,
     known: BTreeMap<Spreading, Place>,
-    nodes: Vec<Node>,
+    nodes: Vec<RecordedNode>,
 }
 
 #[derive(Default)]
-struct Node {
+struct RecordedNode {
     /// Its last step, and the time until which its writes are attributed to that step.
     lately: Option<(Place, u64)>,
     view: Option<Arc<View>>,
@@ -49,7 +49,7 @@ struct Node {
 impl Recorder {
     /// A recorder for nodes with these names and ids. Without an opener the content of messages is not recorded.
     pub fn new(nodes: Vec<String>, ids: Vec<NodeId>, opener: Option<Opener>) -> Recorder {
-        let mut names = Names::default();
+        let mut names = Glossary::default();
         for (id, name) in ids.iter().zip(&nodes) {
             names.replace(&format!("NodeId({id})"), name);
             names.replace(&id.to_string(), name);
@@ -58,7 +58,7 @@ impl Recorder {
             book: Scribe::new(nodes),
             names,
             opener,
-            nodes: ids.iter().map(|_| Node::default()).collect(),
+            nodes: ids.iter().map(|_| RecordedNode::default()).collect(),
             ids,
             step: None,
             asked: None,

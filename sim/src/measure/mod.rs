@@ -13,13 +13,14 @@ use anyhow::{Context, Result};
 use clap::Args;
 use serde::Serialize;
 
-use crate::cli::Ended;
-use crate::report::{out, quantile, remark};
+use crate::numbers::quantile;
+use crate::report::{out, remark};
 use crate::worlds::quick;
+use symbolon_engine::cli::Ended;
 
 /// The options of the measurement.
 #[derive(Args)]
-pub struct Arguments {
+pub struct MeasureOptions {
     /// Cluster sizes to measure.
     #[arg(long, value_delimiter = ',', default_value = "3,5,25,100", value_parser = clap::value_parser!(u64).range(2..=100))]
     nodes: Vec<u64>,
@@ -64,7 +65,7 @@ impl Row {
 ///
 /// # Errors
 /// If the picture cannot be written.
-pub fn measure(arguments: &Arguments) -> Result<Ended> {
+pub fn measure(arguments: &MeasureOptions) -> Result<Ended> {
     let mut rows = Vec::new();
     for &nodes in &arguments.nodes {
         for loss_percent in [0, 1] {

@@ -16,49 +16,49 @@ pub(super) struct Probe {
     /// The index of the first act of the plan that no call has been matched with.
     next: usize,
     calls: BTreeMap<CallId, usize>,
-    watched: Vec<Watched>,
+    watched: Vec<WatchedChange>,
     tokens: BTreeMap<String, EntryId>,
 }
 
-struct Watched {
-    subject: Subject,
+struct WatchedChange {
+    subject: Probed,
     told_ms: Option<u64>,
     /// The nodes that do not show it yet.
     missing: BTreeSet<usize>,
     everywhere_ms: Option<u64>,
 }
 
-enum Subject {
+enum Probed {
     Scope(String),
     Token(EntryId),
 }
 
-impl Subject {
+impl Probed {
     fn is_shown(&self, view: &View) -> bool {
         match self {
-            Subject::Scope(name) => view.get::<Scope>(name).is_some(),
-            Subject::Token(id) => view.entries.contains(id),
+            Probed::Scope(name) => view.get::<Scope>(name).is_some(),
+            Probed::Token(id) => view.entries.contains(id),
         }
     }
 }
 
 impl Probe {
     /// The times from the answer until all nodes showed the change. A time is 0 if the answer came last.
-    fn samples(&self, wanted: impl Fn(&Subject) -> bool) -> Vec<u64> {
+    fn samples(&self, wanted: impl Fn(&Probed) -> bool) -> Vec<u64> {
         let wanted = self.watched.iter().filter(|watched| wanted(&watched.subject));
         wanted.filter_map(|watched| Some(watched.everywhere_ms?.saturating_sub(watched.told_ms?))).collect()
     }
 
     pub(super) fn changes_ms(&self) -> Vec<u64> {
-        self.samples(|subject| matches!(subject, Subject::Scope(_)))
+        self.samples(|subject| matches!(subject, Probed::Scope(_)))
     }
 
     pub(super) fn revocations_ms(&self) -> Vec<u64> {
-        self.samples(|subject| matches!(subject, Subject::Token(_)))
+        self.samples(|subject| matches!(subject, Probed::Token(_)))
     }
 
     /// The scope or token that the step beginning now on this node changes. `None` if the step is not measured.
-    fn subject(&mut self, moment: Moment<'_>) -> Option<Subject> {
+    fn subject(&mut self, moment: Moment<'_>) -> Option<Probed> {
         while let Some(act) = moment.plan.acts.get(self.next) {
             let What::Step(step) = &act.what else { return None };
             let at_ms = step.at.map_or(0, |at| at.ms());
@@ -68,8 +68,8 @@ impl Probe {
             self.next += 1;
             if at_ms == moment.at_ms && step.on.names(moment.name()) {
                 return match &step.verb {
-                    Verb::DefineScope(define) => Some(Subject::Scope(define.scope.clone())),
-                    Verb::Revoke(revoke) => self.tokens.get(&revoke.token).copied().map(Subject::Token),
+                    Verb::DefineScope(define) => Some(Probed::Scope(define.scope.clone())),
+                    Verb::Revoke(revoke) => self.tokens.get(&revoke.token).copied().map(Probed::Token),
                     _ => None,
                 };
             }
@@ -88,7 +88,7 @@ impl Check for Probe {
                 if let Some(subject) = self.subject(moment) {
                     self.calls.insert(*call, self.watched.len());
                     let missing = (0..moment.plan.nodes.len()).collect();
-                    self.watched.push(Watched { subject, told_ms: None, missing, everywhere_ms: None });
+                    self.watched.push(WatchedChange { subject, told_ms: None, missing, everywhere_ms: None });
                 }
             }
             Observation::Answered { call, .. } => {

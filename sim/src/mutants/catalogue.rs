@@ -3,8 +3,8 @@
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Shown::{ByPlan, BySeeds, InWhole};
-use super::member::{Directed, Member, bug};
+use super::member::Noticed::{ByPlan, BySeeds, InWhole};
+use super::member::{CatalogueEntry, Directed, bug};
 use crate::worlds::quick::Planted::{self, Core};
 
 macro_rules! plan {
@@ -17,7 +17,7 @@ macro_rules! plan {
 }
 
 /// All planted bugs.
-pub const MEMBERS: &[Member] = &[
+pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("no-full-sync", Core(NoFullSync), BySeeds(1))
         .does("A peer below the GC floor gets the changes, but is not told what was removed.")
         .breaks("model: no full sync"),

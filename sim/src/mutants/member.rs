@@ -5,7 +5,7 @@ use crate::worlds::quick::Planted;
 
 /// A planted bug.
 #[derive(Clone, Copy, Debug)]
-pub struct Member {
+pub struct CatalogueEntry {
     /// The name on the command line.
     pub name: &'static str,
     pub planted: Planted,
@@ -14,12 +14,12 @@ pub struct Member {
     /// The source of the rule that the bug breaks: a standard, the formal model of the dotted store, the design, or a
     /// promise of the project that a check holds.
     pub source: &'static str,
-    pub shown: Shown,
+    pub shown: Noticed,
 }
 
 /// The runs in which a check notices a bug.
 #[derive(Clone, Copy, Debug)]
-pub enum Shown {
+pub enum Noticed {
     /// Random seeds. This one noticed the bug when the line was written, so a short search begins there.
     BySeeds(u64),
     /// A plan that was written for it. The history that shows the bug is so rare that only one in thousands of seeds
@@ -43,24 +43,24 @@ impl Directed {
 }
 
 /// A line of the catalogue; [`Member::does`] and [`Member::breaks`] complete it.
-pub(super) const fn bug(name: &'static str, planted: Planted, shown: Shown) -> Member {
-    Member { name, planted, does: "", source: "", shown }
+pub(super) const fn bug(name: &'static str, planted: Planted, shown: Noticed) -> CatalogueEntry {
+    CatalogueEntry { name, planted, does: "", source: "", shown }
 }
 
-impl Member {
-    pub(super) const fn does(self, does: &'static str) -> Member {
-        Member { does, ..self }
+impl CatalogueEntry {
+    pub(super) const fn does(self, does: &'static str) -> CatalogueEntry {
+        CatalogueEntry { does, ..self }
     }
 
-    pub(super) const fn breaks(self, source: &'static str) -> Member {
-        Member { source, ..self }
+    pub(super) const fn breaks(self, source: &'static str) -> CatalogueEntry {
+        CatalogueEntry { source, ..self }
     }
 
     /// The plan that was written for the bug. Most bugs have none, because random seeds find them.
     pub fn directed(&self) -> Option<&'static Directed> {
         match self.shown {
-            Shown::BySeeds(_) => None,
-            Shown::ByPlan(directed) | Shown::InWhole(directed) => Some(directed),
+            Noticed::BySeeds(_) => None,
+            Noticed::ByPlan(directed) | Noticed::InWhole(directed) => Some(directed),
         }
     }
 }

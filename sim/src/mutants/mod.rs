@@ -3,33 +3,22 @@
 //! module.
 
 mod catalogue;
-mod hunt;
 mod member;
 
 use std::str::FromStr;
 
-use crate::simulation::{Simulation, World};
 use crate::worlds::quick::Planted;
 
-pub use catalogue::MEMBERS;
-pub use hunt::{Catch, Hunt, hunt};
-pub use member::{Directed, Member, Shown};
+pub use catalogue::CATALOGUE;
+pub use member::{CatalogueEntry, Directed, Noticed};
 
 /// The refusal of builds that cannot plant bugs in the core.
 pub const NOT_BUILT: &str = "this build cannot plant bugs in the core; build one that can: cargo build --release -p symbolon-sim --features mutants";
 
-impl Member {
-    /// The world in which the bug shows, with the bug.
-    pub fn world(&self) -> Simulation {
-        let is_whole = matches!(self.shown, Shown::InWhole(_));
-        if is_whole { World::Whole } else { World::Quick }.with(Some(self.planted))
-    }
-}
-
 impl Planted {
     /// The name on the command line.
     pub fn name(self) -> &'static str {
-        MEMBERS.iter().find(|member| member.planted == self).map_or("unnamed", |member| member.name)
+        CATALOGUE.iter().find(|member| member.planted == self).map_or("unnamed", |member| member.name)
     }
 }
 
@@ -37,7 +26,7 @@ impl FromStr for Planted {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Planted, String> {
-        match MEMBERS.iter().find(|member| member.name == name).map(|member| member.planted) {
+        match CATALOGUE.iter().find(|member| member.name == name).map(|member| member.planted) {
             None => Err("no planted bug has this name; `symbolon-sim mutants --list` lists them".into()),
             Some(Planted::Core(_)) if !cfg!(feature = "mutants") => Err(NOT_BUILT.into()),
             Some(planted) => Ok(planted),

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::verb::Name;
 use super::{Act, Expect, Link, Plan, PlanError, Span, Step, What};
 
-struct Made<'p> {
+struct KnownNames<'p> {
     plan: &'p Plan,
     /// The time of the last step that has one.
     at: Span,
@@ -18,7 +18,7 @@ struct Made<'p> {
 pub(super) fn check(file: &str, plan: &Plan) -> Result<(), PlanError> {
     let fault = |line: usize, problem: String| PlanError { file: file.into(), line, problem };
     head(plan).map_err(|problem| fault(1, problem))?;
-    let mut made = Made { plan, at: Span::default(), things: BTreeSet::new() };
+    let mut made = KnownNames { plan, at: Span::default(), things: BTreeSet::new() };
     plan.acts.iter().try_for_each(|act| made.act(act).map_err(|problem| fault(act.line, problem)))
 }
 
@@ -43,7 +43,7 @@ fn node(plan: &Plan, name: &str) -> Result<(), String> {
     plan.place(name).map(drop).ok_or_else(known)
 }
 
-impl<'p> Made<'p> {
+impl<'p> KnownNames<'p> {
     fn act(&mut self, act: &'p Act) -> Result<(), String> {
         let on = match &act.what {
             What::Step(step) => &step.on,

@@ -21,6 +21,7 @@ mod read;
 mod settings;
 mod smaller;
 mod step;
+mod summary;
 pub mod verb;
 mod weather;
 mod write;

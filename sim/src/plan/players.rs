@@ -23,7 +23,7 @@ pub(super) fn apps(chance: Chance, nodes: u64) -> Vec<Step> {
     let hears = chance.at(5).permille(300);
     let create = CreateClient { client: "app".into(), auth, app, asks, hears, ..CreateClient::default() };
     let first = step(FIRST_MS, chance.at(1).below(nodes), create.into());
-    let visits = (0..chance.at(2).between(1, 4)).flat_map(|n| visit(chance.at(100 + n), n, nodes, (auth, asks)));
+    let visits = (0..chance.at(2).between(1, 4)).flat_map(|n| visit(chance.at(100 + n), n, nodes, auth, asks));
     std::iter::once(first).chain(visits).chain(shut_out(chance.at(6), nodes)).collect()
 }
 
@@ -50,7 +50,7 @@ fn shut_out(chance: Chance, nodes: u64) -> Vec<Step> {
 }
 
 /// A person signs in and goes to the app. Perhaps they withdraw their consent later, or sign out.
-fn visit(draw: Chance, number: u64, nodes: u64, (auth, asks): (Auth, bool)) -> Vec<Step> {
+fn visit(draw: Chance, number: u64, nodes: u64, auth: Auth, asks: bool) -> Vec<Step> {
     let (session, code, client) = (format!("q{number}"), format!("k{number}"), "app".to_owned());
     let at_ms = draw.at(0).between(FIRST_MS + 500, STORM_MS - 1500);
     let redeem = |on: u64| step(at_ms + 1000, on % nodes, Redeem { code: code.clone() }.into());

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
+use super::summary;
 use super::{Gossip, Plan, Span, Tokens, Verb, Weather, What};
-use crate::report::told;
 
 impl symbolon_engine::Plan for Plan {
     fn read(file: &str, text: &str) -> Result<Plan, String> {
@@ -19,11 +19,11 @@ impl symbolon_engine::Plan for Plan {
     }
 
     fn size(&self) -> String {
-        told::size(self)
+        summary::size(self)
     }
 
     fn weather(&self) -> Vec<String> {
-        told::weather(self)
+        summary::weather(self)
     }
 
     fn nodes(&self) -> &[String] {

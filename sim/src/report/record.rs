@@ -1,16 +1,15 @@
 //! The result of one run as data: `symbolon-sim run --json` prints it.
 
-use std::time::Duration;
-
 use serde::Serialize;
 
+use crate::numbers::milliseconds;
 use crate::plan::{Act, What};
 use crate::worlds::Done;
-use crate::worlds::live::api::Gossip;
-use crate::worlds::live::{NodeTraffic, Outcome};
+use crate::worlds::live::api::GossipStats;
+use crate::worlds::live::{ActOutcome, NodeTraffic};
 
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Record {
+pub struct RunReport {
     pub plan: String,
     /// The world in which it ran: `quick`, `whole` or `live`.
     pub world: &'static str,
@@ -92,14 +91,9 @@ pub struct NodeRecord {
     pub skip_rate: f64,
 }
 
-/// A duration in milliseconds, exact to the microsecond.
-pub fn milliseconds(elapsed: Duration) -> f64 {
-    elapsed.as_micros() as f64 / 1000.0
-}
-
 impl ActRecord {
     /// The record of an act in the live world.
-    pub fn of(outcome: &Outcome) -> ActRecord {
+    pub fn of(outcome: &ActOutcome) -> ActRecord {
         let (Ok(saw) | Err(saw)) = &outcome.saw;
         let (on, title, saw) = (outcome.on.clone(), outcome.title.clone(), saw.clone());
         let (pass, elapsed_ms) = (outcome.saw.is_ok(), milliseconds(outcome.elapsed));
@@ -121,7 +115,7 @@ impl ActRecord {
 
 impl NodeRecord {
     /// From what the traffic steps measured, and what the node counts of its gossip.
-    pub fn of(name: &str, traffic: &NodeTraffic, gossip: &Gossip) -> NodeRecord {
+    pub fn of(name: &str, traffic: &NodeTraffic, gossip: &GossipStats) -> NodeRecord {
         let due = gossip.skips + gossip.rounds;
         NodeRecord {
             name: name.into(),

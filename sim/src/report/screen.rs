@@ -8,7 +8,8 @@ use std::time::Duration;
 use console::{Term, style};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use super::{ActRecord, NodeRecord, Record, out, thousands};
+use super::{ActRecord, NodeRecord, RunReport, out};
+use crate::numbers::thousands;
 use crate::worlds::live::Progress;
 
 /// The time between two lines of progress, where the output is no terminal and shows no bar.
@@ -98,7 +99,7 @@ impl Screen {
         }
     }
 
-    pub fn verdict(&self, record: &Record) {
+    pub fn verdict(&self, record: &RunReport) {
         let word = if record.pass { style("PASS").green().bold() } else { style("FAIL").red().bold() };
         let seconds = record.elapsed_ms / 1000.0;
         let good = record.acts.iter().filter(|act| act.pass).count();

@@ -18,7 +18,7 @@ use symbolon_core::state::Statement;
 use super::client::api::{Api, Client, Session};
 use super::names::Names;
 use super::quick::Asker;
-use crate::plan::verb::{self, DeviceCall, PasswordLink, PasswordLinkCall, Shown};
+use crate::plan::verb::{self, DeviceCall, DeviceCodes, PasswordLink, PasswordLinkCall};
 
 /// A call that a step makes to a node.
 pub struct Ask {
@@ -97,7 +97,7 @@ pub enum Heard {
     // The tokens that an app got for a person.
     Tokens { access: String, refresh: Option<String>, id: Option<String> },
     // The codes that a device got.
-    Device(Shown),
+    Device(DeviceCodes),
     // A link by which a user sets a password.
     Link(PasswordLink),
     // Recovery codes, each of which replaces the authenticator app once.

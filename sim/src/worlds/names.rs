@@ -10,7 +10,7 @@ use tokio::sync::Mutex;
 use super::calls::Heard;
 use super::client::api::{Client, Session};
 use crate::errands::Ledger;
-use crate::plan::verb::{PasswordLink, Shown};
+use crate::plan::verb::{DeviceCodes, PasswordLink};
 
 /// What the names of a plan stand for.
 #[derive(Default)]
@@ -28,7 +28,7 @@ pub struct Names {
     /// The latest refresh tokens from each code: that of the app, and that of a thief who has a copy.
     pub refreshes: BTreeMap<String, (Issued, Option<String>)>,
     /// The codes of each device, with the id of its client.
-    pub devices: BTreeMap<String, (String, Shown)>,
+    pub devices: BTreeMap<String, (String, DeviceCodes)>,
     pub links: BTreeMap<String, PasswordLink>,
     /// The recovery codes that each user has left.
     pub recovery_codes: BTreeMap<String, Vec<String>>,

@@ -6,7 +6,7 @@ use crate::plan::verb::{LostSecret, TrustFile};
 use crate::plan::{Chance, Plan, Span};
 
 /// What happens when the time of a fault is over.
-pub type End = Box<dyn FnOnce(&mut dyn Nodes) + Send>;
+pub type FaultEnd = Box<dyn FnOnce(&mut dyn Nodes) + Send>;
 
 /// The nodes of a run. What only some worlds can do does nothing in the others, which refuse such plans.
 pub trait Nodes {
@@ -16,7 +16,7 @@ pub trait Nodes {
         None
     }
     /// Does something after this time.
-    fn schedule(&mut self, after: Span, end: End);
+    fn schedule(&mut self, after: Span, end: FaultEnd);
     /// The step that is under way makes no sense now.
     fn refuse(&mut self, why: &str);
     /// A random draw for a step that happens now on a node.

@@ -111,7 +111,7 @@ fn crew<W: World>(
         let (out, results) = mpsc::sync_channel(WAITING * order.jobs);
         for _ in 0..order.jobs {
             let out = out.clone();
-            scope.spawn(|| work(order, &next, (&failed, &stop), out));
+            scope.spawn(|| work(order, &next, &failed, &stop, out));
         }
         drop(out);
         let mut sum = Sum::new(order.shard.count(order.seeds), &order.world.situations());
@@ -169,12 +169,7 @@ fn reason<W>(order: &Order<W>, interrupt: &Interrupt, sum: &Sum, begun: Instant)
     }
 }
 
-fn work<W: World>(
-    order: &Order<W>,
-    next: &AtomicU64,
-    (failed, stop): (&AtomicU64, &AtomicBool),
-    out: SyncSender<Done>,
-) {
+fn work<W: World>(order: &Order<W>, next: &AtomicU64, failed: &AtomicU64, stop: &AtomicBool, out: SyncSender<Done>) {
     while !stop.load(Ordering::Relaxed) {
         let place = next.fetch_add(1, Ordering::Relaxed);
         let Some(seed) = order.shard.seed(order.seeds, place) else { return };

@@ -8,14 +8,15 @@ use anyhow::{Result, bail};
 use symbolon_engine::cli::Misasked;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::Run;
+use super::RunOptions;
 use crate::cli::Ended;
+use crate::numbers::milliseconds;
 use crate::plan::Plan;
-use crate::report::{ActRecord, NodeRecord, Record, Screen, milliseconds, out};
+use crate::report::{ActRecord, NodeRecord, RunReport, Screen, out};
 use crate::worlds::live::cluster::{Misconfigured, PASSWORD, USER};
-use crate::worlds::live::{Live, Outcome};
+use crate::worlds::live::{ActOutcome, Live};
 
-pub(super) fn run(arguments: &Run, file: &str, plan: &Plan) -> Result<Ended> {
+pub(super) fn run(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<Ended> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     // When the run is dropped, its nodes are killed. So an interruption only has to stop waiting for the run.
     runtime.block_on(async {
@@ -41,9 +42,9 @@ struct Watched {
     live: Option<Live>,
 }
 
-async fn watch(arguments: &Run, file: &str, plan: &Plan) -> Result<Watched> {
+async fn watch(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<Watched> {
     let screen = Screen::new(arguments.json);
-    let mut record = Record { plan: file.into(), world: "live", ..Record::default() };
+    let mut record = RunReport { plan: file.into(), world: "live", ..RunReport::default() };
     screen.story(file, plan.nodes.len(), "live", &plan.story);
     let begin = Instant::now();
     let (mut live, started) = Live::start(plan, arguments.ports, arguments.short).await?;
@@ -90,7 +91,7 @@ async fn watch(arguments: &Run, file: &str, plan: &Plan) -> Result<Watched> {
 ///
 /// A step with a time of its own runs beside others, so its failure may be reported together with a later act that went well.
 /// That act proves nothing any more, and a check mark after the failure would look as if the step had been mended.
-fn tell(screen: &Screen, record: &mut Record, outcomes: &[Outcome]) {
+fn tell(screen: &Screen, record: &mut RunReport, outcomes: &[ActOutcome]) {
     for outcome in outcomes {
         let act = ActRecord::of(outcome);
         screen.act(&act);

@@ -25,7 +25,7 @@ impl Recorder {
             Fact::Booted { .. } | Fact::Apart { .. } | Fact::PeerLost { .. } | Fact::PeerBack { .. } => return,
             Fact::Changed { request, .. } => return self.changed(node, request),
             Fact::Merged { from, cells, full } => {
-                return self.merged(node, *from, format!("merge {cells}"), (*full, CHANGES));
+                return self.merged(node, *from, format!("merge {cells}"), *full, CHANGES);
             }
             Fact::PutOff { from } => {
                 plain(format!("puts off a delta of {} that has unknown authors", self.named(*from)))
@@ -36,7 +36,7 @@ impl Recorder {
             }
             Fact::Learned { from, entries } => {
                 let what = format!("learn {entries} {}", plural(*entries, "entry", "entries"));
-                return self.merged(node, *from, what, (false, ENTRIES));
+                return self.merged(node, *from, what, false, ENTRIES);
             }
             Fact::Rejected { from, reason } => {
                 self.refuse_arriving(reason.name());
@@ -108,7 +108,7 @@ impl Recorder {
         self.book.entry(Some(node), Kind::Changed { what, step, routine }, about);
     }
 
-    fn merged(&mut self, node: usize, from: NodeId, what: String, (full, way): (bool, u8)) {
+    fn merged(&mut self, node: usize, from: NodeId, what: String, full: bool, way: u8) {
         let from = self.place(from);
         let fresh = std::mem::take(&mut self.nodes[node].fresh);
         let brought = &self.nodes[node].brought;

@@ -11,7 +11,7 @@ use symbolon_core::state::{
 use symbolon_core::wire::row;
 
 use super::Recorder;
-use super::facts::{CHANGES, REVOCATIONS};
+use super::facts::{CHANGES, ENTRIES};
 use crate::history::carried::{Spreading, entries};
 use crate::history::{Item, Kind, Place, names};
 use crate::model::batch;
@@ -111,7 +111,7 @@ impl Recorder {
 
     fn make(&mut self, author: usize, name: Spreading, what: String, about: Vec<Place>) {
         let is_record = matches!(name, Spreading::Record(..));
-        let way = if matches!(name, Spreading::Entry(..)) { REVOCATIONS } else { CHANGES };
+        let way = if matches!(name, Spreading::Entry(..)) { ENTRIES } else { CHANGES };
         let (at_ms, step) = (self.book.now_ms, self.step);
         let place = self.book.history.items.len();
         if let Spreading::Op(dot) = name {

@@ -46,7 +46,7 @@ pub enum DeviceCall {
 }
 
 #[derive(Clone, Debug)]
-pub struct Shown {
+pub struct DeviceCodes {
     /// The code with which the device asks for its tokens.
     pub device_code: String,
     /// The code that the device shows to its user.
@@ -78,7 +78,7 @@ impl Describe for Device {
                 let presentation = present(&client, vec![("scope", "openid")]);
                 let begun = replica.ask(AuthorizeDevice { presentation, address: ADDRESS.into() }).await?;
                 let (device_code, user_code) = (begun.device_code, begun.user_code);
-                Ok(Heard::Device(Shown { device_code, user_code, expires_in_s: begun.expires_in }))
+                Ok(Heard::Device(DeviceCodes { device_code, user_code, expires_in_s: begun.expires_in }))
             },
             |api, client| async move { api.begin_device(&client).await.map(Heard::Device) },
         );

@@ -106,7 +106,7 @@ impl Equivocate {
 }
 
 /// Claims a change with the timestamp `stamp`, in frames that give `sent` as their time of sending.
-fn untimely(stage: &mut dyn Stage, node: usize, (name, what): (&str, &str), (stamp, sent): (Wall, Wall)) {
+fn untimely(stage: &mut dyn Stage, node: usize, name: &str, what: &str, stamp: Wall, sent: Wall) {
     let liar = stage.member(node);
     let Some((hand, replica)) = liar.hand().zip(spare_incarnation(stage, &liar)) else {
         return stage.refuse("the node never lived");
@@ -145,9 +145,9 @@ impl Describe for LieAboutTime {
             let Some(stage) = nodes.stage() else { return };
             let now = stage.member(node).wall;
             let lied = Wall(now.0.saturating_add_signed(self.by.0));
-            untimely(stage, node, ("untimely", "was sent at another time"), (now, lied));
+            untimely(stage, node, "untimely", "was sent at another time", now, lied);
             if self.by.0 > 0 {
-                untimely(stage, node, ("ahead", "brings a change from the future"), (lied, now));
+                untimely(stage, node, "ahead", "brings a change from the future", lied, now);
             }
         })
     }

@@ -126,7 +126,7 @@ impl PasswordLink {
     }
 }
 
-fn make(names: &Names, (link, user, by): (&str, &str, &str), purpose: Purpose) -> Option<Ask> {
+fn make(names: &Names, link: &str, user: &str, by: &str, purpose: Purpose) -> Option<Ask> {
     let (session, maker) = (names.sessions.get(by)?.clone(), names.users.get(by)?.clone());
     let ask = Ask::new(
         (link.to_owned(), user.to_owned(), purpose, session),
@@ -216,7 +216,7 @@ impl Describe for Invite {
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {
-        make(names, (&self.link, &self.user, &self.session), Purpose::Invitation)
+        make(names, &self.link, &self.user, &self.session, Purpose::Invitation)
     }
 }
 
@@ -231,7 +231,7 @@ impl Describe for Reset {
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {
-        make(names, (&self.link, &self.user, &self.session), Purpose::Reset)
+        make(names, &self.link, &self.user, &self.session, Purpose::Reset)
     }
 }
 

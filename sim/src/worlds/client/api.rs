@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
-use super::http::{Call, Http, Reply};
-use crate::plan::verb::{Auth, CreateClient, Shown};
+use super::http::{Http, HttpRequest, Reply};
+use crate::plan::verb::{Auth, CreateClient, DeviceCodes};
 use crate::worlds::{ADMINS, Heard};
 
 const JSON: &str = "application/json";
@@ -161,19 +161,14 @@ impl Api {
     }
 
     /// Shuts a user out of a client, or lets them use it again.
-    pub async fn set_denial(&self, admin: &Session, id: &str, (user, denied): (&str, bool)) -> Result<()> {
+    pub async fn set_denial(&self, admin: &Session, id: &str, user: &str, denied: bool) -> Result<()> {
         let method = if denied { Method::PUT } else { Method::DELETE };
         let path = format!("/api/admin/clients/{id}/denied/{}", segment(user));
         self.order(admin, method, &path, Value::Null).await.map(drop)
     }
 
     /// Adds a user, who may be an administrator.
-    pub async fn add_user(
-        &self,
-        admin: &Session,
-        user: &str,
-        (password, is_admin): (Option<&str>, bool),
-    ) -> Result<()> {
+    pub async fn add_user(&self, admin: &Session, user: &str, password: Option<&str>, is_admin: bool) -> Result<()> {
         let groups: &[&str] = if is_admin { &[ADMINS] } else { &[] };
         let body = json!({ "username": user, "password": password, "groups": groups });
         self.order(admin, Method::POST, "/api/admin/users", body).await.map(drop)
@@ -221,17 +216,19 @@ impl Api {
     }
 
     /// `POST /device_authorization`: the codes that a device gets.
-    pub async fn begin_device(&self, client: &Client) -> Result<Shown> {
+    pub async fn begin_device(&self, client: &Client) -> Result<DeviceCodes> {
         let answer = self.form("/device_authorization", client, vec![("scope", "openid")]).await?.json()?;
         let word = |name: &str| answer[name].as_str().map(str::to_owned).with_context(|| format!("no {name}"));
         let expires_in_s = answer["expires_in"].as_u64().context("no expires_in")?;
-        Ok(Shown { device_code: word("device_code")?, user_code: word("user_code")?, expires_in_s })
+        Ok(DeviceCodes { device_code: word("device_code")?, user_code: word("user_code")?, expires_in_s })
     }
 
     /// Sends any bytes as a frame, under these headers. Returns the answer, whatever it is.
     pub async fn frame(&self, headers: Vec<(&'static str, String)>, bytes: Vec<u8>) -> Result<Reply> {
         let body = Some((FRAME, bytes));
-        self.http.send(&Call { method: Method::POST, path: SYNC.into(), headers, body, ..Call::default() }).await
+        self.http
+            .send(&HttpRequest { method: Method::POST, path: SYNC.into(), headers, body, ..HttpRequest::default() })
+            .await
     }
 
     /// `GET /api/gossip/kem-info`: the node's public keys and its address.
@@ -254,20 +251,21 @@ impl Api {
     /// `GET /api/gossip/stats`: the digest of the state, which anybody may ask for.
     pub async fn digest(&self) -> Result<String> {
         let stats = self.call(None, Method::GET, "/api/gossip/stats", Value::Null).await?.json()?;
-        Gossip::of(&stats).digest.context("the statistics show no digest")
+        GossipStats::of(&stats).digest.context("the statistics show no digest")
     }
 
     async fn call(&self, session: Option<&Session>, method: Method, path: &str, body: Value) -> Result<Reply> {
         let cookie = session.map(|session| session.cookie.clone());
         let body = (!body.is_null()).then(|| (JSON, body.to_string().into_bytes()));
-        self.http.send(&Call { method, path: path.into(), cookie, body, ..Call::default() }).await
+        self.http.send(&HttpRequest { method, path: path.into(), cookie, body, ..HttpRequest::default() }).await
     }
 
     /// Sends a form, with the authentication of the client.
     pub async fn form(&self, path: &str, client: &Client, form: Vec<(&str, &str)>) -> Result<Reply> {
         let (authorization, form) = client.present(form);
         let body = Some((FORM, form.into_bytes()));
-        let call = Call { method: Method::POST, path: path.into(), authorization, body, ..Call::default() };
+        let call =
+            HttpRequest { method: Method::POST, path: path.into(), authorization, body, ..HttpRequest::default() };
         self.http.send(&call).await
     }
 }
@@ -332,7 +330,7 @@ fn machine_clock() -> Wall {
 
 /// What `GET /api/gossip/stats` counts, summed over the peers.
 #[derive(Clone, Debug, Default)]
-pub struct Gossip {
+pub struct GossipStats {
     /// The digest of the state.
     pub digest: Option<String>,
     pub incarnation: Option<String>,
@@ -347,9 +345,9 @@ pub struct Gossip {
     pub bytes_in: u64,
 }
 
-impl Gossip {
+impl GossipStats {
     /// Reads the counters. Those that are missing in the answer are 0.
-    pub fn of(stats: &Value) -> Gossip {
+    pub fn of(stats: &Value) -> GossipStats {
         let gossip = &stats["gossip"];
         let count = |name: &str| gossip[name].as_u64().unwrap_or_default();
         let word = |name: &str| stats[name].as_str().map(str::to_owned);
@@ -359,7 +357,7 @@ impl Gossip {
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
         };
         let sum = |name: &str| peers.iter().filter_map(|peer| peer[name].as_u64()).sum();
-        Gossip {
+        GossipStats {
             digest: word("digest"),
             incarnation: word("incarnation"),
             rounds: count("rounds_completed"),

@@ -8,7 +8,7 @@ use hyper::header::{LOCATION, SET_COOKIE};
 use symbolon_core::login::session;
 
 use super::api::{Api, Client, FORM, Session};
-use super::http::{Call, Reply};
+use super::http::{HttpRequest, Reply};
 use crate::plan::verb::Authorize;
 use crate::worlds::{authorization_query, code_in};
 
@@ -40,19 +40,19 @@ impl Browser<'_> {
     }
 
     pub async fn get(&mut self, path: &str) -> Result<Reply> {
-        self.call(Call { method: Method::GET, path: path.into(), ..Call::default() }).await
+        self.call(HttpRequest { method: Method::GET, path: path.into(), ..HttpRequest::default() }).await
     }
 
     pub async fn send(&mut self, path: &str, form: &[(&str, &str)]) -> Result<Reply> {
         let form = serde_urlencoded::to_string(form).context("a form is made of pairs of strings")?;
         let body = Some((FORM, form.into_bytes()));
-        self.call(Call { method: Method::POST, path: path.into(), body, ..Call::default() }).await
+        self.call(HttpRequest { method: Method::POST, path: path.into(), body, ..HttpRequest::default() }).await
     }
 
-    async fn call(&mut self, call: Call) -> Result<Reply> {
+    async fn call(&mut self, call: HttpRequest) -> Result<Reply> {
         let cookies: Vec<String> = self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
         let cookie = Some(cookies.join("; ")).filter(|cookie| !cookie.is_empty());
-        let reply = self.api.http().send(&Call { cookie, ..call }).await?;
+        let reply = self.api.http().send(&HttpRequest { cookie, ..call }).await?;
         let set = reply.headers.get_all(SET_COOKIE).iter().filter_map(|value| value.to_str().ok());
         for (name, value) in set.filter_map(|set| set.split(';').next()?.split_once('=')) {
             self.cookies.insert(name.to_owned(), value.to_owned());

@@ -42,7 +42,7 @@ pub struct Http {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Call {
+pub struct HttpRequest {
     pub method: Method,
     /// The path, with its query.
     pub path: String,
@@ -78,7 +78,7 @@ impl Http {
     ///
     /// # Errors
     /// There is no connection, or it breaks; the answer is too long, or comes too late.
-    pub async fn send(&self, call: &Call) -> Result<Reply> {
+    pub async fn send(&self, call: &HttpRequest) -> Result<Reply> {
         tokio::time::timeout(TIMEOUT, self.exchange(call))
             .await
             .map_err(|_| Silence { from: self.authority.clone() })?
@@ -90,7 +90,7 @@ impl Http {
         self.idle.lock().expect("nobody panics while holding it").clear();
     }
 
-    async fn exchange(&self, call: &Call) -> Result<Reply> {
+    async fn exchange(&self, call: &HttpRequest) -> Result<Reply> {
         while let Some(mut sender) = self.reuse() {
             if sender.ready().await.is_err() {
                 continue;
@@ -114,7 +114,7 @@ impl Http {
         self.idle.lock().expect("nobody panics while holding it").pop()
     }
 
-    fn request(&self, call: &Call) -> Result<hyper::Request<Full<Bytes>>> {
+    fn request(&self, call: &HttpRequest) -> Result<hyper::Request<Full<Bytes>>> {
         let mut request = hyper::Request::builder().method(&call.method).uri(&call.path);
         request = request.header(HOST, &*self.authority);
         if let Some(cookie) = &call.cookie {

@@ -8,11 +8,11 @@ use tempfile::TempDir;
 
 use super::api::{Api, Session};
 use super::certificates::{self, Certificates};
-use super::config::{self, Place};
+use super::config::{self, NodeLocation};
 pub use super::config::{PASSWORD, USER};
 use super::dial::{Trust, loopback};
 use super::network::Network;
-pub use super::node::{Clock, Node};
+pub use super::node::{ClockTrust, LiveNode};
 use super::node::{Files, Program, READY_WITHIN};
 use super::ports::Ports;
 use super::process::{self, Process};
@@ -39,7 +39,7 @@ pub struct Layout {
 
 /// Nodes that run or are down. Processes that still run are killed when this is dropped.
 pub struct Cluster {
-    nodes: Vec<Node>,
+    nodes: Vec<LiveNode>,
     network: Option<Arc<Network>>,
     certificates: Option<Certificates>,
     // Dropped after the nodes that write into it.
@@ -95,10 +95,10 @@ impl Cluster {
                 None => None,
             };
             let reached_at = proxy.as_ref().map_or(port, Proxy::port);
-            let place = Place { dir: dir.path(), name, port, reached_at, issuer: &issuer };
+            let place = NodeLocation { dir: dir.path(), name, port, reached_at, issuer: &issuer };
             let files = prepare(&place, layout, certificates.as_ref(), &program.binary)?;
             let api = Api::new(loopback(port, trust.clone()));
-            nodes.push(Node::new((name, port), api, proxy, files, program.clone()));
+            nodes.push(LiveNode::new(name, port, api, proxy, files, program.clone()));
         }
         Ok(Cluster { nodes, network, certificates, dir })
     }
@@ -114,7 +114,7 @@ impl Cluster {
     /// Starts these nodes, and waits until they are ready.
     pub async fn start_some(&self, places: &[usize]) -> Result<()> {
         for place in places {
-            self.nodes[*place].launch(Clock::Judged).await?;
+            self.nodes[*place].launch(ClockTrust::Judged).await?;
         }
         for place in places {
             self.ready(*place).await?;
@@ -165,7 +165,7 @@ impl Cluster {
     }
 
     /// The nodes, in the order of the layout.
-    pub fn nodes(&self) -> &[Node] {
+    pub fn nodes(&self) -> &[LiveNode] {
         &self.nodes
     }
 
@@ -191,7 +191,7 @@ impl Cluster {
 
     /// Starts a node that is down, and waits until it is ready.
     pub async fn restart(&self, place: usize) -> Result<()> {
-        if !self.nodes[place].launch(Clock::Judged).await? {
+        if !self.nodes[place].launch(ClockTrust::Judged).await? {
             bail!("{} is up; kill or stop it first", self.nodes[place].name);
         }
         self.ready(place).await
@@ -221,7 +221,12 @@ impl Cluster {
 }
 
 /// Makes the identity and the configuration of a node, and lets its program judge them.
-fn prepare(place: &Place<'_>, layout: &Layout, certificates: Option<&Certificates>, binary: &Path) -> Result<Files> {
+fn prepare(
+    place: &NodeLocation<'_>,
+    layout: &Layout,
+    certificates: Option<&Certificates>,
+    binary: &Path,
+) -> Result<Files> {
     let home = place.dir.join(place.name);
     process::run(binary, &["init", text(&home)?, "--name", place.name])?;
     let files = Files {

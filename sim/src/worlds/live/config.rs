@@ -21,7 +21,7 @@ pub const PASSWORD: &str = "alice123";
 pub(super) const OPERATOR: &str = "operator";
 
 /// Where a node is.
-pub(super) struct Place<'a> {
+pub(super) struct NodeLocation<'a> {
     /// The directory of the run. The files of the node are below it, in a directory with the name of the node.
     pub dir: &'a Path,
     pub name: &'a str,
@@ -32,7 +32,7 @@ pub(super) struct Place<'a> {
 }
 
 /// The configuration as TOML. Without certificates, the node speaks plain HTTP.
-pub(super) fn node(place: &Place<'_>, layout: &Layout, certificates: Option<&Certificates>) -> Result<String> {
+pub(super) fn node(place: &NodeLocation<'_>, layout: &Layout, certificates: Option<&Certificates>) -> Result<String> {
     let (Layout { gossip, tokens, .. }, home) = (layout, place.dir.join(place.name));
     let scheme = if certificates.is_some() { "https" } else { "http" };
     let ca = certificates.map(|files| path(&files.ca_file));

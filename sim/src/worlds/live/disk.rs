@@ -21,7 +21,7 @@ const BREATH: Duration = Duration::from_millis(150);
 const BESIDE: [&str; 3] = ["", "-wal", "-shm"];
 
 /// Makes a disk slow for as long as this exists.
-pub(super) struct Slow {
+pub(super) struct Slowdown {
     stop: Arc<AtomicBool>,
     spells: JoinHandle<()>,
 }
@@ -83,7 +83,7 @@ pub(super) fn drain(database: &Path) -> Result<()> {
 }
 
 /// Locks the database again and again, each time for at most this long, so that commits have to wait.
-pub(super) fn slow(database: PathBuf, by: Duration, chance: Chance) -> Slow {
+pub(super) fn slow(database: PathBuf, by: Duration, chance: Chance) -> Slowdown {
     let stop = Arc::<AtomicBool>::default();
     let stopped = stop.clone();
     let spells = tokio::task::spawn_blocking(move || {
@@ -101,10 +101,10 @@ pub(super) fn slow(database: PathBuf, by: Duration, chance: Chance) -> Slow {
             std::thread::sleep(BREATH);
         }
     });
-    Slow { stop, spells }
+    Slowdown { stop, spells }
 }
 
-impl Slow {
+impl Slowdown {
     /// Ends the slowness, and waits until the database is no longer locked.
     pub(super) async fn end(mut self) {
         self.stop.store(true, Ordering::SeqCst);
@@ -113,7 +113,7 @@ impl Slow {
     }
 }
 
-impl Drop for Slow {
+impl Drop for Slowdown {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::SeqCst);
     }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 
 use super::api::Refused;
-use super::stage::Stage;
+use super::stage::LiveStage;
 use crate::plan::{Activity, Expect, On, Presence, Pulse, Span, TokenIs};
 
 /// The pause between two attempts.
@@ -19,7 +19,7 @@ pub(super) fn agreement(on: On, within: Span) -> Expect {
     Expect { within: Some(within), on, converged: Some(true), ..Expect::default() }
 }
 
-impl Stage {
+impl LiveStage {
     /// Waits until the expectation holds on every node. Returns how long that took, in words.
     pub(super) async fn expect(&self, expect: &Expect) -> Result<String> {
         let begin = Instant::now();
@@ -47,7 +47,7 @@ impl Stage {
             }
         }
         let label = |(index, held): (&usize, &Option<Duration>)| {
-            Some(format!("{} {:.1} ms", self.node(*index).name, crate::report::milliseconds((*held)?)))
+            Some(format!("{} {:.1} ms", self.node(*index).name, crate::numbers::milliseconds((*held)?)))
         };
         match (expect.converged, expect.within) {
             (Some(true), _) => Ok("one digest".into()),

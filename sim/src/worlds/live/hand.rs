@@ -8,25 +8,25 @@ use anyhow::{Context, Result, anyhow, bail};
 
 use super::disk;
 use super::network::Faults;
-use super::node::{Clock, READY_WITHIN};
-use super::stage::Stage;
+use super::node::{ClockTrust, READY_WITHIN};
+use super::stage::LiveStage;
 use crate::plan::{Chance, Plan, Span, Verb};
-use crate::worlds::nodes::{End, Nodes};
+use crate::worlds::nodes::{FaultEnd, Nodes};
 
 const DRAW: u64 = 600;
 
 /// Something that is to be done. It returns its result in words.
-type Job = Box<dyn FnOnce(Arc<Stage>) -> Pin<Box<dyn Future<Output = Result<String>> + Send>> + Send>;
+type Job = Box<dyn FnOnce(Arc<LiveStage>) -> Pin<Box<dyn Future<Output = Result<String>> + Send>> + Send>;
 
 /// The nodes of the run, as one step or the end of a fault reaches them.
 struct Hand {
-    stage: Arc<Stage>,
+    stage: Arc<LiveStage>,
     jobs: Vec<Job>,
     /// Whether a fault ends. Then nobody waits until nodes are ready.
     is_late: bool,
 }
 
-impl Stage {
+impl LiveStage {
     /// Does what a verb does to a node. Returns the result in words.
     pub(super) async fn act(self: &Arc<Self>, verb: &Verb, place: usize) -> Result<String> {
         let mut hand = Hand { stage: self.clone(), jobs: Vec::new(), is_late: false };
@@ -44,7 +44,7 @@ impl Stage {
     }
 
     /// Ends a fault. If a node does not come up, this shows at the heal at the latest.
-    async fn end(self: Arc<Self>, end: End) {
+    async fn end(self: Arc<Self>, end: FaultEnd) {
         let mut hand = Hand { stage: self.clone(), jobs: Vec::new(), is_late: true };
         end(&mut hand);
         let _ = self.work(hand.jobs).await;
@@ -76,7 +76,7 @@ impl Stage {
                 node.kill().await?;
             }
         }
-        if !self.start(place, Clock::Judged, READY_WITHIN).await? {
+        if !self.start(place, ClockTrust::Judged, READY_WITHIN).await? {
             bail!("it is up; kill or stop it first");
         }
         Ok(())
@@ -85,7 +85,7 @@ impl Stage {
 
 impl Hand {
     /// Does this when everything before it is done.
-    fn then<F>(&mut self, job: impl FnOnce(Arc<Stage>) -> F + Send + 'static)
+    fn then<F>(&mut self, job: impl FnOnce(Arc<LiveStage>) -> F + Send + 'static)
     where
         F: Future<Output = Result<String>> + Send + 'static,
     {
@@ -116,7 +116,7 @@ impl Nodes for Hand {
         &self.stage.plan
     }
 
-    fn schedule(&mut self, after: Span, end: End) {
+    fn schedule(&mut self, after: Span, end: FaultEnd) {
         self.then(move |stage| async move {
             stage.beside(move |stage| async move {
                 tokio::time::sleep(after.0).await;
@@ -242,7 +242,7 @@ impl Nodes for Hand {
             if stage.node(node).is_up() {
                 stage.node(node).stop().await?;
             }
-            stage.start(node, Clock::Accepted, READY_WITHIN).await?;
+            stage.start(node, ClockTrust::Accepted, READY_WITHIN).await?;
             Ok("started with --accept-clock".into())
         });
     }

@@ -28,4 +28,4 @@ pub use cluster::{Cluster, Layout};
 pub use ports::Ports;
 pub use refusal::cannot;
 pub use traffic::{NodeTraffic, Progress, TrafficReport};
-pub use world::{Live, Outcome};
+pub use world::{ActOutcome, Live};

@@ -17,13 +17,13 @@ const LINK: u64 = 300;
 const KEPT: usize = 48;
 
 /// A link from one node to another, by their places in the plan.
-pub type Link = (usize, usize);
+pub type Route = (usize, usize);
 
 /// The network of a run, which all proxies ask.
 pub struct Network {
     chance: Chance,
     begin: Instant,
-    state: Mutex<State>,
+    state: Mutex<NetworkState>,
     changed: watch::Sender<()>,
 }
 
@@ -35,7 +35,7 @@ pub(super) struct Faults {
 }
 
 #[derive(Default)]
-struct State {
+struct NetworkState {
     /// The places of the nodes, by the ids that they give in their requests.
     members: BTreeMap<String, usize>,
     weather: Weather,
@@ -43,7 +43,7 @@ struct State {
     /// Nodes to which requests are refused, though their own requests pass.
     shut: BTreeSet<usize>,
     refused: u64,
-    sent: BTreeMap<Link, u64>,
+    sent: BTreeMap<Route, u64>,
     busy: Busy,
     frames: VecDeque<Vec<u8>>,
 }
@@ -121,16 +121,16 @@ impl Network {
     }
 
     /// What happens to a request of this size.
-    pub(super) fn request(&self, link: Link, bytes: usize) -> Fate {
+    pub(super) fn request(&self, link: Route, bytes: usize) -> Fate {
         self.fate(link, bytes, |weather| weather.lost_requests)
     }
 
     /// What happens to a reply of this size.
-    pub(super) fn reply(&self, link: Link, bytes: usize) -> Fate {
+    pub(super) fn reply(&self, link: Route, bytes: usize) -> Fate {
         self.fate(link, bytes, |weather| weather.lost_replies)
     }
 
-    fn fate(&self, link: Link, bytes: usize, lost: fn(&Weather) -> u64) -> Fate {
+    fn fate(&self, link: Route, bytes: usize, lost: fn(&Weather) -> u64) -> Fate {
         let mut state = self.state();
         let count = state.sent.entry(link).or_default();
         *count += 1;
@@ -142,7 +142,7 @@ impl Network {
     }
 
     /// Lets a message take its time. Returns false if it is lost.
-    pub(super) async fn passes(&self, link: Link, fate: &Fate) -> bool {
+    pub(super) async fn passes(&self, link: Route, fate: &Fate) -> bool {
         tokio::time::sleep(Duration::from_millis(fate.span_ms)).await;
         // Changes are noticed from here on, so none is missed between the check and the wait.
         let mut changed = self.changed.subscribe();
@@ -150,7 +150,7 @@ impl Network {
         !fate.lost && !self.state().faults.cut.has(link)
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, NetworkState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -18,7 +18,7 @@ pub(super) const READY_WITHIN: Duration = Duration::from_secs(15);
 /// The pause between two checks whether a node is ready.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
-pub struct Node {
+pub struct LiveNode {
     pub name: String,
     pub port: u16,
     pub api: Api,
@@ -47,23 +47,24 @@ pub(super) struct Files {
 
 /// Whether an operator confirms the clock when a node starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Clock {
+pub enum ClockTrust {
     /// The node decides itself whether it trusts its clock.
     Judged,
     /// The operator confirms it (`--accept-clock`).
     Accepted,
 }
 
-impl Node {
+impl LiveNode {
     /// A node that is down.
     pub(super) fn new(
-        (name, port): (&str, u16),
+        name: &str,
+        port: u16,
         api: Api,
         proxy: Option<Proxy>,
         files: Files,
         program: Arc<Program>,
-    ) -> Node {
-        Node {
+    ) -> LiveNode {
+        LiveNode {
             name: name.into(),
             port,
             api,
@@ -117,14 +118,14 @@ impl Node {
     }
 
     /// Starts the node, unless it runs. Returns whether it was down. The node is not ready yet.
-    pub async fn launch(&self, clock: Clock) -> Result<bool> {
+    pub async fn launch(&self, clock: ClockTrust) -> Result<bool> {
         let mut process = self.process.lock().await;
         if process.is_some() {
             return Ok(false);
         }
         let config = self.files.config.to_str().context("temporary directories have plain names")?;
         let mut arguments = vec!["serve", "--config", config];
-        if clock == Clock::Accepted {
+        if clock == ClockTrust::Accepted {
             arguments.push("--accept-clock");
         }
         *process = Some(Process::start(&self.program.binary, &arguments, self.program.workers, &self.files.log)?);

@@ -26,8 +26,8 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio_rustls::TlsAcceptor;
 
 use super::api::FRAME;
-use super::http::{Call, Http, Reply};
-use super::network::{Link, Network};
+use super::http::{Http, HttpRequest, Reply};
+use super::network::{Network, Route};
 
 /// The header with the id of the sender.
 const NODE_ID: &str = "x-symbolon-node-id";
@@ -58,7 +58,7 @@ struct Parcel {
 }
 
 /// What the sender of a request gets.
-enum Heard {
+enum ProxyReply {
     Reply(Response<Full<Bytes>>),
     /// An error, because the request or its reply was lost.
     Lost,
@@ -138,21 +138,21 @@ impl Endpoint {
         }
         // The request has a task of its own, so that it arrives even if its sender stops waiting.
         match tokio::spawn(self.carry(from, parcel)).await {
-            Ok(Heard::Reply(response)) => response,
-            Ok(Heard::Lost) | Err(_) => lost(),
-            Ok(Heard::Nothing) => std::future::pending().await,
+            Ok(ProxyReply::Reply(response)) => response,
+            Ok(ProxyReply::Lost) | Err(_) => lost(),
+            Ok(ProxyReply::Nothing) => std::future::pending().await,
         }
     }
 
     /// Carries a request to the node, and the reply back.
-    async fn carry(self: Arc<Self>, from: usize, mut parcel: Parcel) -> Heard {
+    async fn carry(self: Arc<Self>, from: usize, mut parcel: Parcel) -> ProxyReply {
         if parcel.method == Method::POST {
             self.network.keep(&parcel.frame);
         }
-        let (there, back): (Link, Link) = ((from, self.to), (self.to, from));
+        let (there, back): (Route, Route) = ((from, self.to), (self.to, from));
         let fate = self.network.request(there, parcel.frame.len());
         if !self.network.passes(there, &fate).await {
-            return if fate.silent { Heard::Nothing } else { Heard::Lost };
+            return if fate.silent { ProxyReply::Nothing } else { ProxyReply::Lost };
         }
         if let Some(late_ms) = fate.twice_ms {
             let (endpoint, parcel) = (self.clone(), parcel.clone());
@@ -163,17 +163,17 @@ impl Endpoint {
             });
         }
         fate.harm(&mut parcel.frame);
-        let Ok(mut reply) = self.node.send(&parcel.call()).await else { return Heard::Lost };
+        let Ok(mut reply) = self.node.send(&parcel.call()).await else { return ProxyReply::Lost };
         let fate = self.network.reply(back, reply.body.len());
         if !self.network.passes(back, &fate).await {
-            return if fate.silent { Heard::Nothing } else { Heard::Lost };
+            return if fate.silent { ProxyReply::Nothing } else { ProxyReply::Lost };
         }
         if reply.status.is_success() {
             let mut frame = reply.body.to_vec();
             fate.harm(&mut frame);
             reply.body = frame.into();
         }
-        Heard::Reply(response(reply))
+        ProxyReply::Reply(response(reply))
     }
 }
 
@@ -193,8 +193,8 @@ impl Parcel {
         Ok(Parcel { method: head.method, path, sender, frame })
     }
 
-    fn call(&self) -> Call {
-        let mut call = Call { method: self.method.clone(), path: self.path.clone(), ..Call::default() };
+    fn call(&self) -> HttpRequest {
+        let mut call = HttpRequest { method: self.method.clone(), path: self.path.clone(), ..HttpRequest::default() };
         call.headers.push((NODE_ID, self.sender.clone()));
         if self.method == Method::POST {
             call.body = Some((FRAME, self.frame.clone()));

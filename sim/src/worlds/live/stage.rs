@@ -11,12 +11,12 @@ use anyhow::{Context, Result, anyhow};
 use tokio::task::JoinSet;
 
 use super::api::{Client, Session};
-use super::cluster::{Cluster, Node, PASSWORD};
+use super::cluster::{Cluster, LiveNode, PASSWORD};
 use super::config::OPERATOR;
-use super::disk::{self, Slow};
+use super::disk::{self, Slowdown};
 use super::expect::agreement;
 use super::network::{Faults, Network};
-use super::node::{Clock, READY_WITHIN};
+use super::node::{ClockTrust, READY_WITHIN};
 use super::traffic::NodeTraffic;
 use crate::plan::{On, Plan, Span, Start, Verb};
 use crate::worlds::links::links_of;
@@ -25,7 +25,7 @@ use crate::worlds::{Issued, Names};
 /// How long a node may take to start. If its peers are away, it may have to wait for them as long as the run lasts.
 const PATIENCE: Duration = Duration::from_secs(3600);
 
-pub(super) struct Stage {
+pub(super) struct LiveStage {
     pub plan: Plan,
     pub cluster: Cluster,
     pub short: bool,
@@ -44,7 +44,7 @@ pub(super) struct State {
     pinned: BTreeSet<(usize, usize)>,
     /// Nodes whose database was replaced since their administrator logged in.
     pub replaced: BTreeSet<usize>,
-    pub slow: BTreeMap<usize, Slow>,
+    pub slow: BTreeMap<usize, Slowdown>,
     pub full: BTreeSet<usize>,
 }
 
@@ -56,11 +56,11 @@ pub(super) struct Operator {
     pub session: Session,
 }
 
-impl Stage {
-    pub(super) fn new(plan: Plan, cluster: Cluster, short: bool) -> Stage {
+impl LiveStage {
+    pub(super) fn new(plan: Plan, cluster: Cluster, short: bool) -> LiveStage {
         let traffic = vec![NodeTraffic::default(); plan.nodes.len()];
         let state = Mutex::new(State { traffic, ..State::default() });
-        Stage { plan, cluster, short, state, timers: Mutex::default() }
+        LiveStage { plan, cluster, short, state, timers: Mutex::default() }
     }
 
     /// Starts the nodes that are not absent, joins them to a cluster if the plan begins with one, and lets the weather
@@ -96,7 +96,7 @@ impl Stage {
     }
 
     /// Starts a node, and waits until it is ready and has an administrator again. Returns false if it was running.
-    pub(super) async fn start(&self, place: usize, clock: Clock, within: Duration) -> Result<bool> {
+    pub(super) async fn start(&self, place: usize, clock: ClockTrust, within: Duration) -> Result<bool> {
         if !self.node(place).launch(clock).await? {
             return Ok(false);
         }
@@ -120,7 +120,7 @@ impl Stage {
     /// Starts a node in the background. If it does not come up, this shows at the heal at the latest.
     pub(super) fn start_beside(self: &Arc<Self>, place: usize) {
         self.beside(|stage| async move {
-            let _ = stage.start(place, Clock::Judged, PATIENCE).await;
+            let _ = stage.start(place, ClockTrust::Judged, PATIENCE).await;
         });
     }
 
@@ -189,7 +189,7 @@ impl Stage {
         let mut started = 0;
         for place in &standing {
             self.mend_disk(*place).await?;
-            let was_down = self.node(*place).launch(Clock::Judged).await?;
+            let was_down = self.node(*place).launch(ClockTrust::Judged).await?;
             if !was_down {
                 self.node(*place).resume().await?;
             }
@@ -224,7 +224,7 @@ impl Stage {
     }
 
     /// Does something in the background.
-    pub(super) fn beside<F>(self: &Arc<Self>, action: impl FnOnce(Arc<Stage>) -> F)
+    pub(super) fn beside<F>(self: &Arc<Self>, action: impl FnOnce(Arc<LiveStage>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
@@ -241,7 +241,7 @@ impl Stage {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn node(&self, place: usize) -> &Node {
+    pub(super) fn node(&self, place: usize) -> &LiveNode {
         &self.cluster.nodes()[place]
     }
 

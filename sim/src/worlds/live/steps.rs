@@ -5,13 +5,13 @@ use std::sync::Arc;
 use anyhow::{Context, Result, bail};
 
 use super::cluster::random_key;
-use super::stage::{Operator, Stage};
+use super::stage::{LiveStage, Operator};
 use super::traffic::{self, Progress};
 use crate::plan::verb::{Kind, Login, Traffic};
 use crate::plan::{Step, Verb};
 use crate::worlds::Heard;
 
-impl Stage {
+impl LiveStage {
     pub(super) async fn step(self: &Arc<Self>, step: &Step, progress: &dyn Progress) -> Result<String> {
         if let Some(why) = super::refusal::of_verb(&step.verb) {
             bail!("{why}");

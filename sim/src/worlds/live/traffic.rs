@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 
 use super::api::{Api, Client};
+use crate::numbers::thousands;
 use crate::plan::verb::Traffic;
-use crate::report::thousands;
 
 /// The time between two reports of progress.
 const TELL_EVERY: Duration = Duration::from_millis(100);
@@ -138,7 +138,7 @@ impl NodeTraffic {
     pub fn quantile_ms(&self, share: f64) -> f64 {
         let mut sorted = self.latencies_us.clone();
         sorted.sort_unstable();
-        f64::from(crate::report::quantile(&sorted, share).unwrap_or_default()) / 1000.0
+        f64::from(crate::numbers::quantile(&sorted, share).unwrap_or_default()) / 1000.0
     }
 }
 

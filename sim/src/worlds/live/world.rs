@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use tokio::task::JoinHandle;
 
-use super::api::{Client, Gossip, Session};
+use super::api::{Client, GossipStats, Session};
 use super::cluster::{Cluster, Layout};
 use super::expect::agreement;
 use super::ports::Ports;
 use super::refusal;
-use super::stage::Stage;
+use super::stage::LiveStage;
 use super::traffic::{NodeTraffic, Progress};
 use crate::plan::{Act, Expect, On, Plan, Span, Start, Step, What};
 
@@ -20,17 +20,17 @@ const SLACK: Duration = Duration::from_secs(5);
 
 /// A plan that is being run. When it is dropped, everything that it started ends.
 pub struct Live {
-    stage: Arc<Stage>,
+    stage: Arc<LiveStage>,
     begin: Instant,
     /// The previous act, if it is a step with a time of its own, which may still be running.
-    former: Option<JoinHandle<Outcome>>,
+    former: Option<JoinHandle<ActOutcome>>,
     /// Earlier steps of this kind.
-    others: Vec<JoinHandle<Outcome>>,
+    others: Vec<JoinHandle<ActOutcome>>,
 }
 
 /// The result of one act.
 #[derive(Clone, Debug)]
-pub struct Outcome {
+pub struct ActOutcome {
     /// The line of the plan; 0 for what the world does by itself.
     pub line: usize,
     pub on: String,
@@ -55,7 +55,7 @@ impl Live {
     /// # Errors
     /// A port is in use, a program is missing, a node refuses its settings
     /// ([`Misconfigured`](super::cluster::Misconfigured)), or a node does not come up.
-    pub async fn start(plan: &Plan, ports: Ports, short: bool) -> Result<(Live, Outcome)> {
+    pub async fn start(plan: &Plan, ports: Ports, short: bool) -> Result<(Live, ActOutcome)> {
         let begin = Instant::now();
         let layout = Layout {
             names: plan.nodes.clone(),
@@ -66,7 +66,7 @@ impl Live {
             tokens: plan.tokens,
             ..Layout::of(0)
         };
-        let stage = Arc::new(Stage::new(plan.clone(), Cluster::lay_out(&layout).await?, short));
+        let stage = Arc::new(LiveStage::new(plan.clone(), Cluster::lay_out(&layout).await?, short));
         let mut live = Live { stage, begin, former: None, others: Vec::new() };
         let saw = live.stage.open().await?;
         let title = match plan.start {
@@ -74,14 +74,14 @@ impl Live {
             Start::Strangers => "start on fresh databases",
         };
         let outcome =
-            Outcome { line: 0, on: "all".into(), title: title.into(), saw: Ok(saw), elapsed: begin.elapsed() };
+            ActOutcome { line: 0, on: "all".into(), title: title.into(), saw: Ok(saw), elapsed: begin.elapsed() };
         live.begin = Instant::now();
         Ok((live, outcome))
     }
 
     /// Carries out one act of the plan. Returns the results of all acts that have ended meanwhile. Traffic tells
     /// `progress` how far it is. If the act has to wait for another one, and that one fails, it is not begun.
-    pub async fn act(&mut self, act: &Act, progress: &dyn Progress) -> Vec<Outcome> {
+    pub async fn act(&mut self, act: &Act, progress: &dyn Progress) -> Vec<ActOutcome> {
         let mut ended = Vec::new();
         if !matches!(&act.what, What::Step(Step { at: Some(_), .. })) {
             ended.extend(self.former_ended().await);
@@ -106,7 +106,7 @@ impl Live {
     }
 
     /// Waits for all that is under way, ends all faults, and waits until the nodes agree.
-    pub async fn finish(&mut self) -> Vec<Outcome> {
+    pub async fn finish(&mut self) -> Vec<ActOutcome> {
         let mut ended = Vec::new();
         for task in self.others.drain(..).chain(self.former.take()) {
             ended.push(joined(task).await);
@@ -125,7 +125,7 @@ impl Live {
         };
         let well = healed.is_ok();
         let title = "all faults end".into();
-        ended.push(Outcome { line: 0, on: on.label(), title, saw: healed, elapsed: begin.elapsed() });
+        ended.push(ActOutcome { line: 0, on: on.label(), title, saw: healed, elapsed: begin.elapsed() });
         if well {
             let within = Span(Duration::from_millis(plan.settle_ms()) + SLACK);
             ended.push(self.stage.do_expect(0, &agreement(on, within)).await);
@@ -143,10 +143,10 @@ impl Live {
     }
 
     /// The gossip counters of a node. They are all 0 if the node cannot be asked.
-    pub async fn gossip(&self, place: usize) -> Gossip {
-        let Ok(admin) = self.operator(place) else { return Gossip::default() };
+    pub async fn gossip(&self, place: usize) -> GossipStats {
+        let Ok(admin) = self.operator(place) else { return GossipStats::default() };
         let stats = self.stage.node(place).api.stats(&admin).await;
-        stats.map(|stats| Gossip::of(&stats)).unwrap_or_default()
+        stats.map(|stats| GossipStats::of(&stats)).unwrap_or_default()
     }
 
     /// The session of the last administrator who logged in at a node.
@@ -162,7 +162,7 @@ impl Live {
         self.stage.state().names.clients.values().find(|client| client.secret.is_some()).cloned()
     }
 
-    async fn former_ended(&mut self) -> Option<Outcome> {
+    async fn former_ended(&mut self) -> Option<ActOutcome> {
         Some(joined(self.former.take()?).await)
     }
 }
@@ -176,16 +176,16 @@ impl Drop for Live {
     }
 }
 
-fn has_failed(ended: &[Outcome]) -> bool {
+fn has_failed(ended: &[ActOutcome]) -> bool {
     ended.iter().any(|outcome| outcome.saw.is_err())
 }
 
-async fn joined(task: JoinHandle<Outcome>) -> Outcome {
+async fn joined(task: JoinHandle<ActOutcome>) -> ActOutcome {
     task.await.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
 }
 
-impl Stage {
-    async fn do_step(self: &Arc<Self>, line: usize, step: &Step, progress: &dyn Progress) -> Outcome {
+impl LiveStage {
+    async fn do_step(self: &Arc<Self>, line: usize, step: &Step, progress: &dyn Progress) -> ActOutcome {
         let begin = Instant::now();
         let saw = match self.step(step, progress).await {
             Err(error) if step.refused => Ok(format!("refused, as it must be: {error:#}")),
@@ -193,12 +193,12 @@ impl Stage {
             Err(error) if self.plan.forgiving => Ok(format!("passed over: {error:#}")),
             saw => saw.map_err(|error| format!("{error:#}")),
         };
-        Outcome { line, on: step.on.label(), title: step.verb.title(), saw, elapsed: begin.elapsed() }
+        ActOutcome { line, on: step.on.label(), title: step.verb.title(), saw, elapsed: begin.elapsed() }
     }
 
-    async fn do_expect(&self, line: usize, expect: &Expect) -> Outcome {
+    async fn do_expect(&self, line: usize, expect: &Expect) -> ActOutcome {
         let begin = Instant::now();
         let saw = self.expect(expect).await.map_err(|error| format!("{error:#}"));
-        Outcome { line, on: expect.on.label(), title: expect.title(), saw, elapsed: begin.elapsed() }
+        ActOutcome { line, on: expect.on.label(), title: expect.title(), saw, elapsed: begin.elapsed() }
     }
 }

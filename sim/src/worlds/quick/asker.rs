@@ -20,7 +20,7 @@ use symbolon_core::replica::{CallId, Event};
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
 
-use super::world::{World, WorldEvent};
+use super::world::{QuickWorld, WorldEvent};
 use crate::checks::Observation;
 use crate::coverage::Situation;
 use crate::worlds::Heard;
@@ -32,11 +32,11 @@ const LOOK_MS: u64 = 20;
 
 /// One call, as it asks a replica.
 #[derive(Clone)]
-pub struct Asker(Rc<RefCell<Desk>>);
+pub struct Asker(Rc<RefCell<Handover>>);
 
 /// What a call and the world hand to each other.
 #[derive(Default)]
-struct Desk {
+struct Handover {
     question: Option<Box<dyn AnyQuestion>>,
     answer: Option<Result<AnyAnswer, Unavailable>>,
     /// Questions for whose answers the call does not wait.
@@ -108,7 +108,7 @@ impl Asker {
     }
 }
 
-impl World<'_> {
+impl QuickWorld<'_> {
     pub(super) fn begin(&mut self, node: usize, number: u64, questions: Questions) {
         let asker = Asker(Rc::default());
         let call = questions(asker.clone());

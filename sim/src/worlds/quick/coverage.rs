@@ -3,11 +3,11 @@
 use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 
-use super::world::World;
+use super::world::QuickWorld;
 use crate::checks::Continuity;
 use crate::coverage::Situation;
 
-impl World<'_> {
+impl QuickWorld<'_> {
     pub(super) fn mark_fact(&mut self, node: usize, fact: &Fact) {
         self.run.coverage.note(fact);
         if let Fact::Dropped { .. } = fact {

@@ -26,9 +26,9 @@ pub fn crypto(random: Arc<Source>) -> Crypto {
 
 /// The random numbers of one node: the same seed gives the same bytes. It remembers the values of 32 bytes, so that a
 /// check can search for them.
-pub struct Source(Mutex<State>);
+pub struct Source(Mutex<SourceState>);
 
-struct State {
+struct SourceState {
     seed: u64,
     drawn: u64,
     given: Vec<[u8; 32]>,
@@ -36,7 +36,7 @@ struct State {
 
 impl Source {
     pub fn new(seed: u64) -> Source {
-        Source(Mutex::new(State { seed, drawn: 0, given: Vec::new() }))
+        Source(Mutex::new(SourceState { seed, drawn: 0, given: Vec::new() }))
     }
 
     /// Every value of 32 bytes that was drawn since the last call.
@@ -66,11 +66,11 @@ impl Random for Source {
 }
 
 struct Light;
-struct Signer {
+struct LightSigner {
     public: PublicPoint,
     key: [u8; 32],
 }
-struct Opener {
+struct LightKemKey {
     public: Box<KemPublicKey>,
     name: [u8; 32],
 }
@@ -123,16 +123,18 @@ pub fn point(scalar: &[u8]) -> PublicPoint {
 impl Ecdsa for Light {
     fn signing_key(&self, scalar: &[u8; 32]) -> Option<Arc<dyn SigningKey>> {
         let public = point(scalar);
-        Some(Arc::new(Signer { key: digest(b"sign", &[&public]), public }))
+        Some(Arc::new(LightSigner { key: digest(b"sign", &[&public]), public }))
     }
 
     fn verifying_key(&self, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
         let on_curve = point[0] == 4 && point[33..] == digest(b"curve", &[&point[1..33]]);
-        on_curve.then(|| Arc::new(Signer { key: digest(b"sign", &[point]), public: *point }) as Arc<dyn VerifyingKey>)
+        on_curve.then(|| {
+            Arc::new(LightSigner { key: digest(b"sign", &[point]), public: *point }) as Arc<dyn VerifyingKey>
+        })
     }
 }
 
-impl SigningKey for Signer {
+impl SigningKey for LightSigner {
     fn sign(&self, message: &[u8]) -> Signature {
         sign(&self.key, message)
     }
@@ -142,7 +144,7 @@ impl SigningKey for Signer {
     }
 }
 
-impl VerifyingKey for Signer {
+impl VerifyingKey for LightSigner {
     fn verify(&self, message: &[u8], signature: &Signature) -> bool {
         sign(&self.key, message) == *signature
     }
@@ -158,7 +160,7 @@ impl Kem for Light {
         let mut public = Box::new([0x5a; KEM_PUBLIC_KEY_BYTES]);
         public[..32].copy_from_slice(&name);
         public[32..64].copy_from_slice(&digest(b"lattice", &[&name]));
-        Arc::new(Opener { public, name })
+        Arc::new(LightKemKey { public, name })
     }
 
     fn encapsulate(&self, key: &KemPublicKey, random: &dyn Random) -> Option<([u8; KEM_CIPHERTEXT_BYTES], Secret32)> {
@@ -173,7 +175,7 @@ impl Kem for Light {
     }
 }
 
-impl DecapsulationKey for Opener {
+impl DecapsulationKey for LightKemKey {
     fn decapsulate(&self, ciphertext: &[u8; KEM_CIPHERTEXT_BYTES]) -> Secret32 {
         Zeroizing::new(digest(b"shared", &[&self.name, ciphertext]))
     }

@@ -21,12 +21,12 @@ const SIGNATURE_BYTES: usize = 64;
 const KEY_ID_BYTES: usize = 20;
 
 pub(super) fn of(plan: &Plan) -> Arc<dyn Envelope> {
-    if checks::scans(plan) { Arc::new(Cms) } else { Arc::new(Light::default()) }
+    if checks::scans(plan) { Arc::new(Cms) } else { Arc::new(LightEnvelope::default()) }
 }
 
 /// The light format, for the frames of one node.
 #[derive(Default)]
-struct Light {
+struct LightEnvelope {
     /// The id of the node's signing key. It is known once the node has signed.
     signer: OnceLock<KeyId>,
 }
@@ -40,7 +40,7 @@ struct Parts<'a> {
     signature: Signature,
 }
 
-impl Envelope for Light {
+impl Envelope for LightEnvelope {
     fn seal(
         &self,
         _: &Crypto,

@@ -5,7 +5,7 @@ use symbolon_core::fault::Reject;
 use symbolon_core::replica::{CallId, Destination, Event, ExchangeId};
 use symbolon_core::time::Wall;
 
-use super::world::{ReplyTo, World, WorldEvent, name};
+use super::world::{QuickWorld, ReplyTo, WorldEvent, name};
 use crate::checks::Observation;
 use crate::history::{Loss, MOST, Place};
 use crate::worlds::weather::Fate;
@@ -14,7 +14,7 @@ const LINK: u64 = 300;
 /// The number of old frames that are kept for replays.
 const KEPT: usize = 48;
 
-impl World<'_> {
+impl QuickWorld<'_> {
     /// What happens to a message that is sent now, and how it is lost if it is.
     fn fate(&mut self, from: usize, to: usize, bytes: usize, lost: u64) -> (Fate, Option<Loss>) {
         let count = &mut self.sent[from * self.nodes.len() + to];
@@ -32,7 +32,7 @@ impl World<'_> {
     /// The node that is reached at an address under an identity. A clone has the identity of another node, but an
     /// address of its own.
     pub(super) fn addressed(&self, to: &Destination) -> Option<usize> {
-        let is_meant = |node: &super::node::Node| node.keys.node() == to.node;
+        let is_meant = |node: &super::node::QuickNode| node.keys.node() == to.node;
         let exact = self.nodes.iter().position(|node| is_meant(node) && node.config.address == *to.address);
         exact.or_else(|| self.nodes.iter().position(is_meant))
     }

@@ -16,7 +16,7 @@ use crate::checks::Continuity;
 use crate::plan::{Chance, Plan};
 use crate::worlds::simulated::{self, Clock, Stored};
 
-pub(super) struct Node {
+pub(super) struct QuickNode {
     pub config: Arc<Config>,
     pub keys: IdentityKeys,
     pub crypto: Crypto,
@@ -28,7 +28,7 @@ pub(super) struct Node {
     /// When this incarnation began, by the node's own clock.
     pub began: Wall,
     pub view: Option<Arc<View>>,
-    pub disk: Disk,
+    pub disk: QuickDisk,
     pub clock: Clock,
     /// The events that wait for the node, while it is paused.
     pub paused: Option<VecDeque<Event>>,
@@ -48,7 +48,7 @@ pub(super) struct Node {
 
 /// A disk, and the writes that are on their way to it.
 #[derive(Default)]
-pub(super) struct Disk {
+pub(super) struct QuickDisk {
     pub stored: Stored,
     pub waiting: Vec<(WriteId, Vec<Row>)>,
     pub committing: Vec<(WriteId, Vec<Row>)>,
@@ -59,11 +59,11 @@ pub(super) struct Disk {
     pub failed: Option<u64>,
 }
 
-impl Node {
-    pub(super) fn new(plan: &Plan, place: usize) -> Node {
+impl QuickNode {
+    pub(super) fn new(plan: &Plan, place: usize) -> QuickNode {
         let source = Arc::new(Source::new(Chance::of(plan.seed, 100).at(place as u64).word()));
         let crypto = crypto::crypto(source.clone());
-        Node {
+        QuickNode {
             config: Arc::new(simulated::config(plan, place, super::CLUSTER, "https")),
             keys: IdentityKeys::generate(&crypto),
             crypto,
@@ -73,7 +73,7 @@ impl Node {
             incarnation: 0,
             began: Wall(0),
             view: None,
-            disk: Disk::default(),
+            disk: QuickDisk::default(),
             clock: Clock::new(plan, place),
             paused: None,
             lacks_cluster_key: false,
@@ -92,7 +92,7 @@ impl Node {
     }
 }
 
-impl Disk {
+impl QuickDisk {
     pub(super) fn is_idle(&self) -> bool {
         self.waiting.is_empty() && self.committing.is_empty()
     }

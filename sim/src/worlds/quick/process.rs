@@ -6,7 +6,7 @@ use std::sync::Arc;
 use symbolon_core::admin::{PeerInfo, PinPeer};
 use symbolon_core::replica::{BootError, Effects, Event, Replica};
 
-use super::world::{World, WorldEvent};
+use super::world::{QuickWorld, WorldEvent};
 use crate::checks::{Continuity, Observation};
 use crate::history::Kind;
 use crate::plan::{Start, Verb};
@@ -18,7 +18,7 @@ const DISK: u64 = 200;
 pub(super) const CRASH: u64 = 201;
 const BOOT: u64 = 202;
 
-impl World<'_> {
+impl QuickWorld<'_> {
     /// Begins to commit all waiting writes, unless a commit is under way.
     pub(super) fn commit(&mut self, node: usize) {
         let chance = self.run.chance.at(DISK).at(node as u64);

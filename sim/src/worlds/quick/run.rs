@@ -2,9 +2,9 @@
 
 use symbolon_engine::How;
 
-use super::node::Node;
+use super::node::QuickNode;
 use super::trace::Trace;
-use super::world::World;
+use super::world::QuickWorld;
 use crate::checks::Check;
 use crate::model::Sense;
 use crate::plan::{Plan, Verb};
@@ -29,40 +29,40 @@ pub fn tell(plan: &Plan) -> Verdict {
 
 /// Runs a plan in this way, perhaps with a planted bug. Also returns the steps of the trace, if they are kept.
 pub fn play(plan: &Plan, planted: Option<Planted>, how: How) -> (Verdict, Vec<Step>) {
-    let mut world = World::new(plan, planted, how);
+    let mut world = QuickWorld::new(plan, planted, how);
     let verdict = finish(&mut world);
     (verdict, world.trace.finish().1)
 }
 
 /// Runs a plan, and also shows all observations to this additional check.
 pub fn watch(plan: &Plan, observer: &mut dyn Check) -> Verdict {
-    let mut world = World::new(plan, None, How::Plain);
+    let mut world = QuickWorld::new(plan, None, How::Plain);
     world.observer = Some(observer);
     finish(&mut world)
 }
 
 /// Runs a plan, and describes its result in the names of the plan.
 pub fn sense(plan: &Plan) -> (Verdict, Sense) {
-    let mut world = World::new(plan, None, How::Plain);
+    let mut world = QuickWorld::new(plan, None, How::Plain);
     let verdict = finish(&mut world);
     (verdict, end::sense(&world))
 }
 
-fn finish(world: &mut World<'_>) -> Verdict {
+fn finish(world: &mut QuickWorld<'_>) -> Verdict {
     let planted = world.planted;
     let ended = end::play(world, planted);
     let trace = world.trace.so_far();
     end::verdict(&mut world.run, ended, trace)
 }
 
-impl<'a> World<'a> {
-    fn new(plan: &'a Plan, planted: Option<Planted>, how: How) -> World<'a> {
-        let mut nodes: Vec<Node> = (0..plan.nodes.len()).map(|place| Node::new(plan, place)).collect();
+impl<'a> QuickWorld<'a> {
+    fn new(plan: &'a Plan, planted: Option<Planted>, how: How) -> QuickWorld<'a> {
+        let mut nodes: Vec<QuickNode> = (0..plan.nodes.len()).map(|place| QuickNode::new(plan, place)).collect();
         let mut run = Run::new(plan);
         let crypto = nodes[0].crypto.clone();
         let told = nodes.iter_mut().map(|node| (node.keys.node(), &mut node.config));
         simulated::found(plan, &crypto, told, &mut run.names);
-        let mut world = World {
+        let mut world = QuickWorld {
             run,
             planted,
             reseed: if let How::Reseeded(reseed) = how { Some(reseed) } else { None },

@@ -10,20 +10,20 @@ use symbolon_core::time::Now;
 
 use super::forged::forgeries;
 use super::process::CRASH;
-use super::world::{World, WorldEvent, name};
+use super::world::{QuickWorld, WorldEvent, name};
 use crate::checks::{Minted, Observation};
 use crate::history::{Kind, MOST, Recorder};
 use crate::plan::verb::TrustFile;
 use crate::plan::{Chance, Plan, Span, Start};
 use crate::worlds::calls::{Questions, Requests};
 use crate::worlds::lies::{Member, Sealed};
-use crate::worlds::nodes::{End, Nodes};
+use crate::worlds::nodes::{FaultEnd, Nodes};
 use crate::worlds::stage::{Run, Stage, acts};
 
 /// After one in this many introspections, the node is also shown forged copies of the token.
 const FORGED: usize = 4;
 
-impl Nodes for World<'_> {
+impl Nodes for QuickWorld<'_> {
     fn plan(&self) -> &Plan {
         &self.run.plan
     }
@@ -32,8 +32,8 @@ impl Nodes for World<'_> {
         Some(self)
     }
 
-    fn schedule(&mut self, after: Span, end: End) {
-        World::schedule(self, self.at_ms + after.ms(), WorldEvent::Ends(end));
+    fn schedule(&mut self, after: Span, end: FaultEnd) {
+        QuickWorld::schedule(self, self.at_ms + after.ms(), WorldEvent::Ends(end));
     }
 
     fn refuse(&mut self, why: &str) {
@@ -66,7 +66,7 @@ impl Nodes for World<'_> {
     }
 
     fn start(&mut self, node: usize) {
-        World::start(self, node);
+        QuickWorld::start(self, node);
     }
 
     fn pause(&mut self, node: usize) -> bool {
@@ -80,7 +80,7 @@ impl Nodes for World<'_> {
     }
 
     fn resume(&mut self, node: usize) {
-        World::resume(self, node);
+        QuickWorld::resume(self, node);
     }
 
     fn back_up(&mut self, node: usize, name: &str) {
@@ -179,21 +179,21 @@ impl Nodes for World<'_> {
         if let Some((_, bytes, message)) = old {
             let message = self.told_again(message, to);
             let arrives = WorldEvent::Arrives { from: to, to, bytes, name: None, reply_to: None, message };
-            World::schedule(self, self.at_ms + 1, arrives);
+            QuickWorld::schedule(self, self.at_ms + 1, arrives);
         }
     }
 
     fn throw(&mut self, to: usize, bytes: Vec<u8>) {
         let arrives = WorldEvent::Arrives { from: to, to, bytes, name: None, reply_to: None, message: MOST };
-        World::schedule(self, self.at_ms + 1, arrives);
+        QuickWorld::schedule(self, self.at_ms + 1, arrives);
     }
 
     fn pin_peers(&mut self, node: usize) {
-        World::pin_peers(self, node);
+        QuickWorld::pin_peers(self, node);
     }
 }
 
-impl Stage for World<'_> {
+impl Stage for QuickWorld<'_> {
     fn run(&self) -> &Run {
         &self.run
     }
@@ -203,7 +203,7 @@ impl Stage for World<'_> {
     }
 
     fn see(&mut self, node: usize, observation: &Observation<'_>) {
-        World::see(self, node, observation);
+        QuickWorld::see(self, node, observation);
     }
 
     fn recorder(&mut self) -> Option<&mut Recorder> {
@@ -224,7 +224,7 @@ impl Stage for World<'_> {
             self.acquaint();
         }
         for node in (0..plan.nodes.len()).filter(|node| !plan.absent.contains(&plan.nodes[*node])) {
-            World::schedule(self, 0, WorldEvent::Starts { node });
+            QuickWorld::schedule(self, 0, WorldEvent::Starts { node });
         }
         Stage::wake(self, 0);
         self.run_storm()
@@ -237,7 +237,7 @@ impl Stage for World<'_> {
     }
 
     fn wake(&mut self, at_ms: u64) {
-        World::schedule(self, at_ms, WorldEvent::Act);
+        QuickWorld::schedule(self, at_ms, WorldEvent::Act);
     }
 
     fn member(&self, node: usize) -> Member {
@@ -253,7 +253,7 @@ impl Stage for World<'_> {
     }
 
     fn view(&self, node: usize) -> Option<Arc<View>> {
-        World::view(self, node)
+        QuickWorld::view(self, node)
     }
 
     fn now(&self, node: usize) -> Now {
@@ -274,11 +274,11 @@ impl Stage for World<'_> {
 
     fn bring(&mut self, Sealed { from, to, frame, sent, lie }: Sealed) {
         self.told(|recorder| recorder.lied(from, lie.dot, &lie.key));
-        World::see(self, to, &Observation::Lied { name: name(&frame), lie: &lie });
+        QuickWorld::see(self, to, &Observation::Lied { name: name(&frame), lie: &lie });
         let (message, name) = self.leave_at(from, to, &frame, sent);
         let (bytes, name) = (frame, Some(name));
         let arrives = WorldEvent::Arrives { from, to, bytes, name, reply_to: None, message };
-        World::schedule(self, self.at_ms + 1, arrives);
+        QuickWorld::schedule(self, self.at_ms + 1, arrives);
     }
 
     fn begin_as(&mut self, node: usize, of: usize) -> bool {
@@ -290,8 +290,8 @@ impl Stage for World<'_> {
         let id = self.nodes[node].keys.node();
         self.replace_disk(node, rows);
         self.told(|recorder| recorder.impersonates(node, id));
-        World::see(self, node, &Observation::Cloned);
-        World::start(self, node);
+        QuickWorld::see(self, node, &Observation::Cloned);
+        QuickWorld::start(self, node);
         true
     }
 
@@ -304,7 +304,7 @@ impl Stage for World<'_> {
         let key = view.token_keys.get(&token.kid).filter(|_| self.run.judgements.len() % FORGED == 1);
         for (what, forged) in key.map_or(Vec::new(), |key| forgeries(&token.token, key)) {
             let accepted = verify(view, &forged, wall, &Proof::default()).is_ok();
-            World::see(self, node, &Observation::Forged { what, accepted });
+            QuickWorld::see(self, node, &Observation::Forged { what, accepted });
         }
     }
 }

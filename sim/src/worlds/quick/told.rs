@@ -1,10 +1,10 @@
 //! What the quick world tells its recorder, if it has one. Nothing here changes the run.
 
-use super::world::World;
+use super::world::QuickWorld;
 use crate::history::{MOST, Opener, Place, Recorder};
 use crate::worlds::simulated::EPOCH_MS;
 
-impl World<'_> {
+impl QuickWorld<'_> {
     pub(super) fn record(&mut self) {
         let keys = self.nodes.iter().map(|node| &node.keys);
         let opener = self.nodes.first().map(|node| Opener::new(node.envelope.clone(), &node.crypto, keys));

@@ -11,13 +11,13 @@ use symbolon_engine::Reseed;
 use symbolon_engine::agenda::Agenda;
 
 use super::asker::Asking;
-use super::node::Node;
+use super::node::QuickNode;
 use super::trace::Trace;
 use crate::checks::{Check, Moment, Observation};
 use crate::history::Place;
 use crate::model::Batch;
 use crate::worlds::links::{Busy, Faulty};
-use crate::worlds::nodes::End;
+use crate::worlds::nodes::FaultEnd;
 use crate::worlds::planted::Planted;
 use crate::worlds::simulated;
 use crate::worlds::stage::{Run, acts, told};
@@ -38,7 +38,7 @@ pub(super) enum WorldEvent {
     Awaits(Asking),
     Starts { node: usize },
     // A fault ends whose time is limited.
-    Ends(End),
+    Ends(FaultEnd),
     GivesUp { node: usize, incarnation: u64 },
 }
 
@@ -53,13 +53,13 @@ pub(super) struct ReplyTo {
     pub message: Place,
 }
 
-pub(super) struct World<'a> {
+pub(super) struct QuickWorld<'a> {
     pub run: Run,
     pub planted: Option<Planted>,
     /// From this time on, other random numbers are drawn.
     pub reseed: Option<Reseed>,
     pub at_ms: u64,
-    pub nodes: Vec<Node>,
+    pub nodes: Vec<QuickNode>,
     pub agenda: Agenda<WorldEvent>,
     pub effects: VecDeque<(usize, u64, Effect)>,
     pub carrying: bool,
@@ -84,7 +84,7 @@ pub(super) struct World<'a> {
     pub down: BTreeSet<usize>,
 }
 
-impl World<'_> {
+impl QuickWorld<'_> {
     pub(super) fn schedule(&mut self, at_ms: u64, event: WorldEvent) {
         self.agenda.insert(at_ms, event);
     }

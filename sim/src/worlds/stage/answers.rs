@@ -18,7 +18,7 @@ use crate::worlds::PasswordLinkCall;
 use crate::worlds::calls::{Call, Heard, Learn};
 
 /// A call that is under way.
-pub struct Open {
+pub struct PendingCall {
     pub node: usize,
     pub verb: Verb,
     /// The place of its step among the acts of the plan, and in the history.
@@ -36,14 +36,14 @@ pub struct Open {
     token: Option<(usize, bool)>,
 }
 
-impl Open {
-    pub fn of(stage: &mut dyn Stage, node: usize, verb: &Verb, (call, learn): (Call, Learn)) -> Open {
+impl PendingCall {
+    pub fn of(stage: &mut dyn Stage, node: usize, verb: &Verb, call: Call, learn: Learn) -> PendingCall {
         let token = match verb {
             Verb::Introspect(introspect) => introspected(stage, introspect),
             _ => None,
         };
         let asked = stage.shown(node).map(|view| (view, stage.now(node).wall));
-        Open {
+        PendingCall {
             node,
             verb: verb.clone(),
             act: stage.run().script.next,
@@ -69,7 +69,7 @@ fn introspected(stage: &dyn Stage, Introspect { token, by }: &Introspect) -> Opt
 }
 
 /// Registers a call that is made now. Returns its number.
-pub fn begin(stage: &mut dyn Stage, open: Open) -> u64 {
+pub fn begin(stage: &mut dyn Stage, open: PendingCall) -> u64 {
     let number = stage.run_mut().name_call();
     stage.run_mut().open.insert(number, open);
     acts::asked(stage, number);
@@ -142,7 +142,7 @@ fn issued(stage: &mut dyn Stage, node: usize, name: &str, value: String) {
 
 /// Handles the result of an introspection. If the node learned something during the call that decides about the token,
 /// both answers are right, and the checks do not see the result.
-fn judged(stage: &mut dyn Stage, open: &Open, name: &str, active: Option<bool>) {
+fn judged(stage: &mut dyn Stage, open: &PendingCall, name: &str, active: Option<bool>) {
     let node = open.node;
     stage.run_mut().judgements.push(Judgement { token: name.to_owned(), node, active });
     let (Some(active), Some((view, asked)), Some((at, may_know))) = (active, &open.asked, open.token) else { return };

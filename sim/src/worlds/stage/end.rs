@@ -35,7 +35,7 @@ pub struct Verdict {
 }
 
 /// A node after the storm: its place, the view that it publishes, and its clocks.
-type Shown = (usize, Arc<View>, Now);
+type NodeSnapshot = (usize, Arc<View>, Now);
 
 /// Plays a whole run, perhaps with a planted bug. A panic of the core, which means a failed assertion, is reported as a
 /// failure. Also returns how long the nodes took to agree after the heal, if they did.
@@ -79,7 +79,7 @@ fn calm(stage: &mut dyn Stage) -> Option<u64> {
     let (ending, stood_ms) = (standing(stage), stage.at_ms());
     stage.run_mut().checks.stand();
     let quiet = quiet(stage, &ending)?;
-    conclude(stage, (&ending, stood_ms), converged_ms, quiet);
+    conclude(stage, &ending, stood_ms, converged_ms, quiet);
     converged_ms
 }
 
@@ -103,7 +103,7 @@ fn settle(stage: &mut dyn Stage) -> Option<Option<u64>> {
 
 /// Counts the frames in a quiet time. `None` if a check failed meanwhile, `Some(None)` if something changed in the
 /// state of the nodes.
-fn quiet(stage: &mut dyn Stage, ending: &[Shown]) -> Option<Option<Calm>> {
+fn quiet(stage: &mut dyn Stage, ending: &[NodeSnapshot]) -> Option<Option<Calm>> {
     let beat_ms = stage.plan().gossip.heartbeat_ms();
     if !stage.pass_until(stage.at_ms() + beat_ms) {
         return None;
@@ -121,17 +121,18 @@ fn quiet(stage: &mut dyn Stage, ending: &[Shown]) -> Option<Option<Calm>> {
 }
 
 /// The number of requests that these nodes have sent so far, and of frames that have arrived anywhere.
-fn rounds(stage: &dyn Stage, of: &[Shown]) -> (u64, u64) {
+fn rounds(stage: &dyn Stage, of: &[NodeSnapshot]) -> (u64, u64) {
     (of.iter().map(|(node, _, _)| stage.asked(*node)).sum(), stage.run().counts.delivered)
 }
 
 fn conclude(
     stage: &mut dyn Stage,
-    (ending, stood_ms): (&[Shown], u64),
+    ending: &[NodeSnapshot],
+    stood_ms: u64,
     converged_ms: Option<u64>,
     quiet: Option<Calm>,
 ) {
-    let latest = |(node, view, _): &Shown| stage.view(*node).unwrap_or_else(|| view.clone());
+    let latest = |(node, view, _): &NodeSnapshot| stage.view(*node).unwrap_or_else(|| view.clone());
     let now: Vec<_> = ending.iter().map(latest).collect();
     let crypto: Vec<_> = ending.iter().map(|(node, _, _)| stage.crypto(*node).clone()).collect();
     let shown = ending.iter().zip(now.iter().zip(&crypto));
@@ -156,7 +157,7 @@ fn members(stage: &dyn Stage) -> impl Iterator<Item = usize> {
     (0..plan.nodes.len()).filter(move |node| plan.heals(*node) && plan.invites(*node) && stage.incarnation(*node) > 0)
 }
 
-fn standing(stage: &dyn Stage) -> Vec<Shown> {
+fn standing(stage: &dyn Stage) -> Vec<NodeSnapshot> {
     members(stage).filter_map(|node| Some((node, stage.view(node)?, stage.now(node)))).collect()
 }
 

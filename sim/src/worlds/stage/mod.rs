@@ -38,7 +38,7 @@ pub struct Run {
     pub named: BTreeMap<String, usize>,
     /// The results of all introspections.
     pub judgements: Vec<Judgement>,
-    pub open: BTreeMap<u64, answers::Open>,
+    pub open: BTreeMap<u64, answers::PendingCall>,
     pub calls: u64,
     pub counts: Counts,
     pub said: Said,

@@ -1,7 +1,7 @@
 //! Begins the steps of a plan: its verbs cause their faults, and make their calls. It also ends all faults when the plan
 //! is over.
 
-use super::answers::{Open, begin};
+use super::answers::{PendingCall, begin};
 use super::{Stage, acts, told};
 use crate::checks::Observation;
 use crate::coverage::Situation;
@@ -61,7 +61,7 @@ fn ask(stage: &mut dyn Stage, node: usize, verb: &Verb) {
     // A call with a refresh token is not repeated: its app goes on to another node, which may exchange the token, and
     // then the token must not be shown again.
     let repeats = !acts::must_be_refused(stage) && !matches!(call, Call::Refresh { .. });
-    let open = Open::of(stage, node, verb, (call, learn));
+    let open = PendingCall::of(stage, node, verb, call, learn);
     let number = begin(stage, open);
     stage.ask(node, number, (questions, requests), repeats);
 }

@@ -6,7 +6,7 @@ use anyhow::Result;
 use hyper::StatusCode;
 
 use super::caller::{Caller, status};
-use super::world::World;
+use super::world::WholeWorld;
 use crate::checks::Failure;
 use crate::worlds::client::http::Silence;
 use crate::worlds::stage::answers;
@@ -16,12 +16,12 @@ use crate::worlds::{Heard, Nodes};
 const ANSWERS: &str = "answers";
 
 /// The answers that have come back to the desk, each with the number of its call.
-pub(super) type Answers = Arc<Mutex<Vec<(u64, Result<Heard>)>>>;
+pub(super) type Inbox = Arc<Mutex<Vec<(u64, Result<Heard>)>>>;
 
 /// Tells whether a node ran on without a break: its incarnation, and how often it had been paused.
-pub(super) type Life = (u64, u64);
+pub(super) type Uptime = (u64, u64);
 
-impl World {
+impl WholeWorld {
     /// Has the desk call a node.
     pub(super) fn send<F>(&mut self, node: usize, number: u64, job: impl FnOnce(Caller) -> F)
     where
@@ -35,7 +35,7 @@ impl World {
         });
     }
 
-    fn life(&self, node: usize) -> Life {
+    fn life(&self, node: usize) -> Uptime {
         (self.incarnation(node), self.pauses[node])
     }
 
@@ -64,7 +64,7 @@ impl World {
 
     /// Handles a call that nobody answered. This is a failure, unless the node has ended, was asked to end, or was
     /// paused meanwhile.
-    fn unanswered(&mut self, node: usize, number: u64, life: Life) {
+    fn unanswered(&mut self, node: usize, number: u64, life: Uptime) {
         let Some(open) = self.run.open.get(&number) else { return };
         if self.stays(node) && life == self.life(node) {
             let what = format!("nobody answers who wants to {}", open.verb.title());

@@ -16,13 +16,13 @@ use crate::worlds::simulated::EPOCH_MS;
 
 pub(super) const DESK: &str = "desk";
 
-type Job = Pin<Box<dyn Future<Output = ()> + Send>>;
+type DeskJob = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Gives jobs to the desk.
-pub(super) struct Desk(mpsc::UnboundedSender<Job>);
+pub(super) struct Desk(mpsc::UnboundedSender<DeskJob>);
 
 /// The jobs that wait for the desk.
-pub(super) type Jobs = Arc<Mutex<Option<mpsc::UnboundedReceiver<Job>>>>;
+pub(super) type Jobs = Arc<Mutex<Option<mpsc::UnboundedReceiver<DeskJob>>>>;
 
 impl Desk {
     pub(super) fn new() -> (Desk, Jobs) {

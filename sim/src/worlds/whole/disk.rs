@@ -25,7 +25,7 @@ pub(super) const TEAR: u64 = 203;
 
 /// A disk, and the batches that are on their way to it.
 #[derive(Default)]
-pub(super) struct Disk {
+pub(super) struct WholeDisk {
     pub stored: Stored,
     under_way: Vec<(WriteId, Vec<Row>)>,
     /// The number of these batches that the present commit writes.
@@ -45,10 +45,10 @@ pub(super) struct Disk {
     planted: Option<Planted>,
 }
 
-impl Disk {
+impl WholeDisk {
     /// An empty disk, perhaps with a planted bug.
-    pub(super) fn new(commit: Range, planted: Option<Planted>) -> Disk {
-        Disk { commit, planted, ..Disk::default() }
+    pub(super) fn new(commit: Range, planted: Option<Planted>) -> WholeDisk {
+        WholeDisk { commit, planted, ..WholeDisk::default() }
     }
 
     pub(super) fn is_idle(&self) -> bool {

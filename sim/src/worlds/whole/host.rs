@@ -22,7 +22,7 @@ use super::network::{SimListener, WeatheredNet, http};
 use super::place::Place;
 use super::record::Seen;
 use super::sessions::NodeSessions;
-use super::weather::Weather;
+use super::weather::NetworkFaults;
 use crate::checks::Continuity;
 use crate::worlds::simulated;
 
@@ -33,7 +33,7 @@ const MAX_CONNECTIONS: usize = 256;
 const SCRUB_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Runs one incarnation of a node. An operator pins its peers each time, as a provisioning tool would.
-pub(super) async fn live(place: Arc<Place>, weather: Arc<Weather>, peers: Arc<[PeerInfo]>) -> turmoil::Result {
+pub(super) async fn live(place: Arc<Place>, weather: Arc<NetworkFaults>, peers: Arc<[PeerInfo]>) -> turmoil::Result {
     if !place.incarnation().runs {
         return Ok(());
     }
@@ -45,7 +45,7 @@ pub(super) async fn live(place: Arc<Place>, weather: Arc<Weather>, peers: Arc<[P
     Ok(())
 }
 
-async fn run(place: &Arc<Place>, weather: Arc<Weather>, peers: &[PeerInfo]) -> Result<(), NodeError> {
+async fn run(place: &Arc<Place>, weather: Arc<NetworkFaults>, peers: &[PeerInfo]) -> Result<(), NodeError> {
     let listener = SimListener::bind().await.expect("a host that begins has its port to itself");
     let (net, link) = net(place).await;
     let lacks_cluster_key = place.incarnation().lacks_cluster_key;
@@ -90,7 +90,7 @@ async fn net(place: &Arc<Place>) -> (Arc<dyn Net>, Option<Port>) {
     (links.clone(), Some(Port { sessions: Arc::new(sessions), links, crypto: place.crypto.clone() }))
 }
 
-fn ports(place: Arc<Place>, weather: Arc<Weather>, net: Arc<dyn Net>) -> Ports {
+fn ports(place: Arc<Place>, weather: Arc<NetworkFaults>, net: Arc<dyn Net>) -> Ports {
     Ports {
         net: Arc::new(WeatheredNet { place: place.clone(), weather, inner: net }),
         storage: Arc::new(MemoryStorage(place.clone())),

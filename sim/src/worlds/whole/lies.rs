@@ -16,7 +16,7 @@ use symbolon_node::net::SECRET_HEADER;
 use super::clock::true_ms;
 use super::network::unclogged;
 use super::place::Place;
-use super::world::World;
+use super::world::WholeWorld;
 use crate::checks::Observation;
 use crate::plan::Plan;
 use crate::worlds::client::api::SYNC;
@@ -26,7 +26,7 @@ use crate::worlds::quick::name;
 use crate::worlds::{Nodes, Stage};
 
 /// Answers to lies that nobody has looked at yet.
-pub(super) type Heard = Arc<Mutex<Vec<(Posted, anyhow::Result<Reply>)>>>;
+pub(super) type LieReplies = Arc<Mutex<Vec<(Posted, anyhow::Result<Reply>)>>>;
 
 pub(super) struct Posted {
     from: usize,
@@ -46,7 +46,7 @@ struct Met {
     began: Wall,
 }
 
-impl World {
+impl WholeWorld {
     /// Sends a lie to its receiver, by the way that a frame of the member would take. It leaves from the desk, because
     /// the process of the member has no part in it.
     pub(super) fn post(&mut self, Sealed { from, to, frame, sent, lie }: Sealed) {

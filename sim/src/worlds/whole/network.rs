@@ -16,7 +16,7 @@ use turmoil::net::{TcpListener, TcpStream};
 use super::clock::true_ms;
 use super::place::Place;
 use super::record::Seen;
-use super::weather::{Fate, Weather, bytes_of};
+use super::weather::{ExchangeFate, NetworkFaults, bytes_of};
 use crate::checks::Way;
 
 /// The port on which every node listens.
@@ -62,7 +62,7 @@ pub(super) fn http() -> HttpNet {
 /// The exchanges of one node with its peers, with the faults of the weather.
 pub(super) struct WeatheredNet {
     pub place: Arc<Place>,
-    pub weather: Arc<Weather>,
+    pub weather: Arc<NetworkFaults>,
     /// Sends what the weather lets pass.
     pub inner: Arc<dyn Net>,
 }
@@ -106,8 +106,8 @@ fn way(place: &Place, request: &Outgoing) -> Option<Way> {
 }
 
 async fn through(
-    fate: Fate,
-    weather: &Weather,
+    fate: ExchangeFate,
+    weather: &NetworkFaults,
     inner: &Arc<dyn Net>,
     mut request: Outgoing,
 ) -> Result<Vec<u8>, NetFault> {
@@ -138,7 +138,7 @@ async fn through(
 }
 
 /// Waits until the link is not clogged.
-pub(super) async fn unclogged(weather: &Weather, link: (usize, usize)) {
+pub(super) async fn unclogged(weather: &NetworkFaults, link: (usize, usize)) {
     while weather.is_clogged(link) {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }

@@ -15,7 +15,7 @@ use symbolon_node::node::NodeError;
 use tokio::sync::watch;
 
 use super::crypto;
-use super::disk::Disk;
+use super::disk::WholeDisk;
 use super::drawn::Drawn;
 use super::keyring::Keyring;
 use super::record::Record;
@@ -35,13 +35,13 @@ pub(super) struct Place {
     pub register: Arc<Register>,
     pub keyring: Keyring,
     keys: Mutex<IdentityKeys>,
-    disk: Mutex<Disk>,
+    disk: Mutex<WholeDisk>,
     clock: Mutex<Clock>,
-    incarnation: Mutex<Life>,
+    incarnation: Mutex<RunningNode>,
 }
 
 #[derive(Default)]
-pub(super) struct Life {
+pub(super) struct RunningNode {
     /// The number of the incarnation. What belongs to an earlier one is ignored.
     pub number: u64,
     pub runs: bool,
@@ -67,8 +67,10 @@ impl Place {
     pub(super) fn new(
         plan: &Plan,
         index: usize,
-        (record, register): (Arc<Record>, Arc<Register>),
-        (planted, reseed): (Option<Planted>, Option<Reseed>),
+        record: Arc<Record>,
+        register: Arc<Register>,
+        planted: Option<Planted>,
+        reseed: Option<Reseed>,
     ) -> Place {
         let chance = Chance::of(plan.seed, 500).at(index as u64);
         let source = Arc::new(Source::new(chance.at(100).word()));
@@ -87,7 +89,7 @@ impl Place {
             record,
             register,
             keyring,
-            disk: Mutex::new(Disk::new(plan.weather.commit, planted)),
+            disk: Mutex::new(WholeDisk::new(plan.weather.commit, planted)),
             clock: Mutex::new(Clock::new(plan, index)),
             incarnation: Mutex::default(),
         }
@@ -106,7 +108,7 @@ impl Place {
         *self.keys.lock().unwrap_or_else(PoisonError::into_inner) = keys;
     }
 
-    pub(super) fn disk(&self) -> MutexGuard<'_, Disk> {
+    pub(super) fn disk(&self) -> MutexGuard<'_, WholeDisk> {
         self.disk.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -114,7 +116,7 @@ impl Place {
         self.clock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn incarnation(&self) -> MutexGuard<'_, Life> {
+    pub(super) fn incarnation(&self) -> MutexGuard<'_, RunningNode> {
         self.incarnation.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -38,9 +38,9 @@ pub(super) struct Entry {
     pub what: Seen,
 }
 
-pub(super) struct Record(Mutex<Inner>);
+pub(super) struct Record(Mutex<RecordState>);
 
-struct Inner {
+struct RecordState {
     hasher: blake3::Hasher,
     unseen: Vec<Entry>,
     /// Every step of the hash, if they are kept.
@@ -51,7 +51,7 @@ impl Record {
     /// An empty record. With `recording`, it keeps every step of the hash.
     pub(super) fn new(recording: bool) -> Record {
         let (hasher, steps) = (blake3::Hasher::new(), recording.then(Vec::new));
-        Record(Mutex::new(Inner { hasher, unseen: Vec::new(), steps }))
+        Record(Mutex::new(RecordState { hasher, unseen: Vec::new(), steps }))
     }
 
     /// Every step of the hash, if they are kept.
@@ -97,7 +97,7 @@ fn tail(frame: &[u8]) -> &[u8] {
     &frame[frame.len().saturating_sub(FRAME_TAIL)..]
 }
 
-impl Inner {
+impl RecordState {
     fn tell(&mut self, at_ms: u64, node: usize, what: &[u8]) {
         self.hasher.update(&at_ms.to_le_bytes());
         self.hasher.update(&(node as u64).to_le_bytes());

@@ -2,7 +2,7 @@
 
 use symbolon_engine::How;
 
-use super::world::World;
+use super::world::WholeWorld;
 use crate::model::Sense;
 use crate::plan::Plan;
 use crate::worlds::Step;
@@ -34,7 +34,7 @@ pub fn run_planted(plan: &Plan, planted: Option<Planted>) -> Outcome {
 /// Runs a plan in this way, perhaps with a planted bug. If other random numbers are asked for, the latency of each segment
 /// still stays as it was, because turmoil draws it.
 pub fn play(plan: &Plan, planted: Option<Planted>, how: How) -> Outcome {
-    let mut world = World::new(plan, planted, how);
+    let mut world = WholeWorld::new(plan, planted, how);
     let ended = end::play(&mut world, planted);
     let verdict = end::verdict(&mut world.run, ended, world.record.hash());
     let (sense, steps, lasted_ms) = (end::sense(&world), world.record.steps(), world.at_ms);

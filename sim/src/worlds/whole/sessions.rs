@@ -38,11 +38,11 @@ pub(super) fn address(node: &str) -> String {
 /// What the two ends of each session know of each other.
 pub(super) struct Register {
     nodes: Vec<String>,
-    inner: Mutex<Inner>,
+    inner: Mutex<RegisterState>,
 }
 
 #[derive(Default)]
-struct Inner {
+struct RegisterState {
     /// Sessions that have begun: the key of the caller, and the value for the called end, by a number that the caller
     /// sends first.
     begun: BTreeMap<u64, (PublicPoint, [u8; 32])>,
@@ -100,7 +100,7 @@ impl Register {
         (number, exporter(0), is_relayed)
     }
 
-    fn inner(&self) -> MutexGuard<'_, Inner> {
+    fn inner(&self) -> MutexGuard<'_, RegisterState> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

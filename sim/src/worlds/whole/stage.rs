@@ -10,7 +10,7 @@ use symbolon_core::time::Now;
 
 use super::desk::DESK;
 use super::record::Seen;
-use super::world::World;
+use super::world::WholeWorld;
 use super::{disk, sessions};
 use crate::checks::{Moment, Observation};
 use crate::history::Recorder;
@@ -19,11 +19,11 @@ use crate::plan::{Chance, Plan, Span};
 use crate::worlds::Heard;
 use crate::worlds::calls::{Questions, Requests};
 use crate::worlds::lies::{Member, Sealed};
-use crate::worlds::nodes::{End, Nodes};
+use crate::worlds::nodes::{FaultEnd, Nodes};
 use crate::worlds::planted::Planted;
 use crate::worlds::stage::{Run, Stage, acts};
 
-impl World {
+impl WholeWorld {
     /// Whether the process runs, and was not asked to end.
     pub(super) fn stays(&self, node: usize) -> bool {
         let incarnation = self.places[node].incarnation();
@@ -56,7 +56,7 @@ impl World {
     }
 }
 
-impl Nodes for World {
+impl Nodes for WholeWorld {
     fn plan(&self) -> &Plan {
         &self.run.plan
     }
@@ -65,7 +65,7 @@ impl Nodes for World {
         Some(self)
     }
 
-    fn schedule(&mut self, after: Span, end: End) {
+    fn schedule(&mut self, after: Span, end: FaultEnd) {
         self.scheduled += 1;
         self.ends.insert((self.at_ms + after.ms(), self.scheduled), end);
     }
@@ -310,7 +310,7 @@ impl Nodes for World {
     }
 }
 
-impl Stage for World {
+impl Stage for WholeWorld {
     fn run(&self) -> &Run {
         &self.run
     }

@@ -18,7 +18,7 @@ const KEPT: usize = 48;
 const LATE_MS: u64 = 200;
 
 /// What the network does to exchanges.
-pub(super) struct Weather {
+pub(super) struct NetworkFaults {
     plan: crate::plan::Weather,
     chance: Drawn,
     nodes: Vec<String>,
@@ -38,7 +38,7 @@ pub(super) struct Sky {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Fate {
+pub(super) struct ExchangeFate {
     pub link: (usize, usize),
     pub request_lost: bool,
     pub reply_lost: bool,
@@ -57,10 +57,10 @@ pub(super) struct Damage {
     cut_off: Option<Chance>,
 }
 
-impl Weather {
-    pub(super) fn new(plan: &Plan, reseed: Option<Reseed>) -> Weather {
+impl NetworkFaults {
+    pub(super) fn new(plan: &Plan, reseed: Option<Reseed>) -> NetworkFaults {
         let chance = Drawn { chance: Chance::of(plan.seed, 50).at(LINK), reseed };
-        Weather { plan: plan.weather, chance, nodes: plan.nodes.clone(), sky: Mutex::default() }
+        NetworkFaults { plan: plan.weather, chance, nodes: plan.nodes.clone(), sky: Mutex::default() }
     }
 
     pub(super) fn sky(&self) -> MutexGuard<'_, Sky> {
@@ -68,7 +68,7 @@ impl Weather {
     }
 
     /// Decides what happens to the exchange that this node begins now.
-    pub(super) fn fate(&self, from: usize, request: &Outgoing, at_ms: u64) -> Fate {
+    pub(super) fn fate(&self, from: usize, request: &Outgoing, at_ms: u64) -> ExchangeFate {
         let host = request.origin.trim_start_matches("http://");
         let to = self.nodes.iter().position(|node| node == host).unwrap_or(from);
         let mut sky = self.sky();
@@ -85,7 +85,7 @@ impl Weather {
         let slow_ms = if drawn(5, slow.permille) { chance.at(6).below(slow.up_to.ms() + 1) } else { 0 };
         let bytes = bytes_of(request).len();
         let narrow_ms = if rough { sky.busy.wait_ms((from, to), bytes, &self.plan, at_ms) } else { 0 };
-        Fate {
+        ExchangeFate {
             link: (from, to),
             request_lost: drawn(0, self.plan.lost_requests),
             reply_lost: drawn(1, self.plan.lost_replies),

@@ -10,21 +10,21 @@ use symbolon_engine::How;
 use symbolon_node::node::NodeError;
 use turmoil::Sim;
 
-use super::answers::{Answers, Life};
+use super::answers::{Inbox, Uptime};
 use super::caller::Caller;
 use super::desk::{self, DESK, Desk};
 use super::host;
-use super::lies::Heard as Said;
+use super::lies::LieReplies as Said;
 use super::place::Place;
 use super::record::{Entry, Record, Seen};
 use super::sessions::Register;
-use super::weather::Weather;
+use super::weather::NetworkFaults;
 use crate::checks::{Continuity, Moment, Observation, Way};
 use crate::history::Recorder;
 use crate::model::Batch;
 use crate::plan::{Plan, Start};
 use crate::worlds::links::Faulty;
-use crate::worlds::nodes::{End, Nodes};
+use crate::worlds::nodes::{FaultEnd, Nodes};
 use crate::worlds::planted::Planted;
 use crate::worlds::simulated::{self, EPOCH_MS, pins};
 use crate::worlds::stage::{Run, Stage, acts};
@@ -46,19 +46,19 @@ const RESPAWN_MS: u64 = 500;
 const EXCHANGE: u64 = 2;
 
 /// The simulation, with the plan that runs in it.
-pub(super) struct World {
+pub(super) struct WholeWorld {
     pub run: Run,
     pub planted: Option<Planted>,
     pub sim: Sim<'static>,
     pub places: Vec<Arc<Place>>,
-    pub weather: Arc<Weather>,
+    pub weather: Arc<NetworkFaults>,
     pub register: Arc<Register>,
     pub record: Arc<Record>,
     pub desk: Desk,
     pub callers: Vec<Caller>,
-    pub answers: Answers,
+    pub answers: Inbox,
     /// For each open call, the node that was called, and its incarnation at that time.
-    pub lives: BTreeMap<u64, (usize, Life)>,
+    pub lives: BTreeMap<u64, (usize, Uptime)>,
     pub said: Said,
     /// Calls of the plan that a node answered, with success or not.
     pub answered: u64,
@@ -74,23 +74,23 @@ pub(super) struct World {
     pub at_ms: u64,
     has_begun: bool,
     /// The ends of faults, by their time and in the order in which they were scheduled.
-    pub ends: BTreeMap<(u64, u64), End>,
+    pub ends: BTreeMap<(u64, u64), FaultEnd>,
     pub scheduled: u64,
     /// Processes that gave up, each with its incarnation, and the time at which a supervisor restarts it.
     respawns: BTreeMap<usize, (u64, u64)>,
 }
 
-impl World {
+impl WholeWorld {
     /// The world of a plan at its beginning: its nodes are about to start, and none of its acts has begun.
     ///
     /// It may have a planted bug. If it is told, it keeps the steps of its trace as well as a history.
-    pub(super) fn new(plan: &Plan, planted: Option<Planted>, how: How) -> World {
+    pub(super) fn new(plan: &Plan, planted: Option<Planted>, how: How) -> WholeWorld {
         let reseed = if let How::Reseeded(reseed) = how { Some(reseed) } else { None };
         let recording = matches!(how, How::Told | How::Stepwise);
         let (record, register) = (Arc::new(Record::new(recording)), Arc::new(Register::new(plan.nodes.clone())));
-        let weather = Arc::new(Weather::new(plan, reseed));
+        let weather = Arc::new(NetworkFaults::new(plan, reseed));
         let (mut sim, mut run) = (simulation(plan), Run::new(plan));
-        let place = |index| Place::new(plan, index, (record.clone(), register.clone()), (planted, reseed));
+        let place = |index| Place::new(plan, index, record.clone(), register.clone(), planted, reseed);
         let mut places: Vec<Place> = (0..plan.nodes.len()).map(place).collect();
         let crypto = places[0].crypto.clone();
         let configs = places.iter_mut().map(|place| (place.keys().node(), &mut place.config));
@@ -105,7 +105,7 @@ impl World {
             recorder.be_patient(CALL_MS);
             Box::new(recorder)
         });
-        let mut world = World {
+        let mut world = WholeWorld {
             run,
             planted,
             sim,
@@ -114,7 +114,7 @@ impl World {
             record,
             desk,
             callers: plan.nodes.iter().map(|name| Caller::new(desk::api(name))).collect(),
-            answers: Answers::default(),
+            answers: Inbox::default(),
             lives: BTreeMap::new(),
             said: Said::default(),
             answered: 0,
@@ -288,7 +288,7 @@ fn settle(
     sim: &mut Sim<'static>,
     place: &Arc<Place>,
     places: &[Arc<Place>],
-    weather: &Arc<Weather>,
+    weather: &Arc<NetworkFaults>,
     (plan, planted): (&Plan, Option<Planted>),
 ) {
     let is_known = |other: usize| plan.invites(other) || planted == Some(Planted::PinStrangers);

@@ -5,9 +5,10 @@ use std::time::Duration;
 use symbolon_engine::hunt::{self, noticed, spent};
 use symbolon_engine::shrink::{Bound, Shrunk, shrink_with};
 
-use super::{Member, Shown};
 use crate::checks::Failure;
+use crate::mutants::{CatalogueEntry, Noticed};
 use crate::plan::Plan;
+use crate::simulation::{Simulation, World};
 
 /// A run that noticed a bug.
 #[derive(Clone, Debug)]
@@ -30,10 +31,10 @@ pub struct Hunt {
 
 /// Runs seeds until one notices the bug or the CPU time is used up. The search begins at `first`, or at the seed that
 /// is known to notice the bug. If the bug has a plan of its own, only that plan is run.
-pub fn hunt(member: &Member, first: Option<u64>, most: Duration) -> Hunt {
+pub fn hunt(member: &CatalogueEntry, first: Option<u64>, most: Duration) -> Hunt {
     let known = match member.shown {
-        Shown::BySeeds(known) => known,
-        Shown::ByPlan(directed) | Shown::InWhole(directed) => {
+        Noticed::BySeeds(known) => known,
+        Noticed::ByPlan(directed) | Noticed::InWhole(directed) => {
             let (before, plan) = (spent(), directed.plan());
             let failure = noticed(&member.world(), &plan);
             let catch = failure.map(|failure| Catch { found: directed.file.to_owned(), plan, failure });
@@ -45,9 +46,17 @@ pub fn hunt(member: &Member, first: Option<u64>, most: Duration) -> Hunt {
     Hunt { catch, runs, spent }
 }
 
+impl CatalogueEntry {
+    /// The world in which the bug shows, with the bug.
+    pub fn world(&self) -> Simulation {
+        let is_whole = matches!(self.shown, Noticed::InWhole(_));
+        if is_whole { World::Whole } else { World::Quick }.with(Some(self.planted))
+    }
+}
+
 impl Catch {
     /// The smallest plan that notices the bug by the same check.
-    pub fn shrink(&self, member: &Member, bound: Bound) -> Option<Shrunk<Plan>> {
+    pub fn shrink(&self, member: &CatalogueEntry, bound: Bound) -> Option<Shrunk<Plan>> {
         shrink_with(&self.plan, bound, |plan| noticed(&member.world(), plan))
     }
 }
