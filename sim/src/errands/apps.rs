@@ -152,6 +152,7 @@ impl Caller {
         let given = Given { id: Some(app.to_string()), ..Given::default() };
         let created = self.ask(CreateGiven(new_client(&app.profile())?, given)).await?;
         self.ledger.secrets.insert(app, created.secret.as_deref().cloned().unwrap_or_default());
+        self.ledger.registered_s = self.now_s();
         if matches!(app, App::Orders | App::Stranger) {
             let rule = json!({ "audience": [STOCK], "scopes": ["read", "email"] });
             self.put("exchange_rules", &app.to_string(), rule).await?;

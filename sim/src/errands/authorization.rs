@@ -151,7 +151,12 @@ impl Caller {
 
     fn try_wrong_requests(&self, request: &Request, browser: &SignedIn) -> Result<()> {
         let (app, probe) = (self.app, self.probe().later(ledger::MARGIN_S));
-        ensure!(probe.gives_code(&self.query(request), browser), "{app} gets no second code for the same request");
+        // A consent that is dated before its app, by a clock that is behind, is asked for once more.
+        let may_ask = app == App::Shop && self.now_s() < self.ledger.registered_s + ledger::MARGIN_S;
+        ensure!(
+            may_ask || probe.gives_code(&self.query(request), browser),
+            "{app} gets no second code for the same request"
+        );
         let mut flawed = vec![
             ("by the implicit flow", request.with("response_type", "token")),
             ("with plain PKCE", request.with("code_challenge_method", "plain")),

@@ -31,6 +31,8 @@ pub struct Ledger {
     pub(super) people: BTreeMap<Who, Account>,
     /// The secret of each registered app; empty if the app has none.
     pub(super) secrets: BTreeMap<App, String>,
+    /// When an app was last registered.
+    pub(super) registered_s: u64,
     /// An app has several rules if administrators set them at the same time.
     pub(super) rules: BTreeMap<App, Vec<Rule>>,
     /// Every `sub` that an app has heard, with the account that it stands for, and whether it is pairwise.

@@ -115,6 +115,7 @@ tasks! {
 /// Turns on the options that errands use.
 pub fn configure(config: &mut Config) {
     config.helper_group = HELPERS.into();
+    config.certificates_at = Some("https://certificates.issuer.example".into());
     config.registration = Registration::Token;
     config.tokens.password_login = App::Wiki.to_string();
     config.upstreams = vec![providers::settings(providers::PROVIDER)];

@@ -9,6 +9,9 @@ use crate::errands::{App, Task, Who};
 
 const EVERYDAY: u64 = 17;
 const ERRANDS: u64 = 40;
+/// Nodes have this long to meet after a start. A node refuses frames that are dated before its start, so a peer whose
+/// clock is behind has to try again, and may answer 503 until then.
+const MEET_MS: u64 = 10_000;
 const HOUR_S: u64 = 3600;
 
 pub fn draw_everyday(seed: u64) -> Plan {
@@ -19,7 +22,7 @@ pub fn draw_everyday(seed: u64) -> Plan {
     let tasks = Task::ALL.iter().filter(|(task, _)| is_on(*task));
     let tasks: Vec<Task> = tasks.flat_map(|(task, weight)| std::iter::repeat_n(*task, *weight)).collect();
     let apps = [2, 3].map(|purpose| pick(chance.at(purpose), &App::FOR_PEOPLE));
-    let mut steps = Vec::new();
+    let mut steps = vec![step(0, Wait { span: Span::of_ms(MEET_MS) })];
     for number in 1..=ERRANDS {
         let draw = chance.at(100 + number);
         let task = if number == ERRANDS { Task::Look } else { pick(draw.at(0), &tasks) };
@@ -48,7 +51,7 @@ fn pause(chance: Chance, nodes: u64) -> Vec<Step> {
     let span = |seconds: &[u64]| Span::of_ms(1000 * one_of(chance.at(1), seconds));
     let off = |on: On, span: Span| {
         let kill = Step { on, ..step(0, Kill { yes: Yes, lasts: Some(span) }) };
-        vec![kill, step(0, Wait { span: Span::of_ms(span.ms() + 1) })]
+        vec![kill, step(0, Wait { span: Span::of_ms(span.ms() + MEET_MS) })]
     };
     match chance.below(40) {
         0..=4 => vec![step(0, Wait { span: span(&[10, 35, 70, 200]) })],

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use symbolon_core::crdt::{Dot, MAX_SEQ};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::state::{
-    CellId, Client, ClientSecret, EntryId, EntryKind, Group, KeyStage, Member, NodeRecord, Scope, Subject, Value,
-    View, WrappingKeyMeta, status,
+    AppRule, CellId, Client, ClientSecret, Collection, EntryId, EntryKind, ExchangeRule, Group, KeyStage, Member,
+    NodeRecord, Scope, Subject, Value, View, WrappingKeyMeta, status,
 };
 use symbolon_core::wire::row;
 
@@ -139,7 +139,19 @@ impl Recorder {
         if let Some(user) = names::user(key) {
             return self.names.bind(&format!("users/{user}"), &format!("user {user}"));
         }
+        const OF_CLIENTS: [Collection; 5] = [
+            Client::COLLECTION,
+            ClientSecret::COLLECTION,
+            AppRule::COLLECTION,
+            ExchangeRule::COLLECTION,
+            status::CLIENTS,
+        ];
+        let is_named = key.id.bytes().all(|byte| byte.is_ascii_lowercase());
         match key.collection {
+            // An id that an administrator chose is its own name.
+            _ if is_named && OF_CLIENTS.contains(&key.collection) => {
+                self.names.subject(&format!("client {}", key.id))
+            }
             Client::COLLECTION | ClientSecret::COLLECTION | status::CLIENTS => self.subject_of("client", &key.id),
             Scope::COLLECTION => self.names.bind(&format!("scopes/{}", key.id), &format!("scope {}", key.id)),
             Group::COLLECTION => self.names.bind(&format!("groups/{}", key.id), &format!("group {}", key.id)),
