@@ -1,11 +1,7 @@
 //! `why` and what happens say the same, whatever rules, groups, factors and denials there are.
 
-mod oauth_fixture;
-
 use std::collections::BTreeSet;
 
-use oauth_fixture::flow::{EVA, Flow};
-use oauth_fixture::*;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use symbolon_core::admin::{Verdict as Told, Why};
@@ -15,6 +11,9 @@ use symbolon_core::state::{
     AppDenial, AppRule, Authenticator, Collection, Group, Member, Membership, RecoveryCodes, SecondFactor, Sub,
     status,
 };
+
+use crate::oauth_fixture::flow::{EVA, Flow};
+use crate::oauth_fixture::*;
 
 const GROUPS: [&str; 3] = ["staff", "family", "guests"];
 const STATES: usize = 2_000;

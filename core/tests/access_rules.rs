@@ -1,12 +1,7 @@
 //! Who may use which app, on several nodes: whatever was set apart, the stricter side wins.
 
-mod common {
-    pub mod cluster;
-}
-
 use std::sync::Arc;
 
-use common::cluster::Cluster;
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{
     AddUser, DeleteGroup, DeleteUser, EditClient, EditGroup, Password, SetDenial, SetMembership, Verdict, Why,
@@ -16,6 +11,8 @@ use symbolon_core::config::{Config, Without};
 use symbolon_core::login::LogIn;
 use symbolon_core::oauth::{Authorization, Authorize, Form, IssueToken, Issued, Presentation, TokenReply, challenge};
 use symbolon_core::state::{AppRule, Barred, CellId, RESTRICTIONS, Value};
+
+use crate::common::cluster::Cluster;
 
 /// Two nodes with an app, the groups `staff` and `family`, and eva, who is in `staff`.
 struct World {

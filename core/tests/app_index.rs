@@ -1,16 +1,15 @@
 //! The index of who uses which app, and who is signed in: with it one finds the same people as without, and counts them.
 
-mod oauth_fixture;
-
 use std::time::Duration;
 
-use oauth_fixture::*;
 use symbolon_core::crdt::{Incarnation, MAX_ARRIVALS, NodeId, ReplicaId};
 use symbolon_core::state::{
     AppIndex, AppLine, ClientAuthMethod, Consent, EntryId, ListedSession, Names, Profile, Sub, Subject, list_of,
     listed_until,
 };
 use symbolon_core::time::Wall;
+
+use crate::oauth_fixture::*;
 
 const APPS: [&str; 4] = ["mail", "wiki", "chat", "desk"];
 

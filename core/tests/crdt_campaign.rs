@@ -1,9 +1,7 @@
 //! Runs thousands of random histories of small clusters against an oracle. The same histories run again with one rule
 //! left out, which the oracle must notice.
 
-mod crdt_common;
-
-use crdt_common::campaign::{Mistake, Shape, run};
+use crate::crdt_common::campaign::{Mistake, Shape, run};
 
 const SEEDS: u64 = 3000;
 

@@ -1,13 +1,12 @@
 //! Tests of expiring sets: union in any order, clocks that step forward and back around the purge mark, and the
 //! comparison by epoch that finds what the fast path lost.
 
-mod crdt_common;
-
-use crdt_common::Dice;
 use symbolon_core::crdt::{
     Cursor, EPOCH_MS, Entry, Epoch, ExpiringMap, Fingerprint, MAX_ARRIVALS, MAX_ARRIVALS_AT_ONCE, Span,
 };
 use symbolon_core::time::Wall;
+
+use crate::crdt_common::Dice;
 
 type Set = ExpiringMap<Item>;
 

@@ -2,12 +2,11 @@
 //! associative and idempotent, and a delta must have the same effect as the whole state. No merge may bring back a
 //! removed value.
 
-mod crdt_common;
-
 use std::collections::{BTreeSet, VecDeque};
 
-use crdt_common::{Key, Live, Store, Value, hlc, live, replica, sync, whole};
 use symbolon_core::crdt::{Delta, Dot, Hlc, VersionVector};
+
+use crate::crdt_common::{Key, Live, Store, Value, hlc, live, replica, sync, whole};
 
 /// A few stores, and at most one delta in transfer.
 #[derive(Clone)]

@@ -1,10 +1,9 @@
 //! Runs the random histories against a store that leaves out one rule of its merge. The oracle must notice each of
 //! these mutants.
 
-mod crdt_common;
-
-use crdt_common::campaign::{Mistake, Shape, run};
 use symbolon_core::mutants::Mutant;
+
+use crate::crdt_common::campaign::{Mistake, Shape, run};
 
 const SEEDS: u64 = 3000;
 

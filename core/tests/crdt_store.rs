@@ -1,14 +1,13 @@
 //! Tests of the dotted store: concurrent writes, removes, members that return after an absence, the content of
 //! deltas, and deltas that must be refused.
 
-mod crdt_common;
-
-use crdt_common::{Dice, Key, Store, Value, hlc, live, replica, sync, whole};
 use symbolon_core::crdt::{
     Cell, Delta, DeltaFault, Hlc, HybridClock, Loading, MAX_SEQ, MAX_SIBLINGS, NodeId, Op, VersionVector, earliest,
     latest,
 };
 use symbolon_core::time::Wall;
+
+use crate::crdt_common::{Dice, Key, Store, Value, hlc, live, replica, sync, whole};
 
 const ADA: Key = Key(1);
 const BOB: Key = Key(2);

@@ -1,11 +1,10 @@
 //! Compares version vectors with a naive map from authors to sequence numbers.
 
-mod crdt_common;
-
 use std::collections::BTreeMap;
 
-use crdt_common::{Dice, replica};
 use symbolon_core::crdt::{MAX_SEQ, ReplicaId, VersionVector};
+
+use crate::crdt_common::{Dice, replica};
 
 /// The naive model: the sequence number of each author, where an absent author counts as 0.
 type Marks = BTreeMap<ReplicaId, u64>;

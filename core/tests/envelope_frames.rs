@@ -1,15 +1,11 @@
 //! Tests of frames between two nodes: which ones the receiver opens, which ones it refuses, and for which reason.
 
-#[path = "common/envelope.rs"]
-mod common;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cms::content_info::ContentInfo;
 use cms::signed_data::{SignedData, SignerIdentifier, SignerInfos};
-use common::{NOW, Node, WINDOW, node};
 use der::asn1::{Any, OctetString, SetOfVec};
 use der::{Decode, Encode};
 use sha2::{Digest, Sha256};
@@ -19,6 +15,8 @@ use symbolon_core::envelope::{MAX_BODY_BYTES, MAX_OVERHEAD_BYTES, Packet, Purpos
 use symbolon_core::fault::Reject;
 use symbolon_core::time::Wall;
 use x509_cert::ext::pkix::SubjectKeyIdentifier;
+
+use crate::common::envelope::{NOW, Node, WINDOW, node};
 
 const GOLDEN: &str = include_str!("golden/frame-v1.hex");
 const GOLDEN_BODY: &[u8] = b"whoever held the matching half was recognised";

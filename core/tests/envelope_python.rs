@@ -4,15 +4,13 @@
 //! These tests need `python3` with `cryptography` 50 or newer (`PYTHON` names another interpreter). Without it they
 //! are skipped with a notice, or fail if `SYMBOLON_REQUIRE_PYTHON` is set.
 
-#[path = "common/envelope.rs"]
-mod common;
-
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-use common::{Node, node};
 use serde_json::{Value, json};
 use symbolon_core::wire::packet;
+
+use crate::common::envelope::{Node, node};
 
 const READER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/independent/reader.py");
 

@@ -1,20 +1,17 @@
 //! What is known of one peer, and what follows from it for the next round. Nobody is there: what the peer says is made up.
 
-mod common {
-    pub mod cluster;
-}
-
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::cluster::Cluster;
 use symbolon_core::config::MAX_RECORDS_PER_FRAME;
 use symbolon_core::crdt::{Digest, Incarnation, NodeId};
 use symbolon_core::gossip::{Gossip, Incoming, Local, PUSH_PEERS, Peer, Sent};
 use symbolon_core::state::{NodeRecord, Scope, View};
 use symbolon_core::time::Tick;
 use symbolon_core::wire::message::Message;
+
+use crate::common::cluster::Cluster;
 
 const THEIRS: NodeId = NodeId([7; 16]);
 const LIFE: Incarnation = Incarnation(1);

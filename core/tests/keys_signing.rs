@@ -1,12 +1,9 @@
 //! The life cycle of signing keys: published before they sign, retired after their last token, and whatever clocks and peers do,
 //! never two active at once.
 
-mod oauth_fixture;
-
 use std::sync::Arc;
 use std::time::Duration;
 
-use oauth_fixture::{NOW, at, config, soft_crypto};
 use proptest::prelude::*;
 use symbolon_core::config::{Config, MAX_TOKEN_KEYS};
 use symbolon_core::crypto::{Crypto, JwsAlgorithm};
@@ -14,6 +11,8 @@ use symbolon_core::keys::MAX_ACCESS_TTL;
 use symbolon_core::keys::signing::*;
 use symbolon_core::state::KeyStage;
 use symbolon_core::time::{Now, Wall};
+
+use crate::oauth_fixture::{NOW, at, config, soft_crypto};
 
 /// A node that takes the steps as they come due.
 struct Owner {

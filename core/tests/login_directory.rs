@@ -1,19 +1,8 @@
 //! People whose passwords lie in a directory. The tests play the directory, and say what it answers.
 
-#[cfg(feature = "mutants")]
-mod common {
-    pub mod noticed;
-}
-mod oauth_fixture;
-mod software_key;
-
 use std::sync::Arc;
 
-#[cfg(feature = "mutants")]
-use common::noticed::notices;
-use oauth_fixture::*;
 use serde_json::json;
-use software_key::SoftwareKey;
 use symbolon_core::admin::Why;
 use symbolon_core::ask::{Attested, Change, Context, Inquiry, Known, Outcome, Question, Work, Worked};
 use symbolon_core::config::Upstream;
@@ -21,6 +10,11 @@ use symbolon_core::login::*;
 #[cfg(feature = "mutants")]
 use symbolon_core::mutants::Mutant;
 use symbolon_core::state::{AppRule, Barred, CellId, Credential, Group, Member, Membership, Profile, Sub, status};
+
+#[cfg(feature = "mutants")]
+use crate::common::noticed::notices;
+use crate::oauth_fixture::*;
+use crate::software_key::SoftwareKey;
 
 const EVA: Sub = Sub([7; 16]);
 
@@ -288,7 +282,7 @@ fn whoever_has_the_right_password_and_stays_out_becomes_nobody() {
 
 #[cfg(feature = "mutants")]
 #[test]
-fn these_tests_notice_what_the_directory_takes_away() {
+fn a_mutant_whose_directory_takes_away_all_groups_is_caught() {
     notices(Mutant::DirectoryTakesAll, groups_of_the_directory_keep_their_names_and_take_away_only_what_they_gave);
 }
 

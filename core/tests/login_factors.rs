@@ -1,18 +1,9 @@
 //! Second factors and passkeys, as people use them on a cluster: each step may go to another node.
 
-mod common {
-    pub mod cluster;
-    pub mod toy_jws;
-}
-mod software_key;
-
 use std::sync::Arc;
 
-use common::cluster::Cluster;
-use common::toy_jws::ToyJws;
 use data_encoding::BASE32_NOPAD;
 use serde_json::Value;
-use software_key::{SoftwareKey, cose};
 use symbolon_core::admin::{AddUser, DeleteUser, EndSessions, Password, ResetFactors};
 use symbolon_core::ask::at_once;
 use symbolon_core::crypto::{JwsAlgorithm, JwsKeys};
@@ -20,6 +11,10 @@ use symbolon_core::login::webauthn::RelyingParty;
 use symbolon_core::login::*;
 use symbolon_core::replica::Table;
 use zeroize::Zeroizing;
+
+use crate::common::cluster::Cluster;
+use crate::common::toy_jws::ToyJws;
+use crate::software_key::{SoftwareKey, cose};
 
 const SITE: &str = "issuer.example";
 

@@ -1,10 +1,5 @@
 //! Links by which people get in: made on one node, opened on another, and worth nothing afterwards.
 
-mod common {
-    pub mod cluster;
-}
-
-use common::cluster::Cluster;
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
 use symbolon_core::admin::{AddUser, DeleteUser, EditGroup, Password, SetDisabled, SetMembership};
@@ -12,6 +7,8 @@ use symbolon_core::ask::{Actor, Context, Known, Outcome, Question, Refusal, Unav
 use symbolon_core::login::*;
 use symbolon_core::time::{Now, Wall};
 use zeroize::Zeroizing;
+
+use crate::common::cluster::Cluster;
 
 const GOOD: &str = "a long new password";
 const DAY_MS: u64 = 24 * 3600 * 1000;

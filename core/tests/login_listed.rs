@@ -1,14 +1,9 @@
 //! The list of where somebody is signed in: what it shows, what it forgets, and that nothing depends on it.
 
-mod common {
-    pub mod cluster;
-}
-
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::cluster::Cluster;
 use proptest::prelude::*;
 use serde_json::json;
 use symbolon_core::admin::{AddUser, EndListedSession, EndSessions, Password};
@@ -18,6 +13,8 @@ use symbolon_core::crdt::Entry;
 use symbolon_core::login::{ListSession, LogIn, LoggedIn, OpenSession};
 use symbolon_core::state::{AppLine, EntryKind, EntryValue, Known, ListedSession, MAX_LISTED, Sub, list_of};
 use symbolon_core::time::Wall;
+
+use crate::common::cluster::Cluster;
 
 const FIREFOX: u8 = 0x57;
 

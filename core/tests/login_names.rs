@@ -1,10 +1,7 @@
 //! Names as phones, password managers, macOS, copied text and keyboards of many languages write them, and whom each of them means.
 
-mod oauth_fixture;
-
 use std::collections::BTreeSet;
 
-use oauth_fixture::*;
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{AddUser, EditUser, Password, take_up};
 use symbolon_core::ask::{Change, Context, Known, Outcome, Question, Refusal, Work, Worked};
@@ -12,6 +9,8 @@ use symbolon_core::config::StaticUser;
 use symbolon_core::login::{LogIn, Passed};
 use symbolon_core::state::name::{email_address, form, new_login_name, password_form};
 use symbolon_core::state::{Aliases, CellId, Credential, Part, Profile, Sub};
+
+use crate::oauth_fixture::*;
 
 /// A name as it is typed, and its form.
 const FORMS: &[(&str, &str)] = &[

@@ -1,14 +1,11 @@
 //! Two people who got one login name on two sides of a split: one of them keeps it, and nothing that was meant for the other.
 
-mod common {
-    pub mod cluster;
-}
-
-use common::cluster::*;
 use serde_json::json;
 use symbolon_core::admin::{AddUser, EditGroup, EditUser, Password, SetMembership};
 use symbolon_core::login::LogIn;
 use symbolon_core::state::{Profile, Sub};
+
+use crate::common::cluster::*;
 
 fn add(cluster: &mut Cluster, place: usize, typed: &str, surname: &str, groups: &[&str]) -> Sub {
     let profile = json!({ "name": surname, "email": format!("{surname}@example.org"), "email_verified": true });

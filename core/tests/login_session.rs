@@ -1,12 +1,9 @@
 //! Sessions: sealed on one node, opened on another, and void when they should be.
 
-mod oauth_fixture;
-
 use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use oauth_fixture::*;
 use proptest::prelude::*;
 use symbolon_core::ask::{Context, Known, Outcome};
 use symbolon_core::config::Config;
@@ -17,6 +14,8 @@ use symbolon_core::state::{
     EntryId, EntryValue, Names, Profile, Sub, Subject, Thing, WrappingKeyId, WrappingKeyMeta, WrappingKeys, status,
 };
 use symbolon_core::time::Wall;
+
+use crate::oauth_fixture::*;
 
 const EVA: Sub = Sub([7; 16]);
 

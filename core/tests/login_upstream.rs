@@ -1,15 +1,12 @@
 //! People whom another provider vouches for, on a cluster whose administrators add and delete users at the same time.
 
-mod common {
-    pub mod cluster;
-}
-
-use common::cluster::{Cluster, Weather};
 use serde_json::{Value, json};
 use symbolon_core::admin::{AddUser, DeleteUser, EditGroup, SetDisabled};
 use symbolon_core::ask::{Question, at_once, typed};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::*;
+
+use crate::common::cluster::{Cluster, Weather};
 
 fn two_nodes() -> Cluster {
     nodes(2)

@@ -1,15 +1,7 @@
 //! How many members, invitations and statements there can be, and what happens beyond; and clusters that grow and shrink a lot.
 
-mod common {
-    pub mod cluster;
-    pub mod forger;
-}
-mod members_common;
-
 use std::collections::BTreeSet;
 
-use common::forger::cluster_id;
-use members_common::{Utter, World};
 use symbolon_core::admin::{Join, PeerInfo, TellRoster, joining};
 use symbolon_core::config::{
     INVITATION_TTL, MAX_INVITATIONS, MAX_MEMBERS, MAX_OUT, MAX_PEERS, MAX_RECORDS_PER_FRAME, MAX_STATEMENTS_AT_ONCE,
@@ -20,6 +12,9 @@ use symbolon_core::replica::Table;
 use symbolon_core::state::{NodeRecord, Statement, Word};
 use symbolon_core::wire::message::{Message, RawRecord};
 use symbolon_core::wire::{record, row};
+
+use crate::common::forger::cluster_id;
+use crate::members_common::{Utter, World};
 
 fn invented(number: u32) -> NodeId {
     NodeId(std::array::from_fn(|at| number.to_be_bytes()[at % 4]))

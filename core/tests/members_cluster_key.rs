@@ -1,19 +1,15 @@
 //! A node whose file with the cluster key was lost, or does not fit: it finds the key on its own disk, or does not start.
 
-mod common {
-    pub mod cluster;
-}
-mod members_common;
-
 use std::sync::Arc;
 
-use members_common::World;
 use symbolon_core::config::Config;
 use symbolon_core::crypto::PublicPoint;
 use symbolon_core::crypto::soft::{self, SeededRandom};
 use symbolon_core::replica::{BootError, Doubt, Table};
 use symbolon_core::state::{Statement, Word};
 use symbolon_core::wire::row;
+
+use crate::members_common::World;
 
 /// A node begins again, and this is what it is told of its cluster.
 fn begin_with(
@@ -99,7 +95,7 @@ fn a_disk_that_contradicts_itself_starts_nothing() {
 
 #[test]
 fn a_node_that_never_had_a_cluster_key_goes_on_without_one() {
-    let mut cluster = common::cluster::Cluster::of(2);
+    let mut cluster = crate::common::cluster::Cluster::of(2);
     cluster.kill(0);
     cluster.boot(0).expect("peers were pinned by hand");
     cluster.run_ms(5_000);

@@ -1,17 +1,13 @@
 //! Whatever a newcomer would refuse itself is compared before it is a member. So a refusal leaves nothing behind, and what was shown is good for
 //! the next attempt.
 
-mod common {
-    pub mod cluster;
-}
-mod members_common;
-
 use std::sync::Arc;
 
-use members_common::World;
 use symbolon_core::admin::{Invitation, Join, JoinByHost, PeerInfo, PinPeer, Terms, joining};
 use symbolon_core::config::Config;
 use symbolon_core::replica::Event;
+
+use crate::members_common::World;
 
 /// What a node has that may not join, and what it hears.
 fn wrong(right: &Terms) -> [(Terms, &'static str); 4] {

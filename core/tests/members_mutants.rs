@@ -1,12 +1,8 @@
 //! The same comings and goings, with one rule of the roster left out: some run has to notice.
 
-mod common {
-    pub mod cluster;
-}
-mod members_common;
-
-use members_common::campaign;
 use symbolon_core::mutants::{Mutant, plant};
+
+use crate::members_common::campaign;
 
 const SEEDS: u64 = 200;
 

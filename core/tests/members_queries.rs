@@ -1,19 +1,15 @@
 //! What members ask each other: it comes sealed and signed, counts once, and nobody answers a node that was put out.
 
-mod common {
-    pub mod cluster;
-}
-mod members_common;
-
 use std::time::Duration;
 
-use members_common::World;
 use symbolon_core::config::FRAME_WINDOW;
 use symbolon_core::envelope::{Purpose, ReplayWindow};
 use symbolon_core::fault::Reject;
 use symbolon_core::query::{MAX_ANSWER_BYTES, MAX_QUESTION_BYTES, Party, Query};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::message::Nonce;
+
+use crate::members_common::World;
 
 const SECRET: &[u8] = b"what nobody on the way may read";
 

@@ -1,16 +1,14 @@
 //! Somebody who may not use an app: they read it in place of a code, and the app gets nothing of them, whatever it has already.
 
-mod oauth_fixture;
-
-use oauth_fixture::flow::{Flow, present};
-use oauth_fixture::*;
 use symbolon_core::ask::Outcome;
 use symbolon_core::oauth::{Authorization, IssueToken, Issued, TokenReply};
 use symbolon_core::state::{
     AppDenial, AppRule, Authenticator, Barred, Client, ClientAuthMethod, ExchangeRule, SecondFactor,
 };
 
-use oauth_fixture::flow::EVA;
+use crate::oauth_fixture::flow::EVA;
+use crate::oauth_fixture::flow::{Flow, present};
+use crate::oauth_fixture::*;
 
 const EXCHANGE: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
 const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";

@@ -1,15 +1,14 @@
 //! What apps may say with an authorization request, and what people are asked before an app gets anything.
 
-mod oauth_fixture;
-
-use oauth_fixture::flow::{APP, EVA, Flow, VERIFIER, later, present};
-use oauth_fixture::*;
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::EndSessions;
 use symbolon_core::ask::{Change, Context, Known, Outcome, Question};
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::oauth::{Allow, Asking, Authorization, Authorize, PushRequest, TakeBack, challenge};
 use symbolon_core::state::{Client, Consent, Names, Subject, Thing};
+
+use crate::oauth_fixture::flow::{APP, EVA, Flow, VERIFIER, later, present};
+use crate::oauth_fixture::*;
 
 /// Changes the profile of `web`.
 fn change(flow: &mut Flow, change: impl FnOnce(&mut Client)) {

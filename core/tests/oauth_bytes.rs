@@ -1,13 +1,12 @@
 //! Hostile bytes against every parser of the token room: forms, headers, tokens. None panics, none is believed.
 
-mod oauth_fixture;
-
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use oauth_fixture::*;
 use proptest::prelude::*;
 use symbolon_core::keys::signing::OwnKey;
 use symbolon_core::oauth::{Flaw, Form, MAX_FORM_BYTES, MAX_PARAMETERS, MAX_TOKEN_BYTES, Proof, verify};
+
+use crate::oauth_fixture::*;
 
 fn form(body: &str) -> Form {
     Form::parse(body.as_bytes()).expect("a form")

@@ -1,16 +1,15 @@
 //! Clients that show a certificate: what it proves, and whose tokens it holds.
 
-mod oauth_fixture;
-
 use std::sync::Arc;
 
-use oauth_fixture::flow::{Flow, VERIFIER, present};
-use oauth_fixture::*;
 use rcgen::{CertificateParams, DnType, KeyPair, SanType, date_time_ymd};
 use serde_json::Value as Json;
 use symbolon_core::ask::Outcome;
 use symbolon_core::oauth::{BearerError, ClientCertificate, Introspect, IntrospectSigned, IssueToken, UserInfo};
 use symbolon_core::state::{Client, ClientAuthMethod};
+
+use crate::oauth_fixture::flow::{Flow, VERIFIER, present};
+use crate::oauth_fixture::*;
 
 /// A certificate for these years, whose names are of every kind.
 fn certificate(begins: i32, ends: i32, is_vouched_for: bool) -> Arc<ClientCertificate> {

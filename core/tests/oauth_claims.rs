@@ -1,15 +1,5 @@
 //! What apps are told of people: their groups, claims in ID tokens, and claims of one's own.
 
-#[cfg(feature = "mutants")]
-mod common {
-    pub mod noticed;
-}
-mod oauth_fixture;
-
-#[cfg(feature = "mutants")]
-use common::noticed::notices;
-use oauth_fixture::flow::{EVA, Flow};
-use oauth_fixture::*;
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{EditGroup, EditUser};
 use symbolon_core::ask::{Change, Outcome, Question, Refusal};
@@ -17,6 +7,11 @@ use symbolon_core::ask::{Change, Outcome, Question, Refusal};
 use symbolon_core::mutants::Mutant;
 use symbolon_core::oauth::{Authorization, TokenReply, discovery};
 use symbolon_core::state::{Claims, Client, Group, Membership, Profile};
+
+#[cfg(feature = "mutants")]
+use crate::common::noticed::notices;
+use crate::oauth_fixture::flow::{EVA, Flow};
+use crate::oauth_fixture::*;
 
 /// Eva in the groups `staff`, `wiki-editors` and `wiki-readers`. The second calls itself `editors` for apps, and she calls herself `boss`.
 fn people() -> Flow {
@@ -213,7 +208,7 @@ fn names_that_tokens_use_themselves_are_no_claims_of_ones_own() {
 
 #[cfg(feature = "mutants")]
 #[test]
-fn these_tests_notice_who_hears_of_groups() {
+fn mutants_that_tell_apps_of_more_groups_are_caught() {
     notices(Mutant::GroupsToldToAll, an_app_that_registered_itself_hears_of_no_groups);
     notices(Mutant::GroupsUnfiltered, an_app_hears_only_of_the_groups_that_its_profile_names);
 }

@@ -1,9 +1,5 @@
 //! Authorization codes: who gets one, who may redeem it, and what happens when one is used twice.
 
-mod oauth_fixture;
-
-use oauth_fixture::flow::{APP, EVA, Flow, VERIFIER, later};
-use oauth_fixture::*;
 use serde_json::Value as Json;
 use symbolon_core::ask::{Change, Context, Known, Outcome};
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
@@ -11,6 +7,9 @@ use symbolon_core::login::{OpenSession, session};
 use symbolon_core::oauth::{Authorization, BearerError, ConfirmSignIn, Form, Presentation, Revoke, discovery};
 use symbolon_core::state::{Client, EntryId, EntryValue, Names, Profile, Sub, Subject, status};
 use symbolon_core::time::Wall;
+
+use crate::oauth_fixture::flow::{APP, EVA, Flow, VERIFIER, later};
+use crate::oauth_fixture::*;
 
 #[test]
 fn an_app_with_a_secret_gets_fresh_tokens_while_the_person_is_signed_in() {

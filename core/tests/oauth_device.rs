@@ -1,8 +1,5 @@
 //! Devices without a browser: what they ask for, who may answer, and what they get on any node.
 
-mod oauth_fixture;
-
-use oauth_fixture::*;
 use symbolon_core::ask::{Change, Context, Known, Outcome, Question};
 use symbolon_core::config::MAX_USER_CODES;
 use symbolon_core::login::{Session, session};
@@ -15,6 +12,8 @@ use symbolon_core::state::{
     status,
 };
 use symbolon_core::time::Wall;
+
+use crate::oauth_fixture::*;
 
 const DEVICE: &str = "urn:ietf:params:oauth:grant-type:device_code";
 const EVA: Sub = Sub([7; 16]);

@@ -1,9 +1,5 @@
 //! Token exchange: what a service gets in place of a token that it received, who refuses that, and what ends it.
 
-mod oauth_fixture;
-
-use oauth_fixture::flow::{Flow, later, present};
-use oauth_fixture::*;
 use serde_json::{Value as Json, json};
 use symbolon_core::ask::Outcome;
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
@@ -11,6 +7,9 @@ use symbolon_core::oauth::{IssueToken, Issued, MAX_TOKEN_BYTES, TokenReply};
 use symbolon_core::state::{
     Client, ClientAuthMethod, EntryId, EntryValue, ExchangeRule, Known, Names, Scope, Subject, Thing, status,
 };
+
+use crate::oauth_fixture::flow::{Flow, later, present};
+use crate::oauth_fixture::*;
 
 const EXCHANGE: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
 const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";

@@ -1,13 +1,12 @@
 //! The list of apps that have something of a person: whatever holds a refresh token is there, whether it had to ask or not.
 
-mod oauth_fixture;
-
-use oauth_fixture::flow::{Flow, later};
-use oauth_fixture::*;
 use symbolon_core::ask::{Change, Context, Known, Outcome, Question};
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::oauth::TakeBack;
 use symbolon_core::state::{Client, ClientAuthMethod, EntryId, ListedApp, Names, Subject};
+
+use crate::oauth_fixture::flow::{Flow, later};
+use crate::oauth_fixture::*;
 
 fn listed(flow: &Flow) -> Vec<ListedApp> {
     flow.world.view.apps_of("eva", flow.world.now)

@@ -1,12 +1,11 @@
 //! Signing out: at once for the app of this session, after a question for anybody else; and every app hears of it.
 
-mod oauth_fixture;
-
-use oauth_fixture::flow::{Flow, later};
-use oauth_fixture::*;
 use symbolon_core::ask::{Change, Outcome, Work};
 use symbolon_core::oauth::{Authorize, FindLogoutRedirect, Leaving, NotifyApps, SignOut, TokenReply};
 use symbolon_core::state::{Client, EntryId, Names, Subject, status};
+
+use crate::oauth_fixture::flow::{Flow, later};
+use crate::oauth_fixture::*;
 
 const BYE: &str = "https://app.example/bye";
 

@@ -1,11 +1,10 @@
 //! Tokens of outside issuers: a program gets tokens for one, and resource servers ask about them.
 
-mod oauth_fixture;
-
-use oauth_fixture::foreign::ForeignSigner;
-use oauth_fixture::*;
 use serde_json::{Value as Json, json};
 use symbolon_core::state::{Client, ClientAuthMethod, TrustedIssuer};
+
+use crate::oauth_fixture::foreign::ForeignSigner;
+use crate::oauth_fixture::*;
 
 const THEM: &str = "https://builds.example";
 const GRANT: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";

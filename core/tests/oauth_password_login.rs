@@ -1,11 +1,8 @@
 //! Tokens for a password: whose claims stand in them, how they are renewed, and what happens when two use one renewal.
 
-mod oauth_fixture;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use oauth_fixture::*;
 use symbolon_core::ask::{Change, Context, Known, Outcome};
 use symbolon_core::login::{Session, session};
 use symbolon_core::oauth::{
@@ -14,6 +11,8 @@ use symbolon_core::oauth::{
 };
 use symbolon_core::state::{ClientAuthMethod, Profile, Sub, status};
 use symbolon_core::time::Wall;
+
+use crate::oauth_fixture::*;
 
 const EVA: Sub = Sub([7; 16]);
 

@@ -1,16 +1,15 @@
 //! Clients that prove themselves by keys: assertions, proofs of possession, signed requests.
 
-mod oauth_fixture;
-
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use oauth_fixture::flow::{APP, Flow, VERIFIER, later, present};
-use oauth_fixture::foreign::ForeignSigner;
-use oauth_fixture::*;
 use serde_json::{Value as Json, json};
 use sha2::Sha256;
 use symbolon_core::ask::{Outcome, Work};
 use symbolon_core::state::{Client, ClientAuthMethod, SharedSecrets};
+
+use crate::oauth_fixture::flow::{APP, Flow, VERIFIER, later, present};
+use crate::oauth_fixture::foreign::ForeignSigner;
+use crate::oauth_fixture::*;
 
 const TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 

@@ -1,14 +1,13 @@
 //! Refresh tokens that are good once each, and apps that stay connected while the person is away.
 
-mod oauth_fixture;
-
-use oauth_fixture::flow::{Flow, VERIFIER, later};
-use oauth_fixture::foreign::ForeignSigner;
-use oauth_fixture::*;
 use serde_json::json;
 use symbolon_core::oauth::TokenReply;
 use symbolon_core::state::{EntryId, KeyStage, View};
 use symbolon_core::time::Wall;
+
+use crate::oauth_fixture::flow::{Flow, VERIFIER, later};
+use crate::oauth_fixture::foreign::ForeignSigner;
+use crate::oauth_fixture::*;
 
 /// The tokens of `phone`, an app without a secret, for which eva is asked each time.
 fn phone(flow: &mut Flow, proof: Option<String>) -> TokenReply {

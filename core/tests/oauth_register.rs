@@ -1,17 +1,16 @@
 //! Apps that register themselves, and what they may say of themselves.
 
-mod oauth_fixture;
-
 use std::sync::Arc;
 
-use oauth_fixture::flow::Flow;
-use oauth_fixture::*;
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{Manage, ManageRegistration, Register};
 use symbolon_core::ask::{Change, Outcome, Work};
 use symbolon_core::config::{Config, Registration};
 use symbolon_core::oauth::Authorization;
 use symbolon_core::state::{Client, Scope};
+
+use crate::oauth_fixture::flow::Flow;
+use crate::oauth_fixture::*;
 
 fn open(flow: &mut Flow, registration: Registration) {
     flow.world.view.config = Arc::new(Config { registration, ..config() });
@@ -158,5 +157,5 @@ fn apps_with_pairwise_names_cannot_compare_whom_they_know() {
     let (one, same, other) = (name_at("one.example"), name_at("one.example"), name_at("other.example"));
     assert_eq!(one, same);
     assert_ne!(one, other);
-    assert_ne!(one, oauth_fixture::flow::EVA.to_string());
+    assert_ne!(one, crate::oauth_fixture::flow::EVA.to_string());
 }

@@ -1,12 +1,11 @@
 //! Authorization requests as apps send them: what is taken, and what an app hears of one that is not.
 
-mod oauth_fixture;
-
-use oauth_fixture::flow::{Flow, VERIFIER, present};
-use oauth_fixture::*;
 use symbolon_core::ask::Outcome;
 use symbolon_core::oauth::{Authorization, OAuthError, PushRequest, challenge};
 use symbolon_core::state::Client;
+
+use crate::oauth_fixture::flow::{Flow, VERIFIER, present};
+use crate::oauth_fixture::*;
 
 /// What an app gets back: the name and the value of the first parameter, and its `state`.
 fn answer(flow: &Flow, query: &str) -> (String, String, Option<String>) {

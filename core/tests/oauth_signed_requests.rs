@@ -1,15 +1,14 @@
 //! Requests that an app signs and pushes (RFC 9101, RFC 9126; FAPI 2.0 Message Signing): each flaw has its own error, and a code is bound to the
 //! key that was proved with the request.
 
-mod oauth_fixture;
-
-use oauth_fixture::flow::{APP, Flow, VERIFIER, present};
-use oauth_fixture::foreign::ForeignSigner;
-use oauth_fixture::*;
 use serde_json::{Value as Json, json};
 use symbolon_core::ask::Outcome;
 use symbolon_core::oauth::{Authorization, Authorize, KeyProof, OAuthError, PushRequest};
 use symbolon_core::state::{Client, ClientAuthMethod};
+
+use crate::oauth_fixture::flow::{APP, Flow, VERIFIER, present};
+use crate::oauth_fixture::foreign::ForeignSigner;
+use crate::oauth_fixture::*;
 
 const TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 

@@ -1,10 +1,7 @@
 //! What becomes of a token: introspection, revocation, the published keys and the metadata.
 
-mod oauth_fixture;
-
 use std::sync::Arc;
 
-use oauth_fixture::*;
 use serde_json::json;
 use symbolon_core::config::Config;
 use symbolon_core::crdt::{ExpiringMap, Incarnation, NodeId, ReplicaId};
@@ -12,6 +9,8 @@ use symbolon_core::keys::signing::OwnKey;
 use symbolon_core::oauth::{Flaw, Introspection, Proof, discovery, jwks, jwks_max_age, verify};
 use symbolon_core::state::{Client, ClientAuthMethod, EntryId, EntryValue, KeyStage, Names, Subject, Thing, status};
 use symbolon_core::time::Wall;
+
+use crate::oauth_fixture::*;
 
 fn inactive() -> serde_json::Value {
     json!({"active": false})

@@ -1,13 +1,10 @@
 //! `POST /token`: who gets which token, and how everyone else is refused.
 
-mod oauth_fixture;
-
 use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use oauth_fixture::*;
 use sha2::{Digest, Sha256};
 use symbolon_core::keys::{MAX_ACCESS_TTL, thumbprint};
 use symbolon_core::oauth::{OAuthError, TokenReply};
@@ -15,6 +12,8 @@ use symbolon_core::state::{
     Client, ClientAuthMethod, ClientSecret, FormerSecret, MAX_ACCESS_TTL_S, Readiness, Scope, Thing, status,
 };
 use symbolon_core::time::Wall;
+
+use crate::oauth_fixture::*;
 
 const GRANT: &str = "grant_type=client_credentials";
 

@@ -1,12 +1,8 @@
 //! People sign in at another provider. The tests play the provider: they answer what this server asks, rightly and in every wrong way.
 
-mod oauth_fixture;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use oauth_fixture::foreign::ForeignSigner;
-use oauth_fixture::*;
 use serde_json::{Value as Json, json};
 use symbolon_core::ask::{Call, Change, Context, Known, Outcome, Question, Work, Worked};
 use symbolon_core::config::Upstream;
@@ -17,6 +13,9 @@ use symbolon_core::state::{
     UpstreamIdentity, status,
 };
 use symbolon_core::time::Wall;
+
+use crate::oauth_fixture::foreign::ForeignSigner;
+use crate::oauth_fixture::*;
 
 const THERE: &str = "https://accounts.example";
 const REQUEST: &str = "client_id=web&redirect_uri=https%3A%2F%2Fapp.example%2Fback&response_type=code&scope=openid\

@@ -1,9 +1,8 @@
 //! The index of people: with it a search finds the same as without, and reads little.
 
-mod oauth_fixture;
-
-use oauth_fixture::*;
 use symbolon_core::state::{Group, Membership, Part, PeopleIndex, Profile, Sub};
+
+use crate::oauth_fixture::*;
 
 const FIRST: [&str; 8] = ["Ada", "Zoë", "Jörg", "Maria", "Anna-Lena", "Christina", "Wei", "Olga Maria"];
 const LAST: [&str; 8] = ["Smith", "Müller", "García", "de la Cruz", "Nguyen", "Łukasz", "Christie", "Ivanov"];

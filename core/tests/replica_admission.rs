@@ -1,15 +1,12 @@
 //! Conversations about who counts: an allowlist knows nodes by id, and by name those that were pinned here.
 
-mod common {
-    pub mod cluster;
-}
-
 use std::sync::Arc;
 
-use common::cluster::Cluster;
 use symbolon_core::admin::PinPeer;
 use symbolon_core::config::Config;
 use symbolon_core::replica::Event;
+
+use crate::common::cluster::Cluster;
 
 /// n1 and n2 know each other, n2 and n3 too; n1 has never met n3.
 fn a_chain() -> Cluster {

@@ -1,19 +1,15 @@
 //! Conversations with callers who wait for peers: write concern, reading one's own writes, and what is asked too often.
 
-mod common {
-    pub mod cluster;
-    pub mod stall;
-}
-
 use std::time::Duration;
 
-use common::cluster::{Cluster, Miss, VoidAll, scope};
-use common::stall::first_stall;
 use symbolon_core::admin::RotateSigningKey;
 use symbolon_core::ask::{Actor, Holders, Receipt, Unavailable, WriteConcern};
 use symbolon_core::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_PEERS, PULL_TIMEOUT};
 use symbolon_core::replica::CallId;
 use symbolon_core::state::{Client, Thing, UserCode};
+
+use crate::common::cluster::{Cluster, Miss, VoidAll, scope};
+use crate::common::stall::first_stall;
 
 fn define(cluster: &mut Cluster, holders: Holders, within_ms: u64) -> CallId {
     let question = scope(&format!("s{}", cluster.elapsed_ms));
@@ -175,7 +171,7 @@ fn nobody_waits_longer_than_the_timeout_and_no_more_than_so_many() {
     assert!(!cluster.answers.contains_key(&first));
     cluster.run_ms(1);
     assert_eq!(cluster.answers.len(), MAX_PULLS + 1);
-    let is_told = |answer: &common::cluster::Answered| matches!(answer, (Err(Unavailable::Unheard), _));
+    let is_told = |answer: &crate::common::cluster::Answered| matches!(answer, (Err(Unavailable::Unheard), _));
     assert!(cluster.answers.values().all(is_told), "nobody hears \"no\" where a peer may know better");
 }
 

@@ -1,18 +1,15 @@
 //! Conversations about client profiles: what is taken, and what is refused with a word about what would be right.
 
-mod common {
-    pub mod cluster;
-}
-
 use std::borrow::Cow;
 
-use common::cluster::{Cluster, shop};
 use serde_json::{Value as Json, json};
 use sha2::{Digest, Sha256};
 use symbolon_core::admin::{CreateClient, CreateGiven, DeleteClient, EditClient, Given, RotateSecret, new_client};
 use symbolon_core::ask::{Change, Context, Outcome, Question, Refusal};
 use symbolon_core::fault::Invalid;
 use symbolon_core::state::{Client, Subject};
+
+use crate::common::cluster::{Cluster, shop};
 
 /// Puts a profile as an older build would have taken it.
 struct Put(String, Client);

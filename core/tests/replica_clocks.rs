@@ -1,15 +1,12 @@
 //! Conversations about clocks: who lies hurts itself alone, and says why it does not serve.
 
-mod common {
-    pub mod cluster;
-}
-
-use common::cluster::{Cluster, VoidAll, scope, shop};
 use symbolon_core::admin::{CreateClient, Created, PutPlain};
 use symbolon_core::ask::{Unavailable, at_once};
 use symbolon_core::oauth::{Form, IssueToken, Presentation};
 use symbolon_core::replica::Event;
 use symbolon_core::state::{CellId, EntryId, Scope};
+
+use crate::common::cluster::{Cluster, VoidAll, scope, shop};
 
 fn reasons(cluster: &Cluster, place: usize) -> Vec<&'static str> {
     cluster.nodes[place].view.readiness.reasons.iter().map(|(name, _)| *name).collect()

@@ -1,13 +1,10 @@
 //! Conversations among a few replicas: what is said on one is known on all.
 
-mod common {
-    pub mod cluster;
-}
-
-use common::cluster::Cluster;
 use symbolon_core::admin::{DeleteClient, RemovePlain};
 use symbolon_core::replica::Event;
 use symbolon_core::state::{Client, Kind, Member, Scope, status};
+
+use crate::common::cluster::Cluster;
 
 #[test]
 fn a_lone_node_is_ready_at_once() {

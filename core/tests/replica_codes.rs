@@ -1,12 +1,7 @@
 //! Codes where a majority has to know that they are used: they give tokens once, or not at all.
 
-mod common {
-    pub mod cluster;
-}
-
 use std::collections::BTreeSet;
 
-use common::cluster::*;
 use serde_json::json;
 use symbolon_core::admin::{AddUser, CreateClient, Created, Password};
 use symbolon_core::ask::{AnyAnswer, Question, typed};
@@ -14,6 +9,8 @@ use symbolon_core::login::LogIn;
 use symbolon_core::oauth::{Authorization, Authorize, Form, IssueToken, Presentation, challenge};
 use symbolon_core::replica::{CallId, Table};
 use symbolon_core::state::{Client, ClientAuthMethod};
+
+use crate::common::cluster::*;
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const BACK: &str = "https://app.example/back";

@@ -1,17 +1,13 @@
 //! Conversations about deltas: what was removed stays removed, what is long arrives in parts, what got lost is found.
 
-mod common {
-    pub mod cluster;
-    pub mod forger;
-}
-
 use std::time::Duration;
 
-use common::cluster::{Cluster, VoidAll, Weather, scope};
 use symbolon_core::admin::{DeleteClient, EditClient, RemovePlain};
 use symbolon_core::config::{MAX_PART_BYTES, MAX_PART_CELLS};
 use symbolon_core::replica::{Event, Fact};
 use symbolon_core::state::{CellId, Client, Collection, EntryId, Kind, Member, Scope, Value, status};
+
+use crate::common::cluster::{Cluster, VoidAll, Weather, scope};
 
 fn define_many(cluster: &mut Cluster, place: usize, names: std::ops::Range<usize>) {
     for n in names {
@@ -251,7 +247,7 @@ fn what_this_build_cannot_read_is_passed_on_and_kept_bit_for_bit() {
     let mut message = cluster.message(0, 1);
     message.changes.push((cluster.replica_id(0), seq + 2));
     let marks = vec![cluster.mark(0, seq + 2)];
-    message.part = Some(message::Part { cells, ..common::forger::part(0, true, marks) });
+    message.part = Some(message::Part { cells, ..crate::common::forger::part(0, true, marks) });
     cluster.kill(0);
     cluster.say(0, 1, message).expect("a later version may say more");
     cluster.run_ms(40_000);

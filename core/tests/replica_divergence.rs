@@ -1,16 +1,13 @@
 //! Conversations about an alarm: equal vectors, other cells. It is raised, measured by the buckets, and lifted; nothing is repaired.
 
-mod common {
-    pub mod cluster;
-}
-
-use common::cluster::Cluster;
 use imbl::OrdMap;
 use symbolon_core::crdt::{BUCKETS, Digest, Incarnation};
 use symbolon_core::gossip::{Incoming, Local, Peer};
 use symbolon_core::state::View;
 use symbolon_core::time::Tick;
 use symbolon_core::wire::message::Message;
+
+use crate::common::cluster::Cluster;
 
 const OWN: Incarnation = Incarnation(7);
 

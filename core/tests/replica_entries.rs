@@ -1,12 +1,7 @@
 //! Conversations about revocations: their union, how what got lost is found, and how they leave.
 
-mod common {
-    pub mod cluster;
-}
-
 use std::time::Duration;
 
-use common::cluster::{Cluster, VoidAll};
 use symbolon_core::admin::EndSessions;
 use symbolon_core::ask::{Change, Context, Holders, Outcome, Question, WriteConcern, at_once};
 use symbolon_core::config::{CUTOFF_TTL, MAX_ARRIVALS_PER_FRAME, MAX_REDEEMED, MAX_VOIDED};
@@ -14,6 +9,8 @@ use symbolon_core::crdt::{EPOCH_MS, MAX_ARRIVALS_AT_ONCE};
 use symbolon_core::login::{LogIn, OpenSession};
 use symbolon_core::state::{EntryId, EntryValue, GrantId, Subject};
 use symbolon_core::time::Wall;
+
+use crate::common::cluster::{Cluster, VoidAll};
 
 fn session(n: u64) -> EntryId {
     let mut id = [0; 16];

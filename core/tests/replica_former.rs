@@ -1,15 +1,12 @@
 //! Stores of version 1: their rows are read as this version writes them, and a cluster whose members were all brought up by themselves agrees.
 
-mod common {
-    pub mod cluster;
-}
-
 use std::time::Duration;
 
-use common::cluster::{Cluster, Disk, VoidAll};
 use symbolon_core::replica::{BootError, Row, Table};
 use symbolon_core::state::EntryId;
 use symbolon_core::wire::row;
+
+use crate::common::cluster::{Cluster, Disk, VoidAll};
 
 /// The disk as version 1 would have written it. Of entries it had only those of revoked tokens and sessions.
 fn as_former(disk: &Disk) -> Disk {

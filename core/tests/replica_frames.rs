@@ -1,15 +1,8 @@
 //! Conversations about frames that are not to be believed: each is refused for its own reason, and changes nothing.
 
-mod common {
-    pub mod cluster;
-    pub mod forger;
-}
-
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::cluster::{Cluster, VoidAll, scope};
-use common::forger::part;
 use symbolon_core::admin::SetWrappingKey;
 use symbolon_core::config::{
     FRAME_WINDOW, MAX_ARRIVALS_PER_FRAME, MAX_FRAME_BYTES, MAX_FRAMES_OF_PEER, MAX_RECORDS_PER_FRAME,
@@ -24,6 +17,9 @@ use symbolon_core::state::{CellId, EntryId, EntryKind, EntryValue, Scope, Value}
 use symbolon_core::time::Wall;
 use symbolon_core::wire::message::{self, Arrival, Body, Message};
 use symbolon_core::wire::record;
+
+use crate::common::cluster::{Cluster, VoidAll, scope};
+use crate::common::forger::part;
 
 /// Two nodes that know each other and are at rest.
 fn pair() -> Cluster {
@@ -383,7 +379,7 @@ fn a_record_counts_in_its_nodes_hand_alone() {
     let second = cluster.nodes[1].view.nodes.get(&cluster.nodes[1].keys.node()).expect("its own").clone();
     let (key, id) = {
         let crypto = soft::crypto(Arc::new(SeededRandom::new([98; 32])));
-        (crypto.generate_signing_key().1, common::forger::cluster_id("test"))
+        (crypto.generate_signing_key().1, crate::common::forger::cluster_id("test"))
     };
     let mut wrong_hand = (*second).clone();
     wrong_hand.version += 1;
@@ -408,7 +404,7 @@ fn only_the_nodes_own_hand_makes_it_give_way() {
     let key = soft::crypto(Arc::new(SeededRandom::new([97; 32]))).generate_signing_key().1;
     let mut later = (*own).clone();
     later.incarnation = Incarnation(u64::MAX);
-    let later = record::sign(later, &*key, &common::forger::cluster_id("test"));
+    let later = record::sign(later, &*key, &crate::common::forger::cluster_id("test"));
     let mut message = cluster.message(1, 0);
     message.records = vec![(later.raw.clone(), later.signature)];
     say_refused(&mut cluster, message, Reject::Forged);
@@ -428,7 +424,7 @@ fn a_record_that_its_node_did_not_write_in_this_life_is_outdone_at_once() {
     let key = cluster.nodes[0].crypto.ecdsa.signing_key(&scalar).expect("an identity holds a valid scalar");
     let mut twin = (*own(&cluster, 0)).clone();
     twin.version += 1_000;
-    let twin = record::sign(twin, &*key, &common::forger::cluster_id("test"));
+    let twin = record::sign(twin, &*key, &crate::common::forger::cluster_id("test"));
     let mut message = cluster.message(1, 0);
     message.records = vec![(twin.raw.clone(), twin.signature)];
     cluster.say(1, 0, message).expect("it is in its own hand");

@@ -1,11 +1,5 @@
 //! Conversations about disks: what was acknowledged survives, what was lost comes back, what failed promises nothing.
 
-mod common {
-    pub mod cluster;
-    pub mod forger;
-}
-
-use common::cluster::{Answered, Cluster, Disk, VoidAll, scope};
 use symbolon_core::admin::DeleteClient;
 use symbolon_core::ask::Unavailable;
 use symbolon_core::config::{CUTOFF_TTL, MAX_INCARNATIONS, MAX_WAITING, OPEN_INCARNATIONS};
@@ -15,6 +9,8 @@ use symbolon_core::replica::{BootError, Event, Fact, Row, Table};
 use symbolon_core::state::{Client, EntryId, Scope, Subject};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
+
+use crate::common::cluster::{Answered, Cluster, Disk, VoidAll, scope};
 
 fn restart(cluster: &mut Cluster, place: usize) -> Result<(), BootError> {
     cluster.kill(place);
@@ -206,7 +202,7 @@ fn a_store_that_is_not_what_was_written_is_not_booted_from() {
     cluster.define(0, "read");
     cluster.run_ms(1_000);
     let sound = cluster.nodes[0].disk.clone();
-    let mut boot = |change: &dyn Fn(&mut common::cluster::Disk)| {
+    let mut boot = |change: &dyn Fn(&mut crate::common::cluster::Disk)| {
         cluster.kill(0);
         cluster.nodes[0].disk = sound.clone();
         change(&mut cluster.nodes[0].disk);
@@ -214,7 +210,7 @@ fn a_store_that_is_not_what_was_written_is_not_booted_from() {
     };
     assert_eq!(boot(&|_| {}), Ok(()));
     let first =
-        |disk: &common::cluster::Disk, table| disk.keys().find(|(of, _)| *of == table).expect("a row").clone();
+        |disk: &crate::common::cluster::Disk, table| disk.keys().find(|(of, _)| *of == table).expect("a row").clone();
     let lost_cell = boot(&|disk| {
         disk.remove(&first(disk, Table::Cells));
     });
@@ -243,7 +239,7 @@ fn a_store_that_is_not_what_was_written_is_not_booted_from() {
 }
 
 /// The node of the one mark that has no signature yet: the disk's own.
-fn cluster_own(disk: &common::cluster::Disk) -> Vec<u8> {
+fn cluster_own(disk: &crate::common::cluster::Disk) -> Vec<u8> {
     let (key, _) =
         disk.iter().find(|((table, _), _)| *table == Table::Secrets).map_or((None, ()), |_| (Some(()), ()));
     assert!(key.is_some(), "a node has private keys");

@@ -1,15 +1,8 @@
 //! Conversations about signing keys of further algorithms: they live as ES256 keys do, beside them, and builds that do not know them pass them on.
 
-mod common {
-    pub mod cluster;
-    pub mod toy_jws;
-}
-
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use common::cluster::Cluster;
-use common::toy_jws::ToyJws;
 use symbolon_core::admin::{RotateSigningKey, WithdrawSigningKey};
 use symbolon_core::config::{Config, MAX_FURTHER_KEYS, Registration};
 use symbolon_core::crypto::{Es256Alone, JwsAlgorithm, JwsKeys};
@@ -17,6 +10,9 @@ use symbolon_core::keys::signing::max_keys;
 use symbolon_core::oauth::{jwks, jwks_is_complete};
 use symbolon_core::replica::{Event, Table};
 use symbolon_core::state::KeyStage;
+
+use crate::common::cluster::Cluster;
+use crate::common::toy_jws::ToyJws;
 
 const RS256: JwsAlgorithm = JwsAlgorithm::Rs256;
 

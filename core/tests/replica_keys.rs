@@ -1,17 +1,14 @@
 //! Conversations about keys: published before they sign, shared before they seal, withdrawn at once.
 
-mod common {
-    pub mod cluster;
-}
-
 use std::collections::BTreeSet;
 
-use common::cluster::{Cluster, Weather};
 use symbolon_core::admin::{PinPeer, RotateSigningKey, SetWrappingKey, WithdrawSigningKey};
 use symbolon_core::config::{MAX_PEERS, MAX_TOKEN_KEYS, MAX_WRAPPING_KEYS};
 use symbolon_core::crypto::Secret32;
 use symbolon_core::gossip::PUSH_PEERS;
 use symbolon_core::state::KeyStage;
+
+use crate::common::cluster::{Cluster, Weather};
 
 fn signer(cluster: &Cluster, place: usize) -> Option<String> {
     cluster.nodes[place].view.signer.as_ref().map(|signer| signer.kid.to_string())

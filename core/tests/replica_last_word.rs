@@ -1,14 +1,10 @@
 //! A node that is put out hears it at once, by whichever way is open, and gives nothing any more. Nobody but the cluster key can make it stop.
 
-mod common {
-    pub mod cluster;
-}
-mod members_common;
-
-use members_common::{Utter, World};
 use symbolon_core::admin::TellRoster;
 use symbolon_core::admission::{self, Standing};
 use symbolon_core::state::{Statement, Word};
+
+use crate::members_common::{Utter, World};
 
 /// Within this time whoever is out has stopped.
 const SOON_MS: u64 = 1_000;

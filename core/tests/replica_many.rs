@@ -1,14 +1,11 @@
 //! A conversation of many: a newcomer has never heard of more authors than one frame can introduce.
 
-mod common {
-    pub mod cluster;
-}
-
-use common::cluster::Cluster;
 use symbolon_core::admin::PinPeer;
 use symbolon_core::config::{MAX_FORMER_INCARNATIONS, MAX_RECORDS_PER_FRAME};
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
+
+use crate::common::cluster::Cluster;
 
 fn pin(cluster: &mut Cluster, one: usize, other: usize) {
     let (first, second) = (cluster.seed_of(one), cluster.seed_of(other));

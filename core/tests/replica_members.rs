@@ -1,13 +1,7 @@
 //! Members come and go. Nobody who is out is heard, nobody stays whom a thief invented, and nobody honest falls out.
 
-mod common {
-    pub mod cluster;
-}
-mod members_common;
-
 use std::sync::Arc;
 
-use members_common::{Utter, World, campaign};
 use sha2::Digest;
 use symbolon_core::admin::{EndEverything, HostFault, JoinByHost, Leave, Leaving, PinPeer, TellRoster, joining};
 use symbolon_core::ask::{Change, Context, Outcome, Question};
@@ -15,6 +9,8 @@ use symbolon_core::config::{Config, Hosts, INVITATION_TTL, MAX_MEMBERS, MAX_STAT
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::Event;
 use symbolon_core::state::{EntryId, EntryKind, EntryValue, Statement, Word};
+
+use crate::members_common::{Utter, World, campaign};
 
 #[test]
 fn members_come_and_go_in_any_weather() {

@@ -1,12 +1,8 @@
 //! Callers who wait until peers hold their change, with one rule of gossip left out: one of them has to notice.
 
-mod common {
-    pub mod cluster;
-    pub mod stall;
-}
-
-use common::stall::first_stall;
 use symbolon_core::mutants::{Mutant, plant};
+
+use crate::common::stall::first_stall;
 
 #[test]
 fn a_peer_that_is_never_asked_for_its_word_is_caught() {

@@ -1,19 +1,16 @@
 //! Nodes of two versions side by side: what the older one does not know, it keeps and passes on, also through its own edits and its
 //! own restarts.
 
-mod common {
-    pub mod cluster;
-}
-
 use std::sync::Arc;
 
-use common::cluster::{Cluster, shop};
 use serde_json::json;
 use symbolon_core::admin::{AddUser, EditClient, Password, SetDisabled};
 use symbolon_core::ask::{Change, Context, Outcome, Question, at_once};
 use symbolon_core::config::{Config, Without};
 use symbolon_core::login::{LogIn, OpenSession};
 use symbolon_core::state::{CellId, Client, ClientAuthMethod, EntryKind, Member, Profile, TABLE, Value};
+
+use crate::common::cluster::{Cluster, shop};
 
 /// Everything that came after clients and scopes.
 fn older() -> Without {

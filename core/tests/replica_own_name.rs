@@ -1,20 +1,15 @@
 //! Conversations about a node's own name: whoever else signs in it is noticed, and a database that was put back is no alarm.
 
-mod common {
-    pub mod cluster;
-    pub mod forger;
-}
-mod members_common;
-
-use common::cluster::{Cluster, scope};
-use common::forger::cluster_id;
-use members_common::{Utter, World};
 use symbolon_core::crdt::{Cell, DottedStore, Hlc, Incarnation, Op, ReplicaId};
 use symbolon_core::replica::Fact;
 use symbolon_core::state::{CellId, Scope, Statement, Value, Word};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
 use symbolon_core::wire::message::{Message, Part};
+
+use crate::common::cluster::{Cluster, scope};
+use crate::common::forger::cluster_id;
+use crate::members_common::{Utter, World};
 
 /// Longer than clocks may differ, so that nobody can take what happens now for something from before the start.
 const A_WHILE_MS: u64 = 30_000;

@@ -1,15 +1,12 @@
 //! Conversations about peers that are lost and come back, and about nodes that stand apart from their cluster.
 
-mod common {
-    pub mod cluster;
-}
-
 use std::sync::Arc;
 
-use common::cluster::Cluster;
 use symbolon_core::admin::PinPeer;
 use symbolon_core::config::Config;
 use symbolon_core::replica::{Event, Fact};
+
+use crate::common::cluster::Cluster;
 
 const HOUR_MS: u64 = 3_600_000;
 

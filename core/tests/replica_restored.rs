@@ -1,14 +1,11 @@
 //! Conversations after a disk was put back or lost: what a later incarnation had retired stays retired, what a former one signed is not
 //! forgotten, by whomever.
 
-mod common {
-    pub mod cluster;
-}
-
-use common::cluster::{Cluster, Disk};
 use symbolon_core::admin::{PinPeer, RotateSigningKey};
 use symbolon_core::config::{MAX_FORMER_INCARNATIONS, RECORD_LEASE, RECORD_RENEWAL};
 use symbolon_core::state::KeyStage;
+
+use crate::common::cluster::{Cluster, Disk};
 
 const DAY_MS: u64 = 24 * 3_600_000;
 

@@ -1,0 +1,9 @@
+//! Fixtures that tests of several families share.
+
+pub mod cluster;
+pub mod envelope;
+pub mod forger;
+#[cfg(feature = "mutants")]
+pub mod noticed;
+pub mod stall;
+pub mod toy_jws;

@@ -1,0 +1,103 @@
+//! All tests of the core as one program, so that the fixtures are compiled and linked once.
+//!
+//! `cargo test --workspace --test core oauth_token::` runs one file. Every test that needs the feature `mutants` has
+//! the word `mutant` in its path, so that this filter runs them all.
+
+mod common;
+mod crdt_common;
+mod members_common;
+mod oauth_fixture;
+mod software_key;
+
+mod access_drawn;
+mod access_rules;
+mod app_index;
+mod crdt_campaign;
+mod crdt_expiring;
+mod crdt_laws;
+#[cfg(feature = "mutants")]
+mod crdt_mutants;
+mod crdt_store;
+mod crdt_vector;
+mod crypto_keys;
+mod envelope_frames;
+mod envelope_packet;
+mod envelope_python;
+mod envelope_replay;
+mod gossip_rounds;
+mod keys_signing;
+mod link_handshake;
+mod login_directory;
+mod login_factors;
+mod login_links;
+mod login_listed;
+mod login_names;
+mod login_namesakes;
+mod login_operator;
+mod login_session;
+mod login_upstream;
+mod members_bounds;
+mod members_cluster_key;
+mod members_joining;
+#[cfg(feature = "mutants")]
+mod members_mutants;
+mod members_queries;
+mod oauth_access;
+mod oauth_authorize;
+mod oauth_bytes;
+mod oauth_certificate;
+mod oauth_claims;
+mod oauth_code;
+mod oauth_device;
+mod oauth_exchange;
+mod oauth_listed;
+mod oauth_logout;
+mod oauth_outside;
+mod oauth_password_login;
+mod oauth_proofs;
+mod oauth_refresh;
+mod oauth_register;
+mod oauth_requests;
+mod oauth_signed_requests;
+mod oauth_status;
+mod oauth_token;
+mod oauth_upstream;
+mod people_index;
+mod replica_admission;
+mod replica_callers;
+mod replica_clients;
+mod replica_clocks;
+mod replica_cluster;
+mod replica_codes;
+mod replica_deltas;
+mod replica_divergence;
+mod replica_entries;
+mod replica_former;
+mod replica_frames;
+mod replica_incarnation;
+mod replica_jws;
+mod replica_keys;
+mod replica_last_word;
+mod replica_many;
+mod replica_members;
+#[cfg(feature = "mutants")]
+mod replica_mutants;
+mod replica_older;
+mod replica_own_name;
+mod replica_reach;
+mod replica_restored;
+mod replica_wire;
+
+/// Cargo does not look for tests in this folder, so a file that is missing above would never run.
+#[test]
+fn every_file_of_this_folder_is_listed() {
+    for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests")).unwrap() {
+        let path = entry.unwrap().path();
+        let is_module = path.extension().is_some_and(|ending| ending == "rs") || path.join("mod.rs").exists();
+        if is_module && !path.ends_with("main.rs") {
+            let wanted = format!("mod {};", path.file_stem().unwrap().display());
+            let is_listed = include_str!("main.rs").lines().any(|line| line == wanted);
+            assert!(is_listed, "add `{wanted}` to core/tests/main.rs");
+        }
+    }
+}
