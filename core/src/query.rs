@@ -8,7 +8,7 @@ use crate::admission;
 use crate::config::FRAME_WINDOW;
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, DecapsulationKey, SigningKey};
-use crate::envelope::{self, Expected, Packet, Purpose, ReplayWindow, Sealed};
+use crate::envelope::{self, ExpectedPacket, Packet, Purpose, ReplayWindow, Sealed};
 use crate::fault::Reject;
 use crate::state::View;
 use crate::time::Wall;
@@ -129,7 +129,7 @@ impl Party<'_> {
             return Err(Reject::NotAdmitted);
         }
         let packet = verified.open(self.crypto, self.opener)?;
-        let expected = Expected {
+        let expected = ExpectedPacket {
             cluster: self.view.config.cluster_id(),
             sender: peer.node.0,
             receiver: self.view.identity.node.0,

@@ -6,8 +6,8 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use symbolon_core::crdt::{Incarnation, NodeId};
 use symbolon_core::link::{
-    FRAME_BYTES, Flaw, Frame, HEADER_BYTES, MAX_PAUSE, MIN_SECRET_BYTES, Met, Mode, Party, Place, Secret, Secrets,
-    Status, pause,
+    FRAME_BYTES, Flaw, HEADER_BYTES, HandshakeFrame, MAX_PAUSE, MIN_SECRET_BYTES, Met, Mode, Party, Place, Secret,
+    Secrets, Status, pause,
 };
 
 const OLD: &[u8] = b"the secret that all of them have now";
@@ -63,7 +63,7 @@ fn changing(current: &[u8], previous: &[u8]) -> Secrets {
 }
 
 /// The answer of a node that requires the secret.
-fn answered(party: Party<'_>, hello: &Frame) -> Status {
+fn answered(party: Party<'_>, hello: &HandshakeFrame) -> Status {
     let (answer, met) = party.answer(hello);
     let status = met.expect_err("it is refused");
     assert!(answer[MAC_AT..].iter().all(|byte| *byte == 0), "a refusal shows nothing that a secret made");
@@ -186,7 +186,7 @@ fn garbage_and_other_versions_are_refused() {
     }
     let (hello, _) = SESSION.end(&secrets, 2, 5).hello();
     let (answer, _) = called().answer(&hello);
-    let take = |answer: &Frame| SESSION.end(&secrets, 2, 5).hello().1.take(answer);
+    let take = |answer: &HandshakeFrame| SESSION.end(&secrets, 2, 5).hello().1.take(answer);
     assert!(take(&answer).is_ok());
     // A later build answers in its own version, or with a status that is not known here.
     for (at, byte) in [(0, 2), (1, 0), (1, 7), (1, 255)] {

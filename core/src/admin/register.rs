@@ -13,7 +13,7 @@ use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop, Work};
 use crate::config::Registration;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
-use crate::oauth::{BY_SECRET, FOREIGN_ALGORITHMS, Flaw, OAuthError, Proof, Verified, pairwise, verify};
+use crate::oauth::{BY_SECRET, FOREIGN_ALGORITHMS, Flaw, OAuthError, Proof, VerifiedToken, pairwise, verify};
 use crate::state::text::check_address;
 use crate::state::{Client, ClientAuthMethod, ClientSecret, SharedSecrets, Sub, Thing, status};
 
@@ -106,7 +106,7 @@ impl Register {
         }
         let token = self.token.as_ref().ok_or_else(refused)?;
         match verify(on.state, token, on.now.wall, &self.proof) {
-            Ok(Verified { claims, .. }) => {
+            Ok(VerifiedToken { claims, .. }) => {
                 let scopes = claims.scope.unwrap_or_default();
                 let may = claims.cnf.is_none() && scopes.split(' ').any(|scope| scope == REGISTRATION_SCOPE);
                 if may { Ok(()) } else { Err(refused().into()) }

@@ -16,14 +16,14 @@ use crate::mutants::{self, Mutant};
 #[derive(Clone)]
 pub struct Cut<K: Ord + Clone, V: Clone> {
     view: DottedStore<K, V>,
-    choice: Choice<K>,
+    choice: Selection<K>,
     base: VersionVector,
     /// The last key of each part produced so far; `None` for the part that ends the cut.
     ends: Vec<Option<K>>,
 }
 
 #[derive(Clone)]
-enum Choice<K> {
+enum Selection<K> {
     /// These cells, sorted by key: the peer's vector does not cover their contexts.
     Listed(Vec<K>),
     /// Every cell (a full sync). The peer has not seen some removals whose cells were dropped here since, so the
@@ -33,7 +33,7 @@ enum Choice<K> {
 
 /// A part of a cut, small enough to send in one message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part<K, V> {
+pub struct CutPart<K, V> {
     /// The position in the cut, from 0.
     pub index: usize,
     /// The cells, sorted by key.
@@ -71,7 +71,7 @@ pub struct Changes<K> {
 impl<K: Ord + Clone, V: Clone> Cut<K, V> {
     pub(super) fn new(view: DottedStore<K, V>, peer: &VersionVector) -> Cut<K, V> {
         let shallow = peer.covers(view.floor()) || mutants::on(Mutant::NoFullSync);
-        let choice = if shallow { Choice::Listed(view.uncovered(peer)) } else { Choice::Everything };
+        let choice = if shallow { Selection::Listed(view.uncovered(peer)) } else { Selection::Everything };
         Cut { view, choice, base: peer.clone(), ends: Vec::new() }
     }
 
@@ -93,7 +93,7 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
 
     /// Returns true for a full sync: the peer lacks removals whose cells were dropped, and therefore gets every cell.
     pub fn is_full(&self) -> bool {
-        matches!(self.choice, Choice::Everything)
+        matches!(self.choice, Selection::Everything)
     }
 
     /// Returns true if the peer already has everything in the view.
@@ -104,8 +104,8 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
     /// The number of cells in all parts together.
     pub fn cell_count(&self) -> usize {
         match &self.choice {
-            Choice::Listed(keys) => keys.len(),
-            Choice::Everything => self.view.len(),
+            Selection::Listed(keys) => keys.len(),
+            Selection::Everything => self.view.len(),
         }
     }
 
@@ -117,7 +117,7 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
         max_cells: usize,
         size: impl Fn(&K, &Cell<V>) -> usize,
         max_bytes: usize,
-    ) -> Option<Part<K, V>> {
+    ) -> Option<CutPart<K, V>> {
         if self.is_finished() {
             return None;
         }
@@ -134,11 +134,11 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
         }
         let index = self.ends.len();
         self.ends.push(if last { None } else { cells.last().map(|(key, _)| key.clone()) });
-        Some(Part { index, cells, last })
+        Some(CutPart { index, cells, last })
     }
 
     /// Produces a part again that was produced before.
-    pub fn part(&self, index: usize) -> Option<Part<K, V>> {
+    pub fn part(&self, index: usize) -> Option<CutPart<K, V>> {
         let end = self.ends.get(index)?.as_ref();
         let start = index.checked_sub(1).and_then(|before| self.ends[before].as_ref());
         let cells = self
@@ -146,7 +146,7 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
             .take_while(|(key, _)| end.is_none_or(|end| *key <= end))
             .map(|(key, cell)| (key.clone(), cell.clone()))
             .collect();
-        Some(Part { index, cells, last: end.is_none() })
+        Some(CutPart { index, cells, last: end.is_none() })
     }
 
     /// The number of parts produced so far.
@@ -171,11 +171,11 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
 
     fn after<'a>(&'a self, start: Option<&'a K>) -> Box<dyn Iterator<Item = (&'a K, &'a Cell<V>)> + 'a> {
         match &self.choice {
-            Choice::Listed(keys) => {
+            Selection::Listed(keys) => {
                 let from = start.map_or(0, |start| keys.partition_point(|key| key <= start));
                 Box::new(keys[from..].iter().filter_map(|key| Some((key, self.view.get(key)?))))
             }
-            Choice::Everything => {
+            Selection::Everything => {
                 let from = start.map_or(Bound::Unbounded, Bound::Excluded);
                 Box::new(self.view.range::<K>((from, Bound::Unbounded)))
             }

@@ -18,7 +18,7 @@ mod vector;
 
 pub use cell::{Cell, MAX_SIBLINGS, Op, Sibling, earliest, latest};
 pub use clock::{Hlc, HybridClock};
-pub use delta::{Changes, Cut, Delta, Part};
+pub use delta::{Changes, Cut, CutPart, Delta};
 pub use digest::{BUCKETS, Digest, Fingerprint};
 pub use dot::{Dot, Incarnation, MAX_SEQ, NodeId, NodeIdError, ReplicaId};
 pub(crate) use dot::{hex_of, write_hex};

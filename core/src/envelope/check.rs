@@ -8,7 +8,7 @@ use crate::time::Wall;
 
 /// The properties that a packet must have, as the receiver knows them before it opens the frame.
 #[derive(Clone, Copy, Debug)]
-pub struct Expected<'a> {
+pub struct ExpectedPacket<'a> {
     /// The receiver's cluster.
     pub cluster: [u8; 16],
     /// The node whose pinned key verified the signature.
@@ -24,8 +24,8 @@ impl Packet {
     ///
     /// # Errors
     /// [`Reject::Mismatched`] or [`Reject::Stale`].
-    pub fn check(&self, expected: &Expected<'_>, now: Wall, window: Duration) -> Result<(), Reject> {
-        let Expected { cluster, sender, receiver, purposes } = expected;
+    pub fn check(&self, expected: &ExpectedPacket<'_>, now: Wall, window: Duration) -> Result<(), Reject> {
+        let ExpectedPacket { cluster, sender, receiver, purposes } = expected;
         let matches = self.cluster == *cluster
             && self.sender == *sender
             && self.receiver == *receiver

@@ -8,7 +8,7 @@
 //!     Packet                                      sender, receiver, cluster, purpose, time and nonce again
 //! ```
 //!
-//! A frame is opened in steps, and the types enforce their order: [`Sealed`], [`Verified`], [`Packet`], then
+//! A frame is opened in steps, and the types enforce their order: [`Sealed`], [`VerifiedFrame`], [`Packet`], then
 //! [`Packet::check`] and the [`ReplayWindow`].
 //!
 //! The gossip key also signs marks and records. A signature of one kind never passes for another, because the signed
@@ -22,8 +22,8 @@ mod profile;
 mod replay;
 mod seal;
 
-pub use check::Expected;
-pub use open::{Sealed, Verified};
+pub use check::ExpectedPacket;
+pub use open::{Sealed, VerifiedFrame};
 pub use port::{Cms, Envelope, Frame};
 pub use replay::ReplayWindow;
 pub use seal::{MAX_BODY_BYTES, MAX_OVERHEAD_BYTES, SealError, seal};

@@ -20,7 +20,7 @@ pub struct Sealed<'a> {
 
 /// A frame with a valid signature. The signer did not necessarily encrypt the content, since anyone can copy a
 /// ciphertext from another frame and sign it. [`Packet::check`] detects that.
-pub struct Verified<'a>(Inner<'a>);
+pub struct VerifiedFrame<'a>(Inner<'a>);
 
 impl<'a> Sealed<'a> {
     /// Parses a frame. A frame that is too long is refused before anything is allocated; any other needs a few times
@@ -52,7 +52,7 @@ impl<'a> Sealed<'a> {
     /// # Errors
     /// [`Reject::UnknownSender`] if `key` is not the key that the frame names, [`Reject::BadSignature`] if the
     /// signature is invalid.
-    pub fn verify(self, key: &dyn VerifyingKey) -> Result<Verified<'a>, Reject> {
+    pub fn verify(self, key: &dyn VerifyingKey) -> Result<VerifiedFrame<'a>, Reject> {
         let Outer { signer, digest, signature, content } = self.outer;
         if subject_key_id(&key.public()) != signer {
             return Err(Reject::UnknownSender);
@@ -60,21 +60,21 @@ impl<'a> Sealed<'a> {
         let digest_holds = <[u8; 32]>::from(Sha256::digest(content)) == digest;
         let signed = digest_holds && key.verify(&profile::signed_bytes(&digest), &signature);
         if signed || mutants::on(Mutant::SignatureUnchecked) {
-            Ok(Verified(self.inner))
+            Ok(VerifiedFrame(self.inner))
         } else {
             Err(Reject::BadSignature)
         }
     }
 }
 
-impl Verified<'_> {
+impl VerifiedFrame<'_> {
     /// Decrypts the packet.
     ///
     /// # Errors
     /// [`Reject::NotForUs`] if it is encrypted to another key or does not decrypt, [`Reject::Malformed`] or
     /// [`Reject::Version`] if the plaintext is not a packet.
     pub fn open(self, crypto: &Crypto, key: &dyn DecapsulationKey) -> Result<Packet, Reject> {
-        let Verified(inner) = self;
+        let VerifiedFrame(inner) = self;
         if kem_key_id(key.public()) != inner.recipient {
             return Err(Reject::NotForUs);
         }

@@ -17,11 +17,11 @@ use crate::time::Wall;
 pub struct ReplayWindow {
     width: Duration,
     origin: Wall,
-    senders: BTreeMap<[u8; 16], Seen>,
+    senders: BTreeMap<[u8; 16], SenderNonces>,
 }
 
 #[derive(Clone, Debug)]
-struct Seen {
+struct SenderNonces {
     floor: Wall,
     nonces: BTreeSet<[u8; 16]>,
     by_time: BTreeSet<(Wall, [u8; 16])>,
@@ -49,7 +49,7 @@ impl ReplayWindow {
         if sent.distance(now) > self.width {
             return Err(Reject::Stale);
         }
-        let seen = self.senders.entry(sender).or_insert_with(|| Seen::above(self.origin));
+        let seen = self.senders.entry(sender).or_insert_with(|| SenderNonces::above(self.origin));
         seen.expire(now.before(self.width));
         seen.insert(sent, nonce)
     }
@@ -66,9 +66,9 @@ impl ReplayWindow {
     }
 }
 
-impl Seen {
-    fn above(floor: Wall) -> Seen {
-        Seen { floor, nonces: BTreeSet::new(), by_time: BTreeSet::new() }
+impl SenderNonces {
+    fn above(floor: Wall) -> SenderNonces {
+        SenderNonces { floor, nonces: BTreeSet::new(), by_time: BTreeSet::new() }
     }
 
     /// Drops all nonces of frames sent before `bound`.

@@ -19,7 +19,7 @@ pub use compose::{Local, Sent, expiring_digest};
 pub use delta::{BrokenOff, Complete, Staging, Taken};
 pub use peer::{Flight, Peer};
 pub use receive::{Comparison, Heard, Incoming};
-pub use schedule::{Gossip, PUSH_PEERS, UNHURRIED, Why};
+pub use schedule::{Gossip, PUSH_PEERS, UNHURRIED, WakeReason};
 pub use stats::{PeerStats, Stats, joint};
 
 /// The id of an exchange that this replica opened with a peer. The replica chooses it.

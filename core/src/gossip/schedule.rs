@@ -30,7 +30,7 @@ pub const MAX_FLIGHTS: usize = 64;
 
 /// The reason why the replica wants to be woken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Why {
+pub enum WakeReason {
     /// The next gossip interval begins.
     Interval,
     /// A change must be pushed.
@@ -94,10 +94,11 @@ impl Gossip {
     }
 
     /// The time of the next duty, and the reason for it.
-    pub fn deadline(&self) -> (Tick, Why) {
-        let interval = (self.next_interval, Why::Interval);
-        let push = self.push_at.map(|at| (at, Why::Push));
-        let flights = self.peers.values().filter_map(|peer| Some((peer.flight.as_ref()?.until, Why::RoundTimeout)));
+    pub fn deadline(&self) -> (Tick, WakeReason) {
+        let interval = (self.next_interval, WakeReason::Interval);
+        let push = self.push_at.map(|at| (at, WakeReason::Push));
+        let flights =
+            self.peers.values().filter_map(|peer| Some((peer.flight.as_ref()?.until, WakeReason::RoundTimeout)));
         flights.chain(push).chain([interval]).min_by_key(|(at, _)| *at).unwrap_or(interval)
     }
 

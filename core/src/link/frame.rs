@@ -13,7 +13,7 @@ pub(super) const MAC_BYTES: usize = 32;
 const VERSION: u8 = 1;
 
 /// A frame of the handshake.
-pub type Frame = [u8; FRAME_BYTES];
+pub type HandshakeFrame = [u8; FRAME_BYTES];
 /// The message authentication code of a frame; all zeros if the frame has none.
 pub(super) type Mac = [u8; MAC_BYTES];
 
@@ -79,7 +79,7 @@ pub(super) struct Hello {
 
 impl Hello {
     /// The frame of this hello, still without a code.
-    pub fn to_frame(self) -> Frame {
+    pub fn to_frame(self) -> HandshakeFrame {
         let mut frame = [0; FRAME_BYTES];
         frame[0] = VERSION;
         frame[8..24].copy_from_slice(&self.cluster);
@@ -90,7 +90,7 @@ impl Hello {
     }
 
     /// Reads a hello. Returns `None` if this build does not know the version. Unused bytes are ignored: later versions may use them.
-    pub fn read(frame: &Frame) -> Option<Hello> {
+    pub fn read(frame: &HandshakeFrame) -> Option<Hello> {
         let id = |at: usize| std::array::from_fn(|i| frame[at + i]);
         let hello =
             Hello { cluster: id(8), from: NodeId(id(24)), to: NodeId(id(40)), incarnation: incarnation_in(frame) };
@@ -99,7 +99,7 @@ impl Hello {
 }
 
 /// An answer, still without a code.
-pub(super) fn answer(status: Status, incarnation: Incarnation) -> Frame {
+pub(super) fn answer(status: Status, incarnation: Incarnation) -> HandshakeFrame {
     let mut frame = [0; FRAME_BYTES];
     frame[0] = VERSION;
     frame[1] = status.byte();
@@ -108,22 +108,22 @@ pub(super) fn answer(status: Status, incarnation: Incarnation) -> Frame {
 }
 
 /// The status in an answer. Whatever this build does not know is a refusal.
-pub(super) fn status_in(answer: &Frame) -> Status {
+pub(super) fn status_in(answer: &HandshakeFrame) -> Status {
     let known = Status::ALL.into_iter().find(|status| status.byte() == answer[1]);
     known.filter(|_| answer[0] == VERSION).unwrap_or(Status::UnknownCommand)
 }
 
-pub(super) fn incarnation_in(frame: &Frame) -> Incarnation {
+pub(super) fn incarnation_in(frame: &HandshakeFrame) -> Incarnation {
     Incarnation(u64::from_be_bytes(std::array::from_fn(|i| frame[56 + i])))
 }
 
 /// The bytes that a code covers, and the code.
-pub(super) fn split(frame: &Frame) -> (&[u8; FRAME_BYTES - MAC_BYTES], &Mac) {
+pub(super) fn split(frame: &HandshakeFrame) -> (&[u8; FRAME_BYTES - MAC_BYTES], &Mac) {
     let (said, mac) = frame.split_first_chunk().expect("a frame is longer than its code");
     (said, mac.try_into().expect("the code is the rest"))
 }
 
-pub(super) fn with_mac(mut frame: Frame, mac: &Mac) -> Frame {
+pub(super) fn with_mac(mut frame: HandshakeFrame, mac: &Mac) -> HandshakeFrame {
     frame[FRAME_BYTES - MAC_BYTES..].copy_from_slice(mac);
     frame
 }

@@ -1,6 +1,6 @@
 //! The handshake: the calling side sends a hello, and the called side checks it and answers.
 
-use super::frame::{self, Frame, Hello, Status};
+use super::frame::{self, HandshakeFrame, Hello, Status};
 use super::secret::{Direction, Proof, Secret, Secrets};
 use crate::crdt::{Incarnation, NodeId};
 use crate::mutants::{Mutant, on};
@@ -33,7 +33,7 @@ pub struct Met {
 }
 
 /// The calling side while it waits for the answer.
-pub struct Waiting<'a>(Party<'a>);
+pub struct Initiator<'a>(Party<'a>);
 
 impl<'a> Party<'a> {
     /// Returns true if `own` opens the link to `peer`. Only the node with the lower id does, so that two nodes share one
@@ -44,15 +44,15 @@ impl<'a> Party<'a> {
 
     /// The hello, and the state that waits for the answer. The calling side proves itself first, so the called side
     /// reveals nothing to strangers.
-    pub fn hello(self) -> (Frame, Waiting<'a>) {
+    pub fn hello(self) -> (HandshakeFrame, Initiator<'a>) {
         let Party { secrets, cluster, own, incarnation, peer, exporter } = self;
         let hello = Hello { cluster, from: own, to: peer, incarnation };
-        (secrets.sign(Direction::Hello, &exporter, hello.to_frame()), Waiting(self))
+        (secrets.sign(Direction::Hello, &exporter, hello.to_frame()), Initiator(self))
     }
 
     /// Checks a hello. Returns the answer to send, and the peer or the reason for the refusal. A refusal carries no
     /// code.
-    pub fn answer(self, hello: &Frame) -> (Frame, Result<Met, Status>) {
+    pub fn answer(self, hello: &HandshakeFrame) -> (HandshakeFrame, Result<Met, Status>) {
         match self.judge(hello) {
             Ok((incarnation, secret)) => {
                 let frame = frame::answer(Status::Ok, self.incarnation);
@@ -68,7 +68,7 @@ impl<'a> Party<'a> {
         }
     }
 
-    fn judge(&self, frame: &Frame) -> Result<(Incarnation, Option<&'a Secret>), Status> {
+    fn judge(&self, frame: &HandshakeFrame) -> Result<(Incarnation, Option<&'a Secret>), Status> {
         let hello = Hello::read(frame).ok_or(Status::UnknownCommand)?;
         if hello.cluster != self.cluster {
             return Err(Status::ClusterMismatch);
@@ -82,13 +82,13 @@ impl<'a> Party<'a> {
     }
 }
 
-impl Waiting<'_> {
+impl Initiator<'_> {
     /// Reads the answer.
     ///
     /// # Errors
     /// The status with which the other side refused, or the reason why its own code is not accepted.
-    pub fn take(self, answer: &Frame) -> Result<Met, Status> {
-        let Waiting(party) = self;
+    pub fn take(self, answer: &HandshakeFrame) -> Result<Met, Status> {
+        let Initiator(party) = self;
         match frame::status_in(answer) {
             Status::Ok => {
                 let secret = party.secrets.judge(Direction::Answer, &party.exporter, answer)?;

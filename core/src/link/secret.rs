@@ -6,7 +6,7 @@ use std::fmt;
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-use super::frame::{self, Frame, MAC_BYTES, Mac, Status};
+use super::frame::{self, HandshakeFrame, MAC_BYTES, Mac, Status};
 use crate::mutants::{Mutant, on};
 
 /// The minimum length of a secret. A shorter one might be guessed.
@@ -92,7 +92,7 @@ impl Secret {
     }
 
     /// Puts a code into the frame.
-    pub(super) fn sign(&self, direction: Direction, exporter: &[u8; 32], frame: Frame) -> Frame {
+    pub(super) fn sign(&self, direction: Direction, exporter: &[u8; 32], frame: HandshakeFrame) -> HandshakeFrame {
         let (said, _) = frame::split(&frame);
         frame::with_mac(frame, &self.mac(direction, exporter, said))
     }
@@ -156,7 +156,7 @@ impl Secrets {
     }
 
     /// Puts a code into the frame, made with the current secret. Changes nothing if there is none.
-    pub(super) fn sign(&self, direction: Direction, exporter: &[u8; 32], frame: Frame) -> Frame {
+    pub(super) fn sign(&self, direction: Direction, exporter: &[u8; 32], frame: HandshakeFrame) -> HandshakeFrame {
         match self.known().next() {
             Some(secret) => secret.sign(direction, exporter, frame),
             None => frame,
@@ -168,7 +168,7 @@ impl Secrets {
         &self,
         direction: Direction,
         exporter: &[u8; 32],
-        frame: &Frame,
+        frame: &HandshakeFrame,
     ) -> Result<Option<&Secret>, Status> {
         let (said, shown) = frame::split(frame);
         match self.mode {

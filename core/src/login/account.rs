@@ -6,7 +6,7 @@ use minicbor::{Decode, Encode};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use super::passkey::{self, Purpose};
+use super::passkey::{self, Ceremony};
 use super::password::{LoggedIn, LoginFault};
 use super::sealed;
 use super::second::use_code;
@@ -365,7 +365,7 @@ impl Decision for NewPasskey {
         let options = json!({
             "rp": { "id": party.id, "name": party.id },
             "user": { "id": passkey::text(&sub.0), "name": user, "displayName": name },
-            "challenge": *passkey::challenge(on, Purpose::Register, sid)?,
+            "challenge": *passkey::challenge(on, Ceremony::Register, sid)?,
             "pubKeyCredParams": webauthn::ALGORITHMS.map(|number| json!({ "type": "public-key", "alg": number })),
             "timeout": FRESH_MS,
             "excludeCredentials": passkey::descriptors(&on.state.passkeys(user)),
@@ -389,7 +389,7 @@ impl Decision for AddPasskey {
     fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
         self.session.permit(on)?;
         let Session { sid, user, sub, .. } = &self.session;
-        let answered = passkey::answered(on, Purpose::Register, sid, &self.answer);
+        let answered = passkey::answered(on, Ceremony::Register, sid, &self.answer);
         let answered = answered.map_err(|stop| stop.map(AccountFault::from))?;
         let party = passkey::party(on)?;
         let made = party.made(&self.answer).map_err(LoginFault::Passkey)?;

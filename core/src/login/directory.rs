@@ -8,7 +8,7 @@ use crate::ask::{Attested, Change, Context, Inquiry, Outcome, Question, Work};
 use crate::state::Credential;
 
 /// What the directory says of a user who signs in without their password.
-pub(super) enum Standing {
+pub(super) enum DirectoryStatus {
     /// The user does not belong to the directory.
     Free,
     /// The directory knows the user. These changes put them into the groups that it names.
@@ -21,23 +21,23 @@ pub(super) enum Standing {
     Silent,
 }
 
-pub(super) fn standing(on: &Context<'_>, user: &str) -> Standing {
+pub(super) fn standing(on: &Context<'_>, user: &str) -> DirectoryStatus {
     let subject = on.state.credential(user).and_then(Credential::directory_subject);
-    let Some(subject) = subject else { return Standing::Free };
+    let Some(subject) = subject else { return DirectoryStatus::Free };
     // A node without a directory in its configuration cannot tell whether it still knows the user.
-    let Some(directory) = &on.state.config.directory else { return Standing::Silent };
+    let Some(directory) = &on.state.config.directory else { return DirectoryStatus::Silent };
     match on.known.attested() {
-        None => Standing::Ask(Work::AskDirectory(Inquiry::Person { subject: subject.to_owned() })),
+        None => DirectoryStatus::Ask(Work::AskDirectory(Inquiry::Person { subject: subject.to_owned() })),
         Some(Attested::Person { subject: found, claims })
             if found == subject && !claims.contains_key(Vouched::STAYS_OUT) =>
         {
             let (upstream, subject) = (directory.name.clone(), found.clone());
             let who = Vouched { upstream, subject, claims: claims.clone(), authenticated: None };
             let sub = on.state.user(user).map(|user| user.sub);
-            Standing::Known(who.memberships(on.state, directory, user, sub))
+            DirectoryStatus::Known(who.memberships(on.state, directory, user, sub))
         }
-        Some(Attested::Person { .. } | Attested::Nobody) => Standing::Gone,
-        Some(Attested::Silent) => Standing::Silent,
+        Some(Attested::Person { .. } | Attested::Nobody) => DirectoryStatus::Gone,
+        Some(Attested::Silent) => DirectoryStatus::Silent,
     }
 }
 
@@ -59,9 +59,9 @@ impl Question for HasEnded {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
         match standing(on, &self.user) {
-            Standing::Ask(work) => Outcome::Work(work),
-            Standing::Gone => Outcome::answer(true),
-            Standing::Free | Standing::Known(_) | Standing::Silent => Outcome::answer(false),
+            DirectoryStatus::Ask(work) => Outcome::Work(work),
+            DirectoryStatus::Gone => Outcome::answer(true),
+            DirectoryStatus::Free | DirectoryStatus::Known(_) | DirectoryStatus::Silent => Outcome::answer(false),
         }
     }
 }

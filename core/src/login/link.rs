@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use super::account::{AccountFault, AddPasskey, NewPasskey, set_password};
 use super::password::LoginFault;
-use super::sealed::{self, Flaw};
+use super::sealed::{self, UnsealFault};
 use super::second::{self, Passed, Ticket};
 use super::session::{Session, amr};
 use super::webauthn::Answer;
@@ -259,8 +259,8 @@ impl Letter {
             return Err(LinkFault::NotReady.into());
         }
         let letter: Letter = sealed::show_value(on, LABEL, link).map_err(|flaw| match flaw {
-            Flaw::Void => LinkFault::Damaged.into(),
-            Flaw::Missing(thing) => Stop::Missing(view.newer(thing), LinkFault::Damaged),
+            UnsealFault::Void => LinkFault::Damaged.into(),
+            UnsealFault::Missing(thing) => Stop::Missing(view.newer(thing), LinkFault::Damaged),
         })?;
         if view.has_expired(letter.expires(), on.now.wall) {
             return Err(LinkFault::Ended.into());

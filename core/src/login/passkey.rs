@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-use super::directory::{Standing, standing};
+use super::directory::{DirectoryStatus, standing};
 use super::password::{LoggedIn, LoginFault};
-use super::sealed::{self, Flaw};
+use super::sealed::{self, UnsealFault};
 use super::second::{self, Halfway, used};
 use super::session::amr;
 use super::webauthn::{Answer, RelyingParty};
@@ -47,22 +47,22 @@ struct Challenge {
 
 /// What a challenge is for. One for signing in is never answered by making a passkey, or the other way round.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Purpose {
+pub(super) enum Ceremony {
     SignIn,
     Register,
 }
 
-impl Purpose {
+impl Ceremony {
     fn label(self) -> &'static [u8] {
         match self {
-            Purpose::SignIn => b"symbolon passkey sign-in v1",
-            Purpose::Register => b"symbolon new passkey v1",
+            Ceremony::SignIn => b"symbolon passkey sign-in v1",
+            Ceremony::Register => b"symbolon new passkey v1",
         }
     }
 }
 
 /// A new challenge, as it stands in options and client data.
-pub(super) fn challenge(on: &Context<'_>, purpose: Purpose, to: &[u8]) -> Result<Zeroizing<String>, LoginFault> {
+pub(super) fn challenge(on: &Context<'_>, purpose: Ceremony, to: &[u8]) -> Result<Zeroizing<String>, LoginFault> {
     let expires = Wall(on.now.wall.0.saturating_add(CHALLENGE_TTL_MS));
     let challenge = Challenge { to: Sha256::digest(to).into(), expires };
     sealed::hide_value(on, purpose.label(), &challenge).ok_or(LoginFault::NotReady)
@@ -71,15 +71,17 @@ pub(super) fn challenge(on: &Context<'_>, purpose: Purpose, to: &[u8]) -> Result
 /// Checks that a challenge is genuine, was given to this browser, and was not answered before. Returns the change that marks it as answered.
 pub(super) fn answered(
     on: &Context<'_>,
-    purpose: Purpose,
+    purpose: Ceremony,
     to: &[u8],
     answer: &Answer,
 ) -> Result<Change, Stop<LoginFault>> {
     let refused = LoginFault::Passkey;
     let shown = answer.challenge().ok_or(refused("the client data are damaged"))?;
     let opened = sealed::show_value(on, purpose.label(), &shown).map_err(|flaw| match flaw {
-        Flaw::Void => refused("nobody asked for it").into(),
-        Flaw::Missing(thing) => Stop::Missing(on.state.newer(thing), refused("no node knows who asked for it")),
+        UnsealFault::Void => refused("nobody asked for it").into(),
+        UnsealFault::Missing(thing) => {
+            Stop::Missing(on.state.newer(thing), refused("no node knows who asked for it"))
+        }
     })?;
     let Challenge { to: meant, expires } = opened;
     if meant != Sha256::digest(to)[..] {
@@ -124,7 +126,7 @@ impl Decision for AskForPasskey {
         let ticket = Halfway::read(on, &self.browser).ok();
         let own = ticket.as_ref().map(|halfway| on.state.passkeys(&halfway.user)).unwrap_or_default();
         let options = json!({
-            "challenge": *challenge(on, Purpose::SignIn, self.browser.as_bytes())?,
+            "challenge": *challenge(on, Ceremony::SignIn, self.browser.as_bytes())?,
             "rpId": party(on)?.id,
             "timeout": CHALLENGE_TTL_MS,
             "allowCredentials": descriptors(&own),
@@ -145,11 +147,13 @@ impl Decision for LogInWithPasskey {
         // After another factor, the directory was asked already.
         if Halfway::read(on, &self.browser).is_err() {
             match standing(on, &logged_in.session.user) {
-                Standing::Free => {}
-                Standing::Known(groups) => changes.extend(groups),
-                Standing::Ask(work) => return Err(Stop::Work(work)),
-                Standing::Gone => return Err(LoginFault::Passkey("the directory does not know its owner").into()),
-                Standing::Silent => return Err(LoginFault::DirectorySilent.into()),
+                DirectoryStatus::Free => {}
+                DirectoryStatus::Known(groups) => changes.extend(groups),
+                DirectoryStatus::Ask(work) => return Err(Stop::Work(work)),
+                DirectoryStatus::Gone => {
+                    return Err(LoginFault::Passkey("the directory does not know its owner").into());
+                }
+                DirectoryStatus::Silent => return Err(LoginFault::DirectorySilent.into()),
             }
         }
         Ok((logged_in, changes))
@@ -162,7 +166,7 @@ impl LogInWithPasskey {
         if !on.state.is_caught_up {
             return Err(LoginFault::NotReady.into());
         }
-        let answered = answered(on, Purpose::SignIn, self.browser.as_bytes(), &self.answer)?;
+        let answered = answered(on, Ceremony::SignIn, self.browser.as_bytes(), &self.answer)?;
         let passkey = on.state.passkey(&self.answer.id).ok_or_else(|| {
             let thing = Thing::Passkey(Passkey::finder(&self.answer.id));
             Stop::Missing(on.state.newer(thing), refused("nobody here has it"))

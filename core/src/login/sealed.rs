@@ -33,7 +33,7 @@ pub(crate) struct Hider {
 
 /// Why a value does not open.
 #[derive(Debug)]
-pub(crate) enum Flaw {
+pub(crate) enum UnsealFault {
     /// No node can open it: it is not genuine, or its key is gone.
     Void,
     /// A peer may have the key that is missing here.
@@ -72,18 +72,19 @@ pub(crate) fn hide(on: &Context<'_>, label: &[u8], content: &[u8]) -> Option<Str
 }
 
 /// Shows what [`hide`] hid, on any node of the cluster.
-pub(crate) fn show(on: &Context<'_>, label: &[u8], hidden: &str) -> Result<Zeroizing<Vec<u8>>, Flaw> {
+pub(crate) fn show(on: &Context<'_>, label: &[u8], hidden: &str) -> Result<Zeroizing<Vec<u8>>, UnsealFault> {
     let bytes = Some(hidden).filter(|hidden| hidden.len() <= MAX_CHARS);
-    let bytes = bytes.and_then(|hidden| URL_SAFE_NO_PAD.decode(hidden).ok()).ok_or(Flaw::Void)?;
-    let (head, rest) = bytes.split_at_checked(KEY_ID_END).filter(|(head, _)| head[0] == VERSION).ok_or(Flaw::Void)?;
-    let (nonce, content) = rest.split_first_chunk::<{ NONCE_END - KEY_ID_END }>().ok_or(Flaw::Void)?;
+    let bytes = bytes.and_then(|hidden| URL_SAFE_NO_PAD.decode(hidden).ok()).ok_or(UnsealFault::Void)?;
+    let (head, rest) =
+        bytes.split_at_checked(KEY_ID_END).filter(|(head, _)| head[0] == VERSION).ok_or(UnsealFault::Void)?;
+    let (nonce, content) = rest.split_first_chunk::<{ NONCE_END - KEY_ID_END }>().ok_or(UnsealFault::Void)?;
     let id = WrappingKeyId(std::array::from_fn(|at| head[1 + at]));
     let Some(key) = on.state.wrapping.get(id) else {
         let is_known = on.state.wrapping_keys().any(|(known, _)| known == id);
-        return Err(if is_known { Flaw::Missing(Thing::WrappingKey(id)) } else { Flaw::Void });
+        return Err(if is_known { UnsealFault::Missing(Thing::WrappingKey(id)) } else { UnsealFault::Void });
     };
     let aad = [head, on.state.config.cluster.as_bytes()].concat();
-    on.crypto.aead.open(&subkey(key, label), nonce, &aad, content).ok_or(Flaw::Void)
+    on.crypto.aead.open(&subkey(key, label), nonce, &aad, content).ok_or(UnsealFault::Void)
 }
 
 /// Hides a value that has an encoding.
@@ -92,8 +93,12 @@ pub(super) fn hide_value(on: &Context<'_>, label: &[u8], value: &impl Encode<()>
 }
 
 /// Shows what [`hide_value`] hid.
-pub(super) fn show_value<T: for<'b> Decode<'b, ()>>(on: &Context<'_>, label: &[u8], hidden: &str) -> Result<T, Flaw> {
-    codec::value_of(&show(on, label, hidden)?).map_err(|_| Flaw::Void)
+pub(super) fn show_value<T: for<'b> Decode<'b, ()>>(
+    on: &Context<'_>,
+    label: &[u8],
+    hidden: &str,
+) -> Result<T, UnsealFault> {
+    codec::value_of(&show(on, label, hidden)?).map_err(|_| UnsealFault::Void)
 }
 
 fn subkey(key: &WrappingKey, label: &[u8]) -> Secret32 {

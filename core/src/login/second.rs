@@ -6,7 +6,7 @@ use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
 use super::password::{LoggedIn, LoginFault};
-use super::sealed::{self, Flaw};
+use super::sealed::{self, UnsealFault};
 use super::session::{self, amr};
 use super::totp;
 use crate::ask::{Change, Context, Decided, Decision, Outcome, Question, Stop};
@@ -163,8 +163,8 @@ impl Halfway {
             return Err(LoginFault::NotReady.into());
         }
         let halfway: Halfway = sealed::show_value(on, TICKET, ticket).map_err(|flaw| match flaw {
-            Flaw::Void => LoginFault::TooLate.into(),
-            Flaw::Missing(thing) => Stop::Missing(view.newer(thing), LoginFault::TooLate),
+            UnsealFault::Void => LoginFault::TooLate.into(),
+            UnsealFault::Missing(thing) => Stop::Missing(view.newer(thing), LoginFault::TooLate),
         })?;
         let Halfway { user, sub, since, known, .. } = &halfway;
         let is_new = on.now.wall.0 < since.0.saturating_add(TICKET_TTL_MS)

@@ -62,7 +62,7 @@ pub struct Session {
 
 /// A session as it lies in its cookie.
 #[derive(Encode, Decode)]
-struct Sealed<'a> {
+struct SessionCookie<'a> {
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
     sid: [u8; 16],
@@ -127,7 +127,7 @@ pub(super) fn cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<St
     let (view, crypto) = (on.state, on.crypto);
     let key = view.wrapping.sealing()?;
     let Session { sid, user, sub, authenticated, expires, known, amr } = session;
-    let sealed = Sealed {
+    let sealed = SessionCookie {
         sid: *sid,
         user: user.into(),
         sub: *sub,
@@ -210,7 +210,7 @@ impl Cookie {
 
 fn read(plaintext: &[u8]) -> Option<Session> {
     let mut d = minicbor::Decoder::new(plaintext);
-    let Sealed { sid, user, sub, authenticated, expires, known, mut amr } = d.decode().ok()?;
+    let SessionCookie { sid, user, sub, authenticated, expires, known, mut amr } = d.decode().ok()?;
     let known = Known::parse(&known)?;
     if amr.is_empty() {
         amr.push(amr::PASSWORD.to_owned());

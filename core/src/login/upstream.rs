@@ -5,7 +5,7 @@ mod groups;
 
 use serde_json::{Map, Value};
 
-use super::directory::{Standing, standing};
+use super::directory::{DirectoryStatus, standing};
 use super::password::LoggedIn;
 use super::second::{self, Passed};
 use super::session::{self, Session, amr};
@@ -162,13 +162,13 @@ pub(super) fn let_in(
             Err(_) => return Err(UpstreamFault::Untrue("it names nobody").into()),
         },
     };
-    let standing = if is_directory(on.state, upstream) { Standing::Free } else { standing(on, &user) };
+    let standing = if is_directory(on.state, upstream) { DirectoryStatus::Free } else { standing(on, &user) };
     changes.extend(match standing {
-        Standing::Free => who.memberships(on.state, upstream, &user, Some(sub)),
-        Standing::Known(groups) => groups,
-        Standing::Gone => return Err(UpstreamFault::Gone.into()),
-        Standing::Ask(work) => return Err(Stop::Work(work)),
-        Standing::Silent => return Err(UpstreamFault::NotReady.into()),
+        DirectoryStatus::Free => who.memberships(on.state, upstream, &user, Some(sub)),
+        DirectoryStatus::Known(groups) => groups,
+        DirectoryStatus::Gone => return Err(UpstreamFault::Gone.into()),
+        DirectoryStatus::Ask(work) => return Err(Stop::Work(work)),
+        DirectoryStatus::Silent => return Err(UpstreamFault::NotReady.into()),
     });
     let passed = match second::admit(on, &user, sub, first) {
         Ok(Passed::In(LoggedIn { session, .. })) => {

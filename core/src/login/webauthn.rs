@@ -66,7 +66,7 @@ pub(super) struct Made {
 }
 
 /// What the authenticator tells of an answer that it signed.
-pub(super) struct Shown {
+pub(super) struct AuthenticatorData {
     /// Whether it made sure that its owner is there: by a PIN, a fingerprint or a face.
     pub is_verified: bool,
 }
@@ -132,7 +132,12 @@ impl RelyingParty {
     ///
     /// The signature count is not looked at. Passkeys that are copied between devices have none; and a node may hear of a greater count
     /// after a smaller one, so that a clone could not be told from the delay.
-    pub(super) fn shown(&self, crypto: &Crypto, answer: &Answer, key: &JwsPublicKey) -> Result<Shown, Problem> {
+    pub(super) fn shown(
+        &self,
+        crypto: &Crypto,
+        answer: &Answer,
+        key: &JwsPublicKey,
+    ) -> Result<AuthenticatorData, Problem> {
         self.check_client(answer, "webauthn.get")?;
         let Response { client_data, authenticator_data, signature, .. } = &answer.response;
         let flags = self.flags(authenticator_data)?;
@@ -144,7 +149,11 @@ impl RelyingParty {
         };
         let key = crypto.jws_verifier(key);
         let is_genuine = key.zip(signature).is_some_and(|(key, signature)| key.verify(&signed, &signature));
-        if is_genuine { Ok(Shown { is_verified: flags & VERIFIED != 0 }) } else { Err("its signature is wrong") }
+        if is_genuine {
+            Ok(AuthenticatorData { is_verified: flags & VERIFIED != 0 })
+        } else {
+            Err("its signature is wrong")
+        }
     }
 
     /// Checks the kind and the origin of an answer. The caller checks the challenge.

@@ -3,7 +3,7 @@
 
 use zeroize::Zeroizing;
 
-use super::sealed::{self, Purpose};
+use super::sealed::{self, SealedKind};
 use crate::ask::{Context, Outcome, Question};
 
 /// Makes the cookie by which a browser is recognised later.
@@ -27,7 +27,7 @@ impl Question for RememberBrowser {
     const NAME: &'static str = "remember_browser";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        Outcome::answer(sealed::hide(on, Purpose::Browser, self.user.as_bytes()))
+        Outcome::answer(sealed::hide(on, SealedKind::Browser, self.user.as_bytes()))
     }
 }
 
@@ -37,7 +37,7 @@ impl Question for IsKnownBrowser {
     const NAME: &'static str = "is_known_browser";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
-        let shown = sealed::show(on, Purpose::Browser, &self.cookie);
+        let shown = sealed::show(on, SealedKind::Browser, &self.cookie);
         Outcome::answer(shown.is_ok_and(|user| *user == self.user.as_bytes()))
     }
 }

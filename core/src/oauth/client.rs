@@ -14,7 +14,7 @@ use super::assertion::Assertion;
 use super::certificate::ClientCertificate;
 use super::dpop::KeyProof;
 use super::once::Once;
-use super::sealed::Opened;
+use super::sealed::UnsealCache;
 use super::{Form, OAuthError, form};
 use crate::ask::{Context, Stop};
 use crate::config::MAX_ID_BYTES;
@@ -28,7 +28,7 @@ pub const MAX_AUTHORIZATION_BYTES: usize = 4096;
 #[derive(Debug)]
 pub struct Presentation {
     /// The value of the `Authorization` header.
-    pub authorization: Option<Header>,
+    pub authorization: Option<AuthorizationHeader>,
     /// The form.
     pub form: Form,
     /// The DPoP proof that the client has a key (RFC 9449).
@@ -38,7 +38,7 @@ pub struct Presentation {
     /// Whether the client assertion is used for the first time.
     assertion: Once,
     /// The code or the token in the form.
-    pub(super) opened: Opened,
+    pub(super) opened: UnsealCache,
     /// A random id of this request. It stays the same when the request is decided several times.
     tag: OnceLock<[u8; REDEMPTION_BYTES]>,
     /// The login name of the person whose tokens were asked for, once they were found.
@@ -46,14 +46,14 @@ pub struct Presentation {
 }
 
 /// The value of an `Authorization` header, which is wiped when dropped and never shown.
-pub struct Header(Zeroizing<String>);
+pub struct AuthorizationHeader(Zeroizing<String>);
 
 impl Presentation {
     /// A request with this header and form.
     pub fn new(authorization: Option<&str>, form: Form) -> Presentation {
-        let authorization = authorization.map(|text| Header(Zeroizing::new(text.to_owned())));
+        let authorization = authorization.map(|text| AuthorizationHeader(Zeroizing::new(text.to_owned())));
         let (proof, certificate, tag, person) = (None, None, OnceLock::new(), OnceLock::new());
-        let (assertion, opened) = (Once::default(), Opened::default());
+        let (assertion, opened) = (Once::default(), UnsealCache::default());
         Presentation { authorization, form, proof, certificate, assertion, opened, tag, person }
     }
 
@@ -80,7 +80,7 @@ impl Presentation {
     }
 }
 
-impl std::fmt::Debug for Header {
+impl std::fmt::Debug for AuthorizationHeader {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Header")
     }
@@ -162,7 +162,7 @@ fn credentials(presentation: &Presentation) -> Result<Credentials<'_>, OAuthErro
     }
     let credentials = match authorization {
         _ if has_assertion => asserted(form)?,
-        Some(Header(header)) => basic(header, form)?,
+        Some(AuthorizationHeader(header)) => basic(header, form)?,
         None => Credentials {
             id: form.get("client_id").ok_or_else(unauthenticated)?.into(),
             secret: secret.map(|secret| [(); 2].map(|()| Zeroizing::new(secret.to_owned()))),

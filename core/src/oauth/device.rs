@@ -11,7 +11,7 @@ use super::grants::{
     device_code::{Allowed, Asked, DeviceCode, GRANT},
     targets,
 };
-use super::sealed::{self, Purpose};
+use super::sealed::{self, SealedKind};
 use super::token::signer;
 use super::{OAuthError, Presentation, backchannel_logout};
 use crate::ask::{Change, Context, Decided, Decision, Stop};
@@ -111,7 +111,7 @@ pub enum DeviceFault {
 }
 
 /// A request that nobody has answered.
-struct Pending<'a> {
+struct PendingRequest<'a> {
     entry: EntryId,
     expiry: Wall,
     request: &'a [u8],
@@ -165,7 +165,7 @@ impl Decision for AuthorizeDevice {
         let (entry, expires) = (user_code.entry(), Wall(on.now.wall.0.saturating_add(TTL_S * 1000)));
         let code = DeviceCode { device, client: caller.id.to_string(), user_code: entry.id, expires };
         let answer = DeviceAuthorization {
-            device_code: sealed::seal(on, Purpose::Device, signer, &code).ok_or_else(unavailable)?,
+            device_code: sealed::seal(on, SealedKind::Device, signer, &code).ok_or_else(unavailable)?,
             user_code: user_code.to_string(),
             verification_uri: format!("{}/ui/device", on.state.config.issuer.trim_end_matches('/')),
             expires_in: TTL_S,
@@ -175,9 +175,9 @@ impl Decision for AuthorizeDevice {
     }
 }
 
-impl<'a> Pending<'a> {
+impl<'a> PendingRequest<'a> {
     /// The request behind a code. A node that does not have it asks its peers: the device may have asked there a moment ago.
-    fn find(on: &Context<'a>, typed: &str) -> Result<Pending<'a>, Stop<DeviceFault>> {
+    fn find(on: &Context<'a>, typed: &str) -> Result<PendingRequest<'a>, Stop<DeviceFault>> {
         let (view, unknown) = (on.state, DeviceFault::Unknown);
         let entry = UserCode::parse(typed).ok_or(unknown)?.entry();
         let (Some(found), Some(expiry)) = (view.device_request(&entry), view.entries.expiry(&entry)) else {
@@ -194,7 +194,7 @@ impl<'a> Pending<'a> {
         let Some(client) = view.get::<Client>(&asked.client) else {
             return Err(Stop::Missing(view.newer(Thing::Client(asked.client)), unknown));
         };
-        Ok(Pending { entry, expiry, request, asked, client })
+        Ok(PendingRequest { entry, expiry, request, asked, client })
     }
 }
 
@@ -205,7 +205,7 @@ impl Decision for FindDevice {
     const NAME: &'static str = "find_device";
 
     fn judge(&self, on: &Context<'_>) -> Decided<WaitingDevice, DeviceFault> {
-        let Pending { asked, client, .. } = Pending::find(on, &self.typed)?;
+        let PendingRequest { asked, client, .. } = PendingRequest::find(on, &self.typed)?;
         let resources = if asked.resources.is_empty() { client.audience.clone() } else { asked.resources };
         let described = |name: &str| {
             let scope = on.state.get::<Scope>(name);
@@ -237,7 +237,7 @@ impl Decision for AnswerDevice {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<(), DeviceFault> {
-        let pending = Pending::find(on, &self.typed)?;
+        let pending = PendingRequest::find(on, &self.typed)?;
         if pending.asked.client != self.client {
             return Err(DeviceFault::Unknown.into());
         }

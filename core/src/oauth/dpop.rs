@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use super::OAuthError;
 use super::jose::{Jws, STRONG_ALGORITHMS, thumbprint};
 use super::once::Once;
-use super::sealed::{self, Purpose};
+use super::sealed::{self, SealedKind};
 use crate::ask::{Context, Known};
 use crate::crypto::Crypto;
 use crate::state::View;
@@ -29,7 +29,7 @@ pub struct KeyProof {
 }
 
 /// The request that a proof has to name.
-pub(super) struct Shown<'a> {
+pub(super) struct ProofTarget<'a> {
     pub method: &'a str,
     /// The path below the issuer.
     pub path: &'a str,
@@ -55,7 +55,7 @@ impl KeyProof {
     }
 
     /// Verifies the proof for this request, and returns the thumbprint of its key.
-    pub(super) fn key(&self, on: &Context<'_>, shown: &Shown<'_>) -> Result<String, BadProof> {
+    pub(super) fn key(&self, on: &Context<'_>, shown: &ProofTarget<'_>) -> Result<String, BadProof> {
         let wrong = BadProof::Invalid;
         let jws = Jws::read(&self.text).filter(|jws| STRONG_ALGORITHMS.contains(&jws.algorithm));
         let jws = jws.ok_or(wrong("a JWT is needed, signed with ES256, PS256 or EdDSA"))?;
@@ -100,7 +100,7 @@ fn ends(on: &Context<'_>, jws: &Jws<'_>) -> Result<u64, BadProof> {
         return if is_now { Ok(made + AGE_S) } else { Err(BadProof::Invalid("iat is not now")) };
     };
     let drift_s = on.state.config.gossip.max_clock_drift.as_secs();
-    let opened = nonce.as_str().and_then(|nonce| sealed::show(on, Purpose::Nonce, nonce).ok());
+    let opened = nonce.as_str().and_then(|nonce| sealed::show(on, SealedKind::Nonce, nonce).ok());
     let dated = opened.and_then(|bytes| Some(u64::from_be_bytes(bytes.as_slice().try_into().ok()?)));
     match dated.filter(|dated| *dated <= now_s + drift_s && now_s <= dated + NONCE_AGE_S) {
         Some(dated) => Ok(dated + NONCE_AGE_S),
@@ -111,7 +111,7 @@ fn ends(on: &Context<'_>, jws: &Jws<'_>) -> Result<u64, BadProof> {
 /// A nonce for the next proofs of a client, good on every node. `None` while there is no key to seal it with.
 pub fn fresh_nonce(state: &View, now: Now, crypto: &Crypto) -> Option<String> {
     let on = Context { state, known: &Known::default(), now, crypto };
-    sealed::hide(&on, Purpose::Nonce, &now.wall.seconds().to_be_bytes())
+    sealed::hide(&on, SealedKind::Nonce, &now.wall.seconds().to_be_bytes())
 }
 
 /// A URL in normal form, for comparison: without query and fragment (RFC 9449, section 4.3), with scheme and host in lower case, and without the

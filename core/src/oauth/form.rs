@@ -19,13 +19,13 @@ const REPEATABLE: [&str; 2] = ["resource", "audience"];
 #[derive(Default)]
 pub struct Form {
     text: Zeroizing<String>,
-    spans: [Span; MAX_PARAMETERS],
+    spans: [PairOffsets; MAX_PARAMETERS],
     len: usize,
 }
 
 /// A name from `start` to `middle`, its value from there to `end`.
 #[derive(Clone, Copy, Default)]
-struct Span {
+struct PairOffsets {
     start: u16,
     middle: u16,
     end: u16,
@@ -48,7 +48,7 @@ impl Form {
             return Err(OAuthError::invalid_request("the form is longer than 16384 bytes"));
         }
         let mut decoded = Zeroizing::new(Vec::with_capacity(body.len()));
-        let mut spans = [Span::default(); MAX_PARAMETERS];
+        let mut spans = [PairOffsets::default(); MAX_PARAMETERS];
         let mut len = 0;
         for pair in body.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
             let span = spans
@@ -108,7 +108,7 @@ impl Form {
         self.spans[..self.len].iter().map(|span| self.pair(*span))
     }
 
-    fn pair(&self, span: Span) -> (&str, &str) {
+    fn pair(&self, span: PairOffsets) -> (&str, &str) {
         let (start, middle, end) = (span.start as usize, span.middle as usize, span.end as usize);
         (&self.text[start..middle], &self.text[middle..end])
     }
@@ -162,13 +162,13 @@ fn hex(digit: u8) -> Option<u8> {
     }
 }
 
-fn read_pair(pair: &[u8], decoded: &mut Vec<u8>) -> Option<Span> {
+fn read_pair(pair: &[u8], decoded: &mut Vec<u8>) -> Option<PairOffsets> {
     let equals = pair.iter().position(|byte| *byte == b'=').unwrap_or(pair.len());
     let start = offset(decoded);
     decode(&pair[..equals], decoded)?;
     let middle = offset(decoded);
     decode(pair.get(equals + 1..).unwrap_or_default(), decoded)?;
-    Some(Span { start, middle, end: offset(decoded) })
+    Some(PairOffsets { start, middle, end: offset(decoded) })
 }
 
 fn offset(decoded: &[u8]) -> u16 {

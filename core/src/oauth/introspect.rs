@@ -7,8 +7,10 @@ use serde_json::{Map, Value, json};
 use super::client::{Caller, authenticate};
 use super::outside::{self, Outside};
 use super::person::{Gone, person};
-use super::verify::{Flaw, Proof, Verified, verify};
-use super::{Actor, Audience, Claims, Confirmation, OAuthError, Presentation, UnsignedJwt, chosen, signer_for};
+use super::verify::{Flaw, Proof, VerifiedToken, verify};
+use super::{
+    AccessTokenClaims, ActClaim, Audience, Confirmation, OAuthError, Presentation, UnsignedJwt, chosen, signer_for,
+};
 use crate::ask::{Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
 use crate::state::{Client, Thing};
@@ -54,7 +56,7 @@ pub struct ActiveToken {
     /// Who acts for the subject.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Map<String, Value>>")]
-    pub act: Option<Actor>,
+    pub act: Option<ActClaim>,
     /// The key without which it is good for nobody.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cnf: Option<Confirmation>,
@@ -136,7 +138,7 @@ impl Introspect {
         // If no node knows the key, the token is not ours.
         let unknown = |wanted| Ok(Outcome::Missing(wanted, Ok(Introspection::Inactive)));
         match verify(on.state, token, on.now.wall, &self.proof) {
-            Ok(Verified { claims, .. }) if is_for(&caller, &claims) => match person(on, &claims) {
+            Ok(VerifiedToken { claims, .. }) if is_for(&caller, &claims) => match person(on, &claims) {
                 Ok(person) => {
                     let username = person.map(|person| person.name);
                     told(Introspection::Active(Box::new(ActiveToken::of(claims, username))))
@@ -186,12 +188,12 @@ impl Question for Introspect {
 }
 
 /// Whether a client may see a token: its own ones, those that are meant for it, and all if its profile says so.
-fn is_for(caller: &Caller<'_>, claims: &Claims) -> bool {
+fn is_for(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
     concerns(caller, claims) || caller.client.introspects_all || mutants::on(Mutant::StrangersTold)
 }
 
 /// Whether a token is a client's own, or meant for it. A resource server has the audience that it stands for in its own profile.
-pub(super) fn concerns(caller: &Caller<'_>, claims: &Claims) -> bool {
+pub(super) fn concerns(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
     let names = |audience: &String| *audience == *caller.id || caller.client.audience.contains(audience);
     let is_meant = match &claims.aud {
         Audience::One(audience) => names(audience),
@@ -201,7 +203,7 @@ pub(super) fn concerns(caller: &Caller<'_>, claims: &Claims) -> bool {
 }
 
 impl ActiveToken {
-    fn of(claims: Claims, username: Option<String>) -> ActiveToken {
+    fn of(claims: AccessTokenClaims, username: Option<String>) -> ActiveToken {
         ActiveToken {
             username,
             active: true,

@@ -23,7 +23,7 @@ const TYPICAL_CLAIMS_BYTES: usize = 512;
 /// The header of our access tokens. A member beyond these makes a token foreign: `crit` above all, but also any that names a key.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Header<'a> {
+struct JoseHeader<'a> {
     typ: &'a str,
     alg: &'a str,
     kid: &'a str,
@@ -31,7 +31,7 @@ struct Header<'a> {
 
 /// The claims of an access token (RFC 9068, section 2.2). Claims that this build does not know are ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Claims {
+pub struct AccessTokenClaims {
     /// The issuer.
     pub iss: String,
     /// The subject: of client credentials, the client itself.
@@ -63,7 +63,7 @@ pub struct Claims {
     pub person: Option<String>,
     /// Who acts for the subject.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub act: Option<Actor>,
+    pub act: Option<ActClaim>,
     /// For a token from an exchange: the client whose token was the first in the chain. A cutoff of that client voids this token, too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<String>,
@@ -77,12 +77,12 @@ pub struct Claims {
 
 /// Who acts for the subject of a token (RFC 8693, section 4.1).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Actor {
+pub struct ActClaim {
     /// Their own subject.
     pub sub: String,
     /// Who acted before them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub act: Option<Box<Actor>>,
+    pub act: Option<Box<ActClaim>>,
 }
 
 /// Whose key a token is bound to (RFC 7800).
@@ -116,7 +116,7 @@ pub enum Audience {
 /// A token taken apart, nothing of it verified.
 pub(super) struct Unverified<'a> {
     pub(super) kid: String,
-    pub(super) claims: Claims,
+    pub(super) claims: AccessTokenClaims,
     pub(super) signed: &'a [u8],
     pub(super) signature: Signature,
 }
@@ -180,7 +180,7 @@ pub(super) fn exact<const N: usize>(encoded: &str) -> Option<[u8; N]> {
 
 fn kid(header: &str) -> Option<String> {
     let header = URL_SAFE_NO_PAD.decode(header).ok()?;
-    let Header { typ, alg, kid } = serde_json::from_slice(&header).ok()?;
+    let JoseHeader { typ, alg, kid } = serde_json::from_slice(&header).ok()?;
     let known = alg == ALGORITHM || alg == "none" && mutants::on(Mutant::AlgNoneAccepted);
     (typ == TYPE && known && is_kid(kid)).then(|| kid.to_owned())
 }
@@ -188,7 +188,7 @@ fn kid(header: &str) -> Option<String> {
 /// The algorithm and the key that the header of a token names; `None` unless it is a header as ours are, of this type.
 pub(super) fn named_key(wanted: &str, header: &str) -> Option<(JwsAlgorithm, String)> {
     let header = URL_SAFE_NO_PAD.decode(header).ok()?;
-    let Header { typ, alg, kid } = serde_json::from_slice(&header).ok()?;
+    let JoseHeader { typ, alg, kid } = serde_json::from_slice(&header).ok()?;
     let algorithm = JwsAlgorithm::parse(alg)?;
     (typ == wanted && is_kid(kid)).then(|| (algorithm, kid.to_owned()))
 }

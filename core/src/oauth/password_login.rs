@@ -10,9 +10,9 @@ use sha2::{Digest, Sha256};
 
 use super::authorize::granted;
 use super::client::Caller;
-use super::grants::{Request, SignIn, refresh_token};
+use super::grants::{GrantRequest, SignIn, refresh_token};
 use super::listed::listed;
-use super::sealed::{self, Flaw, Opened, Purpose, Unsealed};
+use super::sealed::{self, SealedKind, UnsealCache, UnsealFault, Unsealed};
 use super::token::{Issued, signer};
 use super::{Form, OAuthError};
 use crate::ask::{Change, Context, Decided, Decision, Stop};
@@ -144,10 +144,10 @@ impl Renewal {
 
     /// Opens a renewal; `None` if no node of this cluster made it.
     fn open(on: &Context<'_>, sealed: &str) -> Result<Option<Renewal>, Stop<OAuthError>> {
-        match sealed::open(on, Purpose::Login, sealed) {
+        match sealed::open(on, SealedKind::Login, sealed) {
             Ok(renewal) => Ok(Some(renewal)),
-            Err(Flaw::Void) => Ok(None),
-            Err(Flaw::Missing(thing)) => {
+            Err(UnsealFault::Void) => Ok(None),
+            Err(UnsealFault::Missing(thing)) => {
                 let nowhere = OAuthError::invalid_grant("no node can read the refresh token");
                 Err(Stop::Missing(on.state.newer(thing), nowhere))
             }
@@ -204,8 +204,8 @@ fn issue(on: &Context<'_>, client: &Client, mut next: Renewal) -> Result<Issued,
     let signer = signer(on.state, on.now)?;
     let caller = Caller { id: next.client.as_str().into(), client };
     let form = Form::parse(b"").expect("an empty form is one");
-    let (opened, tag, person) = (&Opened::default(), *on.crypto.bytes(), &OnceLock::new());
-    let request = Request { on, caller: &caller, form: &form, opened, signer, bound: None, tag, person };
+    let (opened, tag, person) = (&UnsealCache::default(), *on.crypto.bytes(), &OnceLock::new());
+    let request = GrantRequest { on, caller: &caller, form: &form, opened, signer, bound: None, tag, person };
     next.sign_in.judge(&request)?;
     let claims = on.state.claims_of(&next.sign_in.user);
     if !next.wish.is_met(&claims) {
@@ -219,7 +219,7 @@ fn issue(on: &Context<'_>, client: &Client, mut next: Renewal) -> Result<Issued,
         return Err(OAuthError::invalid_request(right).into());
     }
     next.expires = Wall(on.now.wall.0.saturating_add(issued.expires_in() * 1000)).min(next.sign_in.ends);
-    let renewal = Unsealed::signed(on, Purpose::Login, signer, &next);
+    let renewal = Unsealed::signed(on, SealedKind::Login, signer, &next);
     let too_long = || OAuthError::invalid_request("required_claims and filter_claims are too long");
     issued.refresh_token = Some(renewal.ok_or_else(too_long)?);
     Ok(issued)

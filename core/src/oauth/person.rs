@@ -2,8 +2,8 @@
 
 use minicbor::{Decode, Encode};
 
-use super::sealed::{self, Flaw, Purpose};
-use super::{Audience, Claims, jwt};
+use super::sealed::{self, SealedKind, UnsealFault};
+use super::{AccessTokenClaims, Audience, jwt};
 use crate::ask::Context;
 use crate::codec;
 use crate::state::{GrantId, Known, Sub, Subject, Thing, View, Wanted};
@@ -31,12 +31,12 @@ pub(super) enum Gone {
 }
 
 /// The person whose token this is; `None` if it belongs to a client alone.
-pub(super) fn person(on: &Context<'_>, claims: &Claims) -> Result<Option<Person>, Gone> {
+pub(super) fn person(on: &Context<'_>, claims: &AccessTokenClaims) -> Result<Option<Person>, Gone> {
     let Some(hidden) = &claims.person else { return Ok(None) };
     let view = on.state;
-    let shown = sealed::show(on, Purpose::Person, hidden).map_err(|flaw| match flaw {
-        Flaw::Void => Gone::Void,
-        Flaw::Missing(thing) => Gone::Missing(view.newer(thing)),
+    let shown = sealed::show(on, SealedKind::Person, hidden).map_err(|flaw| match flaw {
+        UnsealFault::Void => Gone::Void,
+        UnsealFault::Missing(thing) => Gone::Missing(view.newer(thing)),
     })?;
     let person: Person = codec::value_of(&shown).map_err(|_| Gone::Void)?;
     let name = &*person.name;
@@ -65,7 +65,7 @@ pub(super) fn person(on: &Context<'_>, claims: &Claims) -> Result<Option<Person>
 
 /// The app because of which the person may not use this token: its client, the client whose token was the first in a chain of exchanges, or a
 /// service in the audience of an exchanged token.
-fn barring<'a>(view: &'a View, (name, sub): (&str, Sub), claims: &'a Claims) -> Option<&'a str> {
+fn barring<'a>(view: &'a View, (name, sub): (&str, Sub), claims: &'a AccessTokenClaims) -> Option<&'a str> {
     let audience = match &claims.aud {
         Audience::One(one) => std::slice::from_ref(one),
         Audience::Many(all) => all,

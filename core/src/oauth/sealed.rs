@@ -11,13 +11,13 @@ use crate::ask::Context;
 use crate::codec;
 use crate::crypto::JwsAlgorithm;
 use crate::login::sealed as hidden;
-pub(super) use crate::login::sealed::Flaw;
 use crate::login::sealed::Hider;
+pub(super) use crate::login::sealed::UnsealFault;
 use crate::state::{Signer, Thing, TokenKey};
 
 /// What a value is for. A value of one purpose never opens for another.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Purpose {
+pub(super) enum SealedKind {
     /// An authorization code.
     Code,
     /// A refresh token.
@@ -45,7 +45,7 @@ const SIGNED_BYTES: usize = 115;
 
 /// A value that a decision grants, and that is sealed after it: once, and on the caller's core.
 pub(super) struct Unsealed {
-    purpose: Purpose,
+    purpose: SealedKind,
     content: Vec<u8>,
     /// Who signs it. A value without a signature is only hidden.
     signer: Option<Signer>,
@@ -54,7 +54,7 @@ pub(super) struct Unsealed {
 
 /// The sealed value that a request brings. It is decrypted and verified once, though a request may be decided several times.
 #[derive(Default)]
-pub(super) struct Opened {
+pub(super) struct UnsealCache {
     signed: OnceLock<Signed>,
     is_signed: OnceLock<bool>,
 }
@@ -76,7 +76,7 @@ impl Unsealed {
     /// A value that will be signed and hidden. `None` while there is no wrapping key to seal with, and for a value that is too long.
     pub fn signed(
         on: &Context<'_>,
-        purpose: Purpose,
+        purpose: SealedKind,
         signer: &Signer,
         content: &impl Encode<()>,
     ) -> Option<Unsealed> {
@@ -86,7 +86,7 @@ impl Unsealed {
     }
 
     /// A value that will be hidden, and not signed.
-    pub fn hidden(on: &Context<'_>, purpose: Purpose, content: &impl Encode<()>) -> Option<Unsealed> {
+    pub fn hidden(on: &Context<'_>, purpose: SealedKind, content: &impl Encode<()>) -> Option<Unsealed> {
         let content = codec::bytes_of(content);
         Some(Unsealed { purpose, hider: Hider::new(on, content.len())?, content, signer: None })
     }
@@ -106,31 +106,41 @@ impl Unsealed {
 }
 
 /// Signs and hides a value at once. `None` while there is no wrapping key to seal with, and for a value that is too long.
-pub(super) fn seal(on: &Context<'_>, purpose: Purpose, signer: &Signer, content: &impl Encode<()>) -> Option<String> {
+pub(super) fn seal(
+    on: &Context<'_>,
+    purpose: SealedKind,
+    signer: &Signer,
+    content: &impl Encode<()>,
+) -> Option<String> {
     Unsealed::signed(on, purpose, signer, content).map(Unsealed::seal)
 }
 
 /// Opens a value that any node of the cluster sealed.
-pub(super) fn open<T: for<'b> Decode<'b, ()>>(on: &Context<'_>, purpose: Purpose, sealed: &str) -> Result<T, Flaw> {
-    Opened::default().open(on, purpose, sealed)
+pub(super) fn open<T: for<'b> Decode<'b, ()>>(
+    on: &Context<'_>,
+    purpose: SealedKind,
+    sealed: &str,
+) -> Result<T, UnsealFault> {
+    UnsealCache::default().open(on, purpose, sealed)
 }
 
-impl Opened {
+impl UnsealCache {
     /// Opens a value that any node of the cluster sealed.
     pub fn open<T: for<'b> Decode<'b, ()>>(
         &self,
         on: &Context<'_>,
-        purpose: Purpose,
+        purpose: SealedKind,
         sealed: &str,
-    ) -> Result<T, Flaw> {
+    ) -> Result<T, UnsealFault> {
         let Signed { kid, content, .. } = self.show(on, purpose, sealed)?;
         let view = on.state;
-        let key = view.token_keys.get(kid.as_str()).ok_or_else(|| Flaw::Missing(Thing::TokenKey(kid.clone())))?;
+        let key =
+            view.token_keys.get(kid.as_str()).ok_or_else(|| UnsealFault::Missing(Thing::TokenKey(kid.clone())))?;
         let is_over = view.key_is_withdrawn(kid) || is_retired(view, key.published.stage, on.now.wall);
         if is_over || !self.is_signed(on, purpose, key) {
-            return Err(Flaw::Void);
+            return Err(UnsealFault::Void);
         }
-        codec::value_of(content).map_err(|_| Flaw::Void)
+        codec::value_of(content).map_err(|_| UnsealFault::Void)
     }
 
     /// Opens a value that may outlive the signing keys of nodes. If the key that signed it is retired or unknown, `vouches` decides whether the
@@ -138,34 +148,34 @@ impl Opened {
     pub fn open_vouched<T: for<'b> Decode<'b, ()>>(
         &self,
         on: &Context<'_>,
-        purpose: Purpose,
+        purpose: SealedKind,
         sealed: &str,
         vouches: impl Fn(&T) -> bool,
-    ) -> Result<T, Flaw> {
+    ) -> Result<T, UnsealFault> {
         let Signed { kid, content, .. } = self.show(on, purpose, sealed)?;
         let view = on.state;
-        let value = codec::value_of(content).map_err(|_| Flaw::Void)?;
+        let value = codec::value_of(content).map_err(|_| UnsealFault::Void)?;
         let key = view.token_keys.get(kid.as_str());
         let is_over = key.is_none_or(|key| is_retired(view, key.published.stage, on.now.wall));
         match key {
-            _ if view.key_is_withdrawn(kid) => Err(Flaw::Void),
+            _ if view.key_is_withdrawn(kid) => Err(UnsealFault::Void),
             _ if is_over && vouches(&value) => Ok(value),
-            None => Err(Flaw::Missing(Thing::TokenKey(kid.clone()))),
+            None => Err(UnsealFault::Missing(Thing::TokenKey(kid.clone()))),
             Some(key) if !is_over && self.is_signed(on, purpose, key) => Ok(value),
-            Some(_) => Err(Flaw::Void),
+            Some(_) => Err(UnsealFault::Void),
         }
     }
 
-    fn show(&self, on: &Context<'_>, purpose: Purpose, sealed: &str) -> Result<&Signed, Flaw> {
+    fn show(&self, on: &Context<'_>, purpose: SealedKind, sealed: &str) -> Result<&Signed, UnsealFault> {
         if self.signed.get().is_none() {
-            let signed = codec::value_of(&show(on, purpose, sealed)?).map_err(|_| Flaw::Void)?;
+            let signed = codec::value_of(&show(on, purpose, sealed)?).map_err(|_| UnsealFault::Void)?;
             self.signed.get_or_init(|| signed);
         }
-        self.signed.get().ok_or(Flaw::Void)
+        self.signed.get().ok_or(UnsealFault::Void)
     }
 
     /// Whether this key signed the value. The answer holds in every state, since the id of a key is its hash.
-    fn is_signed(&self, on: &Context<'_>, purpose: Purpose, key: &TokenKey) -> bool {
+    fn is_signed(&self, on: &Context<'_>, purpose: SealedKind, key: &TokenKey) -> bool {
         let verify = |Signed { content, signature, .. }: &Signed| {
             let signed = signed_bytes(&on.state.config.cluster, purpose, content);
             key.verify(JwsAlgorithm::Es256, &signed, signature)
@@ -175,37 +185,37 @@ impl Opened {
 }
 
 /// Encrypts content so that only nodes of the cluster can read it. It is not signed.
-pub(super) fn hide(on: &Context<'_>, purpose: Purpose, content: &[u8]) -> Option<String> {
+pub(super) fn hide(on: &Context<'_>, purpose: SealedKind, content: &[u8]) -> Option<String> {
     hidden::hide(on, purpose.label(), content)
 }
 
 /// Shows what [`hide`] hid.
-pub(super) fn show(on: &Context<'_>, purpose: Purpose, hidden: &str) -> Result<Zeroizing<Vec<u8>>, Flaw> {
+pub(super) fn show(on: &Context<'_>, purpose: SealedKind, hidden: &str) -> Result<Zeroizing<Vec<u8>>, UnsealFault> {
     hidden::show(on, purpose.label(), hidden)
 }
 
-fn signed_bytes(cluster: &str, purpose: Purpose, content: &[u8]) -> Vec<u8> {
+fn signed_bytes(cluster: &str, purpose: SealedKind, content: &[u8]) -> Vec<u8> {
     [purpose.label(), b"\0", cluster.as_bytes(), b"\0", content].concat()
 }
 
-impl Purpose {
+impl SealedKind {
     fn label(self) -> &'static [u8] {
         match self {
-            Purpose::Code => b"symbolon authorization code v1",
-            Purpose::Refresh => b"symbolon refresh token v1",
-            Purpose::Device => b"symbolon device code v1",
-            Purpose::Progress => b"symbolon authorization progress v1",
-            Purpose::Pushed => b"symbolon pushed request v1",
-            Purpose::Person => b"symbolon person of a token v2",
-            Purpose::Browser => b"symbolon known browser v1",
-            Purpose::Login => b"symbolon renewal of a log-in v1",
-            Purpose::Nonce => b"symbolon nonce v1",
-            Purpose::Journey => b"symbolon journey to another provider v1",
+            SealedKind::Code => b"symbolon authorization code v1",
+            SealedKind::Refresh => b"symbolon refresh token v1",
+            SealedKind::Device => b"symbolon device code v1",
+            SealedKind::Progress => b"symbolon authorization progress v1",
+            SealedKind::Pushed => b"symbolon pushed request v1",
+            SealedKind::Person => b"symbolon person of a token v2",
+            SealedKind::Browser => b"symbolon known browser v1",
+            SealedKind::Login => b"symbolon renewal of a log-in v1",
+            SealedKind::Nonce => b"symbolon nonce v1",
+            SealedKind::Journey => b"symbolon journey to another provider v1",
         }
     }
 }
 
-impl std::fmt::Debug for Opened {
+impl std::fmt::Debug for UnsealCache {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Opened")
     }

@@ -7,10 +7,10 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::client::authenticate;
-use super::dpop::Shown;
-use super::grants::{ALL, Grant, Request};
+use super::dpop::ProofTarget;
+use super::grants::{ALL, Grant, GrantRequest};
 use super::sealed::Unsealed;
-use super::{Claims, Confirmation, OAuthError, Presentation, UnsignedJwt, jwt};
+use super::{AccessTokenClaims, Confirmation, OAuthError, Presentation, UnsignedJwt, jwt};
 use crate::ask::{Context, Decided, Decision, Details};
 use crate::state::{Client, Signer, View};
 use crate::time::Now;
@@ -25,7 +25,7 @@ pub struct IssueToken(pub Presentation);
 /// Tokens that were granted. They are signed and sealed after the decision: once, and on the caller's core.
 pub struct Issued {
     /// What the access token says, but for the person.
-    pub(super) claims: Claims,
+    pub(super) claims: AccessTokenClaims,
     /// The person of the access token.
     pub(super) person: Option<Unsealed>,
     /// Further claims of the access token.
@@ -44,7 +44,7 @@ pub struct Issued {
 #[derive(Serialize)]
 struct AllClaims<'a> {
     #[serde(flatten)]
-    claims: &'a Claims,
+    claims: &'a AccessTokenClaims,
     #[serde(flatten)]
     more: &'a BTreeMap<String, String>,
 }
@@ -109,13 +109,13 @@ impl Decision for IssueToken {
         let bound = bound(on, presentation, caller.client)?;
         let Presentation { opened, person, .. } = presentation;
         let (tag, bound) = (presentation.tag(on), bound.as_ref());
-        (grant.issue)(&Request { on, caller: &caller, form, opened, signer, bound, tag, person })
+        (grant.issue)(&GrantRequest { on, caller: &caller, form, opened, signer, bound, tag, person })
     }
 }
 
 /// What the tokens of this request are bound to: the key of its proof, or else the certificate of its connection, if the client wants that.
 fn bound(on: &Context<'_>, presentation: &Presentation, client: &Client) -> Result<Option<Confirmation>, OAuthError> {
-    let shown = Shown { method: "POST", path: PATH, token: None };
+    let shown = ProofTarget { method: "POST", path: PATH, token: None };
     if let Some(proof) = &presentation.proof {
         return Ok(Some(Confirmation { jkt: Some(proof.key(on, &shown)?), certificate: None }));
     }
@@ -170,7 +170,7 @@ impl Issued {
     pub fn sign(self) -> TokenReply {
         let expires_in = self.expires_in();
         let Issued { person, more, signer, id_token, refresh_token, issued_token_type, .. } = self;
-        let claims = Claims { person: person.map(Unsealed::seal), ..self.claims };
+        let claims = AccessTokenClaims { person: person.map(Unsealed::seal), ..self.claims };
         let unsigned = jwt::unsigned(&signer.access_header, &AllClaims { claims: &claims, more: &more });
         TokenReply {
             access_token: jwt::sign(unsigned, &*signer.key),

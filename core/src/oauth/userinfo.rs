@@ -6,10 +6,10 @@ use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
 use super::claims::ClaimsFor;
-use super::dpop::{BadProof, KeyProof, Shown};
+use super::dpop::{BadProof, KeyProof, ProofTarget};
 use super::person::{Gone, person};
-use super::verify::{Flaw, Proof, Verified, verify};
-use super::{Claims, ClientCertificate, Confirmation, OAuthError, UnsignedJwt, chosen, signer_for};
+use super::verify::{Flaw, Proof, VerifiedToken, verify};
+use super::{AccessTokenClaims, ClientCertificate, Confirmation, OAuthError, UnsignedJwt, chosen, signer_for};
 use crate::ask::{Context, Decided, Decision, Stop};
 use crate::state::{Client, Thing};
 
@@ -72,7 +72,7 @@ impl UserInfo {
 
     /// Checks that the caller has the key or the certificate to which the token is bound: a thief has neither. A token that is not bound to a key
     /// must come as `Bearer`, not as `DPoP`.
-    fn check_key(&self, on: &Context<'_>, claims: &Claims) -> Result<(), BearerError> {
+    fn check_key(&self, on: &Context<'_>, claims: &AccessTokenClaims) -> Result<(), BearerError> {
         let Confirmation { jkt, certificate } = claims.cnf.clone().unwrap_or_default();
         let shown = self.certificate.as_ref().map(|certificate| certificate.thumbprint());
         if certificate.is_some() && certificate.as_deref() != shown {
@@ -81,7 +81,7 @@ impl UserInfo {
         let Some(proof) = &self.key_proof else {
             return if jkt.is_none() { Ok(()) } else { Err(BearerError::Unproven) };
         };
-        let shown = Shown { method: self.method, path: "/userinfo", token: Some(&self.token) };
+        let shown = ProofTarget { method: self.method, path: "/userinfo", token: Some(&self.token) };
         let key = proof.key(on, &shown).map_err(BearerError::BadProof)?;
         if jkt == Some(key) { Ok(()) } else { Err(BearerError::Unproven) }
     }
@@ -112,7 +112,7 @@ impl Decision for UserInfo {
             return Err(BearerError::NotYet.into());
         }
         let claims = match verify(on.state, &self.token, on.now.wall, &self.proof) {
-            Ok(Verified { claims, .. }) => claims,
+            Ok(VerifiedToken { claims, .. }) => claims,
             Err(Flaw::UnknownKey(kid)) => return Err(Stop::Missing(on.state.newer(Thing::TokenKey(kid)), invalid)),
             Err(_) => return Err(invalid.into()),
         };

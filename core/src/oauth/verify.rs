@@ -3,7 +3,7 @@
 
 use std::sync::OnceLock;
 
-use super::jwt::{self, Claims, Unverified};
+use super::jwt::{self, AccessTokenClaims, Unverified};
 use crate::crypto::JwsAlgorithm;
 use crate::mutants::{self, Mutant};
 use crate::state::{EntryId, KeyStage, Known, Subject, View, status};
@@ -11,9 +11,9 @@ use crate::time::Wall;
 
 /// A token that is good.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verified {
+pub struct VerifiedToken {
     /// What it says.
-    pub claims: Claims,
+    pub claims: AccessTokenClaims,
     /// The entry that revokes it.
     pub id: EntryId,
     /// When it expires.
@@ -53,10 +53,10 @@ pub struct Proof(OnceLock<bool>);
 ///
 /// # Errors
 /// What speaks against it.
-pub fn verify(view: &View, token: &str, now: Wall, proof: &Proof) -> Result<Verified, Flaw> {
+pub fn verify(view: &View, token: &str, now: Wall, proof: &Proof) -> Result<VerifiedToken, Flaw> {
     let presented = Presented::read(token)?;
     presented.judge(view, now, proof)?;
-    Ok(Verified { claims: presented.token.claims, id: presented.id, expires: presented.expires })
+    Ok(VerifiedToken { claims: presented.token.claims, id: presented.id, expires: presented.expires })
 }
 
 /// A parsed access token, which can be judged against several views.
@@ -130,7 +130,7 @@ pub(super) fn is_retired(view: &View, stage: KeyStage, now: Wall) -> bool {
     }
 }
 
-fn check_claims(view: &View, claims: &Claims, expires: Wall, now: Wall) -> Result<(), Flaw> {
+fn check_claims(view: &View, claims: &AccessTokenClaims, expires: Wall, now: Wall) -> Result<(), Flaw> {
     if claims.iss != view.config.issuer && !mutants::on(Mutant::IssuerUnchecked) {
         return Err(Flaw::ForeignIssuer);
     }

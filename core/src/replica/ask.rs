@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::parts::{Basis, Found, Held, Next};
+use super::parts::{Basis, Held, Next, PullResult};
 use super::trail::name_of;
 use super::{CallId, Effect, Fact, Replica};
 use crate::ask::{
@@ -29,7 +29,7 @@ const BY_MOST: WriteConcern = WriteConcern { holders: Holders::Majority, within:
 
 /// A question that is not decided yet.
 #[derive(Debug)]
-pub(super) struct Asked {
+pub(super) struct OpenQuestion {
     pub actor: Actor,
     pub question: Box<dyn AnyQuestion>,
     pub concern: Option<WriteConcern>,
@@ -56,7 +56,9 @@ impl Replica {
         concern: Option<WriteConcern>,
     ) {
         match self.admit() {
-            Ok(()) => self.decide(call, Asked { actor, question, concern, known: Known::default(), delays: 0 }),
+            Ok(()) => {
+                self.decide(call, OpenQuestion { actor, question, concern, known: Known::default(), delays: 0 })
+            }
             Err(why) => self.answer(call, Err(why), Default::default()),
         }
     }
@@ -86,7 +88,7 @@ impl Replica {
     }
 
     /// Decides a question on the newest state, or starts what it has to wait for.
-    fn decide(&mut self, call: CallId, mut asked: Asked) {
+    fn decide(&mut self, call: CallId, mut asked: OpenQuestion) {
         let state = self.newest();
         let context = Context { state: &state, known: &asked.known, now: self.clock.now(), crypto: &self.crypto };
         let outcome = asked.question.decide_any(&context);
@@ -135,14 +137,14 @@ impl Replica {
     }
 
     /// Goes on with a question after peers were asked for something that was missing here.
-    pub(super) fn looked_up(&mut self, call: CallId, mut asked: Asked, wanted: Wanted, found: Found) {
+    pub(super) fn looked_up(&mut self, call: CallId, mut asked: OpenQuestion, wanted: Wanted, found: PullResult) {
         match found {
-            Found::Newer => self.decide(call, asked),
+            PullResult::Newer => self.decide(call, asked),
             // A consent is the exception: if no peer can tell what a person allowed, the person is asked again.
-            Found::Unheard if !matches!(wanted.thing, Thing::Consent(_)) => {
+            PullResult::Unheard if !matches!(wanted.thing, Thing::Consent(_)) => {
                 self.answer(call, Err(Unavailable::Unheard), Default::default());
             }
-            Found::Nowhere | Found::Unheard => {
+            PullResult::Nowhere | PullResult::Unheard => {
                 asked.known.learn_nowhere(wanted);
                 self.decide(call, asked);
             }
@@ -150,7 +152,7 @@ impl Replica {
     }
 
     /// Makes changes that a majority has to hold before a question is decided again.
-    fn have_most_hold(&mut self, call: CallId, asked: Asked, changes: Vec<Change>) {
+    fn have_most_hold(&mut self, call: CallId, asked: OpenQuestion, changes: Vec<Change>) {
         if let Err(why) = self.may_make(&changes) {
             return self.answer(call, Err(why), Default::default());
         }
@@ -162,14 +164,14 @@ impl Replica {
     }
 
     /// Decides a question again after its first changes. `is_settled` is true if a majority holds them.
-    pub(super) fn decide_settled(&mut self, call: CallId, mut asked: Asked, is_settled: bool) {
+    pub(super) fn decide_settled(&mut self, call: CallId, mut asked: OpenQuestion, is_settled: bool) {
         asked.known.learn(Worked::Settled(is_settled));
         self.decide(call, asked);
     }
 
     /// Makes the changes of an answer, which leaves when they are durable. An answer without changes waits too if it was decided on data
     /// that is still being written.
-    fn carry_out(&mut self, call: CallId, asked: &Asked, answer: AnyAnswer, changes: Vec<Change>) {
+    fn carry_out(&mut self, call: CallId, asked: &OpenQuestion, answer: AnyAnswer, changes: Vec<Change>) {
         if let Err(why) = self.may_make(&changes) {
             return self.answer(call, Err(why), Default::default());
         }
@@ -187,7 +189,7 @@ impl Replica {
     }
 
     /// Adds a line to the audit trail for what a caller changed, and reports the change once it is durable.
-    fn account_for(&mut self, asked: &Asked, basis: &Basis, touched: Touched) {
+    fn account_for(&mut self, asked: &OpenQuestion, basis: &Basis, touched: Touched) {
         if !basis.changed() {
             return;
         }
@@ -203,7 +205,7 @@ impl Replica {
     }
 
     /// What the changes of this question are about to touch.
-    fn touched_by(&self, asked: &Asked, changes: &[Change]) -> Touched {
+    fn touched_by(&self, asked: &OpenQuestion, changes: &[Change]) -> Touched {
         let before = self.journal.head();
         let (cells, details) = (&before.cells, asked.question.details(before));
         let mut touched = changes.iter().filter_map(Change::cell).peekable();

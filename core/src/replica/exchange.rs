@@ -1,7 +1,7 @@
 //! Gossip rounds: processes the peer's half, and sends ours. The peer's half is merged and made durable before it is
 //! answered.
 
-use super::parts::{Freshness, Held, Opened, Rejected};
+use super::parts::{Freshness, Held, OpenedFrame, Rejected};
 use super::{CallId, Destination, Effect, Endpoint, ExchangeId, Fact, Replica};
 use crate::crdt::{Incarnation, NodeId};
 use crate::envelope::Purpose;
@@ -30,7 +30,7 @@ impl Replica {
             Err(rejected) => return self.refuse_frame(call, &rejected),
         };
         self.count_in(opened.from, bytes.len());
-        let Opened { from, packet } = opened;
+        let OpenedFrame { from, packet } = opened;
         if self.gossip.peers.get(&from).is_some_and(Peer::asks_too_much) {
             // The others need the room.
             return self.refuse_frame(call, &Rejected { from: Some(from), reason: Reject::Busy, proven: None });
@@ -80,7 +80,7 @@ impl Replica {
         sent: Tick,
         bytes: &[u8],
     ) -> Result<(), Rejected> {
-        let Opened { from, packet } = self.open(bytes, &[Purpose::SyncReply], Freshness::Answer)?;
+        let OpenedFrame { from, packet } = self.open(bytes, &[Purpose::SyncReply], Freshness::Answer)?;
         let proven = |reason| Rejected { from: Some(from), reason, proven: Some(packet.nonce) };
         let body = message::decode(&packet.body).map_err(proven)?;
         let answers = match &body {

@@ -1,7 +1,7 @@
 //! Frames of peers as the replica sees them: it knows the peers' incarnations and clocks, counts what was refused, and signs refusals on which
 //! a peer has to act.
 
-use super::parts::{Freshness, Opened, Outbound, Rejected};
+use super::parts::{Freshness, OpenedFrame, Outbound, Rejected};
 use super::{CallId, Effect, Fact, Replica};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::KemPublicKey;
@@ -18,10 +18,10 @@ impl Replica {
         bytes: &[u8],
         purposes: &[Purpose],
         freshness: Freshness,
-    ) -> Result<Opened, Rejected> {
+    ) -> Result<OpenedFrame, Rejected> {
         let (view, now) = (self.journal.durable(), self.clock.wall());
         let opened = self.frames.open(bytes, purposes, freshness, view, now)?;
-        let Opened { from, packet } = &opened;
+        let OpenedFrame { from, packet } = &opened;
         if freshness == Freshness::Clock {
             self.note_clock(*from, packet.sent);
         }

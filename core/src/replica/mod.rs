@@ -32,7 +32,7 @@ mod write;
 
 use std::sync::Arc;
 
-pub use crate::gossip::{ExchangeId, Why};
+pub use crate::gossip::{ExchangeId, WakeReason};
 pub use boot::BootError;
 pub use effect::{Effect, Endpoint, Row, Table};
 pub use event::{CallId, Destination, Event, WriteId};
@@ -110,8 +110,8 @@ impl Replica {
     }
 
     /// When to call `handle` with a tick at the latest, and why.
-    pub fn deadline(&self) -> (Tick, Why) {
-        let upkeep = (self.upkeep.at(), Why::Upkeep);
+    pub fn deadline(&self) -> (Tick, WakeReason) {
+        let upkeep = (self.upkeep.at(), WakeReason::Upkeep);
         let gossip = self.speaks().then(|| self.gossip.deadline());
         self.questions.deadlines().chain(gossip).chain([upkeep]).min_by_key(|(at, _)| *at).unwrap_or(upkeep)
     }

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use super::ask::Asked;
-use super::parts::{Found, Pull};
+use super::ask::OpenQuestion;
+use super::parts::{Pull, PullResult};
 use super::{CallId, Replica};
 use crate::config::PULL_PEERS;
 use crate::crdt::NodeId;
@@ -13,17 +13,17 @@ use crate::state::{Thing, Wanted};
 
 impl Replica {
     /// Asks a few peers, or all, for the data that a question misses.
-    pub(super) fn look_up(&mut self, call: CallId, wanted: Wanted, asked: Asked) {
+    pub(super) fn look_up(&mut self, call: CallId, wanted: Wanted, asked: OpenQuestion) {
         let now = self.clock.tick();
         let is_bare = !matches!(wanted.thing, Thing::WrappingKey(_));
         if self.journal.durable().has(&wanted) {
-            return self.looked_up(call, asked, wanted, Found::Newer);
+            return self.looked_up(call, asked, wanted, PullResult::Newer);
         }
         if self.gossip.peers.is_empty() || (is_bare && self.questions.is_nowhere(&wanted, now)) {
-            return self.looked_up(call, asked, wanted, Found::Nowhere);
+            return self.looked_up(call, asked, wanted, PullResult::Nowhere);
         }
         if self.journal.has_failed() || !self.questions.may_look_up(&asked.actor, is_bare, now) {
-            return self.looked_up(call, asked, wanted, Found::Unheard);
+            return self.looked_up(call, asked, wanted, PullResult::Unheard);
         }
         let awaited = self.choose_informants(&wanted);
         for node in awaited.iter().filter(|_| is_bare) {
@@ -60,9 +60,9 @@ impl Replica {
         for pull in self.questions.take_looked_up(now) {
             match pull.found(&view, now) {
                 None => self.questions.keep_looking(pull),
-                Some(found) if found != Found::Newer && mutants::on(Mutant::CallerForgotten) => {}
+                Some(found) if found != PullResult::Newer && mutants::on(Mutant::CallerForgotten) => {}
                 Some(found) => {
-                    if found == Found::Nowhere {
+                    if found == PullResult::Nowhere {
                         self.questions.note_nowhere(pull.wanted.clone(), now);
                     }
                     self.looked_up(pull.call, pull.asked, pull.wanted, found);

@@ -52,10 +52,10 @@ pub(super) struct Loaded {
 }
 
 /// A decoded row. Rows are decoded independently, so several threads can share the work.
-pub struct Content(Result<Held, BootError>);
+pub struct Content(Result<RowContent, BootError>);
 
 /// What a row may say.
-enum Held {
+enum RowContent {
     Cell(CellId, Cell<Value>),
     /// Key and value of a cell that only this node's identity can read.
     Sealed(Vec<u8>, Vec<u8>),
@@ -119,31 +119,31 @@ impl Content {
         let value = value.unwrap_or_default();
         Content(match row::version(&value).filter(|found| has_version(table) && *found != row::VERSION) {
             Some(found) => Err(BootError::OtherStore { found, known: row::VERSION }),
-            None => Held::read(table, key, value).map_err(|fault| bad_row(table, fault)),
+            None => RowContent::read(table, key, value).map_err(|fault| bad_row(table, fault)),
         })
     }
 }
 
-impl Held {
-    fn read(table: Table, key: Vec<u8>, value: Vec<u8>) -> Result<Held, WireFault> {
+impl RowContent {
+    fn read(table: Table, key: Vec<u8>, value: Vec<u8>) -> Result<RowContent, WireFault> {
         Ok(match table {
-            Table::Cells if row::read_sealed_cell(&value).is_some() => Held::Sealed(key, value),
-            Table::Cells => Held::Cell(row::read_cell_key(&key)?, row::read_cell_row(&value)?),
+            Table::Cells if row::read_sealed_cell(&value).is_some() => RowContent::Sealed(key, value),
+            Table::Cells => RowContent::Cell(row::read_cell_key(&key)?, row::read_cell_row(&value)?),
             Table::Marks => {
                 let (seq, signed) = row::read_mark(&value)?;
-                Held::Mark(row::read_mark_key(&key)?, seq, signed)
+                RowContent::Mark(row::read_mark_key(&key)?, seq, signed)
             }
             Table::Records => {
                 let record = row::read_record(&value)?;
                 let counts = key == row::record_key(record.node);
-                Held::Record(Arc::new(record), counts)
+                RowContent::Record(Arc::new(record), counts)
             }
-            Table::Pinned if row::is_statement_key(&key) => Held::Statement(row::read_statement(&value)?),
-            Table::Pinned => Held::Pinned(Arc::new(row::read_pinned(&value)?)),
-            Table::Expiring => Held::Entry(row::read_entry(&key, &value)?),
-            Table::Secrets => Held::Secret(key, value),
-            Table::Audit => Held::Nothing,
-            Table::Meta => Held::Meta(row::read_meta(&value)?),
+            Table::Pinned if row::is_statement_key(&key) => RowContent::Statement(row::read_statement(&value)?),
+            Table::Pinned => RowContent::Pinned(Arc::new(row::read_pinned(&value)?)),
+            Table::Expiring => RowContent::Entry(row::read_entry(&key, &value)?),
+            Table::Secrets => RowContent::Secret(key, value),
+            Table::Audit => RowContent::Nothing,
+            Table::Meta => RowContent::Meta(row::read_meta(&value)?),
         })
     }
 }
@@ -152,30 +152,30 @@ impl Recovered {
     /// Adds a row. An error in it is reported when the replica boots.
     pub fn take(&mut self, Content(content): Content) {
         match content {
-            Ok(Held::Cell(id, cell)) => self.cells.take(id, cell),
-            Ok(Held::Sealed(key, value)) => self.sealed.push((key, value)),
-            Ok(Held::Mark(replica, seq, signed)) => {
+            Ok(RowContent::Cell(id, cell)) => self.cells.take(id, cell),
+            Ok(RowContent::Sealed(key, value)) => self.sealed.push((key, value)),
+            Ok(RowContent::Mark(replica, seq, signed)) => {
                 self.vector.raise(replica, seq);
                 if let Some((seq, signature)) = signed {
                     self.marks.insert(replica, Mark { replica, seq, signature });
                 }
             }
-            Ok(Held::Record(record, true)) => {
+            Ok(RowContent::Record(record, true)) => {
                 self.records.insert(record.node, record);
             }
-            Ok(Held::Record(record, false)) => {
+            Ok(RowContent::Record(record, false)) => {
                 self.former.insert((record.node, record.incarnation), record);
             }
-            Ok(Held::Statement(statement)) => self.statements.push(statement),
-            Ok(Held::Pinned(peer)) => {
+            Ok(RowContent::Statement(statement)) => self.statements.push(statement),
+            Ok(RowContent::Pinned(peer)) => {
                 self.pinned.insert(peer.node, peer);
             }
-            Ok(Held::Entry(entry)) => self.entries.push(entry),
-            Ok(Held::Secret(key, value)) => {
+            Ok(RowContent::Entry(entry)) => self.entries.push(entry),
+            Ok(RowContent::Secret(key, value)) => {
                 self.secrets.insert(key, value);
             }
-            Ok(Held::Meta(meta)) => self.meta = Some(meta),
-            Ok(Held::Nothing) => {}
+            Ok(RowContent::Meta(meta)) => self.meta = Some(meta),
+            Ok(RowContent::Nothing) => {}
             Err(problem) => {
                 self.problem.get_or_insert(problem);
             }
@@ -297,16 +297,16 @@ impl Audit {
     /// If no replica could read it.
     pub fn take(&mut self, row: Row) -> Result<(), BootError> {
         match Content::of(row).0? {
-            Held::Cell(id, cell) => self.cells.add(&id, &cell),
-            Held::Sealed(key, value) => {
+            RowContent::Cell(id, cell) => self.cells.add(&id, &cell),
+            RowContent::Sealed(key, value) => {
                 let unread = || bad_row(Table::Cells, WireFault("a cell that is not encrypted"));
                 let (id, cell) = self.auditor.as_ref().ok_or_else(unread)?.read_cell(&key, &value)?;
                 self.cells.add(&id, &cell);
             }
-            Held::Mark(replica, seq, _) => self.vector.raise(replica, seq),
-            Held::Meta(meta) => self.named = Some((meta.digest, meta.floor.into_iter().collect())),
-            Held::Record(..) | Held::Statement(_) | Held::Pinned(_) => {}
-            Held::Entry(_) | Held::Secret(..) | Held::Nothing => {}
+            RowContent::Mark(replica, seq, _) => self.vector.raise(replica, seq),
+            RowContent::Meta(meta) => self.named = Some((meta.digest, meta.floor.into_iter().collect())),
+            RowContent::Record(..) | RowContent::Statement(_) | RowContent::Pinned(_) => {}
+            RowContent::Entry(_) | RowContent::Secret(..) | RowContent::Nothing => {}
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! What happens when a write is durable: its view is published, and everything that waited for it is released, in order.
 
-use super::parts::{Basis, Entry, Held, Needed, Next, Waiting};
+use super::parts::{Basis, Held, Needed, Next, PendingWrite, WaitingCaller};
 use super::{CallId, Effect, Fact, Replica, WriteId};
 use crate::ask::{AnyAnswer, Holders, Receipt, Unavailable, WriteConcern};
 use crate::crdt::{Cursor, VersionVector};
@@ -9,7 +9,7 @@ use crate::gossip::UNHURRIED;
 
 impl Replica {
     pub(super) fn written(&mut self, id: WriteId) {
-        for Entry { id, view, news, held } in self.journal.written(id) {
+        for PendingWrite { id, view, news, held } in self.journal.written(id) {
             self.journal.publish(id, view, self.clock.now());
             self.out.push(Effect::Publish(self.journal.durable().clone()));
             if news.local || (news.merged && self.gossip.relays()) {
@@ -88,7 +88,7 @@ impl Replica {
         let record = view.nodes.get(&own.node).filter(|_| all || basis.record).map_or(0, |record| record.version);
         let until = self.clock.tick().after(concern.within);
         let needed = Needed { vector, arrivals, record, told: matches!(answer, Next::Decide(_)) };
-        self.questions.wait(Waiting { call, answer, wanted, changed, until, needed });
+        self.questions.wait(WaitingCaller { call, answer, wanted, changed, until, needed });
         self.answer_satisfied();
     }
 
@@ -98,8 +98,8 @@ impl Replica {
         done.into_iter().for_each(|waiting| self.answer_waiting(waiting));
     }
 
-    fn answer_waiting(&mut self, waiting: Waiting) {
-        let Waiting { call, answer, wanted, changed, needed, .. } = waiting;
+    fn answer_waiting(&mut self, waiting: WaitingCaller) {
+        let WaitingCaller { call, answer, wanted, changed, needed, .. } = waiting;
         let held_by = needed.holders(&self.gossip);
         let concern_met = held_by.len() >= wanted;
         let receipt = Receipt { changed, held_by, peers: self.gossip.peers.len(), concern_met };

@@ -77,7 +77,7 @@ pub struct AppLine<'a> {
 }
 
 /// The fields that all lines have.
-pub(super) struct Line<'a> {
+pub(super) struct ListLine<'a> {
     ends: Wall,
     about: u8,
     name: [u8; 16],
@@ -107,10 +107,10 @@ impl ListedSession {
         };
         let more = [&[self.browser][..], &address].concat();
         let (ends, since) = (self.expires, self.since);
-        Line { ends, about: BROWSER, name: self.sid, since, cutoff: latest(known), more: &more }.write()
+        ListLine { ends, about: BROWSER, name: self.sid, since, cutoff: latest(known), more: &more }.write()
     }
 
-    fn read(line: &Line<'_>) -> Option<ListedSession> {
+    fn read(line: &ListLine<'_>) -> Option<ListedSession> {
         let (browser, address) = line.more.split_first()?;
         let address = match address.len() {
             4 => address.first_chunk::<4>().map(|octets| Ipv4Addr::from(*octets).into()),
@@ -131,19 +131,19 @@ impl AppLine<'_> {
         let name = std::array::from_fn(|at| if at < CLIENT_BYTES { client[at] } else { sid[at - CLIENT_BYTES] });
         let device = if self.is_device { IS_DEVICE } else { 0 };
         let more = [device | if self.stays_connected { STAYS_CONNECTED } else { 0 }];
-        Line { ends, about: APP, name, since, cutoff: latest(known), more: &more }.write()
+        ListLine { ends, about: APP, name, since, cutoff: latest(known), more: &more }.write()
     }
 }
 
-impl<'a> Line<'a> {
-    fn read(line: &'a [u8]) -> Option<Line<'a>> {
+impl<'a> ListLine<'a> {
+    fn read(line: &'a [u8]) -> Option<ListLine<'a>> {
         let (ends, rest) = line.split_first_chunk()?;
         let (about, rest) = rest.split_first()?;
         let (name, rest) = rest.split_first_chunk()?;
         let (since, rest) = rest.split_first_chunk()?;
         let (cutoff, more) = rest.split_first_chunk()?;
         let (ends, since, cutoff) = (moment(*ends), moment(*since), u64::from_be_bytes(*cutoff));
-        Some(Line { ends, about: *about, name: *name, since, cutoff, more })
+        Some(ListLine { ends, about: *about, name: *name, since, cutoff, more })
     }
 
     /// A list of this line alone.
@@ -219,14 +219,14 @@ pub(super) fn short(client: &str) -> ShortId {
 }
 
 /// The apps in a list. Some of it may be over.
-pub(super) fn apps_in(list: &EntryValue) -> impl Iterator<Item = (ShortId, Line<'_>)> {
-    let apps = lines_of(list).filter_map(Line::read).filter(|line| line.about == APP);
+pub(super) fn apps_in(list: &EntryValue) -> impl Iterator<Item = (ShortId, ListLine<'_>)> {
+    let apps = lines_of(list).filter_map(ListLine::read).filter(|line| line.about == APP);
     apps.filter_map(|line| Some((*line.name.first_chunk()?, line)))
 }
 
 impl ListedApp {
     /// Counts a refresh token in.
-    fn add(&mut self, line: &Line<'_>) {
+    fn add(&mut self, line: &ListLine<'_>) {
         let more = line.more.first().copied().unwrap_or_default();
         self.since = if self.since == Wall(0) { line.since } else { self.since.min(line.since) };
         self.latest = self.latest.max(line.since);
@@ -253,12 +253,12 @@ impl View {
 
     /// Whether a list of this user has a session that is open.
     pub(super) fn has_session(&self, list: &EntryValue, user: &str, now: Wall) -> bool {
-        let mut sessions = lines_of(list).filter_map(Line::read).filter(|line| line.about == BROWSER);
+        let mut sessions = lines_of(list).filter_map(ListLine::read).filter(|line| line.about == BROWSER);
         sessions.any(|line| !self.has_expired(line.ends, now) && self.is_open(&line, user))
     }
 
     /// Whether nothing ended the session of which a line tells.
-    fn is_open(&self, line: &Line<'_>, user: &str) -> bool {
+    fn is_open(&self, line: &ListLine<'_>, user: &str) -> bool {
         let is_over = self.entries.contains(&EntryId::session(line.name));
         !is_over && !self.cuts(&[Subject::Everybody, Subject::User(user)], line.cutoff)
     }
@@ -267,7 +267,7 @@ impl View {
     pub fn apps_of(&self, user: &str, now: Wall) -> Vec<ListedApp> {
         let allowed = self.consents(user).filter_map(|(client, _)| Some((client, self.allowed(user, client)?)));
         let mut apps: BTreeMap<&str, ListedApp> = allowed.collect();
-        let lines: Vec<Line<'_>> = self.lines(user, APP, now).collect();
+        let lines: Vec<ListLine<'_>> = self.lines(user, APP, now).collect();
         // Clients are scanned only if this person has any app, which most people have not.
         let clients = self.ids(Client::COLLECTION, "").take_while(|_| !lines.is_empty());
         for client in clients {
@@ -300,7 +300,7 @@ impl View {
     /// When a user signed in last, here or at an app. It is known while anything lasts of what they had open.
     pub fn last_sign_in(&self, user: &str) -> Option<Wall> {
         let list = self.entries.get(&list_of(*self.get::<Sub>(user)?))?;
-        lines_of(list).filter_map(Line::read).map(|line| line.since).max()
+        lines_of(list).filter_map(ListLine::read).map(|line| line.since).max()
     }
 
     /// What a user allowed an app, in the form of the list.
@@ -315,20 +315,20 @@ impl View {
     }
 
     /// Whether the refresh token of which a line tells has neither expired nor ended.
-    pub(super) fn is_good(&self, line: &Line<'_>, (user, client): (&str, &str), now: Wall) -> bool {
+    pub(super) fn is_good(&self, line: &ListLine<'_>, (user, client): (&str, &str), now: Wall) -> bool {
         !self.has_expired(line.ends, now) && self.counts(line, (user, client))
     }
 
     /// Whether nothing ended the refresh token of which a line tells.
-    fn counts(&self, line: &Line<'_>, (user, client): (&str, &str)) -> bool {
+    fn counts(&self, line: &ListLine<'_>, (user, client): (&str, &str)) -> bool {
         let stays_connected = line.more.first().is_some_and(|more| more & STAYS_CONNECTED != 0);
         !self.cuts(&Consent::subjects(user, client), line.cutoff) && (stays_connected || !self.is_left(line))
     }
 
-    fn lines(&self, user: &str, about: u8, now: Wall) -> impl Iterator<Item = Line<'_>> {
+    fn lines(&self, user: &str, about: u8, now: Wall) -> impl Iterator<Item = ListLine<'_>> {
         let user = self.user(user).filter(|user| !user.is_disabled);
         let list = user.and_then(|user| self.entries.get(&list_of(user.sub)));
-        let lines = list.into_iter().flat_map(lines_of).filter_map(Line::read);
+        let lines = list.into_iter().flat_map(lines_of).filter_map(ListLine::read);
         lines.filter(move |line| line.about == about && !self.has_expired(line.ends, now))
     }
 
@@ -338,7 +338,7 @@ impl View {
     }
 
     /// Returns true if the session has ended through which an app got its access.
-    fn is_left(&self, line: &Line<'_>) -> bool {
+    fn is_left(&self, line: &ListLine<'_>) -> bool {
         let sid = |rest: u8| std::array::from_fn(|at| line.name.get(CLIENT_BYTES + at).copied().unwrap_or(rest));
         self.entries.range(EntryId::session(sid(0))..=EntryId::session(sid(0xff))).next().is_some()
     }

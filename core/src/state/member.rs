@@ -66,7 +66,7 @@ pub trait Member: Encode<()> + for<'b> Decode<'b, ()> + PartialEq + Any + Send +
     /// The name of the collection, in statistics, timelines and paths.
     const NAME: &'static str;
     /// Which of several concurrent values counts.
-    const CHOICE: Choice = Choice::Latest;
+    const CHOICE: ConflictRule = ConflictRule::Latest;
     /// The collection of denials that hides members of this one.
     const HIDDEN_BY: Option<Collection> = None;
     /// Whether values are encrypted in the database, as private keys are.
@@ -93,7 +93,7 @@ pub trait Member: Encode<()> + for<'b> Decode<'b, ()> + PartialEq + Any + Send +
 
 /// Which of several concurrent values counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Choice {
+pub enum ConflictRule {
     /// The one that was written last.
     Latest,
     /// The one that was written first: for names that must not change once they were given.

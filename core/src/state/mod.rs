@@ -59,7 +59,7 @@ pub use grant::{GrantId, REDEMPTION_BYTES};
 pub use group::{Group, Membership};
 pub use issuer::TrustedIssuer;
 pub use listed::{AppLine, ListedApp, ListedSession, MAX_LISTED, list_of, listed_until};
-pub use member::{Choice, Collection, Kind, Member, Plain, PlainKind, TABLE, schema_of};
+pub use member::{Collection, ConflictRule, Kind, Member, Plain, PlainKind, TABLE, schema_of};
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
 pub use people_index::PeopleIndex;
 pub use read::{TokenKey, User};

@@ -36,7 +36,7 @@ struct Block {
     /// The last name; `None` for the end of the list.
     until: Option<Arc<str>>,
     /// Hashes of the beginnings of these people's names, and of their groups, sorted.
-    marks: Vec<Mark>,
+    marks: Vec<ShortHash>,
     /// How many of these people are in each group.
     sizes: Box<[(Arc<str>, usize)]>,
     /// The number of changes since the block was read.
@@ -44,7 +44,7 @@ struct Block {
 }
 
 /// A part of a hash.
-type Mark = u16;
+type ShortHash = u16;
 
 impl PeopleIndex {
     /// The index of everybody in a view.
@@ -190,7 +190,7 @@ fn read(view: &View, part: &Part) -> Vec<Block> {
     }
 }
 
-fn mark_names(user: &str, cell: &Cell<Value>, marks: &mut Vec<Mark>) {
+fn mark_names(user: &str, cell: &Cell<Value>, marks: &mut Vec<ShortHash>) {
     for name in names(user, cell) {
         let folded = if name.is_ascii() { name.to_ascii_lowercase() } else { form(name) };
         from_words(&folded).for_each(|rest| marks.extend(marks_of(rest.as_bytes())));
@@ -198,7 +198,7 @@ fn mark_names(user: &str, cell: &Cell<Value>, marks: &mut Vec<Mark>) {
 }
 
 /// The hashes of the beginnings of a text, from the shortest to the longest.
-fn marks_of(text: &[u8]) -> impl Iterator<Item = Mark> {
+fn marks_of(text: &[u8]) -> impl Iterator<Item = ShortHash> {
     let beginnings = text.iter().take(LENGTHS[LENGTHS.len() - 1]).scan(BASIS, |hash, byte| {
         *hash = mixed(*hash, *byte);
         Some(*hash)
@@ -206,7 +206,7 @@ fn marks_of(text: &[u8]) -> impl Iterator<Item = Mark> {
     beginnings.enumerate().filter(|(at, _)| LENGTHS.contains(&(at + 1))).map(|(_, hash)| short(hash))
 }
 
-fn mark_of_group(group: &str) -> Mark {
+fn mark_of_group(group: &str) -> ShortHash {
     // A zero byte in front tells groups from names, which never contain one.
     short(group.bytes().fold(mixed(BASIS, 0), mixed))
 }
@@ -218,6 +218,6 @@ fn mixed(hash: u32, byte: u8) -> u32 {
     (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
 }
 
-fn short(hash: u32) -> Mark {
-    (hash ^ (hash >> 16)) as Mark
+fn short(hash: u32) -> ShortHash {
+    (hash ^ (hash >> 16)) as ShortHash
 }

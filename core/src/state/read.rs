@@ -5,8 +5,8 @@ use std::sync::{Arc, LazyLock};
 
 use super::cell_id::CellName;
 use super::{
-    CellId, Choice, Claims, Collection, Credential, Group, Member, Membership, OwnClaims, Profile, PublishedKey, Sub,
-    Value, View, WrappingKeyId, WrappingKeyMeta, status,
+    CellId, Claims, Collection, ConflictRule, Credential, Group, Member, Membership, OwnClaims, Profile,
+    PublishedKey, Sub, Value, View, WrappingKeyId, WrappingKeyMeta, status,
 };
 use crate::crdt::{Cell, NodeId, Sibling, earliest, latest};
 use crate::crypto::{JwsAlgorithm, JwsVerifier};
@@ -72,8 +72,8 @@ impl View {
         }
         let cell = self.cell(T::COLLECTION, id)?;
         let chosen = match T::CHOICE {
-            Choice::Latest => latest(cell.siblings(), self.latest_stamp()),
-            Choice::Earliest => {
+            ConflictRule::Latest => latest(cell.siblings(), self.latest_stamp()),
+            ConflictRule::Earliest => {
                 let firm = cell.siblings().filter(|sibling| !sibling.value.read::<T>().is_some_and(T::yields));
                 earliest(firm, self.latest_stamp()).or_else(|| earliest(cell.siblings(), self.latest_stamp()))
             }

@@ -11,10 +11,10 @@ const MAX_NAMES: usize = 1 << 17;
 
 /// The values, each with the time until which it is remembered.
 #[derive(Debug, Default)]
-pub struct ReplayCache(Mutex<Shown>);
+pub struct ReplayCache(Mutex<UsedValues>);
 
 #[derive(Debug, Default)]
-struct Shown {
+struct UsedValues {
     names: BTreeMap<[u8; 16], Wall>,
     ends: BTreeSet<(Wall, [u8; 16])>,
 }

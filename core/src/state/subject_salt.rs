@@ -3,7 +3,7 @@
 
 use minicbor::{Decode, Encode};
 
-use super::{Choice, Collection, Member};
+use super::{Collection, ConflictRule, Member};
 use crate::fault::Invalid;
 
 /// The salt, under the id [`SubjectSalt::ID`].
@@ -24,7 +24,7 @@ impl SubjectSalt {
 impl Member for SubjectSalt {
     const COLLECTION: Collection = Collection(23);
     const NAME: &'static str = "subject_salt";
-    const CHOICE: Choice = Choice::Earliest;
+    const CHOICE: ConflictRule = ConflictRule::Earliest;
 
     fn check(&self) -> Result<(), Invalid> {
         Ok(())

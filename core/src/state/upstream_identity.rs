@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use minicbor::{Decode, Encode};
 
 use super::text::{MAX_URI_BYTES, check_name, check_text};
-use super::{CellId, Choice, Collection, Member, Sub, Value, View};
+use super::{CellId, Collection, ConflictRule, Member, Sub, Value, View};
 use crate::crdt::{Sibling, earliest, latest};
 use crate::fault::Invalid;
 use crate::time::Wall;
@@ -81,7 +81,7 @@ impl UpstreamIdentity {
 impl Member for UpstreamIdentity {
     const COLLECTION: Collection = Collection(24);
     const NAME: &'static str = "upstream_identities";
-    const CHOICE: Choice = Choice::Earliest;
+    const CHOICE: ConflictRule = ConflictRule::Earliest;
 
     fn check(&self) -> Result<(), Invalid> {
         check_name("user", &self.user)?;

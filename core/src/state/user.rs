@@ -232,7 +232,7 @@ impl Address {
 impl Member for Sub {
     const COLLECTION: Collection = Collection(9);
     const NAME: &'static str = "user_subjects";
-    const CHOICE: super::Choice = super::Choice::Earliest;
+    const CHOICE: super::ConflictRule = super::ConflictRule::Earliest;
 
     fn yields(&self) -> bool {
         self.is_from_outside()

@@ -13,16 +13,16 @@ const MAX_OPS: usize = 65_536;
 
 /// The table of replica ids, as it grows while cells are written.
 #[derive(Default)]
-pub(super) struct Names {
+pub(super) struct ReplicaTable {
     /// Sorted by id. Ids arrive in nearly this order.
     places: Vec<(ReplicaId, u32)>,
     order: Vec<ReplicaId>,
 }
 
-impl Names {
+impl ReplicaTable {
     /// With room for so many.
-    pub(super) fn of(count: usize) -> Names {
-        Names { places: Vec::with_capacity(count), order: Vec::with_capacity(count) }
+    pub(super) fn of(count: usize) -> ReplicaTable {
+        ReplicaTable { places: Vec::with_capacity(count), order: Vec::with_capacity(count) }
     }
 
     pub(super) fn place(&mut self, replica: ReplicaId) -> u32 {
@@ -91,7 +91,7 @@ pub(super) fn read_key(d: &mut Decoder<'_>) -> Result<CellId, WireFault> {
 }
 
 /// One cell: its ops, each `[place, seq, hlc]` or, with a value, `[place, seq, hlc, value]`.
-pub(super) fn write_cell(e: &mut Enc<'_>, cell: &Cell<Value>, names: &mut Names) -> Step {
+pub(super) fn write_cell(e: &mut Enc<'_>, cell: &Cell<Value>, names: &mut ReplicaTable) -> Step {
     e.array(cell.ops().len() as u64)?;
     for op in cell.ops() {
         e.array(if op.value.is_some() { 4 } else { 3 })?;

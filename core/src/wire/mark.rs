@@ -3,7 +3,7 @@
 
 use minicbor::Decoder;
 
-use super::cell::{Names, read_place, read_seq};
+use super::cell::{ReplicaTable, read_place, read_seq};
 use crate::codec::{Enc, Step, WireFault, fixed, tuple};
 use crate::crdt::ReplicaId;
 use crate::crypto::{Signature, SigningKey, VerifyingKey};
@@ -46,7 +46,7 @@ fn signed(cluster: &[u8; 16], replica: ReplicaId, seq: u64) -> [u8; SIGNED_BYTES
     out
 }
 
-pub(super) fn write_mark(e: &mut Enc<'_>, mark: &Mark, names: &mut Names) -> Step {
+pub(super) fn write_mark(e: &mut Enc<'_>, mark: &Mark, names: &mut ReplicaTable) -> Step {
     e.array(3)?.u32(names.place(mark.replica))?.u64(mark.seq)?.bytes(&mark.signature)?;
     Ok(())
 }

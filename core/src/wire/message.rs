@@ -5,7 +5,7 @@ use std::sync::Arc;
 use minicbor::Decoder;
 use minicbor::data::Type;
 
-use super::cell::{Names, read_cell, read_key, read_place, read_seq, write_cell, write_key};
+use super::cell::{ReplicaTable, read_cell, read_key, read_place, read_seq, write_cell, write_key};
 use super::mark::{Mark, read_mark, write_mark};
 use crate::codec::{Enc, Step, WireFault, array, decoded, encoded, encoded_in, fields, fixed, list, tuple};
 use crate::config::{
@@ -220,8 +220,8 @@ fn check_version(bytes: &[u8]) -> Result<(), Reject> {
 }
 
 /// The replica ids of a message, in the order in which the message refers to them.
-fn names(message: &Message) -> Names {
-    let mut names = Names::of(message.changes.len() + 2);
+fn names(message: &Message) -> ReplicaTable {
+    let mut names = ReplicaTable::of(message.changes.len() + 2);
     let mut name = |replica: ReplicaId| {
         names.place(replica);
     };
@@ -247,7 +247,7 @@ fn room_for(message: &Message) -> usize {
         + 32 * (record_versions.len() + arrivals.len() + epochs)
 }
 
-fn write_message(e: &mut Enc<'_>, message: &Message, names: &mut Names) -> Step {
+fn write_message(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) -> Step {
     let Message {
         number,
         base,
@@ -297,7 +297,7 @@ fn write_message(e: &mut Enc<'_>, message: &Message, names: &mut Names) -> Step 
 }
 
 /// Writes the optional fields. A field without a value is left out.
-fn write_optional(e: &mut Enc<'_>, message: &Message, names: &mut Names) -> Step {
+fn write_optional(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) -> Step {
     let Message { resync, changes, buckets, part, want, records, record_versions, arrivals, epochs, answers, .. } =
         message;
     if *resync {
@@ -354,7 +354,7 @@ fn refusal_code(reason: Reject) -> u8 {
     }
 }
 
-fn write_part(e: &mut Enc<'_>, part: &Part, names: &mut Names) -> Step {
+fn write_part(e: &mut Enc<'_>, part: &Part, names: &mut ReplicaTable) -> Step {
     let Part { index, last, full, floor, marks, cells } = part;
     e.array(6)?.u32(*index)?.bool(*last)?.bool(*full)?;
     write_vector(e, floor, names)?;
@@ -369,7 +369,7 @@ fn write_part(e: &mut Enc<'_>, part: &Part, names: &mut Names) -> Step {
     Ok(())
 }
 
-fn write_vector(e: &mut Enc<'_>, entries: &[(ReplicaId, u64)], names: &mut Names) -> Step {
+fn write_vector(e: &mut Enc<'_>, entries: &[(ReplicaId, u64)], names: &mut ReplicaTable) -> Step {
     e.array(entries.len() as u64)?;
     entries.iter().try_for_each(|(replica, seq)| e.array(2)?.u32(names.place(*replica))?.u64(*seq)?.ok())
 }
@@ -385,7 +385,7 @@ fn read_body(d: &mut Decoder<'_>) -> Result<Body, WireFault> {
     d.u8()?;
     match (d.u8()?, len) {
         (0, 4) => {
-            let table = Names::read(d)?;
+            let table = ReplicaTable::read(d)?;
             Ok(Body::Message(Box::new(read_message(d, &table)?)))
         }
         (1, 5) => {

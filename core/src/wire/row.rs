@@ -3,7 +3,7 @@
 
 use minicbor::Decoder;
 
-use super::cell::{Names, read_cell, read_replica, read_seq, write_cell, write_replica};
+use super::cell::{ReplicaTable, read_cell, read_replica, read_seq, write_cell, write_replica};
 use super::record;
 use crate::codec::{WireFault, decoded, encoded, encoded_in, fields, fixed, list, text, tuple};
 use crate::config::MAX_ADDRESS_BYTES;
@@ -56,7 +56,7 @@ pub fn read_cell_key(bytes: &[u8]) -> Result<CellId, WireFault> {
 
 /// The value of a row of cells.
 pub fn cell(cell: &Cell<Value>) -> Vec<u8> {
-    let mut names = Names::default();
+    let mut names = ReplicaTable::default();
     names.take(cell);
     encoded_in(Vec::with_capacity(room_for(cell)), |e| {
         e.array(3)?.u32(VERSION)?;
@@ -77,7 +77,7 @@ fn room_for(cell: &Cell<Value>) -> usize {
 /// If the bytes are malformed.
 pub fn read_cell_row(bytes: &[u8]) -> Result<Cell<Value>, WireFault> {
     versioned(bytes, 3, |d| {
-        let table = Names::read(d)?;
+        let table = ReplicaTable::read(d)?;
         read_cell(d, &table)
     })
 }

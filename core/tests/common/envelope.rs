@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use symbolon_core::crypto::soft::{self, SeededRandom};
 use symbolon_core::crypto::{Crypto, DecapsulationKey, KemPublicKey, SigningKey, VerifyingKey, node_id};
-use symbolon_core::envelope::{Expected, Packet, Purpose, Sealed, seal};
+use symbolon_core::envelope::{ExpectedPacket, Packet, Purpose, Sealed, seal};
 use symbolon_core::fault::Reject;
 use symbolon_core::time::Wall;
 
@@ -67,7 +67,7 @@ impl Node {
         let sender = pinned.iter().find(|peer| signer.starts_with(&peer.id())).ok_or(Reject::UnknownSender)?;
         let packet = sealed.verify(&*sender.verifying)?.open(&self.crypto, &*self.kem)?;
         let expected =
-            Expected { cluster: CLUSTER, sender: sender.id(), receiver: self.id(), purposes: &[Purpose::Sync] };
+            ExpectedPacket { cluster: CLUSTER, sender: sender.id(), receiver: self.id(), purposes: &[Purpose::Sync] };
         packet.check(&expected, NOW, WINDOW)?;
         Ok(packet)
     }

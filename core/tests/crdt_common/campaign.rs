@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use symbolon_core::crdt::{Cell, Cut, Delta, Dot, HybridClock, Loading, Part, ReplicaId, VersionVector};
+use symbolon_core::crdt::{Cell, Cut, CutPart, Delta, Dot, HybridClock, Loading, ReplicaId, VersionVector};
 use symbolon_core::time::Wall;
 
 use super::{Dice, Key, Store, Value, live, replica};
@@ -79,7 +79,7 @@ struct Transfer {
     from: usize,
     to: usize,
     cut: Cut<Key, Value>,
-    staged: Vec<Part<Key, Value>>,
+    staged: Vec<CutPart<Key, Value>>,
     truth: BTreeSet<Dot>,
 }
 
@@ -382,7 +382,7 @@ impl World {
 
     /// Merges the cells of one part at once, and leaves the version vector to the last one.
     #[cfg(feature = "mutants")]
-    fn apply_at_once(&mut self, transfer: &Transfer, part: &mut Part<Key, Value>) -> Result<(), Wrong> {
+    fn apply_at_once(&mut self, transfer: &Transfer, part: &mut CutPart<Key, Value>) -> Result<(), Wrong> {
         use symbolon_core::mutants::{Mutant, beside};
         let cut = &transfer.cut;
         let (vector, floor) = (cut.vector().clone(), cut.floor().clone());

@@ -6,9 +6,9 @@ use zeroize::Zeroizing;
 
 use super::params::Params;
 use super::progress::{self, Progress};
-use super::pushed::Sent;
+use super::pushed::RawParams;
 use super::redirect::{App, Redirect};
-use super::{Asked, Authorization};
+use super::{Authorization, AuthorizationRequest};
 use crate::ask::{Change, Context, Outcome, Question};
 use crate::login::{OpenSession, Session};
 use crate::mutants::{self, Mutant};
@@ -50,7 +50,7 @@ pub struct TakeBack {
     pub client: String,
 }
 
-impl Asked<'_> {
+impl AuthorizationRequest<'_> {
     /// Answers with a code, or with the consent page if the person has to be asked first.
     pub(super) fn with_consent(&self, session: &Session) -> Outcome<Authorization> {
         let (on, redirect, params) = (self.on, &self.redirect, &self.params);
@@ -133,7 +133,7 @@ impl Question for Allow {
         let Some(progress) = progress.filter(|progress| progress.was_shown_to(&session)) else {
             return none();
         };
-        let Ok(sent) = Sent::read(on, query, true) else { return none() };
+        let Ok(sent) = RawParams::read(on, query, true) else { return none() };
         let Ok(redirect) = Redirect::read(on, &sent.form) else { return none() };
         let Ok(params) = Params::read(on, &sent, &redirect) else { return none() };
         let Some(next) = progress.allowed().mark(on, query) else { return none() };

@@ -2,7 +2,7 @@
 
 use super::params::Params;
 use super::progress::{self, Progress};
-use super::pushed::Sent;
+use super::pushed::RawParams;
 use super::redirect::Redirect;
 use super::{Early, broken};
 use crate::ask::Context;
@@ -25,7 +25,7 @@ impl Freshness {
     pub fn read(on: &Context<'_>, query: &str) -> Result<Freshness, Early> {
         let (query, mark) = progress::split(query);
         let is_under_way = mark.is_some_and(|mark| Progress::open(on, query, mark).is_some());
-        let sent = Sent::read(on, query, is_under_way)?;
+        let sent = RawParams::read(on, query, is_under_way)?;
         if sent.form.get("client_id").is_none() {
             let prompt = if query.is_empty() { Vec::new() } else { vec!["login"] };
             return Ok(Freshness { prompt, max_age_s: None });

@@ -24,10 +24,10 @@ use zeroize::Zeroizing;
 
 use self::params::Params;
 use self::progress::Progress;
-use self::pushed::Sent;
+use self::pushed::RawParams;
 use self::redirect::Redirect;
 use super::grants::{Code, SignIn};
-use super::sealed::{self, Purpose};
+use super::sealed::{self, SealedKind};
 use super::{backchannel_logout, pairwise};
 use crate::ask::{Change, Context, Outcome, Question, Stop};
 use crate::login::{OpenSession, Session, SessionFault};
@@ -116,11 +116,11 @@ pub struct Turned {
 type Early = Stop<Box<Authorization>>;
 
 /// All that a decision reads of a request.
-struct Asked<'a> {
+struct AuthorizationRequest<'a> {
     on: &'a Context<'a>,
     /// The query without its progress.
     query: &'a str,
-    sent: &'a Sent,
+    sent: &'a RawParams,
     redirect: Redirect<'a>,
     params: Params<'a>,
     progress: Option<Progress>,
@@ -157,7 +157,7 @@ impl Authorize {
     /// Reads the request, and answers it.
     fn read(&self, on: &Context<'_>) -> Result<Outcome<Authorization>, Early> {
         let progress = self.progress.as_deref().and_then(|mark| Progress::open(on, &self.query, mark));
-        let sent = Sent::read(on, &self.query, progress.is_some())?;
+        let sent = RawParams::read(on, &self.query, progress.is_some())?;
         let redirect = Redirect::read(on, &sent.form)?;
         if let Some(why) = self.progress.as_deref().and_then(progress::refusal) {
             return Ok(Outcome::answer(redirect.refuse(on, ("access_denied", why))));
@@ -168,7 +168,7 @@ impl Authorize {
         };
         // The sealed progress is bound to the query in front of it, which must not change any more. It got its `ui_locales` before.
         let query = if progress.is_none() { sent.with_languages(&self.query) } else { self.query.as_str().into() };
-        let asked = Asked { on, query: &query, sent: &sent, redirect, params, progress };
+        let asked = AuthorizationRequest { on, query: &query, sent: &sent, redirect, params, progress };
         let Some(cookie) = self.cookie.clone() else { return Ok(asked.answer(None)) };
         Ok(match (OpenSession { cookie }).decide(on) {
             Outcome::Done { answer: Ok(session), .. } => asked.answer(Some(&session)),
@@ -185,7 +185,7 @@ impl Authorize {
     }
 }
 
-impl Asked<'_> {
+impl AuthorizationRequest<'_> {
     fn answer(&self, session: Option<&Session>) -> Outcome<Authorization> {
         let refuse = |error| Outcome::answer(self.redirect.refuse(self.on, error));
         let is_expected = |session: &Session| {
@@ -268,7 +268,7 @@ impl Asked<'_> {
             key: params.key.map(str::to_owned),
         };
         let signer = view.signer.as_ref().filter(|_| view.readiness.is_ready() && view.trusts(on.now));
-        match signer.and_then(|signer| sealed::seal(on, Purpose::Code, signer, &code)) {
+        match signer.and_then(|signer| sealed::seal(on, SealedKind::Code, signer, &code)) {
             Some(code) => {
                 let visit = backchannel_logout::remember_client(view, session, redirect.id, redirect.client);
                 let changes = self.used().into_iter().chain(visit).collect();

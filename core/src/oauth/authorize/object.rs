@@ -19,10 +19,15 @@ const OWN_CLAIMS: [&str; 6] = ["iss", "aud", "exp", "iat", "nbf", "jti"];
 const LEADING_ON: [&str; 2] = ["request", "request_uri"];
 
 /// The parameters that were signed, or what is wrong with the text.
-pub(super) type Opened = Result<Form, &'static str>;
+pub(super) type RequestObject = Result<Form, &'static str>;
 
 /// Verifies a request object. A request that is under way may continue after the object has expired. `None` if this node does not know the app.
-pub(super) fn open(on: &Context<'_>, form: &Form, text: &str, is_under_way: bool) -> Result<Option<Opened>, Work> {
+pub(super) fn open(
+    on: &Context<'_>,
+    form: &Form,
+    text: &str,
+    is_under_way: bool,
+) -> Result<Option<RequestObject>, Work> {
     let id = form.get("client_id").unwrap_or_default();
     let Some(client) = on.state.get::<Client>(id) else { return Ok(None) };
     let Some(jws) = Jws::read(text) else {
@@ -80,7 +85,7 @@ fn check(
     }
 }
 
-fn parameters(jws: &Jws<'_>, client: &str) -> Opened {
+fn parameters(jws: &Jws<'_>, client: &str) -> RequestObject {
     let own = jws.claims.iter().filter(|(name, _)| !OWN_CLAIMS.contains(&name.as_str()) && *name != "client_id");
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let pairs: Vec<(&str, String)> =

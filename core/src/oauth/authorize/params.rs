@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value};
 
-use super::pushed::{Sent, UNSIGNED};
+use super::pushed::{RawParams, UNSIGNED};
 use super::redirect::{Redirect, Refused};
 use crate::ask::Context;
 use crate::oauth::claims::{OFFLINE_ACCESS, may_have};
@@ -53,7 +53,7 @@ pub(super) struct Params<'a> {
 }
 
 impl<'a> Params<'a> {
-    pub fn read(on: &Context<'_>, sent: &'a Sent, redirect: &Redirect<'_>) -> Result<Params<'a>, Refused> {
+    pub fn read(on: &Context<'_>, sent: &'a RawParams, redirect: &Redirect<'_>) -> Result<Params<'a>, Refused> {
         let (form, client) = (&sent.form, redirect.client);
         check_kind(sent, client)?;
         let nonce = form.get("nonce");
@@ -116,7 +116,7 @@ fn wrong<T>(description: &'static str) -> Result<T, Refused> {
 }
 
 /// Checks the response type and the response mode, and whether this client has to push or sign its requests.
-fn check_kind(sent: &Sent, client: &Client) -> Result<(), Refused> {
+fn check_kind(sent: &RawParams, client: &Client) -> Result<(), Refused> {
     let form = &sent.form;
     if let Some(flaw) = sent.flaw {
         return Err(flaw);

@@ -6,7 +6,7 @@ use minicbor::{Decode, Encode};
 use super::{MAY_NOT_USE, hash};
 use crate::ask::{Context, Outcome, Question};
 use crate::login::Session;
-use crate::oauth::sealed::{self, Purpose};
+use crate::oauth::sealed::{self, SealedKind};
 use crate::time::Wall;
 
 /// A sealed progress expires after this time.
@@ -81,7 +81,7 @@ impl Progress {
 
     /// Opens a sealed progress. `None` if it is not genuine, belongs to another query, or has expired.
     pub fn open(on: &Context<'_>, query: &str, mark: &str) -> Option<Progress> {
-        let progress: Progress = sealed::open(on, Purpose::Progress, mark).ok()?;
+        let progress: Progress = sealed::open(on, SealedKind::Progress, mark).ok()?;
         let is_good = progress.query == hash(query) && !on.state.has_expired(progress.expires, on.now.wall);
         is_good.then_some(progress)
     }
@@ -89,7 +89,7 @@ impl Progress {
     /// The query with this progress sealed behind it; `None` while this node cannot sign.
     pub fn mark(&self, on: &Context<'_>, query: &str) -> Option<String> {
         let signer = on.state.signer.as_ref()?;
-        Some(format!("{query}{MARK}{}", sealed::seal(on, Purpose::Progress, signer, self)?))
+        Some(format!("{query}{MARK}{}", sealed::seal(on, SealedKind::Progress, signer, self)?))
     }
 
     /// This progress, after the consent page was shown to the person of this session.

@@ -11,8 +11,8 @@ use super::redirect::{Redirect, Refused};
 use super::{Authorization, Early, broken, object};
 use crate::ask::{Context, Decided, Decision, Stop, Work};
 use crate::oauth::client::authenticate;
-use crate::oauth::dpop::Shown;
-use crate::oauth::sealed::{self, Flaw, Purpose};
+use crate::oauth::dpop::ProofTarget;
+use crate::oauth::sealed::{self, SealedKind, UnsealFault};
 use crate::oauth::{Form, OAuthError, Presentation};
 use crate::state::EntryId;
 use crate::time::Wall;
@@ -45,7 +45,7 @@ struct Kept {
 }
 
 /// The parameters of an authorization request: from the query, from a request object, or from a pushed request.
-pub(super) struct Sent {
+pub(super) struct RawParams {
     pub form: Form,
     /// The id of the request, if it was pushed.
     pub pushed: Option<[u8; 16]>,
@@ -99,27 +99,29 @@ pub struct Pushed {
     pub expires_in: u64,
 }
 
-impl Sent {
+impl RawParams {
     /// Reads the parameters that a browser brings. Beside the `request_uri` of a pushed request only `client_id` counts. A request that is under way
     /// may continue after it has expired.
-    pub fn read(on: &Context<'_>, query: &str, is_under_way: bool) -> Result<Sent, Early> {
+    pub fn read(on: &Context<'_>, query: &str, is_under_way: bool) -> Result<RawParams, Early> {
         let damaged = || broken(None, "the address of this page is damaged", query);
         let form = Form::read(query.as_bytes()).map_err(|_| damaged())?;
         let doubled: Vec<&str> = form.doubled().collect();
         if let Some((name, problem)) = TWICE.into_iter().find(|(name, _)| doubled.contains(name)) {
             return match OF_THE_WAY.contains(&name) {
                 true => Err(broken(None, problem, query).into()),
-                false => Ok(Sent { form, pushed: None, is_signed: false, flaw: Some(("invalid_request", problem)) }),
+                false => {
+                    Ok(RawParams { form, pushed: None, is_signed: false, flaw: Some(("invalid_request", problem)) })
+                }
             };
         }
         let Some(sealed) = form.get("request_uri").and_then(|uri| uri.strip_prefix(PREFIX)) else {
-            return Sent::opened(on, form, is_under_way).map_err(Stop::Work);
+            return RawParams::opened(on, form, is_under_way).map_err(Stop::Work);
         };
         let over =
             || broken(None, "request_uri is used up, expired, or another client's: the app has to begin anew", "");
-        let kept: Kept = sealed::open(on, Purpose::Pushed, sealed).map_err(|flaw| match flaw {
-            Flaw::Void => over().into(),
-            Flaw::Missing(thing) => Stop::Missing(on.state.newer(thing), over()),
+        let kept: Kept = sealed::open(on, SealedKind::Pushed, sealed).map_err(|flaw| match flaw {
+            UnsealFault::Void => over().into(),
+            UnsealFault::Missing(thing) => Stop::Missing(on.state.newer(thing), over()),
         })?;
         let is_late = !is_under_way && on.state.has_expired(kept.expires, on.now.wall);
         let is_used = on.state.entries.contains(&EntryId::pushed(kept.id));
@@ -127,7 +129,7 @@ impl Sent {
             return Err(over().into());
         }
         let form = Form::parse(kept.query.as_bytes()).map_err(|_| damaged())?;
-        Ok(Sent { form, pushed: Some(kept.id), is_signed: false, flaw: None })
+        Ok(RawParams { form, pushed: Some(kept.id), is_signed: false, flaw: None })
     }
 
     /// The query of the browser, with `ui_locales` added if a pushed or signed request hides them: pages read the languages from the query alone.
@@ -143,25 +145,25 @@ impl Sent {
     }
 
     /// The parameters of the request object, if there is one, else those of the form.
-    fn opened(on: &Context<'_>, form: Form, is_under_way: bool) -> Result<Sent, Work> {
+    fn opened(on: &Context<'_>, form: Form, is_under_way: bool) -> Result<RawParams, Work> {
         let opened = match form.get("request") {
             Some(text) => object::open(on, &form, text, is_under_way)?,
             None => None,
         };
         Ok(match opened {
-            Some(Ok(form)) => Sent { form, pushed: None, is_signed: true, flaw: None },
+            Some(Ok(form)) => RawParams { form, pushed: None, is_signed: true, flaw: None },
             Some(Err(problem)) => {
                 let flaw = Some(("invalid_request_object", problem));
-                Sent { form, pushed: None, is_signed: false, flaw }
+                RawParams { form, pushed: None, is_signed: false, flaw }
             }
-            None => Sent { form, pushed: None, is_signed: false, flaw: None },
+            None => RawParams { form, pushed: None, is_signed: false, flaw: None },
         })
     }
 }
 
 /// Binds the code of a request to the DPoP key that was proved with it (RFC 9449, section 10.1). Returns the request, also as text. If it has a
 /// `dpop_jkt`, signed or not, that has to be the same key.
-fn bound(sent: Sent, key: Option<&str>) -> Result<(Sent, String), OAuthError> {
+fn bound(sent: RawParams, key: Option<&str>) -> Result<(RawParams, String), OAuthError> {
     let named = sent.form.get("dpop_jkt");
     if key.is_some() && named.is_some() && key != named {
         return Err(OAuthError::of("invalid_dpop_proof", "dpop_jkt is not the key of the proof"));
@@ -169,7 +171,7 @@ fn bound(sent: Sent, key: Option<&str>) -> Result<(Sent, String), OAuthError> {
     let more = key.filter(|_| named.is_none()).map(|key| ("dpop_jkt", key));
     let query = Form::write(sent.form.pairs().chain(more));
     let form = Form::parse(query.as_bytes())?;
-    Ok((Sent { form, ..sent }, query))
+    Ok((RawParams { form, ..sent }, query))
 }
 
 /// The error for the app, where a browser would get a page.
@@ -196,12 +198,12 @@ impl Decision for PushRequest {
         if presentation.form.get("request_uri").is_some() {
             return Err(OAuthError::invalid_request("a pushed request has no request_uri").into());
         }
-        let shown = Shown { method: "POST", path: "/par", token: None };
+        let shown = ProofTarget { method: "POST", path: "/par", token: None };
         let key =
             presentation.proof.as_ref().map(|proof| proof.key(on, &shown)).transpose().map_err(OAuthError::from)?;
         let own = presentation.form.pairs().filter(|(name, _)| !PROOFS.contains(name));
         let own = Form::write(own.chain([("client_id", &*caller.id)]));
-        let sent = Sent::opened(on, Form::parse(own.as_bytes())?, false).map_err(Stop::Work)?;
+        let sent = RawParams::opened(on, Form::parse(own.as_bytes())?, false).map_err(Stop::Work)?;
         if let Some((error, description)) = sent.flaw {
             return Err(OAuthError::of(error, description).into());
         }
@@ -213,14 +215,14 @@ impl Decision for PushRequest {
             return Err(OAuthError::invalid_request("redirect_uri is missing").into());
         }
         let id = *on.crypto.bytes::<16>();
-        let sent = Sent { pushed: Some(id), ..sent };
+        let sent = RawParams { pushed: Some(id), ..sent };
         let redirect = Redirect::read(on, &sent.form).map_err(|early| early.map(|answer| refused(&answer)))?;
         Params::read(on, &sent, &redirect).map_err(|(error, description)| OAuthError::of(error, description))?;
         let expires = Wall(on.now.wall.0.saturating_add(TTL_MS));
         let kept = Kept { id, client: caller.id.into_owned(), query, expires };
         let signer = on.state.signer.as_ref().filter(|_| on.state.readiness.is_ready() && on.state.trusts(on.now));
         let signer = signer.ok_or_else(|| OAuthError::temporarily_unavailable("this node is not ready"))?;
-        let sealed = sealed::seal(on, Purpose::Pushed, signer, &kept);
+        let sealed = sealed::seal(on, SealedKind::Pushed, signer, &kept);
         let sealed = sealed.ok_or_else(|| OAuthError::invalid_request("the request is too long"))?;
         Ok((Pushed { request_uri: format!("{PREFIX}{sealed}"), expires_in: EXPIRES_IN_S }, Vec::new()))
     }

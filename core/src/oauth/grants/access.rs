@@ -8,10 +8,10 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 
 use super::super::person::Person;
-use super::super::sealed::{Purpose, Unsealed};
+use super::super::sealed::{SealedKind, Unsealed};
 use super::super::token::Issued;
-use super::super::{Actor, Audience, Claims, Form, OAuthError, details};
-use super::Request;
+use super::super::{AccessTokenClaims, ActClaim, Audience, Form, OAuthError, details};
+use super::GrantRequest;
 use crate::ask::Stop;
 use crate::state::{Client, GrantId, Known, MAX_ACCESS_TTL_S, Subject, View};
 
@@ -80,7 +80,7 @@ pub(super) struct Extent<'a> {
     /// The lifetime in seconds.
     pub expires_in: u64,
     /// Who acts for its subject.
-    pub act: Option<Actor>,
+    pub act: Option<ActClaim>,
     /// The client whose token was exchanged first.
     pub origin: Option<&'a str>,
     /// The authorization details (RFC 9396).
@@ -90,11 +90,11 @@ pub(super) struct Extent<'a> {
 /// An access token for the calling client, to be signed: with the audience that the grant and the request allow, and the lifetime from the
 /// client's profile.
 pub(super) fn issue(
-    request: &Request<'_>,
+    request: &GrantRequest<'_>,
     owner: &Owner<'_>,
     scope: Option<String>,
 ) -> Result<Issued, Stop<OAuthError>> {
-    let Request { on, caller, form, .. } = request;
+    let GrantRequest { on, caller, form, .. } = request;
     let allowed = match owner {
         Owner::Person { resources, .. } if !resources.is_empty() => resources,
         Owner::Person { .. } | Owner::Service { .. } | Owner::Client => allowed(on.state, caller.client),
@@ -110,11 +110,11 @@ pub(super) fn issue(
 
 /// An access token for the calling client, to be signed, within these limits.
 pub(super) fn issue_within(
-    request: &Request<'_>,
+    request: &GrantRequest<'_>,
     owner: &Owner<'_>,
     extent: Extent<'_>,
 ) -> Result<Issued, Stop<OAuthError>> {
-    let Request { on, caller, signer, bound, .. } = request;
+    let GrantRequest { on, caller, signer, bound, .. } = request;
     let Extent { scope, aud, expires_in, act, origin, details } = extent;
     let (view, now) = (on.state, on.now.wall);
     let (sub, known, grant, person) = match owner {
@@ -124,13 +124,13 @@ pub(super) fn issue_within(
         }
         Owner::Service { sub, known } => (*sub, (*known).clone(), None, None),
         Owner::Person { person, sub, grant, known, .. } => {
-            let person = Unsealed::hidden(on, Purpose::Person, *person);
+            let person = Unsealed::hidden(on, SealedKind::Person, *person);
             let person =
                 person.ok_or_else(|| OAuthError::temporarily_unavailable("this node has no wrapping key"))?;
             (*sub, (*known).clone(), Some(URL_SAFE_NO_PAD.encode(grant.0)), Some(person))
         }
     };
-    let claims = Claims {
+    let claims = AccessTokenClaims {
         iss: view.config.issuer.clone(),
         sub: sub.to_owned(),
         aud: aud.into(),

@@ -7,10 +7,10 @@ use subtle::ConstantTimeEq;
 
 use super::super::OAuthError;
 use super::super::listed::listed;
-use super::super::sealed::{Flaw, Purpose};
+use super::super::sealed::{SealedKind, UnsealFault};
 use super::super::token::Issued;
 use super::sign_in::SignIn;
-use super::{Grant, Request, access, refresh_token};
+use super::{Grant, GrantRequest, access, refresh_token};
 use crate::ask::{Change, Decided, Stop, Work};
 use crate::mutants::{self, Mutant};
 use crate::state::{EntryValue, GrantId, Subject};
@@ -52,12 +52,12 @@ pub(in crate::oauth) struct Code {
     pub key: Option<String>,
 }
 
-fn issue(request: &Request<'_>) -> Decided<Issued, OAuthError> {
-    let Request { on, caller, form, .. } = request;
+fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
+    let GrantRequest { on, caller, form, .. } = request;
     let presented = form.get("code").ok_or_else(|| OAuthError::invalid_request("code is missing"))?;
-    let code: Code = request.opened.open(on, Purpose::Code, presented).map_err(|flaw| match flaw {
-        Flaw::Void => void("the code is not one of ours, or it is no good any more"),
-        Flaw::Missing(thing) => Stop::Missing(on.state.newer(thing), invalid("no node can read the code")),
+    let code: Code = request.opened.open(on, SealedKind::Code, presented).map_err(|flaw| match flaw {
+        UnsealFault::Void => void("the code is not one of ours, or it is no good any more"),
+        UnsealFault::Missing(thing) => Stop::Missing(on.state.newer(thing), invalid("no node can read the code")),
     })?;
     // A client that cannot prove that the code is its own does not use it up, and does not end its grant.
     if code.client != caller.id {
@@ -118,7 +118,7 @@ fn proves(verifier: Option<&str>, challenge: Option<&[u8; 32]>) -> bool {
 
 /// Records how a code was redeemed, for as long as the code or its tokens live. `value` is the random id of the redemption, or says that the grant
 /// is over.
-fn redemption(request: &Request<'_>, code: &Code, value: EntryValue) -> Change {
+fn redemption(request: &GrantRequest<'_>, code: &Code, value: EntryValue) -> Change {
     let on = request.on;
     let client = request.caller.client;
     let expiry = match client.grants.contains("refresh_token") {

@@ -3,7 +3,7 @@
 use super::super::OAuthError;
 use super::super::token::Issued;
 use super::access::{self, Owner};
-use super::{Grant, Request};
+use super::{Grant, GrantRequest};
 use crate::ask::Decided;
 use crate::state::{Client, Scope, View};
 
@@ -20,7 +20,7 @@ pub(super) const GRANT: Grant = Grant {
 /// Scopes in one request.
 const MAX_REQUESTED_SCOPES: usize = 64;
 
-fn issue(request: &Request<'_>) -> Decided<Issued, OAuthError> {
+fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let scope = granted(request.on.state, request.caller.client, request.form.get("scope"))?;
     Ok((access::issue(request, &Owner::Client, scope)?, Vec::new()))
 }

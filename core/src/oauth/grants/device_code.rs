@@ -5,10 +5,10 @@ use minicbor::{Decode, Encode};
 
 use super::super::OAuthError;
 use super::super::listed::listed;
-use super::super::sealed::{Flaw, Purpose};
+use super::super::sealed::{SealedKind, UnsealFault};
 use super::super::token::Issued;
 use super::sign_in::SignIn;
-use super::{Grant, Request, refresh_token};
+use super::{Grant, GrantRequest, refresh_token};
 use crate::ask::{Change, Decided, Stop};
 use crate::codec;
 use crate::state::{DeviceRequest, EntryId, EntryKind, EntryValue, GrantId, REDEMPTION_BYTES, Subject};
@@ -77,12 +77,14 @@ pub(in crate::oauth) struct Allowed {
     pub redemption: [u8; REDEMPTION_BYTES],
 }
 
-fn issue(request: &Request<'_>) -> Decided<Issued, OAuthError> {
-    let Request { on, caller, form, .. } = request;
+fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
+    let GrantRequest { on, caller, form, .. } = request;
     let presented = form.get("device_code").ok_or_else(|| OAuthError::invalid_request("device_code is missing"))?;
-    let code: DeviceCode = request.opened.open(on, Purpose::Device, presented).map_err(|flaw| match flaw {
-        Flaw::Void => invalid("the device code is not one of ours, or it is no good any more").into(),
-        Flaw::Missing(thing) => Stop::Missing(on.state.newer(thing), invalid("no node can read the device code")),
+    let code: DeviceCode = request.opened.open(on, SealedKind::Device, presented).map_err(|flaw| match flaw {
+        UnsealFault::Void => invalid("the device code is not one of ours, or it is no good any more").into(),
+        UnsealFault::Missing(thing) => {
+            Stop::Missing(on.state.newer(thing), invalid("no node can read the device code"))
+        }
     })?;
     if code.client != caller.id {
         return Err(invalid("the device code was issued to another client").into());
@@ -114,7 +116,7 @@ fn issue(request: &Request<'_>) -> Decided<Issued, OAuthError> {
 }
 
 /// The request and the person's approval. While this node has no answer, the device is told to wait: the answer may be on its way here.
-fn answer(request: &Request<'_>, code: &DeviceCode) -> Result<(Asked, Allowed), OAuthError> {
+fn answer(request: &GrantRequest<'_>, code: &DeviceCode) -> Result<(Asked, Allowed), OAuthError> {
     let denied = || OAuthError::access_denied("the person did not allow it");
     let entry = EntryId::new(EntryKind::USER_CODE, code.user_code);
     let (asked, allowed) = match request.on.state.device_request(&entry) {

@@ -5,7 +5,7 @@ use super::super::OAuthError;
 use super::super::outside;
 use super::super::token::Issued;
 use super::access::{self, Owner};
-use super::{Grant, Request, client_credentials};
+use super::{Grant, GrantRequest, client_credentials};
 use crate::ask::{Decided, Stop};
 use crate::state::Thing;
 
@@ -19,8 +19,8 @@ pub(super) const GRANT: Grant = Grant {
     issue,
 };
 
-fn issue(request: &Request<'_>) -> Decided<Issued, OAuthError> {
-    let Request { on, caller, form, .. } = request;
+fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
+    let GrantRequest { on, caller, form, .. } = request;
     let shown = form.get("assertion").ok_or_else(|| OAuthError::invalid_request("assertion is missing"))?;
     // The trusted issuer may have been added or changed on another node a moment ago.
     let refused = |why| Stop::Missing(on.state.newer(Thing::Client(caller.id.to_string())), invalid(why));

@@ -17,7 +17,7 @@ pub(super) use sign_in::{CLASSES, RequestedClaims, SignIn};
 use std::sync::OnceLock;
 
 use super::client::Caller;
-use super::sealed::Opened;
+use super::sealed::UnsealCache;
 use super::token::Issued;
 use super::{Confirmation, Form, OAuthError};
 use crate::ask::{Context, Decided};
@@ -47,16 +47,16 @@ pub struct Grant {
     /// Whether a new client may use it if its profile names no grants. All others have to be named.
     pub by_default: bool,
     /// Decides a request of a client that was authenticated, and whose profile names this grant.
-    pub(super) issue: fn(&Request<'_>) -> Decided<Issued, OAuthError>,
+    pub(super) issue: fn(&GrantRequest<'_>) -> Decided<Issued, OAuthError>,
 }
 
 /// A request at the token endpoint.
-pub(super) struct Request<'a> {
+pub(super) struct GrantRequest<'a> {
     pub on: &'a Context<'a>,
     pub caller: &'a Caller<'a>,
     pub form: &'a Form,
     /// The code or the token in the form.
-    pub opened: &'a Opened,
+    pub opened: &'a UnsealCache,
     pub signer: &'a Signer,
     /// The key or the certificate that the client proved to have.
     pub bound: Option<&'a Confirmation>,
@@ -66,7 +66,7 @@ pub(super) struct Request<'a> {
     pub person: &'a OnceLock<String>,
 }
 
-impl Request<'_> {
+impl GrantRequest<'_> {
     /// The thumbprint of the DPoP key that the client proved to have.
     fn key(&self) -> Option<&str> {
         self.bound?.jkt.as_deref()

@@ -10,11 +10,11 @@ use minicbor::{Decode, Encode};
 
 use super::super::authorize::granted;
 use super::super::client::Caller;
-use super::super::sealed::{Flaw, Opened, Purpose, Unsealed};
+use super::super::sealed::{SealedKind, UnsealCache, UnsealFault, Unsealed};
 use super::super::token::Issued;
 use super::super::{Confirmation, OAuthError};
 use super::sign_in::SignIn;
-use super::{Grant, Request};
+use super::{Grant, GrantRequest};
 use crate::ask::{Change, Context, Decided, Stop};
 use crate::mutants::{self, Mutant};
 use crate::state::{GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, Rotation, Subject, TAG_BYTES, Thing};
@@ -67,12 +67,12 @@ struct Refresh {
 
 /// The refresh token that comes with the first tokens of a grant, if the client may have one.
 pub(super) fn first(
-    request: &Request<'_>,
+    request: &GrantRequest<'_>,
     grant: GrantId,
     sign_in: &SignIn,
     redemption: [u8; REDEMPTION_BYTES],
 ) -> Option<Unsealed> {
-    let Request { on, caller, bound, .. } = request;
+    let GrantRequest { on, caller, bound, .. } = request;
     if !caller.client.grants.contains(GRANT.name) {
         return None;
     }
@@ -90,7 +90,7 @@ pub(super) fn first(
         key: jkt,
         certificate,
     };
-    Unsealed::signed(on, Purpose::Refresh, request.signer, &refresh)
+    Unsealed::signed(on, SealedKind::Refresh, request.signer, &refresh)
 }
 
 /// When the last access token expires that a refresh can give for this sign-in.
@@ -98,14 +98,16 @@ pub(in crate::oauth) fn last_token_ends(sign_in: &SignIn) -> Wall {
     Wall(sign_in.ends.0.saturating_add(u64::from(MAX_ACCESS_TTL_S) * 1000))
 }
 
-fn issue(request: &Request<'_>) -> Decided<Issued, OAuthError> {
-    let Request { on, caller, form, .. } = request;
+fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
+    let GrantRequest { on, caller, form, .. } = request;
     let invalid = OAuthError::invalid_grant;
     let presented =
         form.get("refresh_token").ok_or_else(|| OAuthError::invalid_request("refresh_token is missing"))?;
     let refresh = open(on, presented, request.opened).map_err(|flaw| match flaw {
-        Flaw::Void => invalid("the refresh token is not one of ours, or it is no good any more").into(),
-        Flaw::Missing(thing) => Stop::Missing(on.state.newer(thing), invalid("no node can read the refresh token")),
+        UnsealFault::Void => invalid("the refresh token is not one of ours, or it is no good any more").into(),
+        UnsealFault::Missing(thing) => {
+            Stop::Missing(on.state.newer(thing), invalid("no node can read the refresh token"))
+        }
     })?;
     if refresh.client != caller.id {
         return Err(invalid("the refresh token was issued to another client").into());
@@ -135,12 +137,12 @@ fn issue(request: &Request<'_>) -> Decided<Issued, OAuthError> {
 }
 
 /// Opens a refresh token. If the key that signed it is gone, the redemption of its code proves that it is genuine: all nodes remember that.
-fn open(on: &Context<'_>, presented: &str, opened: &Opened) -> Result<Refresh, Flaw> {
+fn open(on: &Context<'_>, presented: &str, opened: &UnsealCache) -> Result<Refresh, UnsealFault> {
     let is_remembered = |refresh: &Refresh| {
         let known = on.state.entries.get(&GrantId(refresh.grant).entry());
         known.is_some_and(|known| known.bytes() == refresh.redemption)
     };
-    opened.open_vouched(on, Purpose::Refresh, presented, is_remembered)
+    opened.open_vouched(on, SealedKind::Refresh, presented, is_remembered)
 }
 
 /// Uses a token that is good once. It may come again a little later, since its answer may have been lost.
@@ -178,15 +180,15 @@ fn came_first(on: &Context<'_>, last: Wall) -> bool {
 }
 
 /// The next refresh token, if there is a new one: always if tokens are rotated, else when half of the idle time has passed.
-fn successor(request: &Request<'_>, refresh: &Refresh) -> Option<Unsealed> {
-    let Request { on, signer, .. } = request;
+fn successor(request: &GrantRequest<'_>, refresh: &Refresh) -> Option<Unsealed> {
+    let GrantRequest { on, signer, .. } = request;
     let is_young = on.now.wall < refresh.issued.after(IDLE / 2);
     if refresh.index == 0 && is_young {
         return None;
     }
     let index = if refresh.index == 0 { 0 } else { refresh.index.saturating_add(1) };
     let next = Refresh { index, tag: *on.crypto.bytes(), issued: on.now.wall, ..refresh.clone() };
-    Unsealed::signed(on, Purpose::Refresh, signer, &next)
+    Unsealed::signed(on, SealedKind::Refresh, signer, &next)
 }
 
 /// The changes that end the grant of a refresh token, with all its tokens; none if no node of this cluster made it. The inner error is a key that is
@@ -196,10 +198,10 @@ pub(in crate::oauth) fn revoke(
     caller: &Caller<'_>,
     token: &str,
 ) -> Result<Result<Vec<Change>, Thing>, OAuthError> {
-    let Refresh { grant, client, sign_in, .. } = match open(on, token, &Opened::default()) {
+    let Refresh { grant, client, sign_in, .. } = match open(on, token, &UnsealCache::default()) {
         Ok(refresh) => refresh,
-        Err(Flaw::Void) => return Ok(Ok(Vec::new())),
-        Err(Flaw::Missing(thing)) => return Ok(Err(thing)),
+        Err(UnsealFault::Void) => return Ok(Ok(Vec::new())),
+        Err(UnsealFault::Missing(thing)) => return Ok(Err(thing)),
     };
     if client != caller.id {
         return Err(OAuthError::invalid_grant("the token was issued to another client"));

@@ -10,7 +10,7 @@ use super::super::person::Person;
 use super::super::rp_logout::session_at;
 use super::super::token::Issued;
 use super::super::{OAuthError, UnsignedJwt, chosen, pairwise, signer_for};
-use super::Request;
+use super::GrantRequest;
 use super::access::{self, Owner};
 use crate::ask::{Context, Stop};
 use crate::login::Session;
@@ -116,7 +116,7 @@ impl SignIn {
     }
 
     /// Checks that nothing has ended this sign-in, such as a logout, a revocation or a disabled user, and that the person may still use the app.
-    pub fn judge(&self, request: &Request<'_>) -> Result<(), Stop<OAuthError>> {
+    pub fn judge(&self, request: &GrantRequest<'_>) -> Result<(), Stop<OAuthError>> {
         let (view, now) = (request.on.state, request.on.now.wall);
         let gone = || OAuthError::invalid_grant("the person is signed out");
         let Some(user) = view.user(&self.user) else {
@@ -143,7 +143,7 @@ impl SignIn {
     /// An access token with these scopes, and an ID token if `openid` is among them.
     pub fn tokens(
         &self,
-        request: &Request<'_>,
+        request: &GrantRequest<'_>,
         grant: GrantId,
         scope: &str,
         nonce: Option<&str>,
@@ -174,7 +174,7 @@ impl SignIn {
     }
 
     /// The claims about the person in an ID token, and whether none had to be left out.
-    fn told_in_id_token(&self, request: &Request<'_>, scope: &str) -> (Map<String, Value>, bool) {
+    fn told_in_id_token(&self, request: &GrantRequest<'_>, scope: &str) -> (Map<String, Value>, bool) {
         let (client, named) = (request.caller.client, &self.told.id_token);
         let scopes: Vec<&str> = scope.split(' ').filter(|_| fills_id_tokens(client)).collect();
         let mut told =
@@ -189,12 +189,12 @@ impl SignIn {
 
     fn id_token(
         &self,
-        request: &Request<'_>,
+        request: &GrantRequest<'_>,
         (sub, nonce): (&str, Option<&str>),
         expires_in: u64,
         told: Map<String, Value>,
     ) -> Result<UnsignedJwt, OAuthError> {
-        let Request { on, caller, .. } = request;
+        let GrantRequest { on, caller, .. } = request;
         let signer = signer_for(on.state, chosen(caller.client, &caller.client.id_token_signed_response_alg))?;
         let now = on.now.wall.seconds();
         let client = caller.client;

@@ -6,10 +6,10 @@ use super::super::claims::STANDARD_SCOPES;
 use super::super::introspect::concerns;
 use super::super::person::{Gone, Person, person};
 use super::super::token::Issued;
-use super::super::verify::{Flaw, Proof, Verified, verify};
-use super::super::{Actor, Claims, OAuthError, jwt};
+use super::super::verify::{Flaw, Proof, VerifiedToken, verify};
+use super::super::{AccessTokenClaims, ActClaim, OAuthError, jwt};
 use super::access::{self, AudienceOf, Extent, Owner};
-use super::{Grant, Request};
+use super::{Grant, GrantRequest};
 use crate::ask::{Decided, Stop};
 use crate::state::{ExchangeRule, GrantId, Known, Scope, Subject, Thing};
 
@@ -29,14 +29,14 @@ const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
 const MAX_ACTORS: usize = 8;
 
 /// A valid token in the request: the subject token or the actor token.
-struct Shown {
-    claims: Claims,
+struct PresentedToken {
+    claims: AccessTokenClaims,
     /// The person whose token it is.
     person: Option<Person>,
 }
 
-fn issue(request: &Request<'_>) -> Decided<Issued, OAuthError> {
-    let Request { on, caller, form, .. } = request;
+fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
+    let GrantRequest { on, caller, form, .. } = request;
     if form.get("requested_token_type").is_some_and(|wanted| wanted != ACCESS_TOKEN) {
         return Err(wrong("requested_token_type", "is no access token, and there is nothing else here").into());
     }
@@ -60,7 +60,7 @@ fn issue(request: &Request<'_>) -> Decided<Issued, OAuthError> {
     if let Some(person) = &subject.person {
         check_person(request, person, &extent.aud)?;
     }
-    let (known, Shown { claims, person }) = (known(request, &subject), &subject);
+    let (known, PresentedToken { claims, person }) = (known(request, &subject), &subject);
     // Claims that the first app asked for by name are not for other services.
     let person = person.clone().map(|person| Person { told: Vec::new(), ..person });
     let owner = match (&person, claims.grant.as_deref().and_then(jwt::exact)) {
@@ -75,7 +75,11 @@ fn issue(request: &Request<'_>) -> Decided<Issued, OAuthError> {
 }
 
 /// Checks that the person may use the calling app and the services in the audience. An exchange leads around no restriction.
-fn check_person(request: &Request<'_>, person: &Person, audience: &AudienceOf<'_>) -> Result<(), Stop<OAuthError>> {
+fn check_person(
+    request: &GrantRequest<'_>,
+    person: &Person,
+    audience: &AudienceOf<'_>,
+) -> Result<(), Stop<OAuthError>> {
     let (view, own) = (request.on.state, &*request.caller.id);
     let shut = Some(own).filter(|own| view.may_use(&person.name, own).is_err());
     let shut = shut.or_else(|| view.out_of_reach((&person.name, person.sub), audience.names()));
@@ -84,25 +88,25 @@ fn check_person(request: &Request<'_>, person: &Person, audience: &AudienceOf<'_
 }
 
 /// The new token lives no longer than the subject token and the actor token.
-fn lifetime_s(request: &Request<'_>, subject: &Shown, actor: Option<&Shown>) -> u64 {
-    let Request { on, caller, .. } = request;
+fn lifetime_s(request: &GrantRequest<'_>, subject: &PresentedToken, actor: Option<&PresentedToken>) -> u64 {
+    let GrantRequest { on, caller, .. } = request;
     let ends = actor.map_or(u64::MAX, |actor| actor.claims.exp).min(subject.claims.exp);
     access::ttl_s(on.state, caller.client).min(ends.saturating_sub(on.now.wall.seconds()))
 }
 
 /// The client whose token was exchanged first.
-fn first_client(claims: &Claims) -> &str {
+fn first_client(claims: &AccessTokenClaims) -> &str {
     claims.origin.as_deref().unwrap_or(&claims.client_id)
 }
 
 /// The verified token in the parameter `name`. The caller has to be its client or in its audience: else any client could exchange a token that
 /// leaked.
 fn shown(
-    request: &Request<'_>,
+    request: &GrantRequest<'_>,
     name: &'static str,
     type_name: &'static str,
-) -> Result<Option<Shown>, Stop<OAuthError>> {
-    let Request { on, caller, form, .. } = request;
+) -> Result<Option<PresentedToken>, Stop<OAuthError>> {
+    let GrantRequest { on, caller, form, .. } = request;
     let (token, token_type) = match (form.get(name), form.get(type_name)) {
         (None, None) => return Ok(None),
         (Some(token), Some(token_type)) => (token, token_type),
@@ -114,7 +118,7 @@ fn shown(
     }
     let void = || wrong(name, "is expired, revoked, or none of ours");
     let claims = match verify(on.state, token, on.now.wall, &Proof::default()) {
-        Ok(Verified { claims, .. }) => claims,
+        Ok(VerifiedToken { claims, .. }) => claims,
         Err(Flaw::UnknownKey(kid)) => return Err(Stop::Missing(on.state.newer(Thing::TokenKey(kid)), void())),
         Err(_) => return Err(void().into()),
     };
@@ -125,7 +129,7 @@ fn shown(
         return Err(wrong(name, "is neither this client's nor meant for it").into());
     }
     match person(on, &claims) {
-        Ok(person) => Ok(Some(Shown { claims, person })),
+        Ok(person) => Ok(Some(PresentedToken { claims, person })),
         Err(Gone::Missing(wanted)) => Err(Stop::Missing(wanted, void())),
         Err(Gone::Void) => Err(void().into()),
     }
@@ -133,7 +137,11 @@ fn shown(
 
 /// The requested scopes, all of which the rule has to name, or by default those of the subject token that the rule names. A standard scope such as
 /// `email` has to be in the subject token, too, so that no service learns more about the person.
-fn scope(request: &Request<'_>, rule: &ExchangeRule, shown: &Claims) -> Result<Option<String>, OAuthError> {
+fn scope(
+    request: &GrantRequest<'_>,
+    rule: &ExchangeRule,
+    shown: &AccessTokenClaims,
+) -> Result<Option<String>, OAuthError> {
     let view = request.on.state;
     let had: Vec<&str> = shown.scope.as_deref().unwrap_or_default().split(' ').collect();
     let may = |name: &&str| {
@@ -154,19 +162,19 @@ fn scope(request: &Request<'_>, rule: &ExchangeRule, shown: &Claims) -> Result<O
 }
 
 /// The claim `act` (section 4.1): the actor of this request, and within it the actors of the subject token.
-fn acting(actor: Option<Shown>, subject: &Claims) -> Result<Option<Actor>, OAuthError> {
+fn acting(actor: Option<PresentedToken>, subject: &AccessTokenClaims) -> Result<Option<ActClaim>, OAuthError> {
     let before = subject.act.clone();
     let Some(actor) = actor else { return Ok(before) };
     if std::iter::successors(before.as_ref(), |actor| actor.act.as_deref()).count() >= MAX_ACTORS {
         return Err(wrong("subject_token", "has passed through too many hands"));
     }
-    Ok(Some(Actor { sub: actor.claims.sub, act: before.map(Box::new) }))
+    Ok(Some(ActClaim { sub: actor.claims.sub, act: before.map(Box::new) }))
 }
 
 /// The cutoffs that the new token knows. Those of everybody, of the user and of the first client come from the subject token; those of the calling
 /// client, and of its access to the user, from this node.
-fn known(request: &Request<'_>, subject: &Shown) -> Known {
-    let Shown { claims, person } = subject;
+fn known(request: &GrantRequest<'_>, subject: &PresentedToken) -> Known {
+    let PresentedToken { claims, person } = subject;
     let had = claims.cut.as_deref().and_then(Known::parse).unwrap_or_default();
     let [everybody, client, user, access] = [0, 1, 2, 3].map(|place| had.0.get(place).cloned().unwrap_or_default());
     let origin = if claims.origin.is_some() { had.of_origin().0 } else { vec![client, access] };

@@ -5,13 +5,13 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
-use super::id_token::{self, Expected};
+use super::id_token::{self, ExpectedClaims};
 use super::{JOURNEY_MS, Journey, LEEWAY_S, Metadata, asked, hash, provider, redirect_uri};
 use crate::ask::{Call, Context, Outcome, Question, Stop};
 use crate::config::Upstream;
 use crate::login::{UpstreamFault, Vouched};
 use crate::oauth::Form;
-use crate::oauth::sealed::{self, Flaw, Purpose};
+use crate::oauth::sealed::{self, SealedKind, UnsealFault};
 use crate::time::Wall;
 
 /// A sign-in counts as this old if the provider neither supports `prompt=login` nor says when the person signed in.
@@ -69,9 +69,9 @@ impl ComeBack {
         // If the sealed sign-in is too long for `state`, the cookie carries it, and `state` only says which one it is.
         let (cookie, carried) = cookie.split_once('.').unwrap_or((cookie, ""));
         let sealed = if carried.is_empty() { state } else { carried };
-        let journey: Journey = sealed::open(on, Purpose::Journey, sealed).map_err(|flaw| match flaw {
-            Flaw::Void => stale.into(),
-            Flaw::Missing(thing) => Stop::Missing(on.state.newer(thing), stale),
+        let journey: Journey = sealed::open(on, SealedKind::Journey, sealed).map_err(|flaw| match flaw {
+            UnsealFault::Void => stale.into(),
+            UnsealFault::Missing(thing) => Stop::Missing(on.state.newer(thing), stale),
         })?;
         let ends = Wall(journey.begun.0.saturating_add(JOURNEY_MS));
         let is_this = carried.is_empty() || journey.nonce() == state;
@@ -93,7 +93,7 @@ impl ComeBack {
         let tokens = object(asked(on, redemption(on, upstream, &metadata, (code, &journey.verifier())))?)?;
         let token = |name: &str| tokens.get(name).and_then(Value::as_str);
         let id_token = token("id_token").ok_or(UpstreamFault::Untrue("there is no ID token"))?;
-        let expected = Expected { upstream, keys: &metadata.jwks_uri, nonce: &journey.nonce() };
+        let expected = ExpectedClaims { upstream, keys: &metadata.jwks_uri, nonce: &journey.nonce() };
         let claims = id_token::claims(on, id_token, &expected)?;
         let subject = claims.get("sub").and_then(Value::as_str).unwrap_or_default().to_owned();
         let authenticated = authenticated(on, journey, &metadata, &claims)?;

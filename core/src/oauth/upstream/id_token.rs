@@ -14,7 +14,7 @@ const MAX_AGE_S: u64 = 600;
 const MAX_SUBJECT_CHARS: usize = 255;
 
 /// What an ID token is checked against.
-pub(super) struct Expected<'a> {
+pub(super) struct ExpectedClaims<'a> {
     pub upstream: &'a Upstream,
     /// Where the provider publishes its keys.
     pub keys: &'a str,
@@ -25,7 +25,7 @@ pub(super) struct Expected<'a> {
 pub(super) fn claims(
     on: &Context<'_>,
     token: &str,
-    expected: &Expected<'_>,
+    expected: &ExpectedClaims<'_>,
 ) -> Result<Map<String, Value>, Stop<UpstreamFault>> {
     let unsigned = UpstreamFault::Untrue("its ID token is not signed in a way that is safe");
     let token = Jws::read(token).ok_or(unsigned)?;
@@ -48,7 +48,7 @@ fn check_signature(on: &Context<'_>, token: &Jws<'_>, keys: &str) -> Result<(), 
 }
 
 /// What is wrong with the claims.
-fn flaw(token: &Jws<'_>, expected: &Expected<'_>, now_s: u64) -> Option<&'static str> {
+fn flaw(token: &Jws<'_>, expected: &ExpectedClaims<'_>, now_s: u64) -> Option<&'static str> {
     let us = expected.upstream.client_id.as_str();
     let (is_for_us, is_for_others) = match token.claims.get("aud") {
         Some(Value::String(one)) => (one == us, false),

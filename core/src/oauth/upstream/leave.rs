@@ -9,7 +9,7 @@ use crate::ask::{Context, Decided, Decision, Stop};
 use crate::config::Upstream;
 use crate::login::{Session, UpstreamFault};
 use crate::oauth::authorize::{Freshness, challenge};
-use crate::oauth::sealed::{self, Purpose};
+use crate::oauth::sealed::{self, SealedKind};
 
 /// Characters of an address that every provider takes. Entra ID refuses those of some 2,000 (AADSTS90015).
 const MAX_ADDRESS_CHARS: usize = 1500;
@@ -71,7 +71,7 @@ impl LeaveFor {
         };
         let signer = on.state.signer.as_ref().filter(|_| on.state.readiness.is_ready());
         let signer = signer.ok_or(UpstreamFault::NotReady)?;
-        let sealed = sealed::seal(on, Purpose::Journey, signer, &journey).ok_or(UpstreamFault::Damaged)?;
+        let sealed = sealed::seal(on, SealedKind::Journey, signer, &journey).ok_or(UpstreamFault::Damaged)?;
         let address = |state: &str| address(on, (upstream, &metadata), (&journey, state), &fresh);
         let usual = address(&sealed);
         // Nodes of older builds read the sign-in from `state` alone, so it stays there if the URL is short enough for all providers.

@@ -8,7 +8,7 @@ use crate::admission;
 use crate::config::{FRAME_WINDOW, MAX_FRAME_BYTES};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{Crypto, KemPublicKey, PublicPoint, VerifyingKey};
-use crate::envelope::{Envelope, Expected, Packet, Purpose, ReplayWindow};
+use crate::envelope::{Envelope, ExpectedPacket, Packet, Purpose, ReplayWindow};
 use crate::fault::Reject;
 use crate::replica::IdentityKeys;
 use crate::replica::identity::Verifiers;
@@ -27,7 +27,7 @@ pub struct Frames {
 }
 
 /// A frame that passed all checks.
-pub struct Opened {
+pub struct OpenedFrame {
     /// The peer that signed it.
     pub from: NodeId,
     /// Its content.
@@ -93,7 +93,7 @@ impl Frames {
         freshness: Freshness,
         view: &View,
         now: Wall,
-    ) -> Result<Opened, Rejected> {
+    ) -> Result<OpenedFrame, Rejected> {
         let nobody = |reason| Rejected { from: None, reason, proven: None };
         if bytes.len() > MAX_FRAME_BYTES {
             return Err(nobody(Reject::Oversized));
@@ -123,7 +123,7 @@ impl Frames {
             }
             self.replay.check_and_insert(packet.sender, packet.sent, nonce, now).map_err(unproven)?;
         }
-        Ok(Opened { from, packet })
+        Ok(OpenedFrame { from, packet })
     }
 
     /// Opens a frame of a node that is no longer a member. Nodes for which `hushed` returns true are ignored.
@@ -144,8 +144,8 @@ impl Frames {
         Some((record, packet))
     }
 
-    fn expected<'a>(&self, from: NodeId, purposes: &'a [Purpose]) -> Expected<'a> {
-        Expected { cluster: self.cluster, sender: from.0, receiver: self.keys.node().0, purposes }
+    fn expected<'a>(&self, from: NodeId, purposes: &'a [Purpose]) -> ExpectedPacket<'a> {
+        ExpectedPacket { cluster: self.cluster, sender: from.0, receiver: self.keys.node().0, purposes }
     }
 
     /// Encrypts a message to whoever has this KEM key, and signs it. Returns the frame and its nonce, which the reply will

@@ -11,10 +11,12 @@ mod upkeep;
 mod wrapping;
 
 pub use clock::{Clock, Doubts, is_confirmed};
-pub use frames::{Frames, Freshness, Opened, Outbound, Rejected};
-pub use journal::{Basis, Closed, Entry, Held, Journal, MAX_ENTRY_AHEAD, Needed, Next, Rewrite, Waiting, last_use};
+pub use frames::{Frames, Freshness, OpenedFrame, Outbound, Rejected};
+pub use journal::{
+    Basis, Closed, Held, Journal, MAX_ENTRY_AHEAD, Needed, Next, PendingWrite, Rewrite, WaitingCaller, last_use,
+};
 pub use members::Members;
-pub use questions::{Found, Pull, Questions};
+pub use questions::{Pull, PullResult, Questions};
 pub use signing::{Signing, Stepped};
 pub use upkeep::Upkeep;
 pub use wrapping::{Fetch, Wrapping, sealing};

@@ -7,7 +7,7 @@ use crate::ask::{AnyAnswer, WriteConcern};
 use crate::config::MAX_WAITING;
 use crate::crdt::{Cursor, NodeId, VersionVector};
 use crate::gossip::{Comparison, ExchangeId, Gossip, Peer};
-use crate::replica::ask::Asked;
+use crate::replica::ask::OpenQuestion;
 use crate::replica::last_word::Parting;
 use crate::replica::{CallId, Fact, WriteId};
 use crate::state::View;
@@ -34,7 +34,7 @@ pub enum Next {
     /// The caller hears this.
     Answer(AnyAnswer),
     /// The question is decided again.
-    Decide(Box<Asked>),
+    Decide(Box<OpenQuestion>),
 }
 
 /// The reasons to contact peers, or to run maintenance, after a write.
@@ -51,7 +51,7 @@ pub struct News {
 }
 
 /// A write that is under way, and what waits for it.
-pub struct Entry {
+pub struct PendingWrite {
     pub id: WriteId,
     pub view: Arc<View>,
     pub news: News,
@@ -62,7 +62,7 @@ pub struct Entry {
 #[derive(Default)]
 pub struct Ledger {
     last: WriteId,
-    under_way: VecDeque<Entry>,
+    under_way: VecDeque<PendingWrite>,
     waiting: usize,
 }
 
@@ -71,7 +71,7 @@ impl Ledger {
     pub fn enter(&mut self, view: Arc<View>, news: News, held: Vec<Held>) -> WriteId {
         self.last = WriteId(self.last.0 + 1);
         self.waiting += held.len();
-        self.under_way.push_back(Entry { id: self.last, view, news, held });
+        self.under_way.push_back(PendingWrite { id: self.last, view, news, held });
         self.last
     }
 
@@ -92,7 +92,7 @@ impl Ledger {
     ///
     /// # Panics
     /// If this write was never asked for.
-    pub fn written(&mut self, id: WriteId) -> Vec<Entry> {
+    pub fn written(&mut self, id: WriteId) -> Vec<PendingWrite> {
         assert!(id <= self.last, "a write is reported that was never asked for");
         let mut done = Vec::new();
         while let Some(entry) = self.under_way.pop_front_if(|entry| entry.id <= id) {
@@ -135,7 +135,7 @@ impl Basis {
 }
 
 /// A caller that waits until peers hold their change.
-pub struct Waiting {
+pub struct WaitingCaller {
     pub call: CallId,
     pub answer: Next,
     /// How many peers shall hold the change.

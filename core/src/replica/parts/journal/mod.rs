@@ -9,7 +9,7 @@ mod shown;
 
 pub use changes::MAX_ENTRY_AHEAD;
 pub use former::{former_of, is_over_in, is_standing, last_use};
-pub use ledger::{Basis, Entry, Held, Needed, Next, Waiting};
+pub use ledger::{Basis, Held, Needed, Next, PendingWrite, WaitingCaller};
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -47,12 +47,12 @@ pub struct Journal {
     ledger: Ledger,
     /// The reason for the disk failure, after which nothing is written any more.
     failed: Option<Arc<str>>,
-    pending: Pending,
+    pending: PendingChanges,
 }
 
 /// The changes of the current event.
 #[derive(Default)]
-struct Pending {
+struct PendingChanges {
     cells: BTreeSet<CellId>,
     vector: BTreeSet<ReplicaId>,
     rows: Vec<Row>,
@@ -124,7 +124,7 @@ impl Journal {
             marks,
             ledger: Ledger::default(),
             failed: None,
-            pending: Pending::default(),
+            pending: PendingChanges::default(),
         }
     }
 
@@ -200,7 +200,7 @@ impl Journal {
 
     /// Combines all changes of this event into one write, for which everything that depends on them waits.
     pub fn close(&mut self, clock: Hlc) -> Closed {
-        let Pending { cells, vector, rows, meta, keys, wrapping, records, roster: _, rewrite: _, news, held } =
+        let PendingChanges { cells, vector, rows, meta, keys, wrapping, records, roster: _, rewrite: _, news, held } =
             std::mem::take(&mut self.pending);
         if cells.is_empty() && vector.is_empty() && rows.is_empty() && !meta {
             return Closed::Free(self.ledger.follow(held));
@@ -223,7 +223,7 @@ impl Journal {
     }
 
     /// Removes and returns the writes up to this one, because they are durable.
-    pub fn written(&mut self, id: WriteId) -> Vec<Entry> {
+    pub fn written(&mut self, id: WriteId) -> Vec<PendingWrite> {
         self.ledger.written(id)
     }
 

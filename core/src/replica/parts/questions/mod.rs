@@ -4,18 +4,18 @@
 mod pulls;
 mod quota;
 
-pub use pulls::{Found, Pull};
+pub use pulls::{Pull, PullResult};
 
 use std::collections::BTreeMap;
 
 use pulls::Pulls;
 use quota::Quotas;
 
-use super::journal::Waiting;
+use super::journal::WaitingCaller;
 use crate::config::MAX_WAITING;
-use crate::gossip::{Gossip, Why};
+use crate::gossip::{Gossip, WakeReason};
 use crate::replica::CallId;
-use crate::replica::ask::Asked;
+use crate::replica::ask::OpenQuestion;
 use crate::state::EntryId;
 use crate::time::Tick;
 
@@ -26,12 +26,12 @@ const MAX_WORKING: usize = 1024;
 #[derive(Default)]
 pub struct Questions {
     /// Questions whose slow work is under way.
-    working: BTreeMap<CallId, Asked>,
+    working: BTreeMap<CallId, OpenQuestion>,
     /// Questions that wait for peers.
     pulls: Pulls,
     quotas: Quotas,
     /// Answers that wait until peers hold a change.
-    waiting: Vec<Waiting>,
+    waiting: Vec<WaitingCaller>,
 }
 
 impl Questions {
@@ -41,12 +41,12 @@ impl Questions {
     }
 
     /// The slow work of a question begins.
-    pub fn begin_work(&mut self, call: CallId, asked: Asked) {
+    pub fn begin_work(&mut self, call: CallId, asked: OpenQuestion) {
         self.working.insert(call, asked);
     }
 
     /// The question whose slow work is over.
-    pub fn end_work(&mut self, call: CallId) -> Option<Asked> {
+    pub fn end_work(&mut self, call: CallId) -> Option<OpenQuestion> {
         self.working.remove(&call)
     }
 
@@ -56,7 +56,7 @@ impl Questions {
     }
 
     /// An answer waits until peers hold its changes.
-    pub fn wait(&mut self, waiting: Waiting) {
+    pub fn wait(&mut self, waiting: WaitingCaller) {
         self.waiting.push(waiting);
     }
 
@@ -71,22 +71,22 @@ impl Questions {
     }
 
     /// Removes and returns the answers that need not wait any longer: enough peers hold their changes, or their time is over.
-    pub fn take_satisfied(&mut self, gossip: &Gossip, now: Tick) -> Vec<Waiting> {
+    pub fn take_satisfied(&mut self, gossip: &Gossip, now: Tick) -> Vec<WaitingCaller> {
         let is_done =
-            |waiting: &Waiting| waiting.until <= now || waiting.needed.holders(gossip).len() >= waiting.wanted;
+            |waiting: &WaitingCaller| waiting.until <= now || waiting.needed.holders(gossip).len() >= waiting.wanted;
         let (done, open) = std::mem::take(&mut self.waiting).into_iter().partition(is_done);
         self.waiting = open;
         done
     }
 
     /// Removes and returns all answers that wait for peers.
-    pub fn take_waiting(&mut self) -> Vec<Waiting> {
+    pub fn take_waiting(&mut self) -> Vec<WaitingCaller> {
         std::mem::take(&mut self.waiting)
     }
 
     /// The times at which waiting questions must go on, each with the reason.
-    pub fn deadlines(&self) -> impl Iterator<Item = (Tick, Why)> {
-        let concerns = self.waiting.iter().map(|waiting| (waiting.until, Why::ConcernTimeout));
-        concerns.chain(self.pulls.deadline().map(|at| (at, Why::PullTimeout)))
+    pub fn deadlines(&self) -> impl Iterator<Item = (Tick, WakeReason)> {
+        let concerns = self.waiting.iter().map(|waiting| (waiting.until, WakeReason::ConcernTimeout));
+        concerns.chain(self.pulls.deadline().map(|at| (at, WakeReason::PullTimeout)))
     }
 }

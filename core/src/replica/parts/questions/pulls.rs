@@ -8,7 +8,7 @@ use crate::ask::Actor;
 use crate::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_TIMEOUT};
 use crate::crdt::NodeId;
 use crate::replica::CallId;
-use crate::replica::ask::Asked;
+use crate::replica::ask::OpenQuestion;
 use crate::state::{CellId, Thing, View, Wanted, WrappingKeyId};
 use crate::time::Tick;
 
@@ -17,7 +17,7 @@ pub struct Pull {
     /// Its caller.
     pub call: CallId,
     /// The question.
-    pub asked: Asked,
+    pub asked: OpenQuestion,
     /// What it misses.
     pub wanted: Wanted,
     began: Tick,
@@ -34,7 +34,7 @@ pub struct Pull {
 
 /// What came of asking peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Found {
+pub enum PullResult {
     /// Something newer is here now.
     Newer,
     /// No peer knows more.
@@ -57,22 +57,22 @@ pub(super) struct Pulls {
 
 impl Pull {
     /// A question that waits for these peers from now on.
-    pub fn new(call: CallId, asked: Asked, wanted: Wanted, awaited: BTreeSet<NodeId>, now: Tick) -> Pull {
+    pub fn new(call: CallId, asked: OpenQuestion, wanted: Wanted, awaited: BTreeSet<NodeId>, now: Tick) -> Pull {
         let until = now.after(PULL_TIMEOUT);
         Pull { call, asked, wanted, began: now, until, awaited, heard: 0, lost: 0, lost_news: false }
     }
 
     /// The result of the lookup on this view, or `None` if peers may still answer.
-    pub fn found(&self, view: &View, now: Tick) -> Option<Found> {
+    pub fn found(&self, view: &View, now: Tick) -> Option<PullResult> {
         if view.has(&self.wanted) {
-            return Some(Found::Newer);
+            return Some(PullResult::Newer);
         }
         if !self.awaited.is_empty() && self.until > now {
             return None;
         }
         let lacks_one = self.lost_news || self.wanted.of_all && self.lost > 0;
         let is_complete = self.awaited.is_empty() && self.heard > 0 && !lacks_one;
-        Some(if is_complete { Found::Nowhere } else { Found::Unheard })
+        Some(if is_complete { PullResult::Nowhere } else { PullResult::Unheard })
     }
 }
 
