@@ -45,7 +45,7 @@ impl People {
         self.sessions.push((number, sid));
         let (now, ends) = (self.world.now, self.world.now.after(Duration::from_secs(3600)));
         let known = self.world.view.cutoffs(&Consent::subjects(&name(number), client));
-        let line = AppLine { client, sid, is_device: false, stays_connected }.write((now, ends), &known);
+        let line = AppLine { client, sid, is_device: false, stays_connected }.write(now, ends, &known);
         self.world.view.entries.insert(listed_until(ends), list_of(sub(number)), line);
     }
 

@@ -191,7 +191,7 @@ fn line((name, since, lasts, is_app): (u8, u64, u64, bool)) -> EntryValue {
     match is_app {
         true => {
             let app = AppLine { client: "grafana", sid, is_device: name.is_multiple_of(3), stays_connected: false };
-            app.write((since, expires), &known)
+            app.write(since, expires, &known)
         }
         false => ListedSession { sid, since, expires, browser: name, address: None }.write(&known),
     }

@@ -138,7 +138,7 @@ impl Decision for Register {
         changes.extend(pairwise::salt(on, &client).map_err(refused)?);
         changes.extend(shared(on, &id, &client, &secret).map_err(refused)?);
         let secret = Some(secret).filter(|_| client.auth_method.has_secret());
-        Ok((record(on, (&id, &client), secret.as_deref().map(String::as_str), &token), changes))
+        Ok((record(on, &id, &client, secret.as_deref().map(String::as_str), &token), changes))
     }
 }
 
@@ -146,7 +146,8 @@ impl ManageRegistration {
     fn replace(
         &self,
         on: &Context<'_>,
-        (known, secrets): (&Client, &ClientSecret),
+        known: &Client,
+        secrets: &ClientSecret,
         document: &Value,
     ) -> Decided<Value, OAuthError> {
         if document.get("client_id").and_then(Value::as_str) != Some(self.id.as_str()) {
@@ -168,7 +169,7 @@ impl ManageRegistration {
             changes.push(Change::put(self.id.as_str(), &secrets).map_err(refused)?);
         }
         let secret = fresh.as_ref().map(|(secret, _)| secret.as_str());
-        Ok((record(on, (&self.id, &client), secret, &self.token), changes))
+        Ok((record(on, &self.id, &client, secret, &self.token), changes))
     }
 }
 
@@ -192,7 +193,7 @@ impl Decision for ManageRegistration {
             return Err(unknown());
         }
         match &self.wish {
-            Manage::Read => Ok((record(on, (&self.id, client), None, &self.token), Vec::new())),
+            Manage::Read => Ok((record(on, &self.id, client, None, &self.token), Vec::new())),
             Manage::Delete => {
                 let changes = vec![
                     Change::remove::<Client>(&self.id),
@@ -202,7 +203,7 @@ impl Decision for ManageRegistration {
                 ];
                 Ok((Value::Null, changes))
             }
-            Manage::Replace(document) => self.replace(on, (client, secrets), document),
+            Manage::Replace(document) => self.replace(on, client, secrets, document),
         }
     }
 }
@@ -276,7 +277,7 @@ fn check_sector(on: &Context<'_>, client: &Client) -> Result<(), Stop<OAuthError
 }
 
 /// The answer with the whole registration (RFC 7591, section 3.2.1; RFC 7592, section 3).
-fn record(on: &Context<'_>, (id, client): (&str, &Client), secret: Option<&str>, token: &str) -> Value {
+fn record(on: &Context<'_>, id: &str, client: &Client, secret: Option<&str>, token: &str) -> Value {
     let mut record = serde_json::to_value(client).expect("profiles are texts, numbers and lists");
     let base = on.state.config.issuer.trim_end_matches('/');
     let more = json!({

@@ -286,7 +286,7 @@ impl Decision for NewAuthenticator {
         let set_up = set_up.filter(|set_up| set_up.sub == *sub && !on.state.has_expired(set_up.expires, on.now.wall));
         let secret = set_up.ok_or(LoginFault::TooLate)?.secret;
         let code: String = self.code.chars().filter(char::is_ascii_digit).collect();
-        let used = use_code(on, (user, *sub), &secret, &code).ok_or(LoginFault::WrongCode)?;
+        let used = use_code(on, user, *sub, &secret, &code).ok_or(LoginFault::WrongCode)?;
         let app = Authenticator { sub: *sub, secret, added: on.now.wall };
         let put = Change::put(user.as_str(), &app)?;
         let mut changes = self.session.and_end_all(on, vec![put, used]);

@@ -221,7 +221,8 @@ impl Letter {
     /// A link for this user, which may go to their address alone. `None` while there is no wrapping key.
     fn write(
         on: &Context<'_>,
-        (user, sub): (&str, Sub),
+        user: &str,
+        sub: Sub,
         purpose: Purpose,
         maker: Maker,
         mailed_to: Option<&str>,
@@ -364,7 +365,7 @@ impl MakeLink {
             Actor::Anonymous(_) | Actor::Client(_) => None,
         };
         match maker {
-            Some(maker) => Ok((Letter::write(on, (name, user.sub), self.purpose, maker, mailed_to), Vec::new())),
+            Some(maker) => Ok((Letter::write(on, name, user.sub, self.purpose, maker, mailed_to), Vec::new())),
             None => refused(format!("only administrators make one for {name}")),
         }
     }
@@ -416,7 +417,7 @@ impl Question for ForgotPassword {
             let name = view.find_user(&self.typed)?;
             let user = view.user(&name).filter(|user| !user.is_disabled && may_help_themselves(view, &name))?;
             let email = user.profile.verified_address()?.to_owned();
-            let link = Letter::write(on, (&name, user.sub), Purpose::Reset, Maker::Forgotten, None)?;
+            let link = Letter::write(on, &name, user.sub, Purpose::Reset, Maker::Forgotten, None)?;
             Some(Forgotten { user: name.to_string(), email, link })
         };
         Outcome::answer(forgotten())
@@ -450,7 +451,7 @@ impl Decision for UseLink {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Session, LinkFault> {
         let set = |session: &Session| set_password(on, session, &self.password, Some(true));
-        let ((session, ()), changes) = by_link(on, &ANY, (&self.link, &self.user), self.session.as_ref(), set)?;
+        let ((session, ()), changes) = by_link(on, &ANY, &self.link, &self.user, self.session.as_ref(), set)?;
         Ok((session, changes))
     }
 }
@@ -464,8 +465,8 @@ impl Decision for NewPasskeyByLink {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Value, LinkFault> {
         let ask = |session: &Session| NewPasskey { session: session.clone() }.judge(on);
-        let by = (self.link.as_str(), self.user.as_str());
-        let ((_, options), changes) = by_link(on, &[Purpose::Invitation], by, self.session.as_ref(), ask)?;
+        let ((_, options), changes) =
+            by_link(on, &[Purpose::Invitation], &self.link, &self.user, self.session.as_ref(), ask)?;
         Ok((options, changes))
     }
 }
@@ -486,8 +487,8 @@ impl Decision for AddPasskeyByLink {
             let (name, answer) = (self.name.clone(), self.answer.clone());
             AddPasskey { session: session.clone(), name, answer }.judge(on)
         };
-        let by = (self.link.as_str(), self.user.as_str());
-        let ((session, ()), changes) = by_link(on, &[Purpose::Invitation], by, self.session.as_ref(), add)?;
+        let ((session, ()), changes) =
+            by_link(on, &[Purpose::Invitation], &self.link, &self.user, self.session.as_ref(), add)?;
         Ok((session, changes))
     }
 }
@@ -496,7 +497,8 @@ impl Decision for AddPasskeyByLink {
 fn by_link<T>(
     on: &Context<'_>,
     purposes: &[Purpose],
-    (link, user): (&str, &str),
+    link: &str,
+    user: &str,
     shown: Option<&Session>,
     ask: impl FnOnce(&Session) -> Decided<T, AccountFault>,
 ) -> Decided<(Session, T), LinkFault> {

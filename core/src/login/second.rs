@@ -184,7 +184,7 @@ impl Halfway {
     fn spend(&self, on: &Context<'_>, typed: &str) -> Option<Change> {
         let typed = characters(typed);
         if is_app_code(&typed) {
-            return use_code(on, (&self.user, self.sub), &on.state.authenticator(&self.user)?.secret, &typed);
+            return use_code(on, &self.user, self.sub, &on.state.authenticator(&self.user)?.secret, &typed);
         }
         let mut left = on.state.recovery_codes(&self.user)?;
         let is_good = left.remove(&RecoveryCodes::hash(self.sub, &typed.to_ascii_lowercase()));
@@ -195,7 +195,7 @@ impl Halfway {
 }
 
 /// The change that marks this code of an authenticator app as used; `None` if it is not valid now, or was used before.
-pub(super) fn use_code(on: &Context<'_>, (user, sub): (&str, Sub), secret: &[u8], code: &str) -> Option<Change> {
+pub(super) fn use_code(on: &Context<'_>, user: &str, sub: Sub, secret: &[u8], code: &str) -> Option<Change> {
     let step = totp::step_of(secret, code, on.now.wall)?;
     let entry = used(&[b"code", &sub.0, user.as_bytes(), &step.to_be_bytes()]);
     let expiry = totp::is_over(step, on.state.config.gossip.max_clock_drift);

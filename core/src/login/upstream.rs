@@ -218,7 +218,7 @@ impl Decision for TieUpstream {
                 Err(Stop::Missing(on.state.newer(Thing::Identity(id)), UpstreamFault::Taken))
             }
             None if on.state.upstream_identities(user).len() >= MAX_ACCOUNTS => Err(UpstreamFault::TooMany.into()),
-            None => match self.who.belongs_to(on, upstream, &id, (user, *sub)) {
+            None => match self.who.belongs_to(on, upstream, &id, user, *sub) {
                 Ok(tied) => Ok(((), tied)),
                 Err(_) => Err(UpstreamFault::Stale.into()),
             },
@@ -257,7 +257,7 @@ impl Vouched {
         let (user, sub) = (self.login_name(state, upstream), Sub::of_upstream(&state.config.cluster, id, before));
         let profile = Profile { sub: Some(sub), ..self.profile(upstream) };
         let mut changes = vec![Change::put(user.as_str(), &profile)?, Change::put(user.as_str(), &sub)?];
-        changes.extend(self.belongs_to(on, upstream, id, (&user, sub))?);
+        changes.extend(self.belongs_to(on, upstream, id, &user, sub)?);
         if is_directory(state, upstream) {
             changes.push(Change::put(user.as_str(), &Credential::in_directory(&self.subject, sub, on.now.wall))?);
         }
@@ -270,7 +270,8 @@ impl Vouched {
         on: &Context<'_>,
         upstream: &Upstream,
         id: &str,
-        (user, sub): (&str, Sub),
+        user: &str,
+        sub: Sub,
     ) -> Result<Vec<Change>, Invalid> {
         let name = self.text("email").or_else(|| self.text("preferred_username"));
         let identity = UpstreamIdentity {

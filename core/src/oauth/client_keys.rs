@@ -11,37 +11,42 @@ use crate::ask::{Context, Stop, Work};
 /// Whether a JWS was signed with one of these keys.
 pub(super) fn is_signed_by(
     on: &Context<'_>,
-    keys: (&Option<String>, &Option<String>),
+    jwks: Option<&str>,
+    jwks_uri: Option<&str>,
     jws: &Jws<'_>,
 ) -> Result<bool, Stop<OAuthError>> {
-    fits(on, keys, |keys| jws.is_signed_by_one_of(on, keys))
+    fits(on, jwks, jwks_uri, |keys| jws.is_signed_by_one_of(on, keys))
 }
 
 /// Whether one of these keys satisfies `is_wanted`.
 pub(super) fn has_key(
     on: &Context<'_>,
-    keys: (&Option<String>, &Option<String>),
+    jwks: Option<&str>,
+    jwks_uri: Option<&str>,
     is_wanted: impl Fn(&Value) -> bool,
 ) -> Result<bool, Stop<OAuthError>> {
-    fits(on, keys, |keys| keys.get("keys").and_then(Value::as_array).is_some_and(|keys| keys.iter().any(&is_wanted)))
+    fits(on, jwks, jwks_uri, |keys| {
+        keys.get("keys").and_then(Value::as_array).is_some_and(|keys| keys.iter().any(&is_wanted))
+    })
 }
 
 /// Whether a key set satisfies `fits`. A set at a URL is fetched, and fetched once more if it does not fit, since it may have changed.
 fn fits(
     on: &Context<'_>,
-    (held, address): (&Option<String>, &Option<String>),
+    jwks: Option<&str>,
+    jwks_uri: Option<&str>,
     fits: impl Fn(&Value) -> bool,
 ) -> Result<bool, Stop<OAuthError>> {
     let fits = |keys: &str| serde_json::from_str::<Value>(keys).is_ok_and(|keys| fits(&keys));
-    let Some(address) = address else {
-        return Ok(held.as_deref().is_some_and(fits));
+    let Some(address) = jwks_uri else {
+        return Ok(jwks.is_some_and(fits));
     };
     match on.known.fetched(address) {
         Some((Some(keys), _)) if fits(keys) => Ok(true),
         Some((_, true)) => Ok(false),
         known => {
             let max_age = if known.is_some() { Duration::from_secs(10) } else { Duration::from_secs(600) };
-            Err(Stop::Work(Work::Fetch { address: address.clone(), max_age }))
+            Err(Stop::Work(Work::Fetch { address: address.to_owned(), max_age }))
         }
     }
 }

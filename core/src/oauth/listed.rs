@@ -10,6 +10,6 @@ pub(super) fn listed(on: &Context<'_>, client: &str, sign_in: &SignIn, is_device
     let stays_connected = sign_in.scope.split(' ').any(|name| name == OFFLINE_ACCESS);
     let line = AppLine { client, sid: sign_in.sid, is_device, stays_connected };
     let known = Known::parse(&sign_in.known).unwrap_or_default();
-    let value = line.write((on.now.wall, sign_in.ends), &known);
+    let value = line.write(on.now.wall, sign_in.ends, &known);
     Change::Enter { entry: list_of(sign_in.sub), value, expiry: listed_until(sign_in.ends), owner: None }
 }

@@ -91,7 +91,7 @@ impl Decision for IssueForLogin {
         let client = client(on, id)?;
         let sign_in = SignIn::new(on, &self.session, id, granted(on, client, None));
         let grant = *on.crypto.bytes();
-        let next = Renewal::new(on, (grant, id), sign_in, self.wish.clone());
+        let next = Renewal::new(on, grant, id, sign_in, self.wish.clone());
         Ok((issue(on, client, next)?, Vec::new()))
     }
 }
@@ -121,7 +121,7 @@ impl Decision for RenewLogin {
         let client = client(on, id)?;
         let changes = vec![renewal.use_up(), listed(on, id, &renewal.sign_in, false)];
         let Renewal { grant, sign_in, wish, turn, .. } = renewal;
-        let next = Renewal { turn: turn + 1, ..Renewal::new(on, (grant, id), sign_in, wish) };
+        let next = Renewal { turn: turn + 1, ..Renewal::new(on, grant, id, sign_in, wish) };
         Ok((issue(on, client, next)?, changes))
     }
 }
@@ -137,7 +137,7 @@ pub(super) fn revoke(on: &Context<'_>, caller: &Caller<'_>, renewal: &str) -> Re
 
 impl Renewal {
     /// The first renewal of a log-in.
-    fn new(on: &Context<'_>, (grant, client): ([u8; 16], &str), sign_in: SignIn, wish: ClaimWish) -> Renewal {
+    fn new(on: &Context<'_>, grant: [u8; 16], client: &str, sign_in: SignIn, wish: ClaimWish) -> Renewal {
         let tag = *on.crypto.bytes();
         Renewal { grant, client: client.to_owned(), sign_in, wish, turn: 0, tag, expires: Wall(0) }
     }

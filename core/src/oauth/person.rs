@@ -57,7 +57,7 @@ pub(super) fn person(on: &Context<'_>, claims: &AccessTokenClaims) -> Result<Opt
     if is_over {
         return Err(Gone::Void);
     }
-    match barring(view, (name, user.sub), claims) {
+    match barring(view, name, user.sub, claims) {
         Some(app) => Err(Gone::Missing(view.newer_use(name, app))),
         None => Ok(Some(person)),
     }
@@ -65,12 +65,12 @@ pub(super) fn person(on: &Context<'_>, claims: &AccessTokenClaims) -> Result<Opt
 
 /// The app because of which the person may not use this token: its client, the client whose token was the first in a chain of exchanges, or a
 /// service in the audience of an exchanged token.
-fn barring<'a>(view: &'a View, (name, sub): (&str, Sub), claims: &'a AccessTokenClaims) -> Option<&'a str> {
+fn barring<'a>(view: &'a View, name: &str, sub: Sub, claims: &'a AccessTokenClaims) -> Option<&'a str> {
     let audience = match &claims.aud {
         Audience::One(one) => std::slice::from_ref(one),
         Audience::Many(all) => all,
     };
     let (own, first) = (&*claims.client_id, claims.origin.as_deref());
     let shut = [Some(own), first].into_iter().flatten().find(|app| view.may_use(name, app).is_err());
-    shut.or_else(|| first.and_then(|_| view.out_of_reach((name, sub), audience)))
+    shut.or_else(|| first.and_then(|_| view.out_of_reach(name, sub, audience)))
 }

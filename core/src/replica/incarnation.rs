@@ -65,7 +65,7 @@ impl Replica {
     ) -> Replica {
         let known = records.get(&keys.node()).map_or(Incarnation(0), |own| own.incarnation);
         let incarnation = fresh_incarnation(meta.incarnation.max(known), now.wall, &crypto);
-        let gossip = acquainted(seed, &config, (&pinned, &records), now);
+        let gossip = acquainted(seed, &config, &pinned, &records, now);
         let identity = Identity { node: keys.node(), name: config.name.as_str().into(), incarnation };
         let is_caught_up = gossip.peers.is_empty();
         let empty = empty_view(config.clone(), identity, now);
@@ -76,7 +76,7 @@ impl Replica {
         let mut replica = Replica {
             journal: Journal::new(head, marks, crypto.clone(), keys.clone(), cluster),
             clock: Clock::new(now, stamped, meta.clock),
-            frames: Frames::new((envelope, crypto.clone()), keys.clone(), cluster, now.wall),
+            frames: Frames::new(envelope, crypto.clone(), keys.clone(), cluster, now.wall),
             gossip,
             signing: Signing::default(),
             wrapping: Wrapping::default(),
@@ -316,7 +316,8 @@ impl Replica {
 fn acquainted(
     seed: [u8; 32],
     config: &Config,
-    (pinned, records): (&OrdMap<NodeId, Arc<PinnedPeer>>, &OrdMap<NodeId, Arc<NodeRecord>>),
+    pinned: &OrdMap<NodeId, Arc<PinnedPeer>>,
+    records: &OrdMap<NodeId, Arc<NodeRecord>>,
     now: Now,
 ) -> Gossip {
     let mut gossip = Gossip::new(seed, &config.gossip, now.tick);

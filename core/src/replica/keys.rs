@@ -148,7 +148,8 @@ impl Replica {
         if let Some(token_keys) = token_keys::changed(self.journal.head(), &self.crypto) {
             self.journal.set_token_keys(token_keys);
         }
-        self.journal.set_signers(self.signing.signers(self.journal.head()));
+        let (signer, further) = self.signing.signers(self.journal.head());
+        self.journal.set_signers(signer, further);
     }
 
     /// What the parts may read of each other.

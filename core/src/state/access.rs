@@ -231,7 +231,7 @@ impl View {
     }
 
     /// Of the apps that this audience names, one that the user may not use.
-    pub fn out_of_reach(&self, (user, sub): (&str, Sub), audience: &[impl AsRef<str>]) -> Option<&str> {
+    pub fn out_of_reach(&self, user: &str, sub: Sub, audience: &[impl AsRef<str>]) -> Option<&str> {
         let restricted = self.ids(AppRule::COLLECTION, "").map(|id| &**id);
         let mut restricted = restricted.chain(self.denials_of(sub));
         let is_meant = |id: &str| {

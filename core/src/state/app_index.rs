@@ -47,7 +47,7 @@ impl AppIndex {
             apps: BTreeMap::new(),
             signed_in: BTreeSet::new(),
         };
-        view.ids(Sub::COLLECTION, "").for_each(|user| index.note_person((view, now), user));
+        view.ids(Sub::COLLECTION, "").for_each(|user| index.note_person(view, now, user));
         index
     }
 
@@ -66,7 +66,7 @@ impl AppIndex {
         for changed in view.cells.uncovered(&self.seen) {
             match changed.collection {
                 Client::COLLECTION => drop(self.clients.insert(short(&changed.id), changed.id)),
-                Sub::COLLECTION => self.note_person((view, now), &changed.id),
+                Sub::COLLECTION => self.note_person(view, now, &changed.id),
                 Consent::COLLECTION => self.note_consent(view, &changed.id),
                 _ => {}
             }
@@ -75,7 +75,7 @@ impl AppIndex {
         while self.heard < heard {
             let (arrived, next) = view.entries.arrivals_since(self.heard);
             let lists = arrived.iter().filter(|(_, entry, _)| entry.kind == EntryKind::LISTED);
-            lists.for_each(|(_, entry, list)| self.note_list((view, now), Sub(entry.id), list));
+            lists.for_each(|(_, entry, list)| self.note_list(view, now, Sub(entry.id), list));
             self.heard = next;
         }
     }
@@ -163,7 +163,7 @@ impl AppIndex {
         known.max().filter(|latest| *latest > Wall(0))
     }
 
-    fn note_person(&mut self, (view, now): (&View, Wall), user: &Arc<str>) {
+    fn note_person(&mut self, view: &View, now: Wall, user: &Arc<str>) {
         for sub in subs_of(view, user) {
             if !self.places.contains_key(&sub) {
                 self.places.insert(sub, u32::try_from(self.people.len()).expect("a person takes more than a byte"));
@@ -171,7 +171,7 @@ impl AppIndex {
             }
             // The list may have come before the person, and so may what they allowed.
             if let Some(list) = view.entries.get(&list_of(sub)) {
-                self.note_list((view, now), sub, list);
+                self.note_list(view, now, sub, list);
             }
         }
         let prefix = Consent::prefix(user);
@@ -180,7 +180,7 @@ impl AppIndex {
     }
 
     /// Reads no profile: all of them would stay in memory.
-    fn note_list(&mut self, (view, now): (&View, Wall), sub: Sub, list: &EntryValue) {
+    fn note_list(&mut self, view: &View, now: Wall, sub: Sub, list: &EntryValue) {
         let Some(place) = self.places.get(&sub) else { return };
         let user = &self.people[*place as usize];
         if view.has_session(list, user, now) {
@@ -190,7 +190,7 @@ impl AppIndex {
             let uses = self.apps.entry(app).or_default();
             uses.latest = uses.latest.max(line.since);
             // A client may be heard of after the people who use it.
-            if self.clients.get(&app).is_none_or(|client| view.is_good(&line, (user, client), now)) {
+            if self.clients.get(&app).is_none_or(|client| view.is_good(&line, user, client, now)) {
                 uses.people.insert(*place);
             }
         }

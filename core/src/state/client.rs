@@ -324,13 +324,13 @@ impl Client {
             .into_iter()
             .try_for_each(|(field, text)| check_text(field, text.as_deref().unwrap_or_default(), 32))?;
         self.certificate_names().try_for_each(|(field, name)| check_certificate_name(field, name))?;
-        check_texts("default_acr_values", self.default_acr_values.iter(), (MAX_ENTRIES, 256))?;
-        check_texts("authorization_details_types", self.authorization_details_types.iter(), (MAX_ENTRIES, 256))?;
+        check_texts("default_acr_values", self.default_acr_values.iter(), MAX_ENTRIES, 256)?;
+        check_texts("authorization_details_types", self.authorization_details_types.iter(), MAX_ENTRIES, 256)?;
         let heard = self.token_groups.as_deref().unwrap_or_default();
-        check_texts("token_groups", heard.iter(), (MAX_ENTRIES, MAX_NAME_BYTES))?;
+        check_texts("token_groups", heard.iter(), MAX_ENTRIES, MAX_NAME_BYTES)?;
         let chosen = self.recipe.iter().flatten().flat_map(|(name, value)| [name, value]);
-        check_texts("recipe", chosen.collect::<Vec<_>>().into_iter(), (MAX_ENTRIES, 4 * MAX_URI_BYTES))?;
-        check_texts("contacts", self.contacts.iter(), (MAX_ENTRIES, 256))
+        check_texts("recipe", chosen.collect::<Vec<_>>().into_iter(), MAX_ENTRIES, 4 * MAX_URI_BYTES)?;
+        check_texts("contacts", self.contacts.iter(), MAX_ENTRIES, 256)
     }
 }
 
@@ -355,13 +355,13 @@ impl Member for Client {
         if self.name.trim().is_empty() {
             return Err(Invalid::new("client_name", "a name that people can read is needed"));
         }
-        check_texts("grant_types", self.grants.iter(), (MAX_ENTRIES, 128))?;
-        check_texts("scope", self.scopes.iter(), (MAX_ENTRIES, 256))?;
+        check_texts("grant_types", self.grants.iter(), MAX_ENTRIES, 128)?;
+        check_texts("scope", self.scopes.iter(), MAX_ENTRIES, 256)?;
         self.scopes.iter().try_for_each(|scope| check_token("scope", scope))?;
-        check_texts("redirect_uris", self.redirect_uris.iter(), (MAX_ENTRIES, MAX_URI_BYTES))?;
+        check_texts("redirect_uris", self.redirect_uris.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         let farewells = self.post_logout_redirect_uris.iter();
-        check_texts("post_logout_redirect_uris", farewells, (MAX_ENTRIES, MAX_URI_BYTES))?;
-        check_texts("audience", self.audience.iter(), (MAX_ENTRIES, MAX_URI_BYTES))?;
+        check_texts("post_logout_redirect_uris", farewells, MAX_ENTRIES, MAX_URI_BYTES)?;
+        check_texts("audience", self.audience.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         if self.audience.iter().any(|audience| audience.trim().is_empty()) {
             return Err(Invalid::new("audience", "an audience is not empty"));
         }

@@ -107,7 +107,7 @@ impl Member for SharedSecrets {
     const IS_SECRET: bool = true;
 
     fn check(&self) -> Result<(), Invalid> {
-        check_texts("shared_secrets", self.texts.iter(), (2, 128))
+        check_texts("shared_secrets", self.texts.iter(), 2, 128)
     }
 }
 

@@ -119,7 +119,7 @@ impl Member for Consent {
         for (field, texts) in
             [("scopes", scopes), ("claims", claims), ("resources", resources), ("addresses", addresses)]
         {
-            check_texts(field, texts.iter(), (MAX_ENTRIES, MAX_URI_BYTES))?;
+            check_texts(field, texts.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         }
         check_text("known", known, 16 << 10)
     }

@@ -32,11 +32,11 @@ impl Member for ExchangeRule {
     const NAME: &'static str = "exchange_rules";
 
     fn check(&self) -> Result<(), Invalid> {
-        check_texts("audience", self.audience.iter(), (MAX_ENTRIES, MAX_URI_BYTES))?;
+        check_texts("audience", self.audience.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         if self.audience.is_empty() || self.audience.iter().any(|audience| audience.trim().is_empty()) {
             return Err(Invalid::new("audience", "the services for which new tokens may be, at least one"));
         }
-        check_texts("scopes", self.scopes.iter(), (MAX_ENTRIES, MAX_ID_BYTES))?;
+        check_texts("scopes", self.scopes.iter(), MAX_ENTRIES, MAX_ID_BYTES)?;
         self.scopes.iter().try_for_each(|scope| check_token("scopes", scope))
     }
 }

@@ -124,7 +124,7 @@ impl ListedSession {
 impl AppLine<'_> {
     /// The value that lists this app alone, with the beginning and the end of its access. `known` are the cutoffs at the time when the
     /// token was issued.
-    pub fn write(&self, (since, ends): (Wall, Wall), known: &Known) -> EntryValue {
+    pub fn write(&self, since: Wall, ends: Wall, known: &Known) -> EntryValue {
         // Access that outlives sessions is listed once, whatever session it came from.
         let sid = if self.stays_connected { [0; 16] } else { self.sid };
         let client = short(self.client);
@@ -272,7 +272,7 @@ impl View {
         let clients = self.ids(Client::COLLECTION, "").take_while(|_| !lines.is_empty());
         for client in clients {
             let id = short(client);
-            for line in lines.iter().filter(|line| line.name.starts_with(&id) && self.counts(line, (user, client))) {
+            for line in lines.iter().filter(|line| line.name.starts_with(&id) && self.counts(line, user, client)) {
                 apps.entry(client).or_default().add(line);
             }
         }
@@ -283,7 +283,7 @@ impl View {
     pub fn access_of(&self, user: &str, client: &str, now: Wall) -> Option<ListedApp> {
         let (mut app, id) = (self.allowed(user, client), short(client));
         for line in self.lines(user, APP, now).filter(|line| line.name.starts_with(&id)) {
-            if self.counts(&line, (user, client)) {
+            if self.counts(&line, user, client) {
                 app.get_or_insert_default().add(&line);
             }
         }
@@ -294,7 +294,7 @@ impl View {
     pub(super) fn is_used(&self, client: &str, user: &str, now: Wall) -> bool {
         let id = short(client);
         let mut lines = self.lines(user, APP, now).filter(|line| line.name.starts_with(&id));
-        lines.any(|line| self.counts(&line, (user, client))) || self.consent(user, client).is_some()
+        lines.any(|line| self.counts(&line, user, client)) || self.consent(user, client).is_some()
     }
 
     /// When a user signed in last, here or at an app. It is known while anything lasts of what they had open.
@@ -315,12 +315,12 @@ impl View {
     }
 
     /// Whether the refresh token of which a line tells has neither expired nor ended.
-    pub(super) fn is_good(&self, line: &ListLine<'_>, (user, client): (&str, &str), now: Wall) -> bool {
-        !self.has_expired(line.ends, now) && self.counts(line, (user, client))
+    pub(super) fn is_good(&self, line: &ListLine<'_>, user: &str, client: &str, now: Wall) -> bool {
+        !self.has_expired(line.ends, now) && self.counts(line, user, client)
     }
 
     /// Whether nothing ended the refresh token of which a line tells.
-    fn counts(&self, line: &ListLine<'_>, (user, client): (&str, &str)) -> bool {
+    fn counts(&self, line: &ListLine<'_>, user: &str, client: &str) -> bool {
         let stays_connected = line.more.first().is_some_and(|more| more & STAYS_CONNECTED != 0);
         !self.cuts(&Consent::subjects(user, client), line.cutoff) && (stays_connected || !self.is_left(line))
     }

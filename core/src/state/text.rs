@@ -20,12 +20,13 @@ pub(crate) fn check_text(field: &'static str, text: &str, max: usize) -> Result<
 pub(crate) fn check_texts<'a>(
     field: &'static str,
     texts: impl ExactSizeIterator<Item = &'a String>,
-    (most, max): (usize, usize),
+    max_entries: usize,
+    max_bytes: usize,
 ) -> Result<(), Invalid> {
-    if texts.len() > most {
-        return Err(Invalid::new(field, format!("at most {most} entries")));
+    if texts.len() > max_entries {
+        return Err(Invalid::new(field, format!("at most {max_entries} entries")));
     }
-    texts.into_iter().try_for_each(|text| check_text(field, text, max))
+    texts.into_iter().try_for_each(|text| check_text(field, text, max_bytes))
 }
 
 /// Checks the name of a user or a group: no space at its ends, so that two names that look alike are one.

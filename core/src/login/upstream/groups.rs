@@ -49,7 +49,7 @@ impl Vouched {
         changes.extend(leaves.map(|group| Change::remove::<Membership>(&Membership::id(user, group))));
         if gives != given {
             // Without a record of what the directory gave, it could never be taken away.
-            let Some(mark) = sub.and_then(|sub| marks(upstream, &account, (user, sub), gives)) else {
+            let Some(mark) = sub.and_then(|sub| marks(upstream, &account, user, sub, gives)) else {
                 return Vec::new();
             };
             changes.push(mark);
@@ -88,7 +88,7 @@ impl Vouched {
 }
 
 /// The change that records which groups an account gave its owner.
-fn marks(upstream: &Upstream, account: &str, (user, sub): (&str, Sub), groups: BTreeSet<String>) -> Option<Change> {
+fn marks(upstream: &Upstream, account: &str, user: &str, sub: Sub, groups: BTreeSet<String>) -> Option<Change> {
     let (user, issuer, groups) = (user.to_owned(), upstream.issuer.clone(), Some(groups));
     let given = UpstreamIdentity {
         user,

@@ -33,22 +33,17 @@ pub(super) fn open(
     let Some(jws) = Jws::read(text) else {
         return Ok(Some(Err("the request object is no JWT that was signed with ES256, PS256, EdDSA or RS256")));
     };
-    if let Err(problem) = check(on, (id, client), &jws, is_under_way) {
+    if let Err(problem) = check(on, id, client, &jws, is_under_way) {
         return Ok(Some(Err(problem)));
     }
-    match is_signed_by(on, (&client.jwks, &client.jwks_uri), &jws) {
+    match is_signed_by(on, client.jwks.as_deref(), client.jwks_uri.as_deref(), &jws) {
         Ok(true) => Ok(Some(parameters(&jws, id))),
         Err(Stop::Work(work)) => Err(work),
         Ok(false) | Err(_) => Ok(Some(Err("the request object was not signed with a key of the app"))),
     }
 }
 
-fn check(
-    on: &Context<'_>,
-    (id, client): (&str, &Client),
-    jws: &Jws<'_>,
-    is_under_way: bool,
-) -> Result<(), &'static str> {
+fn check(on: &Context<'_>, id: &str, client: &Client, jws: &Jws<'_>, is_under_way: bool) -> Result<(), &'static str> {
     let is_strict = client.fapi2 == Some(true);
     let is_only = client.request_object_signing_alg.as_ref().is_none_or(|only| only == jws.algorithm);
     if !is_only || is_strict && !STRONG_ALGORITHMS.contains(&jws.algorithm) {

@@ -157,7 +157,7 @@ impl SignIn {
         let mut issued = access::issue(request, &owner, (!scope.is_empty()).then(|| scope.to_owned()))?;
         if scope.split(' ').any(|name| name == "openid") {
             let (told, is_complete) = self.told_in_id_token(request, scope);
-            issued.id_token = Some(self.id_token(request, (&sub, nonce), issued.expires_in(), told)?);
+            issued.id_token = Some(self.id_token(request, &sub, nonce, issued.expires_in(), told)?);
             issued.lacks_groups = (!is_complete).then(|| request.caller.id.to_string());
         }
         Ok(issued)
@@ -190,7 +190,8 @@ impl SignIn {
     fn id_token(
         &self,
         request: &GrantRequest<'_>,
-        (sub, nonce): (&str, Option<&str>),
+        sub: &str,
+        nonce: Option<&str>,
         expires_in: u64,
         told: Map<String, Value>,
     ) -> Result<UnsignedJwt, OAuthError> {

@@ -82,7 +82,7 @@ fn check_person(
 ) -> Result<(), Stop<OAuthError>> {
     let (view, own) = (request.on.state, &*request.caller.id);
     let shut = Some(own).filter(|own| view.may_use(&person.name, own).is_err());
-    let shut = shut.or_else(|| view.out_of_reach((&person.name, person.sub), audience.names()));
+    let shut = shut.or_else(|| view.out_of_reach(&person.name, person.sub, audience.names()));
     let error = || OAuthError::invalid_target("the person may not use a service for which the token would be");
     shut.map_or(Ok(()), |app| Err(Stop::Missing(view.newer_use(&person.name, app), error())))
 }

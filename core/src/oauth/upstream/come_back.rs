@@ -90,7 +90,7 @@ impl ComeBack {
         if metadata.authorization_response_iss_parameter_supported && self.answer.get("iss").is_none() {
             return Err(UpstreamFault::Untrue("it does not name itself, though it promises so").into());
         }
-        let tokens = object(asked(on, redemption(on, upstream, &metadata, (code, &journey.verifier())))?)?;
+        let tokens = object(asked(on, redemption(on, upstream, &metadata, code, &journey.verifier()))?)?;
         let token = |name: &str| tokens.get(name).and_then(Value::as_str);
         let id_token = token("id_token").ok_or(UpstreamFault::Untrue("there is no ID token"))?;
         let expected = ExpectedClaims { upstream, keys: &metadata.jwks_uri, nonce: &journey.nonce() };
@@ -137,7 +137,7 @@ fn authenticated(
 }
 
 /// Redeems a code (RFC 6749, section 4.1.3). Both parts of the credentials are form-encoded (section 2.3.1).
-fn redemption(on: &Context<'_>, upstream: &Upstream, metadata: &Metadata, (code, verifier): (&str, &str)) -> Call {
+fn redemption(on: &Context<'_>, upstream: &Upstream, metadata: &Metadata, code: &str, verifier: &str) -> Call {
     let encoded = |text: &str| -> Zeroizing<String> {
         Zeroizing::new(form_urlencoded(&[("", text)]).trim_start_matches('=').to_owned())
     };

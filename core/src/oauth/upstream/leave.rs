@@ -72,7 +72,7 @@ impl LeaveFor {
         let signer = on.state.signer.as_ref().filter(|_| on.state.readiness.is_ready());
         let signer = signer.ok_or(UpstreamFault::NotReady)?;
         let sealed = sealed::seal(on, SealedKind::Journey, signer, &journey).ok_or(UpstreamFault::Damaged)?;
-        let address = |state: &str| address(on, (upstream, &metadata), (&journey, state), &fresh);
+        let address = |state: &str| address(on, upstream, &metadata, &journey, state, &fresh);
         let usual = address(&sealed);
         // Nodes of older builds read the sign-in from `state` alone, so it stays there if the URL is short enough for all providers.
         if usual.len() > MAX_ADDRESS_CHARS && cookie.len() + 1 + sealed.len() <= MAX_COOKIE_CHARS {
@@ -86,8 +86,10 @@ impl LeaveFor {
 /// Where the browser goes.
 fn address(
     on: &Context<'_>,
-    (upstream, metadata): (&Upstream, &Metadata),
-    (journey, state): (&Journey, &str),
+    upstream: &Upstream,
+    metadata: &Metadata,
+    journey: &Journey,
+    state: &str,
     fresh: &Freshness,
 ) -> String {
     let mut query = vec![

@@ -71,7 +71,8 @@ pub struct Outbound {
 impl Frames {
     /// For frames in this encoding between the nodes of this cluster.
     pub fn new(
-        (envelope, crypto): (Arc<dyn Envelope>, Crypto),
+        envelope: Arc<dyn Envelope>,
+        crypto: Crypto,
         keys: IdentityKeys,
         cluster: [u8; 16],
         now: Wall,

@@ -104,7 +104,7 @@ impl Journal {
     }
 
     /// These keys sign here.
-    pub fn set_signers(&mut self, (signer, further): (Option<Signer>, Arc<[JwsSigner]>)) {
+    pub fn set_signers(&mut self, signer: Option<Signer>, further: Arc<[JwsSigner]>) {
         self.head.signer = signer;
         self.head.further_signers = further;
     }
