@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
 
-use super::{Decided, patched};
-use crate::ask::{Change, Context, Decision, Details, Refusal, Stop};
+use super::patched;
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
 use crate::login::{Newcomer, newcomer};
 use crate::state::{AppDenial, AppRule, Barred, Client, Member, NodeRecord, RESTRICTIONS, Subject, View};
 

@@ -9,8 +9,8 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::key_set::with_key_set;
-use super::{Decided, access, patched};
-use crate::ask::{Change, Context, Decision, Details, Refusal};
+use super::{access, patched};
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};

@@ -1,7 +1,6 @@
 //! Resetting a user's factors: for somebody who lost their phone and their recovery codes.
 
-use super::Decided;
-use crate::ask::{Change, Context, Decision, Refusal};
+use crate::ask::{Change, Context, Decided, Decision, Refusal};
 
 /// Forgets a user's authenticator app, passkeys and recovery codes, and ends everything that they have open. Their password is enough then.
 #[derive(Debug)]

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
-use super::{Decided, patched};
-use crate::ask::{Change, Context, Decision, Refusal};
+use super::patched;
+use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::state::text::check_name;
 use crate::state::{Group, Member, Membership};
 

@@ -4,7 +4,7 @@ use sha2::{Digest, Sha256};
 
 use super::members::{admit, is_listed, no_key};
 use super::{PeerInfo, joining};
-use crate::ask::{self, Context, Decision, Refusal};
+use crate::ask::{Context, Decided, Decision, Refusal};
 use crate::config::{Config, host_of};
 use crate::crdt::NodeId;
 use crate::crypto::Signature;
@@ -45,7 +45,7 @@ impl Decision for JoinByHost {
         format!("{} by {}", self.node.node, self.principal)
     }
 
-    fn judge(&self, on: &Context<'_>) -> ask::Decided<(), HostFault> {
+    fn judge(&self, on: &Context<'_>) -> Decided<(), HostFault> {
         let (state, name) = (on.state, name_of(&self.principal));
         self.check_host(state)?;
         let key = on.crypto.ecdsa.verifying_key(&self.node.gossip_key);

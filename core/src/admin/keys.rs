@@ -1,7 +1,6 @@
 //! Signing keys and wrapping keys.
 
-use super::Decided;
-use crate::ask::{Change, Context, Decision, Refusal};
+use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::crypto::Secret32;
 use crate::state::status;
 

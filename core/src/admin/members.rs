@@ -5,8 +5,8 @@ use std::sync::Arc;
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-use super::{Decided, PeerInfo, PinPeer};
-use crate::ask::{Change, Context, Decision, Refusal, Stop};
+use super::{PeerInfo, PinPeer};
+use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
 use crate::config::{Config, INVITATION_TTL, MAX_INVITATIONS, MAX_MEMBERS, MAX_OUT, MAX_STATEMENTS_AT_ONCE, host_of};
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey, hkdf32};

@@ -34,12 +34,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::ask::{self, Refusal};
 use crate::fault::Invalid;
 use crate::state::claims;
-
-/// What an administrator hears: a value, or why nothing was changed.
-type Decided<T = ()> = ask::Decided<T, Refusal>;
 
 /// Kinds of things that can have custom claims.
 const WITH_CLAIMS: [&str; 2] = ["user", "group"];

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use super::Decided;
-use crate::ask::{Change, Context, Decision, Refusal};
+use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::config::{Config, MAX_ADDRESS_BYTES, MAX_PEERS};
 use crate::crdt::NodeId;
 use crate::crypto::keys::node_id;

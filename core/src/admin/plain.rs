@@ -3,8 +3,8 @@
 use serde_json::Value as Json;
 
 use super::key_set::with_key_set;
-use super::{Decided, merge};
-use crate::ask::{Change, Context, Decision, Refusal};
+use super::merge;
+use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::state::text::check_address;
 use crate::state::{CellId, Kind, PlainKind, Value};
 

@@ -1,7 +1,6 @@
 //! Ending sessions: one by its id, one of a user's list, or all that a user has.
 
-use super::Decided;
-use crate::ask::{Change, Context, Decision, Refusal, Stop};
+use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
 use crate::state::text::check_name;
 use crate::state::{EntryId, Profile, Subject, Thing};
 use crate::time::Wall;

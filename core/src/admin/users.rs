@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 use zeroize::Zeroizing;
 
-use super::{Decided, patched};
-use crate::ask::{Change, Context, Decision, Refusal, Stop, Work};
+use super::patched;
+use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop, Work};
 use crate::fault::Invalid;
 use crate::state::text::check_name;
 use crate::state::{

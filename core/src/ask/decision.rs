@@ -5,7 +5,8 @@ use crate::fault::Invalid;
 use crate::state::{View, Wanted};
 
 /// A value with the changes on which it depends, or what ends the decision early.
-pub type Decided<T, E> = Result<(T, Vec<Change>), Stop<E>>;
+/// The defaults fit a change that an administrator asks for.
+pub type Decided<T = (), E = Refusal> = Result<(T, Vec<Change>), Stop<E>>;
 
 /// What ends a decision early.
 #[derive(Debug)]

@@ -4,8 +4,7 @@ use super::params::Params;
 use super::progress::{self, Progress};
 use super::pushed::RawParams;
 use super::redirect::Redirect;
-use super::{Early, broken};
-use crate::ask::Context;
+use crate::ask::{Context, Stop};
 
 /// What a request demands of the sign-in itself.
 #[derive(Clone, Debug, Default)]
@@ -22,17 +21,16 @@ impl Freshness {
     ///
     /// # Errors
     /// Something has to be found out first, or the request is broken.
-    pub fn read(on: &Context<'_>, query: &str) -> Result<Freshness, Early> {
+    pub fn read(on: &Context<'_>, query: &str) -> Result<Freshness, Stop<()>> {
         let (query, mark) = progress::split(query);
         let is_under_way = mark.is_some_and(|mark| Progress::open(on, query, mark).is_some());
-        let sent = RawParams::read(on, query, is_under_way)?;
+        let sent = RawParams::read(on, query, is_under_way).map_err(|stop| stop.map(drop))?;
         if sent.form.get("client_id").is_none() {
             let prompt = if query.is_empty() { Vec::new() } else { vec!["login"] };
             return Ok(Freshness { prompt, max_age_s: None });
         }
-        let redirect = Redirect::read(on, &sent.form)?;
-        let params = Params::read(on, &sent, &redirect)
-            .map_err(|(_, problem)| broken(Some(&redirect.client.name), problem, ""))?;
+        let redirect = Redirect::read(on, &sent.form).map_err(|stop| stop.map(drop))?;
+        let params = Params::read(on, &sent, &redirect).map_err(drop)?;
         let prompts: Vec<&str> = sent.form.get("prompt").unwrap_or_default().split(' ').collect();
         let prompt = ["login", "select_account"].into_iter().filter(|prompt| prompts.contains(prompt)).collect();
         Ok(Freshness { prompt, max_age_s: params.max_age_s })

@@ -112,9 +112,6 @@ pub struct Turned {
     pub back: String,
 }
 
-/// What ends a decision early. The answer in it does not redirect the browser to an app.
-type Early = Stop<Box<Authorization>>;
-
 /// All that a decision reads of a request.
 struct AuthorizationRequest<'a> {
     on: &'a Context<'a>,
@@ -149,22 +146,22 @@ impl Question for Authorize {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Authorization> {
-        self.read(on).unwrap_or_else(|early| early.outcome(|answer| *answer))
+        self.read(on).unwrap_or_else(|stop| stop.outcome(|answer| *answer))
     }
 }
 
 impl Authorize {
-    /// Reads the request, and answers it.
-    fn read(&self, on: &Context<'_>) -> Result<Outcome<Authorization>, Early> {
+    /// Reads the request, and answers it. The answer in a [`Stop`] never redirects the browser to an app.
+    fn read(&self, on: &Context<'_>) -> Result<Outcome<Authorization>, Stop<Box<Authorization>>> {
         let progress = self.progress.as_deref().and_then(|mark| Progress::open(on, &self.query, mark));
         let sent = RawParams::read(on, &self.query, progress.is_some())?;
         let redirect = Redirect::read(on, &sent.form)?;
         if let Some(why) = self.progress.as_deref().and_then(progress::refusal) {
-            return Ok(Outcome::answer(redirect.refuse(on, ("access_denied", why))));
+            return Ok(Outcome::answer(redirect.refuse(on, "access_denied", why)));
         }
         let params = match Params::read(on, &sent, &redirect) {
             Ok(params) => params,
-            Err(error) => return Ok(Outcome::answer(redirect.refuse(on, error))),
+            Err(fault) => return Ok(Outcome::answer(redirect.refuse(on, fault.error, &fault.description))),
         };
         // The sealed progress is bound to the query in front of it, which must not change any more. It got its `ui_locales` before.
         let query = if progress.is_none() { sent.with_languages(&self.query) } else { self.query.as_str().into() };
@@ -187,7 +184,7 @@ impl Authorize {
 
 impl AuthorizationRequest<'_> {
     fn answer(&self, session: Option<&Session>) -> Outcome<Authorization> {
-        let refuse = |error| Outcome::answer(self.redirect.refuse(self.on, error));
+        let refuse = |error, description| Outcome::answer(self.redirect.refuse(self.on, error, description));
         let is_expected = |session: &Session| {
             let sub = pairwise::subject(self.on.state, self.redirect.client, session.sub).ok();
             self.params.expects.as_ref().is_none_or(|expected| expected.is_some() && *expected == sub)
@@ -201,9 +198,9 @@ impl AuthorizationRequest<'_> {
                 ),
             },
             Some(session) if self.proves_sign_in(session) => {
-                refuse(("login_required", "another person signed in than id_token_hint names"))
+                refuse("login_required", "another person signed in than id_token_hint names")
             }
-            _ if self.params.must_not_ask => refuse(("login_required", "the person has to sign in")),
+            _ if self.params.must_not_ask => refuse("login_required", "the person has to sign in"),
             _ => Outcome::answer(self.sign_in()),
         }
     }
@@ -211,7 +208,7 @@ impl AuthorizationRequest<'_> {
     fn turn_away(&self, session: &Session, why: Barred) -> Authorization {
         if self.params.must_not_ask {
             let error = if why == Barred::NoSecondFactor { "interaction_required" } else { "access_denied" };
-            return self.redirect.refuse(self.on, (error, MAY_NOT_USE));
+            return self.redirect.refuse(self.on, error, MAY_NOT_USE);
         }
         Authorization::Barred(Box::new(Turned {
             app: self.redirect.app(),

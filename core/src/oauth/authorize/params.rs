@@ -4,11 +4,11 @@
 use serde_json::{Map, Value};
 
 use super::pushed::{RawParams, UNSIGNED};
-use super::redirect::{Redirect, Refused};
+use super::redirect::Redirect;
 use crate::ask::Context;
 use crate::oauth::claims::{OFFLINE_ACCESS, may_have};
 use crate::oauth::grants::RequestedClaims;
-use crate::oauth::{Form, details, jwt};
+use crate::oauth::{Form, OAuthError, details, jwt};
 use crate::state::{Client, Scope};
 
 /// Bytes of `state`. Gateways put whole requests of their own into it.
@@ -53,7 +53,7 @@ pub(super) struct Params<'a> {
 }
 
 impl<'a> Params<'a> {
-    pub fn read(on: &Context<'_>, sent: &'a RawParams, redirect: &Redirect<'_>) -> Result<Params<'a>, Refused> {
+    pub fn read(on: &Context<'_>, sent: &'a RawParams, redirect: &Redirect<'_>) -> Result<Params<'a>, OAuthError> {
         let (form, client) = (&sent.form, redirect.client);
         check_kind(sent, client)?;
         let nonce = form.get("nonce");
@@ -65,10 +65,10 @@ impl<'a> Params<'a> {
         }
         let scope = granted(on, client, form.get("scope"));
         if scope.is_empty() && form.get("scope").is_some() {
-            return Err(("invalid_scope", UNKNOWN_SCOPES));
+            return Err(OAuthError::invalid_scope(UNKNOWN_SCOPES));
         }
         if scope.len() > MAX_SCOPE_BYTES {
-            return Err(("invalid_scope", "the scopes have more than 1024 bytes together"));
+            return Err(OAuthError::invalid_scope("the scopes have more than 1024 bytes together"));
         }
         let prompts: Vec<&str> = form.get("prompt").unwrap_or_default().split(' ').collect();
         let must_not_ask = prompts.contains(&"none");
@@ -93,7 +93,7 @@ impl<'a> Params<'a> {
             login_hint: form.get("login_hint"),
             told,
             resources: resources(form, client)?,
-            details: details::read(client, form).map_err(|problem| (details::REFUSED, problem))?,
+            details: details::read(client, form).map_err(|problem| OAuthError::of(details::REFUSED, problem))?,
             key: form.get("dpop_jkt"),
         })
     }
@@ -111,26 +111,29 @@ impl Params<'_> {
     }
 }
 
-fn wrong<T>(description: &'static str) -> Result<T, Refused> {
-    Err(("invalid_request", description))
+fn wrong<T>(description: &'static str) -> Result<T, OAuthError> {
+    Err(OAuthError::invalid_request(description))
 }
 
 /// Checks the response type and the response mode, and whether this client has to push or sign its requests.
-fn check_kind(sent: &RawParams, client: &Client) -> Result<(), Refused> {
+fn check_kind(sent: &RawParams, client: &Client) -> Result<(), OAuthError> {
     let form = &sent.form;
-    if let Some(flaw) = sent.flaw {
-        return Err(flaw);
+    if let Some(flaw) = &sent.flaw {
+        return Err(flaw.clone());
     }
     if !client.grants.contains("authorization_code") {
-        return Err(("unauthorized_client", "grant_types of this client lacks authorization_code"));
+        return Err(OAuthError::of("unauthorized_client", "grant_types of this client lacks authorization_code"));
     }
     match form.get("response_type") {
         Some("code") => {}
-        Some(_) => return Err(("unsupported_response_type", "the only response_type here is code")),
+        Some(_) => return Err(OAuthError::of("unsupported_response_type", "the only response_type here is code")),
         None => return wrong("response_type is missing"),
     }
     if form.get("request_uri").is_some() {
-        return Err(("request_uri_not_supported", "request_uri takes only what was pushed here (RFC 9126)"));
+        return Err(OAuthError::of(
+            "request_uri_not_supported",
+            "request_uri takes only what was pushed here (RFC 9126)",
+        ));
     }
     let must_push = client.require_pushed_authorization_requests == Some(true) || client.fapi2 == Some(true);
     if must_push && sent.pushed.is_none() {
@@ -151,7 +154,7 @@ fn check_kind(sent: &RawParams, client: &Client) -> Result<(), Refused> {
     }
 }
 
-fn challenge(form: &Form, client: &Client) -> Result<Option<[u8; 32]>, Refused> {
+fn challenge(form: &Form, client: &Client) -> Result<Option<[u8; 32]>, OAuthError> {
     if form.get("code_challenge").is_none() && form.get("code_challenge_method").is_none() && !client.needs_pkce() {
         return Ok(None);
     }
@@ -165,14 +168,14 @@ fn challenge(form: &Form, client: &Client) -> Result<Option<[u8; 32]>, Refused> 
     }
 }
 
-fn resources(form: &Form, client: &Client) -> Result<Vec<String>, Refused> {
+fn resources(form: &Form, client: &Client) -> Result<Vec<String>, OAuthError> {
     let mut named: Vec<String> = Vec::new();
     for resource in form.all("resource") {
         if !client.audience.iter().any(|known| known == resource) {
-            return Err(("invalid_target", "a resource is not in the audience of this client"));
+            return Err(OAuthError::invalid_target("a resource is not in the audience of this client"));
         }
         if named.len() == MAX_RESOURCES {
-            return Err(("invalid_target", "more than 16 resources were named"));
+            return Err(OAuthError::invalid_target("more than 16 resources were named"));
         }
         if !named.iter().any(|known| known == resource) {
             named.push(resource.to_owned());
@@ -182,7 +185,7 @@ fn resources(form: &Form, client: &Client) -> Result<Vec<String>, Refused> {
 }
 
 /// The claims that the app asks for by name (OpenID Connect Core, section 5.5), and the subject if it names one.
-fn claims(form: &Form) -> Result<(RequestedClaims, Option<String>), Refused> {
+fn claims(form: &Form) -> Result<(RequestedClaims, Option<String>), OAuthError> {
     let Some(text) = form.get("claims") else { return Ok((RequestedClaims::default(), None)) };
     let Ok(Value::Object(all)) = serde_json::from_str(text) else { return wrong("claims is a JSON object") };
     let empty = Map::new();

@@ -7,8 +7,8 @@ use minicbor::{Decode, Encode};
 use serde::Serialize;
 
 use super::params::Params;
-use super::redirect::{Redirect, Refused};
-use super::{Authorization, Early, broken, object};
+use super::redirect::Redirect;
+use super::{Authorization, broken, object};
 use crate::ask::{Context, Decided, Decision, Stop, Work};
 use crate::oauth::client::authenticate;
 use crate::oauth::dpop::ProofTarget;
@@ -52,7 +52,7 @@ pub(super) struct RawParams {
     /// Whether the app signed it.
     pub is_signed: bool,
     /// The error if the request as a whole is broken.
-    pub flaw: Option<Refused>,
+    pub flaw: Option<OAuthError>,
 }
 
 /// Parameters that must not be there twice (RFC 6749, section 3.1), each with its error. Others may repeat.
@@ -102,16 +102,19 @@ pub struct Pushed {
 impl RawParams {
     /// Reads the parameters that a browser brings. Beside the `request_uri` of a pushed request only `client_id` counts. A request that is under way
     /// may continue after it has expired.
-    pub fn read(on: &Context<'_>, query: &str, is_under_way: bool) -> Result<RawParams, Early> {
+    pub fn read(on: &Context<'_>, query: &str, is_under_way: bool) -> Result<RawParams, Stop<Box<Authorization>>> {
         let damaged = || broken(None, "the address of this page is damaged", query);
         let form = Form::read(query.as_bytes()).map_err(|_| damaged())?;
         let doubled: Vec<&str> = form.doubled().collect();
         if let Some((name, problem)) = TWICE.into_iter().find(|(name, _)| doubled.contains(name)) {
             return match OF_THE_WAY.contains(&name) {
                 true => Err(broken(None, problem, query).into()),
-                false => {
-                    Ok(RawParams { form, pushed: None, is_signed: false, flaw: Some(("invalid_request", problem)) })
-                }
+                false => Ok(RawParams {
+                    form,
+                    pushed: None,
+                    is_signed: false,
+                    flaw: Some(OAuthError::invalid_request(problem)),
+                }),
             };
         }
         let Some(sealed) = form.get("request_uri").and_then(|uri| uri.strip_prefix(PREFIX)) else {
@@ -153,7 +156,7 @@ impl RawParams {
         Ok(match opened {
             Some(Ok(form)) => RawParams { form, pushed: None, is_signed: true, flaw: None },
             Some(Err(problem)) => {
-                let flaw = Some(("invalid_request_object", problem));
+                let flaw = Some(OAuthError::of("invalid_request_object", problem));
                 RawParams { form, pushed: None, is_signed: false, flaw }
             }
             None => RawParams { form, pushed: None, is_signed: false, flaw: None },
@@ -204,8 +207,8 @@ impl Decision for PushRequest {
         let own = presentation.form.pairs().filter(|(name, _)| !PROOFS.contains(name));
         let own = Form::write(own.chain([("client_id", &*caller.id)]));
         let sent = RawParams::opened(on, Form::parse(own.as_bytes())?, false).map_err(Stop::Work)?;
-        if let Some((error, description)) = sent.flaw {
-            return Err(OAuthError::of(error, description).into());
+        if let Some(flaw) = sent.flaw {
+            return Err(flaw.into());
         }
         if caller.client.require_signed_request_object == Some(true) && !sent.is_signed {
             return Err(OAuthError::invalid_request(UNSIGNED).into());
@@ -217,7 +220,7 @@ impl Decision for PushRequest {
         let id = *on.crypto.bytes::<16>();
         let sent = RawParams { pushed: Some(id), ..sent };
         let redirect = Redirect::read(on, &sent.form).map_err(|early| early.map(|answer| refused(&answer)))?;
-        Params::read(on, &sent, &redirect).map_err(|(error, description)| OAuthError::of(error, description))?;
+        Params::read(on, &sent, &redirect)?;
         let expires = Wall(on.now.wall.0.saturating_add(TTL_MS));
         let kept = Kept { id, client: caller.id.into_owned(), query, expires };
         let signer = on.state.signer.as_ref().filter(|_| on.state.readiness.is_ready() && on.state.trusts(on.now));

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::{Authorization, Early, broken};
+use super::{Authorization, broken};
 use crate::ask::{Context, Stop};
 use crate::crypto::JwsAlgorithm;
 use crate::oauth::Form;
@@ -14,9 +14,6 @@ const SIGNED_TTL_S: u64 = 300;
 /// Why a browser is not redirected, in words that operators search for.
 pub(super) const UNKNOWN_CLIENT: &str = "client_id names no client";
 pub(super) const UNKNOWN_ADDRESS: &str = "this redirect address is not registered (redirect_uri)";
-
-/// An error for the app: `error` and `error_description`.
-pub(super) type Refused = (&'static str, &'static str);
 
 /// An app as pages show it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,7 +46,7 @@ pub(super) struct Redirect<'a> {
 
 impl<'a> Redirect<'a> {
     /// Finds the client of a request, and checks that its redirect URI is registered.
-    pub fn read(on: &Context<'a>, form: &'a Form) -> Result<Redirect<'a>, Early> {
+    pub fn read(on: &Context<'a>, form: &'a Form) -> Result<Redirect<'a>, Stop<Box<Authorization>>> {
         let missing = |problem| broken(None, problem, "");
         let id = form.get("client_id").ok_or_else(|| missing("client_id is missing"))?;
         let Some(client) = on.state.get::<Client>(id) else {
@@ -96,7 +93,7 @@ impl<'a> Redirect<'a> {
         !self.client.is_provable() && !is_web
     }
 
-    pub fn refuse(&self, on: &Context<'_>, (error, description): Refused) -> Authorization {
+    pub fn refuse(&self, on: &Context<'_>, error: &str, description: &str) -> Authorization {
         self.back(on, &[("error", error), ("error_description", description)])
     }
 

@@ -56,7 +56,7 @@ impl LeaveFor {
         if self.ties.as_ref().is_some_and(|session| !session.may_change(on.state, on.now.wall)) {
             return Err(UpstreamFault::TooLate.into());
         }
-        let fresh = Freshness::read(on, &self.request).map_err(|early| early.map(|_| UpstreamFault::Damaged))?;
+        let fresh = Freshness::read(on, &self.request).map_err(|stop| stop.map(|()| UpstreamFault::Damaged))?;
         let metadata = Metadata::of(on, upstream)?;
         let cookie = Zeroizing::new(URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<32>()));
         let journey = Journey {
