@@ -19,31 +19,31 @@ const OWN_CLAIMS: [&str; 6] = ["iss", "aud", "exp", "iat", "nbf", "jti"];
 const LEADING_ON: [&str; 2] = ["request", "request_uri"];
 
 /// The parameters that were signed, or what is wrong with the text.
-pub(super) type Opened = Result<Form, &'static str>;
+pub(super) type RequestObject = Result<Form, &'static str>;
 
 /// Verifies a request object. A request that is under way may continue after the object has expired. `None` if this node does not know the app.
-pub(super) fn open(on: &Context<'_>, form: &Form, text: &str, is_under_way: bool) -> Result<Option<Opened>, Work> {
+pub(super) fn open(
+    on: &Context<'_>,
+    form: &Form,
+    text: &str,
+    is_under_way: bool,
+) -> Result<Option<RequestObject>, Work> {
     let id = form.get("client_id").unwrap_or_default();
     let Some(client) = on.state.get::<Client>(id) else { return Ok(None) };
     let Some(jws) = Jws::read(text) else {
         return Ok(Some(Err("the request object is no JWT that was signed with ES256, PS256, EdDSA or RS256")));
     };
-    if let Err(problem) = check(on, (id, client), &jws, is_under_way) {
+    if let Err(problem) = check(on, id, client, &jws, is_under_way) {
         return Ok(Some(Err(problem)));
     }
-    match is_signed_by(on, (&client.jwks, &client.jwks_uri), &jws) {
+    match is_signed_by(on, client.jwks.as_deref(), client.jwks_uri.as_deref(), &jws) {
         Ok(true) => Ok(Some(parameters(&jws, id))),
         Err(Stop::Work(work)) => Err(work),
         Ok(false) | Err(_) => Ok(Some(Err("the request object was not signed with a key of the app"))),
     }
 }
 
-fn check(
-    on: &Context<'_>,
-    (id, client): (&str, &Client),
-    jws: &Jws<'_>,
-    is_under_way: bool,
-) -> Result<(), &'static str> {
+fn check(on: &Context<'_>, id: &str, client: &Client, jws: &Jws<'_>, is_under_way: bool) -> Result<(), &'static str> {
     let is_strict = client.fapi2 == Some(true);
     let is_only = client.request_object_signing_alg.as_ref().is_none_or(|only| only == jws.algorithm);
     if !is_only || is_strict && !STRONG_ALGORITHMS.contains(&jws.algorithm) {
@@ -80,7 +80,7 @@ fn check(
     }
 }
 
-fn parameters(jws: &Jws<'_>, client: &str) -> Opened {
+fn parameters(jws: &Jws<'_>, client: &str) -> RequestObject {
     let own = jws.claims.iter().filter(|(name, _)| !OWN_CLAIMS.contains(&name.as_str()) && *name != "client_id");
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let pairs: Vec<(&str, String)> =

@@ -9,7 +9,7 @@ use crate::ask::{Context, Decided, Decision, Stop};
 use crate::config::Upstream;
 use crate::login::{Session, UpstreamFault};
 use crate::oauth::authorize::{Freshness, challenge};
-use crate::oauth::sealed::{self, Purpose};
+use crate::oauth::sealed::{self, SealedKind};
 
 /// Characters of an address that every provider takes. Entra ID refuses those of some 2,000 (AADSTS90015).
 const MAX_ADDRESS_CHARS: usize = 1500;
@@ -56,7 +56,7 @@ impl LeaveFor {
         if self.ties.as_ref().is_some_and(|session| !session.may_change(on.state, on.now.wall)) {
             return Err(UpstreamFault::TooLate.into());
         }
-        let fresh = Freshness::read(on, &self.request).map_err(|early| early.map(|_| UpstreamFault::Damaged))?;
+        let fresh = Freshness::read(on, &self.request).map_err(|stop| stop.map(|()| UpstreamFault::Damaged))?;
         let metadata = Metadata::of(on, upstream)?;
         let cookie = Zeroizing::new(URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<32>()));
         let journey = Journey {
@@ -71,8 +71,8 @@ impl LeaveFor {
         };
         let signer = on.state.signer.as_ref().filter(|_| on.state.readiness.is_ready());
         let signer = signer.ok_or(UpstreamFault::NotReady)?;
-        let sealed = sealed::seal(on, Purpose::Journey, signer, &journey).ok_or(UpstreamFault::Damaged)?;
-        let address = |state: &str| address(on, (upstream, &metadata), (&journey, state), &fresh);
+        let sealed = sealed::seal(on, SealedKind::Journey, signer, &journey).ok_or(UpstreamFault::Damaged)?;
+        let address = |state: &str| address(on, upstream, &metadata, &journey, state, &fresh);
         let usual = address(&sealed);
         // Nodes of older builds read the sign-in from `state` alone, so it stays there if the URL is short enough for all providers.
         if usual.len() > MAX_ADDRESS_CHARS && cookie.len() + 1 + sealed.len() <= MAX_COOKIE_CHARS {
@@ -86,8 +86,10 @@ impl LeaveFor {
 /// Where the browser goes.
 fn address(
     on: &Context<'_>,
-    (upstream, metadata): (&Upstream, &Metadata),
-    (journey, state): (&Journey, &str),
+    upstream: &Upstream,
+    metadata: &Metadata,
+    journey: &Journey,
+    state: &str,
     fresh: &Freshness,
 ) -> String {
     let mut query = vec![
