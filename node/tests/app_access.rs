@@ -1,20 +1,17 @@
 //! Who may use an app: administrators say so by commands, people read it in the browser, and the app gets nothing of anybody else.
 
-mod common;
-#[path = "../../core/tests/software_key/mod.rs"]
-mod software_key;
-
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use common::browser::{Browser, ISSUER, html, value};
-use common::solo::Solo;
-use common::{PATIENCE, World, directory};
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
-use software_key::SoftwareKey;
 use symbolon_core::login::totp;
 use symbolon_core::oauth::challenge;
 use symbolon_core::time::Wall;
+
+use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::solo::Solo;
+use crate::common::{PATIENCE, World, directory};
+use crate::software_key::SoftwareKey;
 
 const APP: &str = "https://notes.example/back";
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";

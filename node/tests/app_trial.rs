@@ -1,12 +1,11 @@
 //! The page that says whether somebody got into an app: each usual mistake in plain words, with the button that mends it.
 
-mod common;
-
-use common::browser::{Browser, ISSUER, html};
-use common::{FORM, World, directory};
 use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::challenge;
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::{FORM, World, directory};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const TRIAL: &str = "/ui/apps/wiki/trial";

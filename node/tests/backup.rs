@@ -1,19 +1,18 @@
 //! Backups: a node comes back from one file, and whoever finds or changes the file gets nothing by it.
 
-mod common;
-
 use std::fs;
 use std::io::Read;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-use common::trio::{eventually, with_input};
-use common::{Process, at, free_address, symbolon};
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use symbolon_node::backup::Seal;
 use symbolon_node::crypto::production;
 use tempfile::TempDir;
+
+use crate::common::trio::{eventually, with_input};
+use crate::common::{Process, at, free_address, symbolon};
 
 const PASSPHRASE: &str = "correct horse battery";
 

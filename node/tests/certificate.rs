@@ -1,18 +1,17 @@
 //! Certificates by command: an authority, what it signs for a node, and a running node that takes up the new one by itself.
 
-mod common;
-
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use common::browser::{Browser, ISSUER, html};
-use common::{PATIENCE, World, at, symbolon};
 use rustls_pki_types::{CertificateDer, ServerName};
 use symbolon_node::client::{Client, Trust};
 use symbolon_node::tls;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::{self, PATIENCE, World, at, symbolon};
 
 const OFTEN: Duration = Duration::from_millis(20);
 

@@ -1,12 +1,9 @@
 //! What callers find wrong with a certificate is told to operators: in `/readyz`, `status`, `config check`, `check golden` and the metrics.
 
-mod common;
-
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use common::{Gate, World, at, directory, settings, symbolon};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use rustls_pki_types::CertificateDer;
 use serde_json::Value;
@@ -16,6 +13,8 @@ use symbolon_node::certificate::{Expected, Judged};
 use symbolon_node::client::{Client, Trust};
 use symbolon_node::clock::SystemClock;
 use symbolon_node::ports::Clock as _;
+
+use crate::common::{self, Gate, World, at, directory, settings, symbolon};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 

@@ -1,15 +1,12 @@
 //! A year with a moved clock: where a member has the authority, certificates are renewed by themselves, and callers never see one that is wrong. Where
 //! nobody has it, the node tells in time that its certificate ends.
 
-mod common;
-
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use common::{Gate, PATIENCE, World, at, free_address, settings, symbolon};
 use rustls_pki_types::{CertificateDer, ServerName};
 use serde_json::Value;
 use symbolon_core::time::{Now, Wall};
@@ -21,6 +18,8 @@ use symbolon_node::ports::Clock;
 use symbolon_node::{join, tls};
 use tempfile::TempDir;
 use tokio_rustls::TlsConnector;
+
+use crate::common::{Gate, PATIENCE, World, at, free_address, settings, symbolon};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const OFTEN: Duration = Duration::from_millis(20);

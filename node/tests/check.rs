@@ -1,13 +1,13 @@
 //! `symbolon check` on a cluster of three real nodes: it passes when all is well, tells which node fails, and leaves nothing behind.
 
-mod common;
-
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
-use common::trio::{Trio, eventually, with_input};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+
+use crate::common;
+use crate::common::trio::{Trio, eventually, with_input};
 
 /// Runs a check at the first node; its exit code, its report, and what it said of a failure.
 fn check(trio: &Trio, arguments: &[&str]) -> (Option<i32>, Value, String) {

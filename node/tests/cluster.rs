@@ -1,19 +1,18 @@
 //! Three processes become one cluster by one command, and a mistake in it is told before anything is dialled.
 
-mod common;
-
 use std::io::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use common::{PATIENCE, Process, at, free_address, symbolon};
 use serde_json::Value;
 use symbolon_node::client::Client;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
+
+use crate::common::{PATIENCE, Process, at, free_address, symbolon};
 
 fn serve(dir: &str) -> Process {
     let config = format!("{dir}/symbolon.toml");

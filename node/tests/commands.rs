@@ -1,10 +1,9 @@
 //! Commands on a running cluster of three real nodes: what is said of a change is true, on every node.
 
-mod common;
-
-use common::symbolon;
-use common::trio::{Trio, eventually, with_input};
 use serde_json::{Value, json};
+
+use crate::common::symbolon;
+use crate::common::trio::{Trio, eventually, with_input};
 
 #[test]
 fn a_user_is_added_here_signs_in_there_and_is_shut_out_everywhere() {

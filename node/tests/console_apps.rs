@@ -1,16 +1,15 @@
 //! The pages about apps: people find those that they may use, and administrators connect, change and delete them.
 
-mod common;
-
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use common::ahead::Ahead;
-use common::browser::{Browser, ISSUER, html, value};
-use common::{Gate, World, at, directory, free_address, symbolon};
 use hyper::Request;
 use serde_json::{Value, json};
 use symbolon_core::oauth::challenge;
+
+use crate::common::ahead::Ahead;
+use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::{Gate, World, at, directory, free_address, symbolon};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 

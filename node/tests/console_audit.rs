@@ -1,11 +1,10 @@
 //! The audit log as administrators read it in a browser: each line is a sentence, found by names, in the reader's own zone, and whole as a file.
 
-mod common;
-
-use common::browser::{Browser, ISSUER, html};
-use common::{Answer, World, directory};
 use hyper::Request;
 use serde_json::json;
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::{self, Answer, World, directory};
 
 async fn world() -> World {
     World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await

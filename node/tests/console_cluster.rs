@@ -1,17 +1,16 @@
 //! The cluster as administrators watch it in a browser: the overview and its events, nodes, the audit log, scopes and keys.
 
-mod common;
-
 use std::time::{Duration, Instant};
 
-use common::browser::{Browser, ISSUER, html};
-use common::{PATIENCE, World, directory, free_address};
 use http_body_util::{BodyExt, Full};
 use hyper::Request;
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::{PATIENCE, World, directory, free_address};
 
 /// A lone node behind a proxy that speaks TLS.
 async fn world() -> World {

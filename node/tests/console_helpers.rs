@@ -1,12 +1,11 @@
 //! What helpers find on the pages of the console: people, and the way to let them in again. Nothing else is there for them.
 
-mod common;
-
-use common::browser::{Browser, ISSUER, html};
-use common::smtp::{PLAIN, Smtp};
-use common::{World, directory};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::smtp::{PLAIN, Smtp};
+use crate::common::{World, directory};
 
 const HELPERS: [(&str, &str); 3] = [
     ("SYMBOLON_HTTP__PLAIN", "true"),

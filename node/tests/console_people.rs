@@ -1,15 +1,14 @@
 //! What administrators do about people on the pages of the console, and what a caller sees of it.
 
-mod common;
-
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use common::ahead::Ahead;
-use common::browser::{Browser, ISSUER, html, value};
-use common::{Gate, World, directory};
 use serde_json::json;
+
+use crate::common::ahead::Ahead;
+use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::{Gate, World, directory};
 
 const PLACE: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 

@@ -1,11 +1,11 @@
 //! Both implementations of cryptography agree: what aws-lc makes, RustCrypto takes, and the other way round.
 
 #[path = "../../core/tests/common/envelope.rs"]
-mod common;
+mod envelope;
 
 use std::sync::Arc;
 
-use common::{Node, node, node_with};
+use envelope::{Node, node, node_with};
 use symbolon_core::crypto::soft::{self, SeededRandom};
 use symbolon_core::crypto::{
     Crypto, JwsAlgorithm, KEM_PUBLIC_KEY_BYTES, Signature, SigningKey, is_low_s, normalize_s,

@@ -1,14 +1,13 @@
 //! A device without a browser begins at one node, a person answers on pages of ours, and the device gets tokens. Each step is what the device or the
 //! browser would send.
 
-mod common;
-
 use std::time::Duration;
 
-use common::{Answer, FORM, PATIENCE, World, directory, free_address};
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
+
+use crate::common::{Answer, FORM, PATIENCE, World, directory, free_address};
 
 const DEVICE: &str = "urn:ietf:params:oauth:grant-type:device_code";
 /// Between two polls; real devices wait for longer.

@@ -1,18 +1,17 @@
 //! People have their passwords in the directory of their organisation: a real slapd, asked over LDAP.
 
-mod common;
-
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
-use common::slapd::{self, READER, Slapd};
-use common::{Answer, FORM, PATIENCE, World, directory, free_address};
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::{Value, json};
 use symbolon_core::ask::{Attested, Inquiry};
 use symbolon_core::login::Vouched;
 use symbolon_node::directory::{Dn, Ldap};
+
+use crate::common::slapd::{self, READER, Slapd};
+use crate::common::{self, Answer, FORM, PATIENCE, World, directory, free_address};
 
 const PEOPLE: &str = "\
 dn: ou=people,dc=example,dc=org

@@ -1,9 +1,8 @@
 //! A service exchanges a token over HTTP, once an administrator made a rule for it.
 
-mod common;
-
-use common::World;
 use serde_json::{Value, json};
+
+use crate::common::World;
 
 const EXCHANGE: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
 const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";

@@ -1,24 +1,21 @@
 //! People with a second factor and with passkeys, over HTTP: each step is what a browser, or a command, would send.
 
-mod common;
-#[path = "../../core/tests/software_key/mod.rs"]
-mod software_key;
-
 use std::io::Write;
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use common::browser::{Browser, ISSUER, html, value};
-use common::{Answer, FORM, World};
 use data_encoding::{BASE32_NOPAD, BASE64URL_NOPAD};
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::{Value, json};
-use software_key::SoftwareKey;
 use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::login::totp;
 use symbolon_core::oauth::challenge;
 use symbolon_core::time::Wall;
+
+use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::{self, Answer, FORM, World};
+use crate::software_key::SoftwareKey;
 
 /// The code that an app shows now.
 #[allow(clippy::disallowed_methods, reason = "an app on a phone has a clock of its own")]

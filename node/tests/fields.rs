@@ -1,9 +1,8 @@
 //! Fields as people type them, in one table: a field knows what it takes, and each spelling of a value gives the same.
 
-mod common;
-
-use common::solo::Solo;
 use serde_json::{Value, json};
+
+use crate::common::solo::Solo;
 
 /// What is typed for a client, and what its profile says afterwards.
 fn of_clients() -> Vec<(&'static str, &'static str, Value)> {

@@ -1,7 +1,5 @@
 //! `symbolon serve` in an empty directory: one page behind one link, and then a node on the same port. Driven over HTTP, as a browser does.
 
-mod common;
-
 use std::fs::Permissions;
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
@@ -9,8 +7,6 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use common::trio::{eventually, with_input};
-use common::{Answer, FORM, PATIENCE, Process, at, free_address, symbolon};
 use http_body_util::{BodyExt, Full};
 use hyper::Request;
 use hyper::body::Bytes;
@@ -21,6 +17,9 @@ use symbolon_core::time::Wall;
 use symbolon_node::first_start::link::LinkKey;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
+
+use crate::common::trio::{eventually, with_input};
+use crate::common::{Answer, FORM, PATIENCE, Process, at, free_address, symbolon};
 
 const PASSWORD: &str = "correct horse 7";
 /// Where a link of the page begins to differ.

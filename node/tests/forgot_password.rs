@@ -1,14 +1,13 @@
 //! People who forgot their password help themselves: the page is the same for all names, and the mail goes to the confirmed address of people who may help themselves.
 
-mod common;
-
-use common::browser::{Browser, ISSUER};
-use common::smtp::{Arrived, PLAIN, Smtp};
-use common::{Answer, FORM, World, directory};
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::{Value, json};
 use tokio::time::{Duration, sleep, timeout};
+
+use crate::common::browser::{Browser, ISSUER};
+use crate::common::smtp::{Arrived, PLAIN, Smtp};
+use crate::common::{self, Answer, FORM, World, directory};
 
 const PAGE: &str = "/ui/forgot-password";
 

@@ -1,21 +1,14 @@
 //! Peers over HTTP among callers who disturb them: honest frames get through, and a node that was shut out says so.
 
-mod common;
-
-use std::io::Read;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
-use common::{PATIENCE, World};
 use serde_json::json;
 use symbolon_core::config::MAX_FRAME_BYTES;
-use symbolon_core::crdt::NodeId;
-use symbolon_core::fault::Reject;
-use symbolon_core::replica::Fact;
-use symbolon_node::telemetry::{Facts, Meters};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
+
+use crate::common::{PATIENCE, World};
 
 /// Peers get through within a second. Busy machines that run tests get more time.
 const SOON: Duration = Duration::from_secs(5);
@@ -126,36 +119,4 @@ async fn a_node_that_its_peers_refuse_says_so_and_lets_an_administrator_in() {
     other.pin(&one).await;
     one.ready().await;
     tokio::join!(one.stop(), other.stop());
-}
-
-#[test]
-fn refused_frames_do_not_fill_the_log() {
-    let file = tempfile::NamedTempFile::new().expect("a file");
-    let mut log = file.reopen().expect("our file");
-    let mut lines = || {
-        let mut fresh = String::new();
-        log.read_to_string(&mut fresh).expect("text");
-        fresh
-    };
-    let writer = Arc::new(file.reopen().expect("our file"));
-    let subscriber = tracing_subscriber::fmt().with_writer(writer).with_ansi(false).finish();
-    let facts = Facts::new(&Meters::default());
-    let peer = NodeId([7; 16]);
-    let now = tokio::time::Instant::now();
-    tracing::subscriber::with_default(subscriber, || {
-        for _ in 0..1_000 {
-            facts.note(&Fact::Rejected { from: Some(peer), reason: Reject::Replayed });
-            facts.note(&Fact::Rejected { from: None, reason: Reject::BadSignature });
-        }
-        let first = lines();
-        assert_eq!(first.lines().count(), 1, "{first}");
-        assert!(first.contains("WARN") && first.contains(&peer.to_string()), "{first}");
-        facts.upkeep(now);
-        assert_eq!(lines(), "");
-        facts.upkeep(now + Duration::from_secs(61));
-        let later = lines();
-        assert!(later.lines().count() == 1 && later.contains("left_out=999"), "{later}");
-        facts.upkeep(now + Duration::from_secs(122));
-        assert_eq!(lines(), "", "there was nothing more to tell");
-    });
 }

@@ -1,12 +1,9 @@
 //! Callers who do not play by the rules: each is refused by name, holds nothing for long, and leaves no secret in the log.
 
-mod common;
-
 use std::os::unix::ffi::OsStringExt;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use common::{FORM, PATIENCE, Process, World, at, directory, free_address};
 use http_body_util::Full;
 use hyper::Request;
 use hyper::header::{CONTENT_TYPE, COOKIE};
@@ -14,6 +11,8 @@ use serde_json::{Value, json};
 use symbolon_node::stall::Unstalled;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
+
+use crate::common::{self, FORM, PATIENCE, Process, World, at, directory, free_address};
 
 /// Sends these bytes and reads to the end of the connection.
 async fn raw(world: &World, bytes: &[u8]) -> String {

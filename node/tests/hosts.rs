@@ -1,12 +1,9 @@
 //! Nodes that hosts bring in by tickets, as far as it takes no Kerberos: whom a member refuses before it looks at the ticket.
 
-mod common;
-
 use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use common::{Gate, World, directory};
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
@@ -14,6 +11,8 @@ use symbolon_core::crypto::{spki_der_ml_kem, spki_der_p256};
 use symbolon_core::replica::IdentityKeys;
 use symbolon_node::crypto;
 use symbolon_node::ports::{Accepted, Kerberos, Pending, Ticket};
+
+use crate::common::{Gate, World, directory};
 
 /// Takes no ticket.
 struct Strict;

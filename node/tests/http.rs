@@ -1,18 +1,17 @@
 //! Callers' mistakes, one by one: the error of the RFC, its status and its headers; and nothing secret in any of them.
 
-mod common;
-
 use std::net::SocketAddr;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use common::{FORM, World, directory};
 use http_body_util::Full;
 use hyper::body::Bytes;
 use hyper::header::CONTENT_TYPE;
 use hyper::{HeaderMap, Request};
 use serde_json::json;
 use symbolon_node::callers::{Callers, Network};
+
+use crate::common::{FORM, World, directory};
 
 #[tokio::test]
 async fn the_token_endpoint_refuses_as_the_rfc_says() {

@@ -1,18 +1,17 @@
 //! The identity under a key that lies elsewhere: where the key is found, what is said without it, and that no change loses the identity.
 
-mod common;
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-use common::{PATIENCE, at, directory};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_node::crypto::production;
 use symbolon_node::identity::{self, IdentityError, Key};
 use tempfile::TempDir;
+
+use crate::common::{PATIENCE, at, directory};
 
 const OLD: &str = "correct horse battery";
 const NEW: &str = "another horse, another battery";

@@ -1,16 +1,15 @@
 //! What `symbolon init` makes: names, the issuer that stands for a whole cluster, certificates, and an identity that is never replaced.
 
-mod common;
-
 use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use common::{at, symbolon};
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use symbolon_node::config::{self, Settings};
 use symbolon_node::{crypto, identity};
+
+use crate::common::{at, symbolon};
 
 fn settings(home: &str) -> Settings {
     config::read(&Path::new(home).join("symbolon.toml"), []).expect("init writes what serve reads")

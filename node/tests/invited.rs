@@ -1,15 +1,12 @@
 //! Links by which people get in, over HTTP and by commands.
 
-mod common;
-#[path = "../../core/tests/software_key/mod.rs"]
-mod software_key;
-
-use common::browser::{Browser, ISSUER, html};
-use common::solo::Solo;
-use common::{World, directory};
 use hyper::Request;
 use serde_json::{Value, json};
-use software_key::SoftwareKey;
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::solo::Solo;
+use crate::common::{self, World, directory};
+use crate::software_key::SoftwareKey;
 
 const GOOD: &str = "a long new password";
 

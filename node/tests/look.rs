@@ -1,12 +1,11 @@
 //! The operator's own look: what is taken, what is refused, and what pages make of it.
 
-mod common;
-
 use std::path::Path;
 
-use common::{World, directory};
 use symbolon_node::config::{Settings, parse};
 use symbolon_node::look::{Accent, Logo, MAX_LOGO_BYTES};
+
+use crate::common::{World, directory};
 
 const SVG: &str =
     "<?xml version=\"1.0\"?>\n<!-- ours -->\n<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 1 1\"/>";

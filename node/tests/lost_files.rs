@@ -1,12 +1,8 @@
 //! Files beside the identity that were lost, or that belong to another node: what is missing never means that everybody is trusted.
 
-mod common;
-
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use common::trio::eventually;
-use common::{Gate, Process, World, at, directory, settings, symbolon};
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::{PinnedPeer, Statement, Word};
 use symbolon_core::time::Wall;
@@ -17,6 +13,9 @@ use symbolon_node::node::{Node, production};
 use symbolon_node::store::write_peers;
 use symbolon_node::{crypto, identity};
 use tempfile::TempDir;
+
+use crate::common::trio::eventually;
+use crate::common::{Gate, Process, World, at, directory, settings, symbolon};
 
 const PLAIN: [(&str, &str); 1] = [("SYMBOLON_HTTP__PLAIN", "true")];
 

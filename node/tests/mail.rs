@@ -1,21 +1,20 @@
 //! Mail to people: it goes over TLS or stays on this machine, is tried again, and repeats what people typed as text.
 
-mod common;
-
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::smtp::{ACCOUNT, Arrived, Manners, PLAIN, Smtp, Tls};
-use common::solo::Solo;
-use common::{World, at, directory, settings, symbolon};
 use serde_json::json;
 use symbolon_core::time::Wall;
 use symbolon_node::config::parse;
 use symbolon_node::mail::{self, MAX_WAITING, Mailer, Message, Server, Unsent};
 use symbolon_node::telemetry::Meters;
+
+use crate::common::smtp::{ACCOUNT, Arrived, Manners, PLAIN, Smtp, Tls};
+use crate::common::solo::Solo;
+use crate::common::{self, World, at, directory, settings, symbolon};
 
 const WITH_PASSWORD: Manners = Manners { tls: Tls::FromTheStart, asks_password: true, ..PLAIN };
 

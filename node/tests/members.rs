@@ -1,7 +1,5 @@
 //! Nodes join with one string, and leave with one command: real processes, from the command line alone.
 
-mod common;
-
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -10,7 +8,6 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use common::{PATIENCE, Process, at, free_address, symbolon};
 use serde_json::{Value, json};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::login::operator::{self, Request};
@@ -20,6 +17,8 @@ use symbolon_node::client::{Client, Trust};
 use symbolon_node::{config, crypto, identity};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
+
+use crate::common::{PATIENCE, Process, at, free_address, symbolon};
 
 #[allow(clippy::disallowed_methods, reason = "real processes take real time")]
 fn now() -> Wall {

@@ -1,10 +1,8 @@
 //! What `/metrics` tells operators: sign-ins, tokens, capacity, and a disk that refuses.
 
-mod common;
-
 use std::time::Duration;
 
-use common::World;
+use crate::common::{self, World};
 
 /// A sample of the Prometheus text, by its name with all labels.
 struct Samples(String);

@@ -1,11 +1,8 @@
 //! Clients that show a certificate, over real connections: who they are, and whose tokens they hold.
 
-mod common;
-
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::{Answer, FORM, PATIENCE, World, at, directory, free_address};
 use http_body_util::{BodyExt, Full};
 use hyper::Request;
 use hyper::body::Bytes;
@@ -23,6 +20,8 @@ use serde_json::{Value, json};
 use symbolon_node::tls;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+
+use crate::common::{Answer, FORM, PATIENCE, World, at, directory, free_address};
 
 /// A certificate with its key.
 type Shown = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);

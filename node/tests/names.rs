@@ -1,11 +1,10 @@
 //! People sign in with names and passwords as phones, macOS, copied text and keyboards of many languages write them.
 
-mod common;
-
-use common::{World, at, directory, symbolon};
 use serde_json::json;
 use symbolon_node::crypto::production;
 use symbolon_node::password::{hash, verify};
+
+use crate::common::{World, at, directory, symbolon};
 
 #[test]
 fn a_password_is_the_same_from_every_device() {

@@ -1,11 +1,10 @@
 //! One node from end to end: over TLS, on its real disk, started and stopped.
 
-mod common;
-
 use std::time::Duration;
 
-use common::{Gate, PATIENCE, World, at, directory, symbolon};
 use serde_json::json;
+
+use crate::common::{Gate, PATIENCE, World, at, directory, symbolon};
 
 #[tokio::test]
 async fn a_lone_node_serves_over_tls_and_forgets_nothing() {

@@ -1,16 +1,15 @@
 //! The interface described: the document says what the router does, no more and no less.
 
-mod common;
-
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use common::World;
 use http_body_util::Full;
 use hyper::Request;
 use hyper::body::Bytes;
 use serde_json::{Value, json};
 use symbolon_core::state::Kind;
+
+use crate::common::World;
 
 /// Pages that only people meet are not described, but for the one to which apps send them.
 fn is_described(path: &str) -> bool {

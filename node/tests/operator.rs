@@ -1,16 +1,15 @@
 //! The operator at the machine itself, and the audit trail: who administers a node, and what is left of it.
 
-mod common;
-
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::time::Duration;
 
-use common::{PATIENCE, World, at, symbolon};
 use serde_json::{Value, json};
 use symbolon_core::login::operator::{Request, sign};
 use symbolon_node::clock::SystemClock;
 use symbolon_node::ports::Clock;
+
+use crate::common::{PATIENCE, World, at, symbolon};
 
 #[tokio::test]
 async fn the_identity_file_is_enough_to_administer_a_node() {

@@ -1,10 +1,9 @@
 //! `/api/login` and `/api/refresh` over HTTP: off by default, and no easier way to guess a password than the others.
 
-mod common;
-
-use common::{World, directory};
 use serde_json::{Value, json};
 use symbolon_core::oauth::MAX_TOKEN_BYTES;
+
+use crate::common::{self, World, directory};
 
 /// A node that gives tokens for passwords. alice may write, and she is logged in as an administrator.
 async fn world() -> World {

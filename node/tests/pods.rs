@@ -1,7 +1,5 @@
 //! Pods of Kubernetes join by a token of their service account. A small server answers in the place of the cluster's interface.
 
-mod common;
-
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -9,12 +7,13 @@ use std::sync::Arc;
 use axum::http::HeaderMap;
 use axum::routing::post;
 use axum::{Json, Router};
-use common::{Gate, World, at, directory, free_address, settings};
 use serde_json::{Value, json};
 use symbolon_node::join::join;
 use symbolon_node::kubernetes::Interface;
 use symbolon_node::ports::{Pods, Ports};
 use tempfile::TempDir;
+
+use crate::common::{Gate, World, at, directory, free_address, settings};
 
 const SECRET: &str = "c2l4dGVlbiBieXRlcyBhbmQgc2l4dGVlbiBtb3JlIQ";
 

@@ -1,11 +1,9 @@
 //! The public address in the console: where each node has it, and commands that change it.
 
-mod common;
-
 use std::process::Command;
 
-use common::browser::{Browser, ISSUER, html};
-use common::{World, at, directory, free_address, settings, symbolon};
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::{self, World, at, directory, free_address, settings, symbolon};
 
 /// The text of an element with commands, as a browser copies it.
 fn commands(page: &str) -> String {

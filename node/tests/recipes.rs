@@ -1,13 +1,13 @@
 //! Recipes: each one reads, fills in, and registers an app that a command can connect.
 
-mod common;
-
 use std::collections::BTreeMap;
 
-use common::solo::Solo;
 use serde_json::json;
 use symbolon_node::recipes::quote::{Syntax, Within};
 use symbolon_node::recipes::{Filling, Recipe, When, all, docs, read, registrations};
+
+use crate::common;
+use crate::common::solo::Solo;
 
 /// Values for everything that a recipe may name.
 fn values(recipe: &Recipe) -> BTreeMap<String, String> {

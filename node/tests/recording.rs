@@ -1,20 +1,19 @@
 //! What a node records of itself: a file of bounded size that its owner alone reads, and whose faults never reach the node.
 
-mod common;
-
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::{Gate, World, directory};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::Fact;
 use symbolon_core::replica::recording::{Line, What};
 use symbolon_node::clock::SystemClock;
 use symbolon_node::ports::Observer;
 use symbolon_node::recording::Recording;
+
+use crate::common::{Gate, World, directory};
 
 /// More lines than may wait for a disk.
 const MANY: usize = 20_000;

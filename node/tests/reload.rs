@@ -1,7 +1,5 @@
 //! SIGHUP to a real process: changed files are taken up, broken ones change nothing, and open connections go on.
 
-mod common;
-
 use std::fs;
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
@@ -9,7 +7,6 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use common::{PATIENCE, Process, at, directory, free_address, symbolon, terminal};
 use http_body_util::{BodyExt, Full};
 use hyper::Request;
 use hyper::body::Bytes;
@@ -23,6 +20,8 @@ use symbolon_node::tls;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+
+use crate::common::{PATIENCE, Process, at, directory, free_address, symbolon, terminal};
 
 /// A node in a process of its own, with its log in a file.
 struct Served {

@@ -1,16 +1,15 @@
 //! Secrets, certificates and settings as people, editors and containers save them: each gives what its clean form gives, or names its mend.
 
-mod common;
-
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use common::{at, directory, symbolon};
 use symbolon_node::authority::{Authority, Validity, new_key};
 use symbolon_node::{config, secret_text, tls};
+
+use crate::common::{at, directory, symbolon};
 
 const SECRET: &str = "correct horse 5#ö";
 

@@ -1,8 +1,6 @@
 //! A node as systemd runs it: a socket that is open before it, datagrams that say how it does, a port for probes, and a stop that callers
 //! do not feel.
 
-mod common;
-
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -11,10 +9,11 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr as UnixAddr, UnixDatagram};
 use std::process::{Command, Output, Stdio};
 
-use common::{PATIENCE, Process, at, directory, free_address, symbolon};
 use rustix::process::{Pid, Signal, kill_process};
 use symbolon_node::systemd::Manager;
 use tempfile::TempDir;
+
+use crate::common::{PATIENCE, Process, at, directory, free_address, symbolon};
 
 /// What systemd does for one service.
 struct Unit {

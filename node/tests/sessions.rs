@@ -1,13 +1,12 @@
 //! People see where they are signed in, and which apps have access, and end each by itself. Administrators see the same.
 
-mod common;
-
-use common::browser::{Browser, ISSUER, html, value};
-use common::trio::{Trio, eventually};
-use common::{FORM, PATIENCE, World, directory, free_address};
 use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::challenge;
+
+use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::trio::{Trio, eventually};
+use crate::common::{self, FORM, PATIENCE, World, directory, free_address};
 
 const APP: &str = "https://app.example/back";
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";

@@ -1,12 +1,11 @@
 //! A person signs in for an app with a browser, and the app gets tokens. Each step is what a browser or an app would send.
 
-mod common;
-
-use common::{Answer, FORM, World};
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::challenge;
+
+use crate::common::{Answer, FORM, World};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const APP: &str = "https://app.example/back";

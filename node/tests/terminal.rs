@@ -1,12 +1,10 @@
 //! A command at a terminal asks for a password without showing it.
 
-mod common;
-
 use std::fs::File;
 use std::io::{Read, Write};
 use std::process::{Command, Stdio};
 
-use common::{Process, terminal};
+use crate::common::{Process, terminal};
 
 #[test]
 fn a_password_is_not_shown() {

@@ -1,11 +1,8 @@
 //! The words of the pages: all of them lie in one file, and an operator can add other languages.
 
-mod common;
-
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use common::{FORM, World, directory, symbolon};
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
@@ -14,6 +11,8 @@ use symbolon_node::texts::{
     BUILT_IN, ENGLISH, Languages, MAX_LANGUAGES, MAX_TEXTS_BYTES, MAX_WISHES, Messages, messages,
 };
 use tempfile::TempDir;
+
+use crate::common::{FORM, World, directory, symbolon};
 
 const GERMAN: &str = r#"
 [common]

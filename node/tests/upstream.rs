@@ -1,15 +1,14 @@
 //! One node is the OpenID provider of another: a person signs in there, and gets a user here. The browser is the only one who speaks to both.
 
-mod common;
-
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use common::{Answer, FORM, World, directory, free_address};
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::challenge;
+
+use crate::common::{Answer, FORM, World, directory, free_address};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const APP: &str = "https://app.example/back";

@@ -1,12 +1,9 @@
 //! A new node believes the member that invited it, and nobody else: here that member is the test, which lies in several ways.
 
-mod common;
-
 use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use common::{directory, settings};
 use serde_json::json;
 use symbolon_core::admin::welcoming;
 use symbolon_core::crdt::NodeId;
@@ -18,6 +15,8 @@ use symbolon_node::config::Settings;
 use symbolon_node::{crypto, identity, join};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
+
+use crate::common::{directory, settings};
 
 const MADE: Wall = Wall(1_800_000_000_000);
 

@@ -1,5 +1,5 @@
 //! A node in this process, made by the real `init`, with a client of its own. Everything on loopback, at port 0.
-#![allow(dead_code, reason = "each test file uses a part of it")]
+#![allow(dead_code, reason = "each test program uses a part of it")]
 
 pub mod ahead;
 pub mod browser;

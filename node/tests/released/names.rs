@@ -5,8 +5,8 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::common::{World, symbolon};
 use super::{RELEASES, released};
+use crate::common::{World, symbolon};
 
 /// Schemas may name themselves.
 const MAX_DEPTH: usize = 8;

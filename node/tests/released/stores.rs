@@ -13,8 +13,8 @@ use symbolon_node::clock::SystemClock;
 use symbolon_node::ports::Clock;
 use tempfile::TempDir;
 
-use super::common::{Gate, World};
 use super::{FORMER, RELEASES, expected, left_by, rows};
+use crate::common::{Gate, World};
 
 /// A clock that began on another day.
 struct ThatDay {

@@ -3,8 +3,6 @@
 //! `released/COMMIT/` holds the directory of a node as that build left it, and `expected.json` says what is in it: names, secrets and tokens,
 //! all made for these tests. A test opens it with the clock of the day on which it was made, since tokens and grants expire.
 
-#[path = "../common/mod.rs"]
-mod common;
 mod migration;
 mod names;
 mod stores;

@@ -1,0 +1,83 @@
+//! The tests of the node as one program, so that `common` is compiled and the node is linked only once. `Cargo.toml`
+//! names the few tests that are programs of their own, each with the reason.
+
+mod common;
+#[path = "../../core/tests/software_key/mod.rs"]
+mod software_key;
+
+mod app_access;
+mod app_trial;
+mod backup;
+mod certificate;
+mod certificate_flaws;
+mod certificate_year;
+mod check;
+mod cluster;
+mod commands;
+mod config;
+mod console_apps;
+mod console_audit;
+mod console_cluster;
+mod console_helpers;
+mod console_people;
+mod crypto_interop;
+mod device;
+mod directory;
+mod exchange;
+mod factors;
+mod fields;
+mod first_start;
+mod foreign_jwt;
+mod forgot_password;
+mod gossip;
+mod hostile;
+mod hosts;
+mod http;
+mod identity;
+mod init;
+mod invited;
+mod look;
+mod lost_files;
+mod mail;
+mod members;
+mod messages;
+mod metrics;
+mod mtls;
+mod names;
+mod node;
+mod openapi;
+mod operator;
+mod own_command;
+mod password_login;
+mod pods;
+mod public_address;
+mod recipes;
+mod recording;
+mod released;
+mod reload;
+mod saved_files;
+mod service;
+mod sessions;
+mod sign_in;
+mod store;
+mod terminal;
+mod texts;
+mod upstream;
+mod welcome;
+mod wycheproof;
+
+/// Cargo does not look for tests in this folder, so a file that no program names would never run.
+#[test]
+fn every_file_is_in_a_program() {
+    let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests")).expect("this folder");
+    for path in folder.map(|entry| entry.expect("an entry").path()) {
+        let name = path.file_stem().expect("a name").to_string_lossy();
+        let is_rust = path.extension().is_some_and(|extension| extension == "rs")
+            || ["mod.rs", "main.rs"].iter().any(|root| path.join(root).exists());
+        let is_module = include_str!("main.rs").contains(&format!("\nmod {name};"));
+        let is_program = [".rs", "/main.rs"]
+            .iter()
+            .any(|end| include_str!("../Cargo.toml").contains(&format!("\npath = \"tests/{name}{end}\"")));
+        assert!(!is_rust || is_module || is_program, "{name} never runs: add `mod {name};` to node/tests/main.rs");
+    }
+}
