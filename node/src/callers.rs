@@ -180,3 +180,11 @@ fn in_binary(header: &[u8]) -> Option<Option<SocketAddr>> {
         _ => None,
     }
 }
+
+/// The network that belongs to one caller: an IPv4 address, or the first 64 bits of an IPv6 address.
+pub(crate) fn network(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V4(address) => IpAddr::V4(address),
+        IpAddr::V6(address) => IpAddr::V6((u128::from(address) >> 64 << 64).into()),
+    }
+}

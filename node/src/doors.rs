@@ -7,6 +7,9 @@ use tokio::net::TcpListener;
 use crate::config::Settings;
 use crate::server::{ListenError, listen};
 
+/// The most connections at one time to the port for health checks (`health.listen`).
+pub const WATCHERS: usize = 32;
+
 /// Listening sockets that the next server can take over.
 #[derive(Clone)]
 pub struct Doors {

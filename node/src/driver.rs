@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::handle::{Answered, Input, Shared};
 use crate::ports::{NetFault, Outgoing, Payload, Ports, Report, Store};
-use crate::server::stopped;
+use crate::shutdown::stopped;
 
 /// Inputs that are taken at once, so that their writes share a transaction.
 const BATCH: usize = 64;

@@ -16,7 +16,7 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{self, Line};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::telemetry::Facts;
+use crate::telemetry::{Facts, Load};
 
 /// Questions and frames that wait for the driver; beyond it callers hear "busy" and peers 429.
 pub const QUEUE: usize = 1024;
@@ -100,17 +100,6 @@ pub struct Shared {
 pub struct Handle {
     shared: Arc<Shared>,
     inputs: mpsc::Sender<Input>,
-}
-
-/// How busy the driver is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Load {
-    /// Inputs in the queue.
-    pub queued: usize,
-    /// Callers and peers that wait for an answer.
-    pub calls: usize,
-    /// Writes on their way to the disk.
-    pub writes: u64,
 }
 
 impl Shared {

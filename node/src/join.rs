@@ -22,7 +22,7 @@ use symbolon_core::state::{PinnedPeer, Roster, Statement};
 use symbolon_core::wire::row;
 use zeroize::Zeroizing;
 
-use crate::certificate::{Expected, Issued, Office, Wish, wishing};
+use crate::certificate::{Issued, Office, Wish, wishing};
 use crate::client::{Answer, Client, Trust};
 use crate::clock::SystemClock;
 use crate::cluster_file::ClusterFile;
@@ -31,6 +31,7 @@ use crate::net::SECRET_HEADER;
 use crate::ports::{Clock as _, Reply, Ticket};
 use crate::secret_text::Flaw;
 use crate::store::write_peers;
+use crate::tls::Expected;
 use crate::{crypto, directory, identity, kubernetes, secret_text};
 
 const UNREAD: &str = "its answer cannot be read";

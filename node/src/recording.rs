@@ -21,7 +21,7 @@ use tokio::sync::{Notify, watch};
 use crate::config::Settings;
 use crate::handle::Handle;
 use crate::ports::{Clock, Observer, Ports};
-use crate::server::stopped;
+use crate::shutdown::stopped;
 
 /// Lines that may wait for the disk. With more of them the disk is too slow, and the recording stops.
 const QUEUE: usize = 8192;

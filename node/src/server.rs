@@ -24,8 +24,8 @@ use tower::Service;
 
 use crate::callers::Callers;
 use crate::dial::Stream;
-use crate::http::Responder;
 use crate::seats::{Held, Seats};
+use crate::shutdown::stopped;
 use crate::stall::Unstalled;
 use crate::tls::{ServerTls, Shown};
 
@@ -85,7 +85,7 @@ pub trait Answer: Clone + Send + Sync + 'static {
 }
 
 /// A server that is ready to run.
-pub struct Server<L, A = Responder> {
+pub struct Server<L, A> {
     /// Accepts connections.
     pub listener: L,
     /// The TLS configuration of new connections, or `None` for plain HTTP.
@@ -151,12 +151,6 @@ pub fn affordable(connections: usize, spare: usize) -> usize {
         );
     }
     connections.min(room)
-}
-
-/// Resolves when `stop` becomes true or its sender is gone.
-pub(crate) async fn stopped(stop: &mut watch::Receiver<bool>) {
-    // An error means that the sender is gone, which also means stop.
-    stop.wait_for(|stop| *stop).await.map(drop).unwrap_or_default();
 }
 
 /// Finds out who the caller is, and serves the connection until it ends, or a new caller needs its place.

@@ -9,10 +9,10 @@ use rustls_pki_types::CertificateDer;
 use serde_json::Value;
 use symbolon_core::time::Wall;
 use symbolon_node::authority::{Authority, Validity};
-use symbolon_node::certificate::{Expected, Judged};
 use symbolon_node::client::{Client, Trust};
 use symbolon_node::clock::SystemClock;
 use symbolon_node::ports::Clock as _;
+use symbolon_node::tls::{Expected, Judged};
 
 use crate::common::{self, Gate, World, at, directory, settings, symbolon};
 

@@ -8,7 +8,8 @@ use hyper::Request;
 use serde_json::{Value, json};
 use symbolon_core::ask::{Attested, Inquiry};
 use symbolon_core::login::Vouched;
-use symbolon_node::directory::{Dn, Ldap};
+use symbolon_node::directory::Ldap;
+use symbolon_node::dn::Dn;
 
 use crate::common::slapd::{self, READER, Slapd};
 use crate::common::{self, Answer, FORM, PATIENCE, World, directory, free_address};

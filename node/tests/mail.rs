@@ -9,7 +9,9 @@ use std::time::Duration;
 use serde_json::json;
 use symbolon_core::time::Wall;
 use symbolon_node::config::parse;
-use symbolon_node::mail::{self, MAX_WAITING, Mailer, Message, Server, Unsent};
+use symbolon_node::mail::{self, MAX_WAITING, Mailer, Server};
+use symbolon_node::mail_message::Message;
+use symbolon_node::ports::Unsent;
 use symbolon_node::telemetry::Meters;
 
 use crate::common::smtp::{ACCOUNT, Arrived, Manners, PLAIN, Smtp, Tls};

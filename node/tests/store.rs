@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use symbolon_core::replica::{Auditor, IdentityKeys, Row, Table, WriteId};
 use symbolon_node::clock::SystemClock;
-use symbolon_node::ports::{Past, Report, Storage, Store};
-use symbolon_node::store::{SqliteStorage, StoreError};
+use symbolon_node::ports::{Past, Report, Storage, Store, StoreError};
+use symbolon_node::store::SqliteStorage;
 use tokio::sync::mpsc;
 
 const PATIENCE: Duration = Duration::from_secs(20);

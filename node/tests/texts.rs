@@ -6,10 +6,8 @@ use std::path::{Path, PathBuf};
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
-use symbolon_node::config::parse;
-use symbolon_node::texts::{
-    BUILT_IN, ENGLISH, Languages, MAX_LANGUAGES, MAX_TEXTS_BYTES, MAX_WISHES, Messages, messages,
-};
+use symbolon_node::config::{MAX_LANGUAGES, parse};
+use symbolon_node::texts::{BUILT_IN, ENGLISH, Languages, MAX_TEXTS_BYTES, MAX_WISHES, Messages, messages};
 use tempfile::TempDir;
 
 use crate::common::{FORM, World, directory, symbolon};

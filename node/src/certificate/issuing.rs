@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 use symbolon_core::crypto::{p256_from_spki_der, spki_der_p256};
 use symbolon_core::time::Wall;
 
-use super::{Expected, Judged};
 use crate::authority::{self, Authority, P256};
 use crate::config::Settings;
 use crate::identity::write_over;
-use crate::{pem, tls};
+use crate::pem;
+use crate::tls::{self, Expected, Judged};
 
 /// The validity of a certificate that one member signed for another. The other member renews it when a third is left.
 pub const LIFE: Duration = Duration::from_secs(365 * 24 * 3600);

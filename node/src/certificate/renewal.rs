@@ -8,12 +8,12 @@ use symbolon_core::state::{View, Word};
 use symbolon_core::time::Wall;
 
 use super::issuing::{Issued, Office, Owner};
-use super::{Expected, Judged, NAME};
 use crate::config::Settings;
-use crate::http::query::CERTIFICATE;
 use crate::members::Members;
-use crate::tls;
+use crate::tls::{self, Expected, Judged};
 
+/// The kind of the query by which a node asks a member to sign a certificate.
+pub const QUERY_KIND: &str = "certificate";
 /// Between two attempts to renew.
 const PAUSE: Duration = Duration::from_secs(3600);
 /// The pause between two log lines about failed renewals.
@@ -95,8 +95,7 @@ impl Due {
         let former = Judged::of(&chain, &Expected::of(settings))?;
         former.authority()?;
         let is_first = is_new && office.wish().is_some();
-        let lacks_host = former.lasting.iter().any(|(name, _)| *name == NAME);
-        (is_first || lacks_host || former.is_due(now)).then_some(Due { office, former, is_first })
+        (is_first || former.lacks_host() || former.is_due(now)).then_some(Due { office, former, is_first })
     }
 
     /// Has the certificate signed, and says by whom.
@@ -105,19 +104,21 @@ impl Due {
         let mut expected = Expected::of(settings);
         if !is_first {
             // The new certificate also covers the names of the former one, so that callers can go on using them.
-            expected.hosts.extend(former.hosts.iter().map(|host| (host.clone(), "a name of the former certificate")));
+            expected
+                .hosts
+                .extend(former.hosts().iter().map(|host| (host.clone(), "a name of the former certificate")));
         }
         expected.authority = former.authority().filter(|_| !is_first);
         let take = |issued: &Issued| office.take(issued, &expected, members.now());
         let wanted = office.wanted(expected.authority).ok_or("members sign only for keys of P-256")?;
         let owner = Owner { name: &settings.node_name, address: &settings.address, issuer: &settings.issuer };
-        if !is_first && let Ok(issued) = office.issue(&wanted, (&owner, &former.hosts), members.now()) {
+        if !is_first && let Ok(issued) = office.issue(&wanted, (&owner, former.hosts()), members.now()) {
             return take(&issued).map(|()| "the authority on this node".to_owned());
         }
         let question = serde_json::to_vec(&wanted).map_err(|e| e.to_string())?;
         let mut problems = Vec::new();
         for member in members.others() {
-            let answer = members.ask(member, CERTIFICATE, &question).await.map_err(|silence| silence.to_string());
+            let answer = members.ask(member, QUERY_KIND, &question).await.map_err(|silence| silence.to_string());
             let issued = answer.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|e| e.to_string()));
             let taken = issued.and_then(|issued: Issued| {
                 take(&issued)?;

@@ -7,10 +7,9 @@ use arc_swap::ArcSwap;
 use symbolon_core::time::Wall;
 use tokio::sync::watch;
 
-use super::{ENDS_SOON, Flaw};
 use crate::ports::Clock;
-use crate::server::stopped;
-use crate::tls::ServerTls;
+use crate::shutdown::stopped;
+use crate::tls::{ENDS_SOON, Flaw, ServerTls};
 
 /// The pause before the first check. A certificate that the node can renew at its start causes no warning.
 const FIRST: Duration = Duration::from_secs(1);

@@ -15,6 +15,7 @@ use super::{Failure, live, print, settings_of};
 use crate::backup::{Backup, CONFIGURATION, DATABASE, IDENTITY, Manifest, Member, Owner, Part, Seal, parts};
 use crate::config::{self, Settings};
 use crate::crypto;
+use crate::ports::StoreError;
 use crate::store::{self, Stopped};
 
 /// The suffix of a former file after a restored one took its place.
@@ -44,10 +45,8 @@ pub(super) fn run(args: &Args, reach: &live::Reach) -> Result<(), Failure> {
     let plan = Plan::new(&place(args, reach, &backup.manifest), &backup, seal.as_ref())?;
     let database = plan.settings.database();
     // A node that is running is found before any question is asked, since the answer would be in vain.
-    let running = |problem: store::StoreError| match problem {
-        store::StoreError::Locked(path) => {
-            Failure::Failed(format!("a node runs with {}: stop it first", path.display()))
-        }
+    let running = |problem: StoreError| match problem {
+        StoreError::Locked(path) => Failure::Failed(format!("a node runs with {}: stop it first", path.display())),
         other => failed(other),
     };
     let held = if plan.settings.data_dir.is_dir() { Some(Stopped::take(&database).map_err(running)?) } else { None };

@@ -15,9 +15,9 @@ use crate::config::Settings;
 use crate::doors::Doors;
 use crate::first_start::{self, CONFIG, Home, Open, Vacant};
 use crate::handle::Handle;
+use crate::http::Reception;
 use crate::join;
-use crate::node::{Node, cluster, knows_its_peers, production, users};
-use crate::reload::Reloader;
+use crate::node::{Node, Reloader, cluster, knows_its_peers, production, users};
 use crate::server::DRAIN;
 use crate::systemd::{self, Manager};
 use crate::telemetry::{self, LogLevel};
@@ -170,7 +170,7 @@ impl Process {
         let signals = signals.insert(Signals::begin(runtime)?);
         vacant.settings.socket.clone_from(socket);
         runtime.block_on(async {
-            let open = vacant.open().await.map_err(Failure::Failed)?;
+            let open = vacant.open(Reception::new, Reception::for_watchers).await.map_err(Failure::Failed)?;
             announce(&open, config.parent().unwrap_or(config))?;
             manager.waiting();
             let mut made = std::pin::pin!(open.made());

@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use super::options::{Kind, Opt, filled, number};
 use super::upstreams::group;
-use crate::directory::Dn;
+use crate::dn::Dn;
 use crate::secret_text;
 
 /// The name under which the core knows the directory, among issuers and in the audit trail.

@@ -6,7 +6,7 @@ use hyper::http::uri::Authority;
 
 use super::directory::Secret;
 use super::options::{Kind, Opt};
-use crate::mail::Sender;
+use crate::mail_message::Sender;
 
 /// The port of servers that speak TLS from the start (RFC 8314, section 7.3).
 const TLS_PORT: u16 = 465;

@@ -3,6 +3,7 @@
 //!
 //! The tables behind [`options::all`] are the only source of names, defaults, checks and docs/CONFIGURATION.md.
 
+mod accent;
 mod directory;
 pub mod docs;
 mod limits;
@@ -28,11 +29,12 @@ use symbolon_core::state::Statement;
 use crate::callers::Callers;
 use crate::cluster_file::ClusterFile;
 use crate::identity::Key;
-use crate::look::Accent;
+pub use accent::Accent;
 pub use directory::Directory;
 pub use link::{LinkSettings, MAX_SECRET_BYTES, SecretError};
 pub use mail::{Mail, MailServer};
 use options::{Given, Opt};
+pub use pages::MAX_LANGUAGES;
 pub use read::{PREFIX, parse, read, text, variables};
 pub use users::{UsersError, meant_admin_group, parse_users, tell_of_admin_group};
 

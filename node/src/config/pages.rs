@@ -2,14 +2,15 @@
 
 use std::path::PathBuf;
 
+use super::Accent;
 use super::options::{Kind, Opt};
-use crate::look::Accent;
-use crate::texts::MAX_LANGUAGES;
 
 /// Characters of the name that people read on each page.
 const MAX_NAME_CHARS: usize = 60;
 /// The longest text about where people get help, in characters.
 const MAX_HELP_CHARS: usize = 200;
+/// The most files with languages.
+pub const MAX_LANGUAGES: usize = 100;
 
 /// The options, in the order of the documentation.
 pub(super) const OPTIONS: &[Opt] = &[

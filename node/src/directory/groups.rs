@@ -6,9 +6,9 @@ use std::fmt::Write as _;
 use ldap3::{SearchEntry, ldap_escape};
 use symbolon_core::state::text::check_name;
 
-use super::dn::{self, Dn, folded};
 use super::server::{Kind, Session, bytes, values};
 use crate::config;
+use crate::dn::{self, Dn, folded};
 
 /// Attributes of a person that their groups follow from.
 pub(super) const ATTRIBUTES: &[&str] = &["uid", "objectSid", "primaryGroupID"];

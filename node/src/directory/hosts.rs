@@ -15,7 +15,7 @@ use crate::config;
 use crate::handle::Handle;
 use crate::identity::write_new;
 use crate::ports::Directory;
-use crate::server::stopped;
+use crate::shutdown::stopped;
 
 /// Entries of the directory that name nodes. Each segment of a topology names two.
 const MAX_ENTRIES: usize = 4096;

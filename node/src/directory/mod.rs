@@ -1,7 +1,6 @@
 //! The directory of an organisation, asked over LDAP: it verifies passwords, and gives the attributes of people. Beside it, Kerberos proves which
 //! host is speaking. This module decides nothing; the core judges each answer.
 
-mod dn;
 mod groups;
 mod hosts;
 pub mod kerberos;
@@ -25,7 +24,6 @@ use crate::ports::{self, Clock, Pending};
 use crate::secret_text;
 use crate::tls::TlsError;
 
-pub use dn::Dn;
 pub use hosts::{begin, keep_asking};
 use server::Servers;
 

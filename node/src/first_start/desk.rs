@@ -11,9 +11,9 @@ use zeroize::Zeroizing;
 use super::files::Origin;
 use super::link::Waiting;
 use super::{Vacant, now};
-use crate::http::origin_of;
 use crate::password::{self, MAX_PASSWORD_BYTES};
 use crate::texts::Languages;
+use crate::web_origin::origin_of;
 
 /// Where the page is served.
 pub(crate) struct Desk {

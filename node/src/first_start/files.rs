@@ -16,6 +16,7 @@ use crate::config::options::{self, Given};
 use crate::config::{self, Settings};
 use crate::identity::{self, write_new, write_over};
 use crate::new_node::{Basics, NO_USERS, Pems, users_toml};
+use crate::web_origin::origin_of;
 
 /// Where files are written aside.
 const ASIDE: &str = "setup.new";
@@ -108,7 +109,7 @@ impl Vacant {
     fn config(&self, cluster: &str, issuer: &str, joins: bool) -> String {
         let Settings { node_name, listen, address, .. } = &self.settings;
         // A lone node is reached at the origin of the issuer. A node that joins needs an address of its own.
-        let of_issuer = crate::http::origin_of(issuer);
+        let of_issuer = origin_of(issuer);
         let address = match self.gives("http.address") {
             true => Some(&**address),
             false => (listen.ip().is_unspecified() && !joins).then_some(&*of_issuer),

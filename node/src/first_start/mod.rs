@@ -20,12 +20,12 @@ use self::link::{LinkKey, Waiting};
 use crate::clock::SystemClock;
 use crate::config::options::Given;
 use crate::config::{self, Problem, Settings};
-use crate::doors::Doors;
-use crate::http::Reception;
+use crate::doors::{Doors, WATCHERS};
+use crate::look::Look;
 use crate::new_node::{Basics, CLUSTER, in_the_way};
-use crate::node::{self, WATCHERS};
 use crate::ports::Clock as _;
-use crate::server::{Server, affordable};
+use crate::server::{Answer, Server, affordable};
+use crate::shutdown::stopped;
 use crate::{crypto, tls};
 
 /// The configuration of a node in its directory.
@@ -145,11 +145,16 @@ impl Vacant {
         here(&self.settings, port)
     }
 
-    /// Begins to serve the page. Only one process can do so in a directory.
+    /// Begins to serve `page` to callers, and `health` on the port for health checks. Only one process can do so in a
+    /// directory.
     ///
     /// # Errors
     /// Messages: the directory cannot be written, the address is taken, or the configuration does not fit.
-    pub async fn open(self) -> Result<Open, String> {
+    pub(crate) async fn open<A: Answer>(
+        self,
+        page: fn(Arc<Desk>) -> A,
+        health: fn(Arc<Desk>) -> A,
+    ) -> Result<Open, String> {
         let users = self.settings.users_file.clone();
         let config = self.dir.join(CONFIG);
         match users {
@@ -174,7 +179,7 @@ impl Vacant {
         let is_for_development = self.make_certificate()?;
         let Settings { tls_cert, tls_key, plain, callers, connections, .. } = &self.settings;
         let tls = (!plain).then(|| tls::server(tls_cert, tls_key)).transpose().map_err(|e| e.to_string())?;
-        let languages = node::look(&self.settings).map_err(|e| e.to_string())?.languages;
+        let languages = Look::read(&self.settings).map_err(|e| e.to_string())?.languages;
         let (callers, max_connections) = (Arc::new(callers.clone()), affordable(*connections, 0));
         let warns = is_for_development && !plain && !self.gives("cluster.issuer");
         let is_known = self.gives("http.address") || self.gives("cluster.issuer");
@@ -183,9 +188,9 @@ impl Vacant {
         let here = Some(here(&self.settings, port)).filter(|here| is_known && !link.starts_with(here));
         let made = watch::Sender::new(false);
         let desk = Arc::new(Desk::new(self, waiting, languages, made.clone()));
-        let (responder, tls) = (Reception::new(desk), tls.map(|tls| Arc::new(ArcSwap::new(tls))));
+        let (responder, tls) = (page(desk.clone()), tls.map(|tls| Arc::new(ArcSwap::new(tls))));
         if let Some(listener) = doors.watchers.clone() {
-            let responder = responder.for_watchers();
+            let responder = health(desk);
             let server =
                 Server { listener, tls: None, responder, max_connections: WATCHERS, callers: Arc::default() };
             tokio::spawn(server.run(made.subscribe()));
@@ -226,7 +231,7 @@ impl Open {
     /// Waits until the node is made. Returns the sockets, on which the node is served next.
     pub async fn made(self) -> Doors {
         let mut made = self.made.subscribe();
-        crate::server::stopped(&mut made).await;
+        stopped(&mut made).await;
         self.doors
     }
 }

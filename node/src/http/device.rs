@@ -19,11 +19,12 @@ use symbolon_core::oauth::{
 };
 
 use super::consent::{place_of, words_of};
-use super::limit::{Limiter, network};
+use super::limit::Limiter;
 use super::pages::{Pages, Site};
 use super::people::{after_form, again, letter_of, not_now, render, sign_in_for};
 use super::session::{SameOrigin, open};
 use super::{ApiError, App, public, read};
+use crate::callers::network;
 use crate::texts::{Texts, Words};
 
 const PAGE: &str = "/ui/device";

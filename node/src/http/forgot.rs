@@ -13,12 +13,13 @@ use hyper::StatusCode;
 use symbolon_core::ask::{Actor, Question};
 use symbolon_core::login::{ForgotPassword, Forgotten};
 
-use super::limit::{Limiter, network};
+use super::limit::Limiter;
 use super::mails::{About, Reader};
 use super::pages::{Pages, Site};
 use super::people::{after_form, again, go, or_account, render};
 use super::session::{MAX_USERNAME_BYTES, SameOrigin};
 use super::{ApiError, App, read};
+use crate::callers::network;
 use crate::texts::Words;
 
 /// Mails that one person gets in one burst, by whatever name or address they are asked for.

@@ -19,9 +19,9 @@ use symbolon_core::fault::Reject;
 use symbolon_core::gossip::{PeerStats, Stats};
 use symbolon_core::state::{NodeRecord, View};
 
-use super::limit::network;
 use super::uploads::busy;
 use super::{ApiError, App, read, session};
+use crate::callers::network;
 use crate::handle::Unanswered;
 use crate::net::{FRAME_HEADER, FRAME_TYPE};
 

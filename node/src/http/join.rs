@@ -16,12 +16,13 @@ use symbolon_core::ask::{Actor, Question};
 use symbolon_core::link::Place;
 
 use super::admin::Peer;
-use super::limit::network;
 use super::read::Json;
 use super::{ApiError, App, gossip, secret};
-use crate::certificate::{Issued, Owner, Wish, bare_host, wishing};
+use crate::callers::network;
+use crate::certificate::{Issued, Owner, Wish, wishing};
 use crate::link::Links;
 use crate::net::SECRET_HEADER;
+use crate::tls::bare_host;
 
 /// Requests that an address may make at once, and the milliseconds after which it may make one more.
 pub(super) const BURST: u64 = 50;

@@ -17,9 +17,9 @@ use symbolon_core::admin::{HostFault, JoinByHost, joining, welcoming};
 use symbolon_core::ask::{Actor, Question};
 
 use super::admin::Peer;
-use super::limit::network;
 use super::read::Json;
 use super::{ApiError, App, join};
+use crate::callers::network;
 use crate::ports::Accepted;
 
 const SCHEME: &str = "Negotiate";

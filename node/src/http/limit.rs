@@ -1,18 +1,9 @@
 //! A token bucket for each caller, over the injected clock. It remembers a bounded number of them.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 
 use symbolon_core::time::Tick;
-
-/// The network that belongs to one caller: an IPv4 address, or the first 64 bits of an IPv6 address.
-pub(crate) fn network(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V4(address) => IpAddr::V4(address),
-        IpAddr::V6(address) => IpAddr::V6((u128::from(address) >> 64 << 64).into()),
-    }
-}
 
 /// Callers remembered; when there are more, those with a full bucket are forgotten first, then all.
 const MAX_CALLERS: usize = 4096;

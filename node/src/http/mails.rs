@@ -8,7 +8,7 @@ use symbolon_core::time::Wall;
 use super::App;
 use super::account::moment;
 use super::pages::Site;
-use crate::mail::{Message, is_address};
+use crate::mail_message::{Message, is_address};
 use crate::texts::Words;
 
 /// Characters of a name that a mail repeats.

@@ -29,7 +29,7 @@ mod password_login;
 mod people;
 mod pod;
 mod public;
-pub(crate) mod query;
+mod query;
 mod read;
 mod register;
 mod second_step;
@@ -63,7 +63,6 @@ use symbolon_core::crypto::{Crypto, SigningKey};
 use symbolon_core::time::Wall;
 use tokio::sync::watch;
 
-pub(crate) use self::limit::network;
 use crate::callers::Callers;
 use crate::certificate::Office;
 use crate::config::IssuerPlace;
@@ -76,10 +75,10 @@ use crate::ports::{Clock, Kerberos, Pods, Ports, Storage};
 use crate::server;
 use crate::telemetry::{Meters, Route};
 use crate::tls::ServerTls;
+use crate::web_origin::origin_of;
 
 pub use error::ApiError;
 pub(crate) use operator::JUST_BEGUN;
-pub(crate) use origin::of_issuer as origin_of;
 pub(crate) use setup::Reception;
 
 /// A request waits this long for the replica, beyond the time that its write concern allows.
@@ -199,7 +198,7 @@ impl Responder {
             issuer_place,
             office,
             over_tls: config.address.starts_with("https://"),
-            origin: origin::of_issuer(&config.issuer),
+            origin: origin_of(&config.issuer),
             watch: console::Watch::new(stop),
             searches: console::Searches::default(),
             uses: console::Uses::default(),

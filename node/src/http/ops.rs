@@ -14,8 +14,8 @@ use symbolon_core::state::{TABLE, View};
 use symbolon_core::time::Tick;
 
 use super::App;
-use crate::certificate::Judged;
 use crate::telemetry::Present;
+use crate::tls::Judged;
 
 /// Counting walks the whole view, so a count is shown this long before it is made anew.
 const COUNTS_TTL_MS: u64 = 1000;

@@ -11,6 +11,7 @@ use hyper::http::request::Parts;
 
 use super::error::Told;
 use super::{ApiError, App};
+use crate::web_origin::without_usual_port;
 
 /// The name of the refusal.
 pub(super) const FOREIGN: &str = "foreign_origin";
@@ -31,14 +32,6 @@ impl FromRequestParts<Arc<App>> for SameOrigin {
             false => Err(foreign(app, &parts.headers)),
         }
     }
-}
-
-/// The origin of an issuer, as browsers write it (RFC 6454, section 6.1).
-pub(crate) fn of_issuer(issuer: &str) -> String {
-    let issuer = issuer.to_ascii_lowercase();
-    let (scheme, rest) = issuer.split_once("://").unwrap_or(("http", &issuer));
-    let place = rest.split('/').next().unwrap_or_default();
-    format!("{scheme}://{}", without_usual_port(scheme, place))
 }
 
 /// Accepts the origin of the issuer, whatever `Host` says, since many proxies put a name of their own there. Accepts the origin of `Host` as well,
@@ -68,12 +61,6 @@ pub(super) fn keeps_no_session(app: &App, headers: &HeaderMap) -> bool {
 fn is_at(origin: &str, host: &str) -> bool {
     let Some((scheme, place)) = origin.split_once("://") else { return false };
     !host.is_empty() && without_usual_port(scheme, place).eq_ignore_ascii_case(without_usual_port(scheme, host))
-}
-
-/// Browsers leave out the default port of a scheme, and some proxies and programs write it.
-fn without_usual_port<'a>(scheme: &str, place: &'a str) -> &'a str {
-    let usual = if scheme == "https" { ":443" } else { ":80" };
-    place.strip_suffix(usual).unwrap_or(place)
 }
 
 /// The refusal, which also names what a proxy has to change.

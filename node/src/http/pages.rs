@@ -12,7 +12,7 @@ use symbolon_core::login::webauthn::RelyingParty;
 use symbolon_core::oauth::Form;
 
 use super::App;
-use crate::mail::is_address;
+use crate::mail_message::is_address;
 use crate::texts::{Languages, Texts, Words};
 
 /// The state for handlers of pages: that of all handlers, and the texts in the reader's language.

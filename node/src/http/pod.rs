@@ -14,9 +14,9 @@ use symbolon_core::admin::Invite;
 use symbolon_core::ask::{Actor, Question};
 use zeroize::Zeroizing;
 
-use super::limit::network;
 use super::read::Json;
 use super::{ApiError, App, join};
+use crate::callers::network;
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/api/gossip/pod", post(invite))

@@ -16,9 +16,9 @@ use symbolon_core::ask::Actor;
 use symbolon_core::oauth::OAuthError;
 use zeroize::Zeroizing;
 
-use super::limit::network;
 use super::public::{fail, render};
 use super::{App, read};
+use crate::callers::network;
 
 /// The most bytes of a client's metadata.
 const MAX_BYTES: usize = 64 << 10;

@@ -23,6 +23,7 @@ use crate::first_start::{Answers, Desk, Refused, link};
 use crate::password::MAX_PASSWORD_BYTES;
 use crate::server;
 use crate::texts::{Texts, Words};
+use crate::web_origin::origin_of;
 
 /// What this server is called where its operator gave no name.
 const NAME: &str = "Symbolon";
@@ -59,8 +60,7 @@ impl Reception {
     }
 
     /// The answers on a port for monitoring: `/livez` and `/readyz`. The page is not there, since it takes TLS.
-    pub(crate) fn for_watchers(&self) -> Reception {
-        let desk = self.desk.clone();
+    pub(crate) fn for_watchers(desk: Arc<Desk>) -> Reception {
         Reception { router: for_watchers().fallback(nothing).with_state(desk.clone()), desk }
     }
 }
@@ -122,7 +122,7 @@ impl<'a> Caller<'a> {
             (false, _) => "http",
         };
         let host = told("x-forwarded-host").or(header(HOST.as_str())).unwrap_or_default();
-        super::origin_of(&format!("{scheme}://{host}"))
+        origin_of(&format!("{scheme}://{host}"))
     }
 
     fn page<'b>(

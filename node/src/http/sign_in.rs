@@ -17,10 +17,11 @@ use symbolon_core::state::Barred;
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
-use super::limit::{Limiter, network};
+use super::limit::Limiter;
 use super::read::soon;
 use super::session::{cookie, session_cookie};
 use super::{ApiError, App};
+use crate::callers::network;
 use crate::telemetry::{self, Way};
 
 /// Wrong passwords and codes for one account in one burst.

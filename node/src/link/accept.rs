@@ -10,9 +10,9 @@ use tokio::task::JoinSet;
 use super::Room;
 use super::open::{Failed, HANDSHAKE_TIMEOUT, Side};
 use super::slots::Slots;
+use crate::callers::network;
 use crate::dial::Stream;
-use crate::http::network;
-use crate::server::stopped;
+use crate::shutdown::stopped;
 
 /// The pause after `accept` failed, which usually means that no file descriptor is free.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);

@@ -16,7 +16,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch}
 use crate::dial::Stream;
 use crate::handle::{Handle, Unanswered};
 use crate::ports::{NetFault, Outgoing, Payload};
-use crate::server::stopped;
+use crate::shutdown::stopped;
 use crate::stall::Unstalled;
 
 /// Bytes before each frame: what it is, its number, its length.

@@ -15,8 +15,8 @@ use tokio::time::Instant;
 
 use super::Room;
 use super::open::{Failed, HANDSHAKE_TIMEOUT, Side};
-use crate::http::network;
-use crate::server::stopped;
+use crate::callers::network;
+use crate::shutdown::stopped;
 
 /// The pause between two checks of the links.
 const SWEEP: Duration = Duration::from_secs(1);

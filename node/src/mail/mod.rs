@@ -1,6 +1,5 @@
 //! Mails to people, by the mail server of the operator. They wait in memory, and each is tried a few times. Who gets one is decided elsewhere.
 
-mod message;
 mod smtp;
 
 use std::sync::Arc;
@@ -8,10 +7,10 @@ use std::time::Duration;
 
 use tokio::sync::Semaphore;
 
-pub use message::{Message, Sender, is_address};
-pub use smtp::{MailError, Server, Smtp, Unsent};
+pub use smtp::{MailError, Server, Smtp};
 
-use crate::ports::Mail;
+use crate::mail_message::Message;
+use crate::ports::{Mail, Unsent};
 use crate::telemetry::Meters;
 
 /// Mails that wait at one time. Further ones are not sent.

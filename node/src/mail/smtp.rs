@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use arc_swap::ArcSwapOption;
+use arc_swap::ArcSwap;
 use mail_send::smtp::AssertReply;
 use mail_send::smtp::message::Parameters;
 use mail_send::{Credentials, SmtpClient};
@@ -17,10 +17,10 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use zeroize::Zeroizing;
 
-use super::message::{Message, Sender, is_address};
 use crate::config::{self, MailServer, Settings};
 use crate::dial::Stream;
-use crate::ports::{Mail, Pending};
+use crate::mail_message::{Message, Sender, is_address};
+use crate::ports::{Mail, Pending, Relay, Unsent};
 use crate::secret_text;
 use crate::tls::{self, TlsError};
 
@@ -42,16 +42,6 @@ pub enum MailError {
     Password { path: PathBuf, problem: String },
 }
 
-/// Why a mail did not leave.
-#[derive(Debug, thiserror::Error)]
-#[error("{problem}")]
-pub struct Unsent {
-    /// Whether the server would refuse the mail again.
-    pub is_final: bool,
-    /// A sentence, with the words of the server.
-    pub problem: String,
-}
-
 /// A mail server, and how this node speaks to it.
 pub struct Server {
     at: MailServer,
@@ -70,7 +60,7 @@ impl Server {
     ///
     /// # Errors
     /// A file cannot be used.
-    pub fn of(settings: &Settings) -> Result<Option<Arc<Server>>, MailError> {
+    pub fn of(settings: &Settings) -> Result<Option<Arc<dyn Relay>>, MailError> {
         let config::Mail { server, from, user, password_file, password, ca } = &settings.mail;
         let (Some(at), Some(from)) = (server.clone(), from.clone()) else { return Ok(None) };
         let password = match (&password.0, password_file) {
@@ -224,14 +214,20 @@ fn introduction(issuer: &str) -> String {
     }
 }
 
+impl Relay for Server {
+    fn send(self: Arc<Self>, mail: Arc<Message>) -> Pending<Result<String, Unsent>> {
+        Box::pin(async move { self.deliver(&mail).await })
+    }
+}
+
 /// The mail server that the configuration names, which may change while the node runs.
 #[derive(Default)]
-pub struct Smtp(ArcSwapOption<Server>);
+pub struct Smtp(ArcSwap<Option<Arc<dyn Relay>>>);
 
 impl Smtp {
     /// This server, or none.
-    pub fn new(server: Option<Arc<Server>>) -> Smtp {
-        Smtp(ArcSwapOption::new(server))
+    pub fn new(server: Option<Arc<dyn Relay>>) -> Smtp {
+        Smtp(ArcSwap::from_pointee(server))
     }
 }
 
@@ -241,16 +237,16 @@ impl Mail for Smtp {
     }
 
     fn send(&self, mail: Arc<Message>) -> Pending<Result<String, Unsent>> {
-        let server = self.0.load_full();
+        let server = Option::clone(&self.0.load());
         Box::pin(async move {
             match server {
-                Some(server) => server.deliver(&mail).await,
+                Some(server) => server.send(mail).await,
                 None => Err(Unsent { is_final: true, problem: "no mail server is set (mail.server)".to_owned() }),
             }
         })
     }
 
-    fn change(&self, server: Option<Arc<Server>>) {
-        self.0.store(server);
+    fn change(&self, server: Option<Arc<dyn Relay>>) {
+        self.0.store(Arc::new(server));
     }
 }

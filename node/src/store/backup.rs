@@ -9,10 +9,10 @@ use symbolon_core::replica::{Auditor, Row, Table};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
 
-use super::StoreError;
 use super::former::{fold, is_former, keep, remove};
 use super::sqlite::{classify, connect, create_private, each_row, lock};
 use super::writer::put;
+use crate::ports::StoreError;
 
 /// The suffix of a former database after a backup took its place.
 const KEPT: &str = "before-restore";

@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 use rusqlite::{Connection, ErrorCode, OptionalExtension};
 use symbolon_core::replica::{Audit, Row, Table};
 
-use super::StoreError;
 use super::sqlite::{connect, create_private, each_row, prepare};
 use super::writer::put;
 use crate::identity::write_over;
+use crate::ports::StoreError;
 
 /// The suffix of the former files, which are kept.
 const KEPT: &str = "version-1";

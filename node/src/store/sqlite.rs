@@ -13,8 +13,8 @@ use symbolon_core::replica::{Content, Recovered, Row, Table};
 use tokio::sync::mpsc;
 
 use super::writer::Writer;
-use super::{StoreError, former, pins, trail};
-use crate::ports::{Clock, Past, Report, Room, Storage, Store};
+use super::{former, pins, trail};
+use crate::ports::{Clock, Past, Report, Room, Storage, Store, StoreError};
 
 /// The version of the tables, stored in `user_version`.
 const SCHEMA_VERSION: u32 = 1;

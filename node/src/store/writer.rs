@@ -10,10 +10,9 @@ use rusqlite::Connection;
 use symbolon_core::replica::{Auditor, Row, Table, WriteId};
 use tokio::sync::{mpsc, oneshot};
 
-use super::StoreError;
 use super::sqlite::{classify, connect, each_row};
 use super::{pins, trail};
-use crate::ports::{Pending, Report, Store};
+use crate::ports::{Pending, Report, Store, StoreError};
 
 /// A transaction with this many rows takes no further batches.
 const MAX_GROUP_ROWS: usize = 4096;

@@ -9,7 +9,6 @@ use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
 use super::gossip::Seen;
-use crate::handle::Load;
 use crate::ports::Room;
 
 /// Upper bounds of the latency buckets, in seconds.
@@ -57,6 +56,17 @@ pub struct Meters {
     handle: PrometheusHandle,
     requests: [[OnceLock<Counter>; STATUSES.len()]; ROUTES.len()],
     latency: [Histogram; ROUTES.len()],
+}
+
+/// How busy the driver is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Load {
+    /// Inputs in the queue.
+    pub queued: usize,
+    /// Callers and peers that wait for an answer.
+    pub calls: usize,
+    /// Writes on their way to the disk.
+    pub writes: u64,
 }
 
 impl Route {

@@ -15,6 +15,6 @@ mod refusals;
 
 pub use facts::Facts;
 pub use log::{LogLevel, start as start_logging};
-pub use meters::{Meters, Route};
+pub use meters::{Load, Meters, Route};
 pub use people::{OK, Way};
 pub use present::Present;

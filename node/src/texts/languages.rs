@@ -8,8 +8,6 @@ use super::read::{TextsError, read};
 use super::{READY, Texts};
 use crate::config::{Place, Problem};
 
-/// Files with languages.
-pub const MAX_LANGUAGES: usize = 100;
 /// Languages of one browser that are looked at. All others come after these.
 pub const MAX_WISHES: usize = 20;
 

@@ -13,7 +13,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-pub use self::languages::{Languages, MAX_LANGUAGES, MAX_WISHES};
+pub use self::languages::{Languages, MAX_WISHES};
 pub use self::messages::{Messages, messages, to_translate};
 pub use self::read::{MAX_TEXTS_BYTES, TextsError};
 pub(crate) use self::sentence::Words;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use symbolon_core::replica::Row;
 use symbolon_node::clock::SystemClock;
-use symbolon_node::ports::Storage;
-use symbolon_node::store::{SqliteStorage, StoreError};
+use symbolon_node::ports::{Storage, StoreError};
+use symbolon_node::store::SqliteStorage;
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 

@@ -13,7 +13,7 @@ use super::Admin;
 use crate::http::mails::{About, Reader};
 use crate::http::read::Json;
 use crate::http::{ApiError, App};
-use crate::mail::is_address;
+use crate::mail_message::is_address;
 
 /// A test waits this long for the mail server. The command that asks for it waits a little longer, and mails to people have more time.
 const PATIENCE: Duration = Duration::from_secs(8);

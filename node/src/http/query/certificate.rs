@@ -5,11 +5,9 @@ use std::sync::Arc;
 
 use symbolon_core::query::Query;
 
+pub(super) use crate::certificate::QUERY_KIND as KIND;
 use crate::certificate::{Owner, Wanted};
 use crate::http::App;
-
-/// The name of this kind of question.
-pub(crate) const KIND: &str = "certificate";
 
 /// Signs the certificate, if this node has the authority.
 pub(super) fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {

@@ -23,8 +23,6 @@ use symbolon_core::query::Query;
 use super::{ApiError, App, read};
 use crate::net::FRAME_TYPE;
 
-pub(crate) use certificate::KIND as CERTIFICATE;
-
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/api/gossip/query", post(take))
 }

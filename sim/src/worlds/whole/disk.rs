@@ -6,8 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use symbolon_core::replica::{Auditor, Recovered, Row, Table, WriteId};
-use symbolon_node::ports::{Past, Pending, Report, Storage, Store};
-use symbolon_node::store::StoreError;
+use symbolon_node::ports::{Past, Pending, Report, Storage, Store, StoreError};
 use tokio::sync::{Notify, mpsc};
 
 use super::clock::true_ms;

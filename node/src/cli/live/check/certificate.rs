@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use super::{Check, Place};
-use crate::certificate::{ENDS_SOON, Expected, Flaw, Judged};
 use crate::cli::Failure;
 use crate::cli::live::reach;
+use crate::tls::{ENDS_SOON, Expected, Flaw, Judged};
 
 /// The prefix in the names of alarms about certificates.
 const ALARMS: &str = "certificate_";

@@ -20,7 +20,7 @@ use crate::http::console::Console;
 use crate::http::console::steps::Steps;
 use crate::http::pages::Pages;
 use crate::http::session::open;
-use crate::server::stopped;
+use crate::shutdown::stopped;
 
 /// Whether somebody may still watch is asked so often.
 const JUDGED_EVERY_MS: u64 = 1_000;

@@ -72,7 +72,7 @@ pub fn is_address(text: &str) -> bool {
 
 impl Message {
     /// The mail as servers take it (RFC 5322).
-    pub(super) fn bytes(&self, from: &Sender) -> Vec<u8> {
+    pub(crate) fn bytes(&self, from: &Sender) -> Vec<u8> {
         let host = from.address.rsplit_once('@').map_or("localhost", |(_, host)| host);
         let name = from.name.as_deref().unwrap_or(&self.place);
         let mail = MessageBuilder::new()

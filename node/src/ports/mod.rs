@@ -1,6 +1,8 @@
 //! The interfaces between a node and the world outside: network, disk, clock, entropy, slow work, and observers. A simulation replaces them. The
 //! rest of a node is the same code in production and in simulations, and reaches the world only through them.
 
+mod store_error;
+
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::pin::Pin;
@@ -20,8 +22,8 @@ use symbolon_core::time::Now;
 use tokio::sync::mpsc;
 use zeroize::Zeroizing;
 
-use crate::mail::{Message, Server, Unsent};
-use crate::store::StoreError;
+pub use self::store_error::StoreError;
+use crate::mail_message::Message;
 
 /// A boxed future, so that ports are trait objects.
 pub type Pending<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -227,7 +229,23 @@ pub trait Mail: Send + Sync {
     fn send(&self, message: Arc<Message>) -> Pending<Result<String, Unsent>>;
 
     /// Takes another server, or none, for mails that follow.
-    fn change(&self, _server: Option<Arc<Server>>) {}
+    fn change(&self, _server: Option<Arc<dyn Relay>>) {}
+}
+
+/// One mail server, with all that it takes to speak to it.
+pub trait Relay: Send + Sync {
+    /// Sends a mail in one attempt. Returns the last reply of the server.
+    fn send(self: Arc<Self>, message: Arc<Message>) -> Pending<Result<String, Unsent>>;
+}
+
+/// Why a mail did not leave.
+#[derive(Debug, thiserror::Error)]
+#[error("{problem}")]
+pub struct Unsent {
+    /// Whether the server would refuse the mail again.
+    pub is_final: bool,
+    /// A sentence, with the words of the server.
+    pub problem: String,
 }
 
 /// Tickets of Kerberos, by which hosts prove who they are.

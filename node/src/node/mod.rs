@@ -1,5 +1,7 @@
 //! One running node, from its settings and ports to open sockets, until it stops. The command, tests and simulations all use it.
 
+mod reload;
+
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,16 +15,17 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
+pub use self::reload::Reloader;
 use crate::blocking_pool::Threads;
 use crate::callers::Callers;
-use crate::certificate::{self, Office, Renewal};
+use crate::certificate::{self, Office};
 use crate::clock::{CryptoEntropy, SystemClock};
 use crate::cluster_file::ClusterFile;
 use crate::config::{self, IssuerPlace, SecretError, Settings, UsersError, parse_users, tell_of_admin_group};
 use crate::crypto;
 use crate::dial::TcpDial;
 use crate::directory::{self, DirectoryError, Ldap};
-use crate::doors::Doors;
+use crate::doors::{Doors, WATCHERS};
 use crate::driver::{Driver, End};
 use crate::fetch::Fetcher;
 use crate::handle::{Handle, Input, QUEUE, Shared};
@@ -30,24 +33,20 @@ use crate::http::{Front, Responder};
 use crate::identity::{self, IdentityError};
 use crate::kubernetes::Interface;
 use crate::link::{Identity, Links, MAX_HANDSHAKES, Port, TlsSessions};
-use crate::look::{Logo, Look};
+use crate::look::{BrandingError, Look};
 use crate::mail::{self, MailError, Smtp};
 use crate::members::Members;
 use crate::net::HttpNet;
-use crate::own_command::Home;
-use crate::ports::{Mail, Net, Pending, Pods, Ports, Report, Store, Unwatched};
+use crate::ports::{Mail, Net, Pending, Pods, Ports, Report, Store, StoreError, Unwatched};
 use crate::recording::Recording;
-use crate::reload::{Reloader, Seen};
-use crate::server::{Listen, ListenError, Server, affordable, listen, stopped};
-use crate::store::{SqliteStorage, StoreError};
+use crate::server::{Listen, ListenError, Server, affordable, listen};
+use crate::shutdown::stopped;
+use crate::store::SqliteStorage;
 use crate::telemetry::{Facts, Meters};
-use crate::texts::{Languages, TextsError};
 use crate::tls::{self, ServerTls, TlsError};
 
 /// After a failure of the store, the next boot waits this long.
 const REBOOT_PAUSE: Duration = Duration::from_secs(1);
-/// The most connections at one time to the port for health checks (`health.listen`).
-pub const WATCHERS: usize = 32;
 /// Samples of histograms are sorted into buckets this often.
 const UPKEEP: Duration = Duration::from_secs(2);
 
@@ -64,9 +63,9 @@ pub enum NodeError {
     /// The secrets of the replica link.
     #[error(transparent)]
     Secret(#[from] SecretError),
-    /// The words of the pages.
+    /// The logo and the words of the pages.
     #[error(transparent)]
-    Texts(#[from] TextsError),
+    Branding(#[from] BrandingError),
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     #[error(transparent)]
@@ -111,7 +110,7 @@ impl NodeError {
             NodeError::Boot(error) => matches!(error, BootError::Unsound | BootError::BadRow { .. }),
             NodeError::Store(error) => error.is_corrupt(),
             NodeError::Identity(_) | NodeError::Users(_) | NodeError::Tls(_) | NodeError::Listen(_) => false,
-            NodeError::Secret(_) | NodeError::Texts(_) | NodeError::Directory(_) | NodeError::Mail(_) => false,
+            NodeError::Secret(_) | NodeError::Branding(_) | NodeError::Directory(_) | NodeError::Mail(_) => false,
             NodeError::NoPod(_) => false,
             NodeError::Belonging { .. } | NodeError::Io { .. } | NodeError::Superseded => false,
         }
@@ -218,7 +217,7 @@ impl Node {
                 source,
             })?;
         }
-        let look = look(settings)?;
+        let look = Look::read(settings)?;
         let tls = match settings.plain {
             true => None,
             false => Some(tls::server_of(settings)?),
@@ -347,22 +346,6 @@ impl Node {
         self.stop.clone()
     }
 
-    /// The reloader of this node, which was started with `settings`.
-    pub fn reloader(&self, settings: Settings) -> Reloader {
-        Reloader {
-            seen: Seen::now(&settings),
-            settings,
-            tls: self.tls.clone(),
-            tls_for_clients: self.tls_for_clients.clone(),
-            net: self.net.clone(),
-            mail: self.mail.clone(),
-            links: self.links.clone(),
-            handle: self.handle.clone(),
-            members: self.members.clone(),
-            renewal: Renewal::default(),
-        }
-    }
-
     /// Waits for the end of the node: open requests answered, last writes on disk.
     pub async fn ended(self) -> Result<(), NodeError> {
         let outcome = self.running.await;
@@ -437,17 +420,6 @@ async fn link(settings: &Settings, ports: &mut Ports, keys: &IdentityKeys) -> Re
     Ok(Port { sessions, links, crypto: ports.crypto.clone() })
 }
 
-/// Reads the branding of the pages: the logo, and the texts in all languages.
-pub fn look(settings: &Settings) -> Result<Look, NodeError> {
-    let read = |path: &PathBuf| {
-        Logo::read(path).map_err(|source| NodeError::Io { key: "pages.logo", path: path.clone(), source })
-    };
-    let logo = settings.pages_logo.as_ref().map(read).transpose()?;
-    let languages = Languages::read(&settings.pages_texts)?;
-    let (name, help) = (settings.pages_name.clone(), settings.pages_help.clone());
-    Ok(Look { name, logo, accent: settings.pages_accent, languages, help, home: Home::of(&settings.file) })
-}
-
 /// The identity as bytes, since every boot takes the parsed keys away.
 struct Keys(zeroize::Zeroizing<[u8; 128]>);
 
@@ -516,7 +488,11 @@ impl Keeper {
         self,
         incarnation: Life,
         inputs: mpsc::Receiver<Input>,
-        (server, further, linking): (Server<impl Listen>, Vec<Server<Arc<TcpListener>>>, Pending<()>),
+        (server, further, linking): (
+            Server<impl Listen, Responder>,
+            Vec<Server<Arc<TcpListener>, Responder>>,
+            Pending<()>,
+        ),
         meters: Arc<Meters>,
         stop: watch::Sender<bool>,
     ) -> Result<(), NodeError> {

@@ -1,5 +1,7 @@
 //! TLS 1.3 with aws-lc. The hybrid key exchange X25519MLKEM768 comes first. Only servers of others may speak TLS 1.2: providers, apps, directories.
 
+mod flaws;
+
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -19,7 +21,8 @@ use symbolon_core::oauth::ClientCertificate;
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
-use crate::certificate::{Expected, Judged};
+pub(crate) use self::flaws::bare_host;
+pub use self::flaws::{ENDS_SOON, Expected, Flaw, Judged};
 use crate::config::Settings;
 use crate::pem;
 

@@ -8,40 +8,58 @@ use arc_swap::ArcSwap;
 use sha2::{Digest, Sha256};
 use symbolon_core::config::Config;
 
+use super::{Node, NodeError, cluster, users};
 use crate::certificate::Renewal;
 use crate::config::Settings;
 use crate::handle::Handle;
 use crate::link::Links;
 use crate::mail;
 use crate::members::Members;
-use crate::node::{self, NodeError};
 use crate::ports::{Mail, Net};
 use crate::tls::{self, ServerTls, TlsError};
 
 /// Changes the settings of a running node.
 pub struct Reloader {
-    pub(crate) settings: Settings,
-    pub(crate) tls: Option<Arc<ArcSwap<ServerTls>>>,
-    pub(crate) tls_for_clients: Option<Arc<ArcSwap<ServerTls>>>,
-    pub(crate) net: Arc<dyn Net>,
-    pub(crate) mail: Arc<dyn Mail>,
-    pub(crate) links: Option<Arc<Links>>,
-    pub(crate) handle: Handle,
-    pub(crate) members: Arc<Members>,
-    pub(crate) renewal: Renewal,
+    settings: Settings,
+    tls: Option<Arc<ArcSwap<ServerTls>>>,
+    tls_for_clients: Option<Arc<ArcSwap<ServerTls>>>,
+    net: Arc<dyn Net>,
+    mail: Arc<dyn Mail>,
+    links: Option<Arc<Links>>,
+    handle: Handle,
+    members: Arc<Members>,
+    renewal: Renewal,
     /// The files of certificates, keys and revocations as they were looked at last.
-    pub(crate) seen: Seen,
+    seen: Seen,
 }
 
 /// The hashes of these files, where they could be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Seen([Option<[u8; 32]>; 4]);
+struct Seen([Option<[u8; 32]>; 4]);
 
 impl Seen {
-    pub(crate) fn now(settings: &Settings) -> Seen {
+    fn now(settings: &Settings) -> Seen {
         let hash = |path: Option<&PathBuf>| Some(Sha256::digest(std::fs::read(path?).ok()?).into());
         let Settings { tls_cert, tls_key, mtls_ca, mtls_revoked, .. } = settings;
         Seen([Some(tls_cert), Some(tls_key), mtls_ca.as_ref(), mtls_revoked.as_ref()].map(hash))
+    }
+}
+
+impl Node {
+    /// The reloader of this node, which was started with `settings`.
+    pub fn reloader(&self, settings: Settings) -> Reloader {
+        Reloader {
+            seen: Seen::now(&settings),
+            settings,
+            tls: self.tls.clone(),
+            tls_for_clients: self.tls_for_clients.clone(),
+            net: self.net.clone(),
+            mail: self.mail.clone(),
+            links: self.links.clone(),
+            handle: self.handle.clone(),
+            members: self.members.clone(),
+            renewal: Renewal::default(),
+        }
     }
 }
 
@@ -86,7 +104,7 @@ impl Reloader {
     /// A file cannot be used. Nothing has changed then.
     pub async fn reload(&mut self, new: &Settings) -> Result<Vec<&'static str>, NodeError> {
         let (settings, kept) = self.settings.reloaded(new);
-        let config = settings.replica(node::users(&settings)?, node::cluster(&settings)?);
+        let config = settings.replica(users(&settings)?, cluster(&settings)?);
         let secrets = settings.link.secrets()?;
         let mail = mail::Server::of(&settings)?;
         let trust = tls::for_peers(settings.gossip_ca.as_deref())?;

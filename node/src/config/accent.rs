@@ -1,0 +1,99 @@
+//! The value of `pages.accent`. A colour on which text cannot be read is refused.
+
+use std::fmt;
+
+/// The least contrast between text and what is behind it (WCAG 2.2, success criterion 1.4.3).
+const MIN_CONTRAST: f64 = 4.5;
+const WHITE: Colour = Colour([255; 3]);
+const BLACK: Colour = Colour([0; 3]);
+/// The lightest surface of dark pages: `--wash` in `symbolon.css`.
+const DARK: Colour = Colour([0x20, 0x26, 0x25]);
+
+/// A colour on which white text can be read, and its like for dark pages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Accent {
+    light: Colour,
+    dark: Colour,
+}
+
+impl Accent {
+    /// Reads a colour such as `#0b6a5c`.
+    ///
+    /// # Errors
+    /// It is no such colour, or white text on it could not be read well; then the nearest darker one is named.
+    pub fn parse(text: &str) -> Result<Accent, String> {
+        let light = Colour::parse(text).ok_or_else(|| format!("{text:?} is no colour such as #0b6a5c"))?;
+        let contrast = light.contrast(WHITE);
+        if contrast < MIN_CONTRAST {
+            let darker = light.until_readable(BLACK, WHITE);
+            // Cut, not rounded: 4.49 must not read as 4.5.
+            let contrast = (contrast * 10.0).floor() / 10.0;
+            return Err(format!(
+                "{text:?} is too light: white text on it has a contrast of {contrast} to 1, and it takes {MIN_CONTRAST}; \
+                 {darker} would do"
+            ));
+        }
+        Ok(Accent { light, dark: light.until_readable(WHITE, DARK) })
+    }
+
+    /// The colour on white ground, as text can be read on it.
+    pub fn on_white(self) -> String {
+        self.light.to_string()
+    }
+
+    /// The style sheet that follows `symbolon.css`.
+    pub fn style(self) -> String {
+        let Accent { light, dark } = self;
+        format!(
+            ":root {{ --accent: {light}; }}\n\
+             @media (prefers-color-scheme: dark) {{ :root {{ --accent: {dark}; }} }}\n\
+             .btn.go {{ border-color: var(--accent); background: var(--accent); }}\n\
+             .btn.go:hover {{ background: color-mix(in srgb, var(--accent) 86%, var(--ink)); color: var(--sheet); }}\n"
+        )
+    }
+}
+
+/// Red, green and blue, as in sRGB.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Colour([u8; 3]);
+
+impl fmt::Display for Colour {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Colour([red, green, blue]) = self;
+        write!(f, "#{red:02x}{green:02x}{blue:02x}")
+    }
+}
+
+impl Colour {
+    fn parse(text: &str) -> Option<Colour> {
+        let digits = text.strip_prefix('#').filter(|digits| digits.len() == 6)?;
+        let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+        let [_, red, green, blue] = u32::from_str_radix(digits, 16).ok().filter(|_| is_hex)?.to_be_bytes();
+        Some(Colour([red, green, blue]))
+    }
+
+    /// How light it is, from 0 to 1 (WCAG 2.2, "relative luminance").
+    fn luminance(self) -> f64 {
+        let linear = self.0.map(|part| match f64::from(part) / 255.0 {
+            part if part <= 0.04045 => part / 12.92,
+            part => ((part + 0.055) / 1.055).powf(2.4),
+        });
+        0.2126 * linear[0] + 0.7152 * linear[1] + 0.0722 * linear[2]
+    }
+
+    /// From 1 to 21 (WCAG 2.2, "contrast ratio").
+    fn contrast(self, other: Colour) -> f64 {
+        let (one, two) = (self.luminance() + 0.05, other.luminance() + 0.05);
+        one.max(two) / one.min(two)
+    }
+
+    /// The first colour on the way to `to` that has enough contrast with this background.
+    fn until_readable(self, to: Colour, ground: Colour) -> Colour {
+        let part = |share: u32, at: usize| {
+            let (from, to) = (u32::from(self.0[at]), u32::from(to.0[at]));
+            u8::try_from((from * (100 - share) + to * share) / 100).unwrap_or(u8::MAX)
+        };
+        let steps = (0..=100).map(|share| Colour([0, 1, 2].map(|at| part(share, at))));
+        steps.into_iter().find(|colour| colour.contrast(ground) >= MIN_CONTRAST).unwrap_or(to)
+    }
+}

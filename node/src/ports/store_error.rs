@@ -1,0 +1,71 @@
+//! The errors of the storage port. Each names the file that it is about.
+
+use std::path::PathBuf;
+
+use rusqlite::ErrorCode;
+
+/// The reason why the store cannot be opened.
+#[derive(Debug, thiserror::Error)]
+pub enum StoreError {
+    /// Another process uses the database.
+    #[error("{0} is in use by another process: give each node a node.data_dir of its own")]
+    Locked(PathBuf),
+    /// A newer build has written the database.
+    #[error(
+        "{path} has schema version {found}, this build knows up to {known}: run the newer build again, or restore a backup"
+    )]
+    Newer {
+        path: PathBuf,
+        /// The schema version of the database.
+        found: u32,
+        /// The newest schema version that this build supports.
+        known: u32,
+    },
+    /// An earlier build has written the database, and it cannot be brought up to date.
+    #[error(
+        "{path} was written by an earlier build, and stays as it is, since it cannot be brought up to date: {problem}"
+    )]
+    Former {
+        path: PathBuf,
+        /// What is in the way, and what would be right.
+        problem: String,
+    },
+    /// The node may not write the file, or beside it.
+    #[error(
+        "{0} cannot be written: file and directory have to belong to the user of the node, and the file needs mode 600"
+    )]
+    ReadOnly(PathBuf),
+    /// Other users may access the file.
+    #[error("{path} has mode {mode:03o}: it holds secrets, run chmod 600 on it")]
+    Mode {
+        path: PathBuf,
+        /// Its permission bits.
+        mode: u32,
+    },
+    /// The file is damaged or not a database.
+    #[error("{path} is damaged: {source}")]
+    Damaged { path: PathBuf, source: rusqlite::Error },
+    /// Any other error of SQLite.
+    #[error("{path}: {source}")]
+    Sqlite { path: PathBuf, source: rusqlite::Error },
+    /// An error of the file system.
+    #[error("{path}: {source}")]
+    Io {
+        path: PathBuf,
+        /// The error of the operating system.
+        source: std::io::Error,
+    },
+}
+
+impl StoreError {
+    /// Returns true if the file is a damaged database. A file that is not a database at all may belong to another
+    /// program, so the node must not move it.
+    pub fn is_corrupt(&self) -> bool {
+        match self {
+            StoreError::Damaged { source, .. } => source.sqlite_error_code() == Some(ErrorCode::DatabaseCorrupt),
+            StoreError::Locked(_) | StoreError::Newer { .. } => false,
+            StoreError::ReadOnly(_) | StoreError::Mode { .. } => false,
+            StoreError::Former { .. } | StoreError::Sqlite { .. } | StoreError::Io { .. } => false,
+        }
+    }
+}
