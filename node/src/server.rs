@@ -23,11 +23,11 @@ use tokio_rustls::TlsAcceptor;
 use tower::Service;
 
 use crate::callers::Callers;
+use crate::connection_limits::{ConnectionLimits, ConnectionSlot};
 use crate::dial::Stream;
-use crate::seats::{Held, Seats};
 use crate::shutdown::stopped;
-use crate::stall::Unstalled;
 use crate::tls::{ServerTls, Shown};
+use crate::write_timeout::WriteTimeout;
 
 /// The longest time for a TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -101,7 +101,7 @@ pub struct Server<L, A> {
 impl<L: Listen, A: Answer> Server<L, A> {
     /// Serves until `stop` becomes true, then gives open requests up to [`DRAIN`] to finish.
     pub async fn run(self, mut stop: watch::Receiver<bool>) {
-        let seats = Seats::new(self.max_connections);
+        let limits = ConnectionLimits::new(self.max_connections);
         loop {
             let accepted = tokio::select! {
                 biased;
@@ -116,20 +116,20 @@ impl<L: Listen, A: Answer> Server<L, A> {
                     continue;
                 }
             };
-            let seat = tokio::select! {
+            let slot = tokio::select! {
                 biased;
                 () = stopped(&mut stop) => break,
-                seat = seats.take(peer.ip()) => seat,
+                slot = limits.take(peer.ip()) => slot,
             };
-            let Some(seat) = seat else {
+            let Some(slot) = slot else {
                 tracing::debug!(%peer, "a connection was closed at once: its network holds half of all, and dawdles");
                 continue;
             };
             let (tls, responder, callers) = (self.tls.clone(), self.responder.clone(), self.callers.clone());
-            tokio::spawn(admit(stream, peer, callers, seat, (tls, responder, stop.clone())));
+            tokio::spawn(admit(stream, peer, callers, slot, (tls, responder, stop.clone())));
         }
         drop(self.listener);
-        if tokio::time::timeout(DRAIN, seats.empty()).await.is_err() {
+        if tokio::time::timeout(DRAIN, limits.empty()).await.is_err() {
             tracing::warn!("some requests did not end in time and were cut off");
         }
     }
@@ -153,29 +153,29 @@ pub fn affordable(connections: usize, spare: usize) -> usize {
     connections.min(room)
 }
 
-/// Finds out who the caller is, and serves the connection until it ends, or a new caller needs its place.
+/// Finds out who the caller is, and serves the connection until it ends, or a new caller needs its slot.
 async fn admit(
     mut stream: impl Stream + 'static,
     peer: SocketAddr,
     callers: Arc<Callers>,
-    mut seat: Held,
+    mut slot: ConnectionSlot,
     (tls, responder, mut stop): (Option<Arc<ArcSwap<ServerTls>>>, impl Answer, watch::Receiver<bool>),
 ) {
     let found = tokio::select! {
         found = tokio::time::timeout(HANDSHAKE_TIMEOUT, callers.find(&mut stream, peer)) => found,
-        () = seat.is_needed() => return,
+        () = slot.is_needed() => return,
     };
     let caller = match found.unwrap_or(Err("the header did not come in time")) {
         Ok(caller) => caller,
         Err(problem) => return tracing::warn!(%peer, problem, "a balancer does not say for whom it speaks"),
     };
-    if caller.ip() != peer.ip() && !seat.belongs_to(caller.ip()) {
+    if caller.ip() != peer.ip() && !slot.belongs_to(caller.ip()) {
         return tracing::debug!(%caller, "a connection was closed at once: its network holds half of all, and dawdles");
     }
-    let seat = Arc::new(seat);
+    let slot = Arc::new(slot);
     tokio::select! {
-        () = connection(stream, Origin { caller, peer, callers }, tls, responder, &mut stop, seat.clone()) => {}
-        () = seat.is_needed() => tracing::debug!(%caller, "an idle connection was closed for a newcomer"),
+        () = connection(stream, Origin { caller, peer, callers }, tls, responder, &mut stop, slot.clone()) => {}
+        () = slot.is_needed() => tracing::debug!(%caller, "an idle connection was closed for a newcomer"),
     }
 }
 
@@ -194,15 +194,15 @@ async fn connection(
     tls: Option<Arc<ArcSwap<ServerTls>>>,
     responder: impl Answer,
     stop: &mut watch::Receiver<bool>,
-    seat: Arc<Held>,
+    slot: Arc<ConnectionSlot>,
 ) {
-    let Some(tls) = tls else { return serve(stream, (from, None), responder, stop, seat).await };
+    let Some(tls) = tls else { return serve(stream, (from, None), responder, stop, slot).await };
     let peer = from.caller;
     let handshake = TlsAcceptor::from(tls.load().config.clone()).accept(stream);
     match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
         Ok(Ok(stream)) => {
             let shown = Shown::on(stream.get_ref().1, &tls);
-            serve(stream, (from, shown), responder, stop, seat).await
+            serve(stream, (from, shown), responder, stop, slot).await
         }
         Ok(Err(problem)) => tracing::debug!(%peer, %problem, "TLS handshake failed"),
         Err(_) => tracing::debug!(%peer, "TLS handshake timed out"),
@@ -215,9 +215,9 @@ async fn serve(
     (Origin { caller, peer, callers }, shown): (Origin, Option<Shown>),
     responder: impl Answer,
     stop: &mut watch::Receiver<bool>,
-    seat: Arc<Held>,
+    slot: Arc<ConnectionSlot>,
 ) {
-    let stream = Unstalled::new(stream, WRITE_TIMEOUT).telling(seat.is_stuck());
+    let stream = WriteTimeout::new(stream, WRITE_TIMEOUT).telling(slot.is_stuck());
     let patience = if callers.keep_connections(peer.ip()) { PROXY_HEAD_TIMEOUT } else { HEAD_TIMEOUT };
     let service = service_fn(move |mut request: Request<Incoming>| {
         let caller = callers.behind(caller, request.headers());
@@ -225,11 +225,11 @@ async fn serve(
         if let Some(certificate) = shown.as_ref().and_then(Shown::certificate) {
             request.extensions_mut().insert(certificate);
         }
-        let (responder, seat) = (responder.clone(), seat.clone());
+        let (responder, slot) = (responder.clone(), slot.clone());
         async move {
-            seat.begin_answer();
+            slot.begin_answer();
             let answer = responder.answer(request).await;
-            seat.end_answer();
+            slot.end_answer();
             Ok::<_, Infallible>(answer)
         }
     });

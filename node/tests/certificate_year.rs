@@ -10,7 +10,7 @@ use std::time::Duration;
 use rustls_pki_types::{CertificateDer, ServerName};
 use serde_json::Value;
 use symbolon_core::time::{Now, Wall};
-use symbolon_node::certificate::LIFE;
+use symbolon_node::certificate::VALIDITY;
 use symbolon_node::client::{Client, Trust};
 use symbolon_node::clock::SystemClock;
 use symbolon_node::members::Silence;
@@ -139,7 +139,7 @@ async fn a_member_with_the_authority_keeps_the_others_in_certificates() {
     let mut reloader = second.node.reloader(second.settings.clone());
     let mut renewals = 0;
     for day in (0..600).step_by(20) {
-        if judged(&second).await.ends().distance(clock.wall()) < LIFE / 3 {
+        if judged(&second).await.ends().distance(clock.wall()) < VALIDITY / 3 {
             let renewed = tokio::time::timeout(PATIENCE, reloader.renewed(OFTEN)).await;
             renewed.expect("a member signs").expect("it is right");
             renewals += 1;

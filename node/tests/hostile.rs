@@ -8,7 +8,7 @@ use http_body_util::Full;
 use hyper::Request;
 use hyper::header::{CONTENT_TYPE, COOKIE};
 use serde_json::{Value, json};
-use symbolon_node::stall::Unstalled;
+use symbolon_node::write_timeout::WriteTimeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
@@ -232,7 +232,7 @@ async fn commands_reach_a_node_beside_a_balancer() {
 async fn a_stream_that_takes_nothing_ends() {
     let limit = Duration::from_millis(100);
     let (ours, mut theirs) = tokio::io::duplex(8);
-    let mut ours = Unstalled::new(ours, limit);
+    let mut ours = WriteTimeout::new(ours, limit);
     ours.write_all(b"12345678").await.expect("there is room");
     let drained = async {
         let mut taken = [0; 8];

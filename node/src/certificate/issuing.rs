@@ -18,7 +18,7 @@ use crate::pem;
 use crate::tls::{self, Expected, Judged};
 
 /// The validity of a certificate that one member signed for another. The other member renews it when a third is left.
-pub const LIFE: Duration = Duration::from_secs(365 * 24 * 3600);
+pub const VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// What a node wants signed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -134,7 +134,7 @@ impl Office {
         let key = P256(key.ok_or("the key is no SubjectPublicKeyInfo of a P-256 key in base64url")?);
         let mut hosts = authority::hosts_of([owner.address, owner.issuer]);
         hosts.extend(further.iter().filter(|host| !hosts.contains(host)).cloned().collect::<Vec<_>>());
-        let certificate = authority.issue(owner.name, hosts, &key, authority::from_now(now, LIFE));
+        let certificate = authority.issue(owner.name, hosts, &key, authority::from_now(now, VALIDITY));
         let certificate =
             certificate.map_err(|e| format!("no certificate can be made for {}: {e}", owner.address))?;
         Ok(Issued { certificate, authority: authority.certificate })

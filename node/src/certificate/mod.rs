@@ -3,8 +3,8 @@
 
 mod issuing;
 mod renewal;
-mod telling;
+mod warnings;
 
-pub use issuing::{Issued, LIFE, Office, Owner, Wanted, Wish, wishing};
+pub use issuing::{Issued, Office, Owner, VALIDITY, Wanted, Wish, wishing};
 pub use renewal::{QUERY_KIND, Renewal};
-pub use telling::keep_telling;
+pub use warnings::keep_warning;

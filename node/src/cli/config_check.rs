@@ -4,11 +4,11 @@ use std::fmt::Display;
 use std::path::Path;
 
 use super::{Failure, identity, print, settings};
+use crate::branding::Branding;
 use crate::clock::SystemClock;
 use crate::config::{self, Settings};
 use crate::directory::{self, Ldap};
 use crate::fetch::Fetcher;
-use crate::look::Look;
 use crate::ports::Clock as _;
 use crate::tls::Judged;
 use crate::{crypto, mail, node, tls};
@@ -34,7 +34,7 @@ fn problems(settings: &Settings) -> Vec<String> {
     let checks = [
         told(node::users(settings)),
         told(settings.link.secrets()),
-        told(Look::read(settings)),
+        told(Branding::read(settings)),
         told(serving()),
         settings.mtls_listen.and_then(|_| told(for_clients())),
         told(tls::for_peers(settings.gossip_ca.as_deref())),

@@ -12,11 +12,11 @@ use zeroize::Zeroizing;
 use super::place::{self, Place};
 use super::{Failure, identity, init, print, variable};
 use crate::config::Settings;
-use crate::doors::Doors;
 use crate::first_start::{self, CONFIG, Home, Open, Vacant};
 use crate::handle::Handle;
 use crate::http::Reception;
 use crate::join;
+use crate::listeners::Listeners;
 use crate::node::{Node, Reloader, cluster, knows_its_peers, production, users};
 use crate::server::DRAIN;
 use crate::systemd::{self, Manager};
@@ -77,15 +77,15 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         Some(invitation) => prepare_to_join(&vacant, &invitation)?.then_some(invitation),
         None => None,
     };
-    let doors = match invitation {
+    let listeners = match invitation {
         Some(_) => None,
         None => match process.set_up(*vacant, &config)? {
-            Some(doors) => Some(doors),
+            Some(listeners) => Some(listeners),
             None => return Ok(()),
         },
     };
     let settings = settings()?;
-    process.serve(config, settings, doors, (args.accept_clock, invitation.as_deref()))
+    process.serve(config, settings, listeners, (args.accept_clock, invitation.as_deref()))
 }
 
 /// The settings of the node in this process. Only the environment of this process counts.
@@ -165,18 +165,18 @@ impl Process {
     }
 
     /// Serves the page of a first start. Returns the sockets, on which the node is served next, or `None` if the process has to end.
-    fn set_up(&mut self, mut vacant: Vacant, config: &Path) -> Result<Option<Doors>, Failure> {
+    fn set_up(&mut self, mut vacant: Vacant, config: &Path) -> Result<Option<Listeners>, Failure> {
         let Process { runtime, manager, socket, signals, .. } = self;
         let signals = signals.insert(Signals::begin(runtime)?);
         vacant.settings.socket.clone_from(socket);
         runtime.block_on(async {
-            let open = vacant.open(Reception::new, Reception::for_watchers).await.map_err(Failure::Failed)?;
+            let open = vacant.open(Reception::new, Reception::for_health_checks).await.map_err(Failure::Failed)?;
             announce(&open, config.parent().unwrap_or(config))?;
             manager.waiting();
             let mut made = std::pin::pin!(open.made());
             loop {
                 tokio::select! {
-                    doors = &mut made => return Ok(Some(doors)),
+                    listeners = &mut made => return Ok(Some(listeners)),
                     _ = signals.terminate.recv() => return Ok(None),
                     _ = signals.interrupt.recv() => return Ok(None),
                     _ = signals.hangup.recv() => tracing::info!("SIGHUP: there is no node yet, and nothing to reload"),
@@ -189,7 +189,7 @@ impl Process {
         self,
         config: PathBuf,
         mut settings: Settings,
-        doors: Option<Doors>,
+        listeners: Option<Listeners>,
         (accept_clock, invitation): (bool, Option<&str>),
     ) -> Result<(), Failure> {
         let Process { runtime, log_level, signals, manager, socket } = self;
@@ -201,7 +201,7 @@ impl Process {
         }
         let signals = signals.map_or_else(|| Signals::begin(&runtime), Ok)?;
         let is_invited_late = has_served && invitation.is_some_and(|invitation| !join::is_for_pods(invitation));
-        let start = Start { accept_clock, is_invited_late, doors };
+        let start = Start { accept_clock, is_invited_late, listeners };
         let source = Source { config, log_level, manager };
         runtime.block_on(serve(source, settings, start, signals)).map_err(|e| Failure::Failed(e.to_string()))
     }
@@ -295,7 +295,7 @@ struct Start {
     /// There is an invitation, and the node has served before.
     is_invited_late: bool,
     /// The sockets of the setup page, if there was one.
-    doors: Option<Doors>,
+    listeners: Option<Listeners>,
 }
 
 async fn serve(
@@ -304,7 +304,7 @@ async fn serve(
     start: Start,
     Signals { terminate, interrupt, hangup }: Signals,
 ) -> Result<(), Box<dyn std::error::Error>> {
-    let node = Node::start_at(start.doors, &settings, production(&settings)?).await?;
+    let node = Node::start_at(start.listeners, &settings, production(&settings)?).await?;
     let id = node.handle.view().identity.node;
     tracing::info!(%id, name = settings.node_name, address = %node.address, tls = !settings.plain, "listening");
     if start.is_invited_late {

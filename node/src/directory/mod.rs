@@ -1,12 +1,12 @@
 //! The directory of an organisation, asked over LDAP: it verifies passwords, and gives the attributes of people. Beside it, Kerberos proves which
 //! host is speaking. This module decides nothing; the core judges each answer.
 
+mod account_status;
 mod groups;
 mod hosts;
 pub mod kerberos;
 mod people;
 mod server;
-mod standing;
 mod verdict;
 
 use std::collections::BTreeSet;

@@ -10,7 +10,7 @@ use symbolon_core::time::Wall;
 
 use super::server::{Kind, Session, bytes, values};
 use super::verdict::Verdict;
-use super::{groups, standing};
+use super::{account_status, groups};
 use crate::config;
 
 /// Asks the directory about somebody.
@@ -26,7 +26,7 @@ pub(super) async fn attest(
         }
         Inquiry::Person { subject } => find_again(&mut session, settings, subject).await?,
     };
-    let Some(person) = found.filter(standing::is_person) else { return Ok(Attested::Nobody) };
+    let Some(person) = found.filter(account_status::is_person) else { return Ok(Attested::Nobody) };
     let subject = subject(&person, &settings.id)?;
     let groups = groups::of(&mut session, settings, &person).await?;
     let person_is = |claims| Ok(Attested::Person { subject: subject.clone(), claims });
@@ -35,7 +35,7 @@ pub(super) async fn attest(
         Inquiry::Password { password, .. } => session.bind(&person.dn, password).await?,
         Inquiry::Named { .. } | Inquiry::Person { .. } => Verdict::Right,
     };
-    let is_over = standing::is_over(&person, now);
+    let is_over = account_status::is_over(&person, now);
     match (verdict, inquiry) {
         (Verdict::Refused, _) => {
             tracing::debug!(person = person.dn, "the directory refuses a password");
@@ -45,7 +45,7 @@ pub(super) async fn attest(
         (Verdict::Ended, _) => stays_out(Vouched::HAS_ENDED),
         _ if is_over => stays_out(Vouched::HAS_ENDED),
         (Verdict::MustChange, _) => stays_out(Vouched::MUST_CHANGE),
-        (Verdict::Right, Inquiry::Password { .. }) if standing::has_old_password(&person, now) => {
+        (Verdict::Right, Inquiry::Password { .. }) if account_status::has_old_password(&person, now) => {
             stays_out(Vouched::MUST_CHANGE)
         }
         (Verdict::Right, _) => person_is(claims(&person, settings, &groups)),
@@ -110,7 +110,7 @@ async fn find_again(
 fn wanted(settings: &config::Directory) -> Vec<&str> {
     let own = [&settings.id, &settings.groups_attribute].into_iter().chain(&settings.login);
     let all = own.chain(settings.claims.iter().map(|(_, attribute)| attribute)).map(String::as_str);
-    all.chain(standing::ATTRIBUTES.iter().chain(groups::ATTRIBUTES).copied()).collect()
+    all.chain(account_status::ATTRIBUTES.iter().chain(groups::ATTRIBUTES).copied()).collect()
 }
 
 /// A filter for people who may sign in, and who have one of these attributes with this value. The values are escaped already.

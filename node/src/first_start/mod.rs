@@ -17,11 +17,11 @@ use zeroize::Zeroizing;
 
 pub(crate) use self::desk::{Answers, Desk, Refused, meant};
 use self::link::{LinkKey, Waiting};
+use crate::branding::Branding;
 use crate::clock::SystemClock;
 use crate::config::options::Given;
 use crate::config::{self, Problem, Settings};
-use crate::doors::{Doors, WATCHERS};
-use crate::look::Look;
+use crate::listeners::{HEALTH_CONNECTIONS, Listeners};
 use crate::new_node::{Basics, CLUSTER, in_the_way};
 use crate::ports::Clock as _;
 use crate::server::{Answer, Server, affordable};
@@ -173,13 +173,13 @@ impl Vacant {
             Some(_) => {}
         }
         std::fs::create_dir_all(&self.dir).map_err(|problem| format!("{}: {problem}", self.dir.display()))?;
-        let doors = Doors::open(&self.settings).await.map_err(|e| e.to_string())?;
-        let port = doors.callers.local_addr().map_or(self.settings.listen.port(), |address| address.port());
+        let listeners = Listeners::open(&self.settings).await.map_err(|e| e.to_string())?;
+        let port = listeners.callers.local_addr().map_or(self.settings.listen.port(), |address| address.port());
         let waiting = Waiting::begin(&self.dir, self.origin(port), &self.crypto)?;
         let is_for_development = self.make_certificate()?;
         let Settings { tls_cert, tls_key, plain, callers, connections, .. } = &self.settings;
         let tls = (!plain).then(|| tls::server(tls_cert, tls_key)).transpose().map_err(|e| e.to_string())?;
-        let languages = Look::read(&self.settings).map_err(|e| e.to_string())?.languages;
+        let languages = Branding::read(&self.settings).map_err(|e| e.to_string())?.languages;
         let (callers, max_connections) = (Arc::new(callers.clone()), affordable(*connections, 0));
         let warns = is_for_development && !plain && !self.gives("cluster.issuer");
         let is_known = self.gives("http.address") || self.gives("cluster.issuer");
@@ -189,16 +189,21 @@ impl Vacant {
         let made = watch::Sender::new(false);
         let desk = Arc::new(Desk::new(self, waiting, languages, made.clone()));
         let (responder, tls) = (page(desk.clone()), tls.map(|tls| Arc::new(ArcSwap::new(tls))));
-        if let Some(listener) = doors.watchers.clone() {
+        if let Some(listener) = listeners.health.clone() {
             let responder = health(desk);
-            let server =
-                Server { listener, tls: None, responder, max_connections: WATCHERS, callers: Arc::default() };
+            let server = Server {
+                listener,
+                tls: None,
+                responder,
+                max_connections: HEALTH_CONNECTIONS,
+                callers: Arc::default(),
+            };
             tokio::spawn(server.run(made.subscribe()));
         }
-        let server = Server { listener: doors.callers.clone(), tls, responder, max_connections, callers };
+        let server = Server { listener: listeners.callers.clone(), tls, responder, max_connections, callers };
         // The server stops when the node is made, after it has answered the open requests.
         tokio::spawn(server.run(made.subscribe()));
-        Ok(Open { link, here, is_anywhere, warns, doors, made })
+        Ok(Open { link, here, is_anywhere, warns, listeners, made })
     }
 
     /// Makes a node that joins the cluster of this name and issuer when it is served.
@@ -223,16 +228,16 @@ pub struct Open {
     pub is_anywhere: bool,
     /// Whether browsers warn about the certificate of the page.
     pub warns: bool,
-    doors: Doors,
+    listeners: Listeners,
     made: watch::Sender<bool>,
 }
 
 impl Open {
     /// Waits until the node is made. Returns the sockets, on which the node is served next.
-    pub async fn made(self) -> Doors {
+    pub async fn made(self) -> Listeners {
         let mut made = self.made.subscribe();
         stopped(&mut made).await;
-        self.doors
+        self.listeners
     }
 }
 

@@ -93,7 +93,7 @@ impl App {
         let view = self.handle.view();
         let Profile { name, locale, .. } = view.user(&user).map(|user| user.profile.clone()).unwrap_or_default();
         let locale = locale.unwrap_or_default().replace('_', "-");
-        let site = Site::new(self, self.look.languages.choose(&locale, accepted));
+        let site = Site::new(self, self.branding.languages.choose(&locale, accepted));
         let name = name.map(|name| short(&name)).filter(|name| !name.is_empty()).unwrap_or_else(|| short(&user));
         let said = self.say(&site, (&name, &short(&user)), about);
         let text = said.plain(&view.config.issuer);
@@ -123,7 +123,7 @@ impl App {
             ),
             About::Test => (text.test(place), text.test_lead(place), None, Vec::new()),
         };
-        let colour = self.look.accent.map_or_else(|| ACCENT.to_owned(), |accent| accent.on_white());
+        let colour = self.branding.accent.map_or_else(|| ACCENT.to_owned(), |accent| accent.on_white());
         let greeting = if name.is_empty() { text.greeting_to_anybody() } else { text.greeting(name) };
         let button = way.map(|way| (text.choose_password(), way.link));
         Said { site, colour, subject, greeting, lead, button, notes }

@@ -3,7 +3,9 @@
 mod account;
 mod admin;
 mod authority;
+mod backchannel_logout;
 mod barred;
+mod branding;
 mod browsers;
 mod consent;
 mod console;
@@ -14,10 +16,8 @@ mod front;
 mod gossip;
 mod join;
 mod kerberos;
-mod lanes;
 mod limit;
 mod link;
-mod look;
 mod mails;
 mod node_name;
 mod openapi;
@@ -37,7 +37,7 @@ mod secret;
 mod session;
 mod setup;
 mod sign_in;
-mod tell;
+mod signing_queue;
 mod trail;
 mod trails;
 mod uploads;
@@ -63,12 +63,12 @@ use symbolon_core::crypto::{Crypto, SigningKey};
 use symbolon_core::time::Wall;
 use tokio::sync::watch;
 
+use crate::branding::Branding;
 use crate::callers::Callers;
 use crate::certificate::Office;
 use crate::config::IssuerPlace;
 use crate::handle::Handle;
 use crate::link::Links;
-use crate::look::Look;
 use crate::mail::Mailer;
 use crate::members::Members;
 use crate::ports::{Clock, Kerberos, Pods, Ports, Storage};
@@ -106,12 +106,12 @@ struct App {
     proofs: operator::Proofs,
     refusals: trail::Refusals,
     uploads: uploads::Uploads,
-    signing_lanes: lanes::SigningLanes,
+    signing_queue: signing_queue::SigningQueue,
     counts: ops::Counts,
     /// The replica links: they know whether peers have to prove a secret.
     links: Option<Arc<Links>>,
     /// The branding of the pages: name, logo, colour and languages.
-    look: Look,
+    branding: Branding,
     /// The TLS configuration, with the certificate that callers see; `None` without TLS.
     tls: Option<Arc<ArcSwap<ServerTls>>>,
     /// Asks the other members questions.
@@ -139,7 +139,7 @@ pub struct Front {
     /// Counters and histograms.
     pub meters: Arc<Meters>,
     /// The branding of the pages.
-    pub look: Look,
+    pub branding: Branding,
     /// The balancers and proxies that tell the addresses of callers.
     pub callers: Arc<Callers>,
     /// The TLS configuration; `None` without TLS.
@@ -168,7 +168,7 @@ impl Responder {
         (links, members): (Option<Arc<Links>>, Arc<Members>),
         front: Front,
     ) -> Responder {
-        let Front { meters, look, callers, tls, office, issuer_place, stop } = front;
+        let Front { meters, branding, callers, tls, office, issuer_place, stop } = front;
         let config = handle.view().config.clone();
         let app = Arc::new(App {
             crypto: ports.crypto,
@@ -189,10 +189,10 @@ impl Responder {
             proofs: operator::Proofs::default(),
             refusals: trail::Refusals::default(),
             uploads: uploads::Uploads::default(),
-            signing_lanes: lanes::SigningLanes::of_this_machine(),
+            signing_queue: signing_queue::SigningQueue::of_this_machine(),
             counts: ops::Counts::default(),
             links,
-            look,
+            branding,
             tls,
             members,
             issuer_place,
@@ -209,7 +209,7 @@ impl Responder {
     }
 
     /// The same node on a port for monitoring alone: `/livez`, `/readyz` and `/metrics`.
-    pub fn for_watchers(&self) -> Responder {
+    pub fn for_health_checks(&self) -> Responder {
         Responder { app: self.app.clone(), router: complete(ops::routes(), &self.app) }
     }
 }
@@ -247,7 +247,7 @@ fn routes(app: &Arc<App>) -> Router<Arc<App>> {
         .merge(people::routes())
         .merge(forgot::routes())
         .merge(upstream::routes())
-        .merge(look::routes())
+        .merge(branding::routes())
         .merge(authority::routes())
         .merge(second_step::routes())
         .merge(account::routes())

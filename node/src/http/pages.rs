@@ -45,7 +45,7 @@ impl Pages {
     pub(super) fn new(app: &Arc<App>, headers: &HeaderMap, address: &Uri) -> Pages {
         let accepted = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let pages =
-            Pages { app: app.clone(), text: app.look.languages.choose("", accepted), accepted: accepted.into() };
+            Pages { app: app.clone(), text: app.branding.languages.choose("", accepted), accepted: accepted.into() };
         pages.for_request(address.query().unwrap_or_default())
     }
 
@@ -53,7 +53,7 @@ impl Pages {
     pub(super) fn for_request(self, query: &str) -> Pages {
         let form = query.contains("ui_locales=").then(|| Form::parse(query.as_bytes()).ok()).flatten();
         match form.as_ref().and_then(|form| form.get("ui_locales")) {
-            Some(asked) => Pages { text: self.look.languages.choose(asked, &self.accepted), ..self },
+            Some(asked) => Pages { text: self.branding.languages.choose(asked, &self.accepted), ..self },
             None => self,
         }
     }
@@ -93,10 +93,10 @@ impl Site {
         let place = issuer.split_once("://").map_or(issuer.as_str(), |(_, place)| place);
         let (host, path) = place.split_once('/').unwrap_or((place, ""));
         let root = if path.is_empty() { String::new() } else { format!("/{}", path.trim_end_matches('/')) };
-        let name = Some(app.look.name.as_str()).filter(|name| !name.is_empty()).unwrap_or(host).to_owned();
-        let (has_logo, has_accent) = (app.look.logo.is_some(), app.look.accent.is_some());
+        let name = Some(app.branding.name.as_str()).filter(|name| !name.is_empty()).unwrap_or(host).to_owned();
+        let (has_logo, has_accent) = (app.branding.logo.is_some(), app.branding.accent.is_some());
         let (host, has_passkeys) = (host.to_owned(), RelyingParty::of(issuer).is_some());
-        let help = helper(&app.look.help);
+        let help = helper(&app.branding.help);
         Site { text, host, name, has_logo, has_accent, root, has_passkeys, help }
     }
 

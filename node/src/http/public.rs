@@ -88,7 +88,7 @@ async fn issue(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, reque
             if let Some(client) = issued.lacks_groups() {
                 app.say_that_groups_are_missing(client);
             }
-            render(&app.signing_lanes.sign(issued.is_slow(), || issued.sign()).await)
+            render(&app.signing_queue.sign(issued.is_slow(), || issued.sign()).await)
         }
         Err(error) => {
             let error = app.devices.paced(&app, polled, error);
@@ -180,7 +180,7 @@ async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, re
 }
 
 async fn signed(app: &App, token: UnsignedJwt, content_type: &'static str) -> Response {
-    let token = app.signing_lanes.sign(token.is_slow(), || token.sign()).await;
+    let token = app.signing_queue.sign(token.is_slow(), || token.sign()).await;
     let mut response = ([(CONTENT_TYPE, content_type)], token).into_response();
     no_store(response.headers_mut());
     response
@@ -222,7 +222,7 @@ fn key_set(app: &App, content_type: &'static str, keys: impl FnOnce(&View, Wall)
 async fn discovery(State(app): State<Arc<App>>) -> Response {
     let view = app.handle.view();
     let mut metadata = oauth::discovery(&view.config);
-    metadata["ui_locales_supported"] = app.look.languages.tags().collect();
+    metadata["ui_locales_supported"] = app.branding.languages.tags().collect();
     cacheable(metadata.to_string(), &view, "application/json")
 }
 

@@ -55,17 +55,17 @@ pub(crate) struct Reception {
 impl Reception {
     pub(crate) fn new(desk: Arc<Desk>) -> Reception {
         let page = Router::new().route(link::PATH, get(show).post(fill_in)).route("/ui/assets/{name}", get(asset));
-        let router = page.merge(for_watchers()).fallback(nothing).with_state(desk.clone());
+        let router = page.merge(for_health_checks()).fallback(nothing).with_state(desk.clone());
         Reception { router, desk }
     }
 
     /// The answers on a port for monitoring: `/livez` and `/readyz`. The page is not there, since it takes TLS.
-    pub(crate) fn for_watchers(desk: Arc<Desk>) -> Reception {
-        Reception { router: for_watchers().fallback(nothing).with_state(desk.clone()), desk }
+    pub(crate) fn for_health_checks(desk: Arc<Desk>) -> Reception {
+        Reception { router: for_health_checks().fallback(nothing).with_state(desk.clone()), desk }
     }
 }
 
-fn for_watchers() -> Router<Arc<Desk>> {
+fn for_health_checks() -> Router<Arc<Desk>> {
     Router::new().route("/livez", get(|| async { axum::Json(json!({ "alive": true })) })).route("/readyz", get(ready))
 }
 

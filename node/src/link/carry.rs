@@ -17,7 +17,7 @@ use crate::dial::Stream;
 use crate::handle::{Handle, Unanswered};
 use crate::ports::{NetFault, Outgoing, Payload};
 use crate::shutdown::stopped;
-use crate::stall::Unstalled;
+use crate::write_timeout::WriteTimeout;
 
 /// Bytes before each frame: what it is, its number, its length.
 pub const HEAD_BYTES: usize = 9;
@@ -155,7 +155,7 @@ impl Link {
 
     /// Carries frames until either side ends the link.
     pub async fn run(self: &Arc<Link>, stream: impl Stream, mut outbox: Outbox, handle: &Handle) -> io::Result<()> {
-        let (reader, writer) = tokio::io::split(Unstalled::new(stream, FRAME_TIMEOUT));
+        let (reader, writer) = tokio::io::split(WriteTimeout::new(stream, FRAME_TIMEOUT));
         let mut ended = self.ended.subscribe();
         let _over = Over(self);
         tokio::select! {

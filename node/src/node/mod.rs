@@ -17,6 +17,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 pub use self::reload::Reloader;
 use crate::blocking_pool::Threads;
+use crate::branding::{Branding, BrandingError};
 use crate::callers::Callers;
 use crate::certificate::{self, Office};
 use crate::clock::{CryptoEntropy, SystemClock};
@@ -25,7 +26,6 @@ use crate::config::{self, IssuerPlace, SecretError, Settings, UsersError, parse_
 use crate::crypto;
 use crate::dial::TcpDial;
 use crate::directory::{self, DirectoryError, Ldap};
-use crate::doors::{Doors, WATCHERS};
 use crate::driver::{Driver, End};
 use crate::fetch::Fetcher;
 use crate::handle::{Handle, Input, QUEUE, Shared};
@@ -33,7 +33,7 @@ use crate::http::{Front, Responder};
 use crate::identity::{self, IdentityError};
 use crate::kubernetes::Interface;
 use crate::link::{Identity, Links, MAX_HANDSHAKES, Port, TlsSessions};
-use crate::look::{BrandingError, Look};
+use crate::listeners::{HEALTH_CONNECTIONS, Listeners};
 use crate::mail::{self, MailError, Smtp};
 use crate::members::Members;
 use crate::net::HttpNet;
@@ -146,7 +146,7 @@ pub struct Setup {
     /// The port at which clients may show certificates (`mtls.listen`), if there is one.
     pub for_clients: Option<(TcpListener, Arc<ServerTls>)>,
     /// The port for health checks (`health.listen`), if there is one.
-    pub for_watchers: Option<Arc<TcpListener>>,
+    pub for_health_checks: Option<Arc<TcpListener>>,
     /// Its end of the replica link; without one, all frames go over HTTP.
     pub link: Option<Port>,
     /// Callers at one time.
@@ -155,7 +155,7 @@ pub struct Setup {
     pub callers: Callers,
     /// How often the disk is checked.
     pub scrub_interval: Duration,
-    pub look: Look,
+    pub branding: Branding,
     /// The files of its certificate, where it signs for other members; `None` without TLS.
     pub office: Option<Office>,
     /// Where its issuer is set.
@@ -200,7 +200,11 @@ impl Node {
     ///
     /// # Errors
     /// The errors of [`Node::start`].
-    pub async fn start_at(doors: Option<Doors>, settings: &Settings, mut ports: Ports) -> Result<Node, NodeError> {
+    pub async fn start_at(
+        listeners: Option<Listeners>,
+        settings: &Settings,
+        mut ports: Ports,
+    ) -> Result<Node, NodeError> {
         let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &ports.crypto)?;
         let cluster = cluster(settings)?;
         let has_joined = cluster.as_ref().is_some_and(|cluster| cluster.has_joined(keys.node(), &ports.crypto));
@@ -217,7 +221,7 @@ impl Node {
                 source,
             })?;
         }
-        let look = Look::read(settings)?;
+        let branding = Branding::read(settings)?;
         let tls = match settings.plain {
             true => None,
             false => Some(tls::server_of(settings)?),
@@ -227,32 +231,32 @@ impl Node {
             path: settings.data_dir.clone(),
             source,
         })?;
-        let doors = match doors {
-            Some(doors) => doors,
-            None => Doors::open(settings).await?,
+        let listeners = match listeners {
+            Some(listeners) => listeners,
+            None => Listeners::open(settings).await?,
         };
         let for_clients = for_clients(settings).await?;
         let link = link(settings, &mut ports, &keys).await?;
         let max_connections = connections(settings, 1 + usize::from(for_clients.is_some()));
         let setup = Setup {
-            address: doors.callers.local_addr().unwrap_or(settings.listen),
+            address: listeners.callers.local_addr().unwrap_or(settings.listen),
             keys,
             config: Arc::new(config),
             tls,
             for_clients,
-            for_watchers: doors.watchers,
+            for_health_checks: listeners.health,
             link: Some(link),
             max_connections,
             callers: settings.callers.clone(),
             scrub_interval: settings.scrub_interval,
-            look,
+            branding,
             office: Office::of(settings),
             issuer_place: settings.issuer_place.clone(),
         };
         let directory = ports.directory.clone().filter(|_| !settings.directory.nodes.is_empty());
         let clock = ports.clock.clone();
         let recording = Recording::of(settings, &mut ports);
-        let node = Node::start_on(doors.callers, setup, ports).await.map_err(|problem| match problem {
+        let node = Node::start_on(listeners.callers, setup, ports).await.map_err(|problem| match problem {
             NodeError::Boot(BootError::Belonging(doubt)) => {
                 NodeError::Belonging { path: settings.cluster_file(), doubt }
             }
@@ -262,7 +266,7 @@ impl Node {
             write_cluster_again(settings, &node.handle.view().roster);
         }
         if let Some(serving) = node.tls.clone() {
-            tokio::spawn(certificate::keep_telling(serving, clock, node.stop.subscribe()));
+            tokio::spawn(certificate::keep_warning(serving, clock, node.stop.subscribe()));
         }
         if let Some(directory) = directory {
             let kept = (settings.hosts_file(), settings.directory.nodes_interval);
@@ -284,8 +288,8 @@ impl Node {
     /// # Errors
     /// The store cannot be opened, or the replica refuses what it holds.
     pub async fn start_on(listener: impl Listen, setup: Setup, ports: Ports) -> Result<Node, NodeError> {
-        let Setup { address, keys, config, tls, for_clients, for_watchers, link, max_connections, .. } = setup;
-        let Setup { callers, scrub_interval, look, office, issuer_place, .. } = setup;
+        let Setup { address, keys, config, tls, for_clients, for_health_checks, link, max_connections, .. } = setup;
+        let Setup { callers, scrub_interval, branding, office, issuer_place, .. } = setup;
         let callers = Arc::new(callers);
         let meters = Arc::new(Meters::default());
         let signer = keys.shared_signer();
@@ -299,7 +303,7 @@ impl Node {
         let stop = watch::Sender::new(false);
         let front = Front {
             meters: meters.clone(),
-            look,
+            branding,
             callers: callers.clone(),
             tls: tls.clone(),
             office,
@@ -318,21 +322,22 @@ impl Node {
             callers: callers.clone(),
         });
         let tls_for_clients = for_clients.as_ref().and_then(|server| server.tls.clone());
-        let for_watchers = for_watchers.map(|listener| Server {
+        let for_health_checks = for_health_checks.map(|listener| Server {
             listener,
             tls: None,
-            responder: responder.for_watchers(),
-            max_connections: WATCHERS,
+            responder: responder.for_health_checks(),
+            max_connections: HEALTH_CONNECTIONS,
             callers: Arc::default(),
         });
-        let further = for_clients.into_iter().chain(for_watchers).collect();
+        let further = for_clients.into_iter().chain(for_health_checks).collect();
         let server = Server { listener, tls: tls.clone(), responder, max_connections, callers };
         let linking: Pending<()> = match link {
             Some(port) => Box::pin(port.run(handle.clone(), meters.clone(), stop.subscribe())),
             None => Box::pin(std::future::ready(())),
         };
-        let keeper = Keeper { ports, keys, shared, scrub_interval };
-        let running = tokio::spawn(keeper.run(incarnation, inputs, (server, further, linking), meters, stop.clone()));
+        let supervisor = Supervisor { ports, keys, shared, scrub_interval };
+        let running =
+            tokio::spawn(supervisor.run(incarnation, inputs, (server, further, linking), meters, stop.clone()));
         Ok(Node { address, handle, tls, tls_for_clients, net, members, mail, links, stop, running, recording: None })
     }
 
@@ -359,7 +364,7 @@ impl Node {
 /// Callers at one time at each of so many ports, as far as this process may open files.
 fn connections(settings: &Settings, ports: usize) -> usize {
     let spare_files =
-        settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| WATCHERS);
+        settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| HEALTH_CONNECTIONS);
     affordable(settings.connections * ports, spare_files) / ports
 }
 
@@ -424,7 +429,7 @@ async fn link(settings: &Settings, ports: &mut Ports, keys: &IdentityKeys) -> Re
 struct Keys(zeroize::Zeroizing<[u8; 128]>);
 
 /// One incarnation of the replica, from boot to end.
-struct Life {
+struct Incarnation {
     replica: Replica,
     first: Effects,
     store: Box<dyn Store>,
@@ -432,7 +437,7 @@ struct Life {
 }
 
 /// Boots the replica from what is on disk. Damaged data is moved aside, and the replica then begins empty.
-async fn boot(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Life, NodeError> {
+async fn boot(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incarnation, NodeError> {
     match begin(ports, config, keys).await {
         Err(problem) if problem.is_of_the_data() => {
             let lies = ports.storage.set_aside()?;
@@ -447,7 +452,7 @@ async fn boot(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Life, 
     }
 }
 
-async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Life, NodeError> {
+async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incarnation, NodeError> {
     let (sender, reports) = mpsc::unbounded_channel();
     let (store, recovered) = ports.storage.open(sender)?;
     let keys = IdentityKeys::from_bytes(&ports.crypto, keys.0.as_slice()).expect("these bytes came from keys");
@@ -456,7 +461,7 @@ async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Life,
         Ok((replica, first)) => {
             ports.observer.booted(&replica.view());
             tell_of_admin_group(&replica.view());
-            Ok(Life { replica, first, store, reports })
+            Ok(Incarnation { replica, first, store, reports })
         }
         Err(error) => {
             store.close().await;
@@ -466,7 +471,7 @@ async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Life,
 }
 
 /// Keeps a node going: drives its replica, and boots it anew when the disk failed.
-struct Keeper {
+struct Supervisor {
     ports: Ports,
     keys: Keys,
     shared: Arc<Shared>,
@@ -483,10 +488,10 @@ async fn turn_away(inputs: &mut mpsc::Receiver<Input>, kept: &mut Vec<Input>) {
     std::future::pending().await
 }
 
-impl Keeper {
+impl Supervisor {
     async fn run(
         self,
-        incarnation: Life,
+        incarnation: Incarnation,
         inputs: mpsc::Receiver<Input>,
         (server, further, linking): (
             Server<impl Listen, Responder>,
@@ -498,7 +503,7 @@ impl Keeper {
     ) -> Result<(), NodeError> {
         // The driver outlives the server, so that open requests still get their answers.
         let (driver_stop, driver_stopped) = watch::channel(false);
-        let telling = server.responder.clone().keep_telling();
+        let notifying = server.responder.clone().keep_notifying_apps();
         let further: JoinSet<()> = further.into_iter().map(|server| server.run(stop.subscribe())).collect();
         let serving = async { drop(tokio::join!(server.run(stop.subscribe()), further.join_all(), linking)) };
         let shared = self.shared.clone();
@@ -509,14 +514,14 @@ impl Keeper {
                 shared.facts.upkeep(tokio::time::Instant::now());
             }
         };
-        let driving = self.lives(incarnation, inputs, driver_stopped);
-        tokio::pin!(serving, driving, upkeep, telling);
+        let driving = self.drive_incarnations(incarnation, inputs, driver_stopped);
+        tokio::pin!(serving, driving, upkeep, notifying);
         let ended_early = tokio::select! {
             biased;
             outcome = &mut driving => Some(outcome),
             () = &mut serving => None,
             () = &mut upkeep => None,
-            () = &mut telling => None,
+            () = &mut notifying => None,
         };
         stop.send_replace(true);
         match ended_early {
@@ -531,9 +536,9 @@ impl Keeper {
         }
     }
 
-    async fn lives(
+    async fn drive_incarnations(
         self,
-        mut incarnation: Life,
+        mut incarnation: Incarnation,
         mut inputs: mpsc::Receiver<Input>,
         mut stop: watch::Receiver<bool>,
     ) -> Result<(), NodeError> {
@@ -567,11 +572,11 @@ impl Keeper {
 
     async fn live(
         &self,
-        (incarnation, kept, missed): (Life, Vec<Input>, usize),
+        (incarnation, kept, missed): (Incarnation, Vec<Input>, usize),
         inputs: &mut mpsc::Receiver<Input>,
         stop: &mut watch::Receiver<bool>,
     ) -> End {
-        let Life { replica, first, store, reports } = incarnation;
+        let Incarnation { replica, first, store, reports } = incarnation;
         let driver =
             Driver::new(replica, (store, reports), self.ports.clone(), self.shared.clone(), self.scrub_interval);
         driver.after_fault(kept, missed).run(first, inputs, stop).await

@@ -8,10 +8,10 @@ use symbolon_core::admin::{PeerInfo, PinPeer};
 use symbolon_core::ask::{Actor, Work, Worked};
 use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
+use symbolon_node::branding::Branding;
 use symbolon_node::callers::Callers;
 use symbolon_node::config::IssuerPlace;
 use symbolon_node::link::{Links, Port};
-use symbolon_node::look::Look;
 use symbolon_node::mail::Smtp;
 use symbolon_node::node::{Node, NodeError, Setup};
 use symbolon_node::ports::{BlockingPool, Entropy, Net, Observer, Pending, Ports};
@@ -55,12 +55,12 @@ async fn run(place: &Arc<Place>, weather: Arc<Weather>, peers: &[PeerInfo]) -> R
         config: simulated::config_on_disk(&place.config, lacks_cluster_key),
         tls: None,
         for_clients: None,
-        for_watchers: None,
+        for_health_checks: None,
         link,
         max_connections: MAX_CONNECTIONS,
         callers: Callers::default(),
         scrub_interval: SCRUB_INTERVAL,
-        look: Look::default(),
+        branding: Branding::default(),
         office: None,
         issuer_place: IssuerPlace::default(),
     };

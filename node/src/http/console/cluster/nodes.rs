@@ -133,7 +133,7 @@ async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<Response, Re
 }
 
 fn invite_page(console: &Console, has_key: bool) -> InvitePage {
-    let command = console.app.look.home.command(&["node", "invite"]);
+    let command = console.app.branding.home.command(&["node", "invite"]);
     let address = console.view().config.address.clone();
     InvitePage {
         frame: console.frame(Here::Nodes, ""),
@@ -154,7 +154,7 @@ async fn invite(console: Console) -> Result<Response, Response> {
         Ok((invitation, _)) => {
             let until: Wall = console.app.now().after(INVITATION_TTL);
             let invitation = join::written(&console.app, &invitation);
-            let ways = console.app.look.home.others().map(|installed| (installed, installed.join(&invitation)));
+            let ways = console.app.branding.home.others().map(|installed| (installed, installed.join(&invitation)));
             render(&InvitePage { made: Some((clock(&console.app.text, until), ways)), ..page })
         }
         Err(error) => again(&InvitePage { problem: error.message, ..page }).into_response(),
@@ -177,7 +177,7 @@ async fn expel(console: Console, Path(id): Path<String>) -> Response {
     let called = if is_alone { &*found.name } else { &*id };
     render(&ExpelPage {
         frame: console.frame(Here::Nodes, ""),
-        command: app.look.home.command(&["node", "expel", called]),
+        command: app.branding.home.command(&["node", "expel", called]),
         name: name_or_id(&view, found.node),
         lag: lag.unwrap_or_default() as usize,
     })

@@ -4,18 +4,18 @@
 use tokio::sync::Semaphore;
 
 /// The permits for slow signatures. Further signatures wait; each of them belongs to an open request, so their number is bounded.
-pub(super) struct SigningLanes(Semaphore);
+pub(super) struct SigningQueue(Semaphore);
 
-impl SigningLanes {
+impl SigningQueue {
     /// Half of the cores, at least one.
-    pub(super) fn of_this_machine() -> SigningLanes {
+    pub(super) fn of_this_machine() -> SigningQueue {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        SigningLanes(Semaphore::new((cores / 2).max(1)))
+        SigningQueue(Semaphore::new((cores / 2).max(1)))
     }
 
     /// Makes a signature. A slow one first waits for a permit.
     pub(super) async fn sign<T>(&self, is_slow: bool, sign: impl FnOnce() -> T) -> T {
-        let _lane = match is_slow {
+        let _permit = match is_slow {
             true => Some(self.0.acquire().await.expect("the semaphore is never closed")),
             false => None,
         };

@@ -18,7 +18,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
 }
 
 async fn logo(State(app): State<Arc<App>>) -> Response {
-    let Some(logo) = &app.look.logo else { return none() };
+    let Some(logo) = &app.branding.logo else { return none() };
     // Without this policy, an SVG that is opened as a page could run scripts in the origin of this server.
     let policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
     let headers = [
@@ -31,7 +31,7 @@ async fn logo(State(app): State<Arc<App>>) -> Response {
 }
 
 async fn accent(State(app): State<Arc<App>>) -> Response {
-    let Some(accent) = app.look.accent else { return none() };
+    let Some(accent) = app.branding.accent else { return none() };
     ([(CONTENT_TYPE, "text/css"), (CACHE_CONTROL, CACHED)], accent.style()).into_response()
 }
 

@@ -20,7 +20,7 @@ const IDLE_MS: u64 = 1_000;
 const DAWDLES_MS: u64 = 2_000;
 
 /// The connections that a server has at one time.
-pub(crate) struct Seats {
+pub(crate) struct ConnectionLimits {
     most: u32,
     free: Arc<Semaphore>,
     opened: Instant,
@@ -29,10 +29,11 @@ pub(crate) struct Seats {
 }
 
 /// Connections by the network of the caller, and by their numbers.
-type Taken = BTreeMap<IpAddr, BTreeMap<u64, Arc<Seat>>>;
+type Taken = BTreeMap<IpAddr, BTreeMap<u64, Arc<Activity>>>;
 
-pub(crate) struct Seat {
-    /// When the caller last began or ended a request, in milliseconds after [`Seats::opened`].
+/// The state of one connection, by which the server chooses which to close.
+struct Activity {
+    /// When the caller last began or ended a request, in milliseconds after [`ConnectionLimits::opened`].
     since: AtomicU64,
     is_asking: AtomicBool,
     /// Whether the caller has not read an answer yet.
@@ -40,26 +41,32 @@ pub(crate) struct Seat {
     leaves: Notify,
 }
 
-/// The place of a connection. It is free again once this value is dropped.
-pub(crate) struct Held {
-    seats: Arc<Seats>,
-    seat: Arc<Seat>,
-    place: (IpAddr, u64),
+/// The slot of a connection. It is free again once this value is dropped.
+pub(crate) struct ConnectionSlot {
+    limits: Arc<ConnectionLimits>,
+    activity: Arc<Activity>,
+    key: (IpAddr, u64),
     _permit: OwnedSemaphorePermit,
 }
 
-impl Seats {
+impl ConnectionLimits {
     /// Allows this many connections at one time.
-    pub(crate) fn new(most: usize) -> Arc<Seats> {
+    pub(crate) fn new(most: usize) -> Arc<ConnectionLimits> {
         let most = u32::try_from(most).unwrap_or(u32::MAX);
         let free = Arc::new(Semaphore::new(most as usize));
-        Arc::new(Seats { most, free, opened: Instant::now(), next: AtomicU64::new(0), taken: Mutex::default() })
+        Arc::new(ConnectionLimits {
+            most,
+            free,
+            opened: Instant::now(),
+            next: AtomicU64::new(0),
+            taken: Mutex::default(),
+        })
     }
 
-    /// Takes a place for a new connection. If none is free, an idle connection is closed, or the new one waits. `None` if the caller's own network
+    /// Takes a slot for a new connection. If none is free, an idle connection is closed, or the new one waits. `None` if the caller's own network
     /// has half of all connections, and holds up the server.
-    pub(crate) async fn take(self: &Arc<Seats>, caller: IpAddr) -> Option<Held> {
-        let network = crowd(caller);
+    pub(crate) async fn take(self: &Arc<ConnectionLimits>, caller: IpAddr) -> Option<ConnectionSlot> {
+        let network = site_network(caller);
         let permit = loop {
             if self.free.available_permits() == 0 && !self.make_room(network) {
                 return None;
@@ -68,11 +75,11 @@ impl Seats {
                 break permit.expect("the semaphore is never closed");
             }
         };
-        let place = (network, self.next.fetch_add(1, Ordering::Relaxed));
+        let key = (network, self.next.fetch_add(1, Ordering::Relaxed));
         let (since, is_asking) = (AtomicU64::new(self.now()), AtomicBool::new(false));
-        let seat = Arc::new(Seat { since, is_asking, is_stuck: Arc::default(), leaves: Notify::new() });
-        self.taken().entry(place.0).or_default().insert(place.1, seat.clone());
-        Some(Held { seats: self.clone(), seat, place, _permit: permit })
+        let activity = Arc::new(Activity { since, is_asking, is_stuck: Arc::default(), leaves: Notify::new() });
+        self.taken().entry(key.0).or_default().insert(key.1, activity.clone());
+        Some(ConnectionSlot { limits: self.clone(), activity, key, _permit: permit })
     }
 
     /// Waits until all connections have ended.
@@ -81,14 +88,14 @@ impl Seats {
     }
 
     /// Closes the connection that has been idle for longest, of the network that has most. If none is idle, the new caller has to wait. Returns
-    /// false if the new caller gets no place.
+    /// false if the new caller gets no slot.
     fn make_room(&self, newcomer: IpAddr) -> bool {
         let (taken, now) = (self.taken(), self.now());
         let most = taken.values().map(BTreeMap::len).max().unwrap_or_default();
-        let crowded = taken.values().filter(|seats| seats.len() == most).flat_map(BTreeMap::values);
-        let idle = crowded.filter(|seat| seat.is_idle() && seat.lasts(now) >= IDLE_MS);
-        if let Some(seat) = idle.max_by_key(|seat| seat.lasts(now)) {
-            seat.leaves.notify_one();
+        let crowded = taken.values().filter(|connections| connections.len() == most).flat_map(BTreeMap::values);
+        let idle = crowded.filter(|activity| activity.is_idle() && activity.lasts(now) >= IDLE_MS);
+        if let Some(activity) = idle.max_by_key(|activity| activity.lasts(now)) {
+            activity.leaves.notify_one();
             return true;
         }
         !self.is_held_up(&taken, newcomer)
@@ -97,7 +104,7 @@ impl Seats {
     /// Whether a network has half of all connections, and holds up the server.
     fn is_held_up(&self, taken: &Taken, by: IpAddr) -> bool {
         let now = self.now();
-        let dawdles = |seat: &Arc<Seat>| !seat.is_idle() && seat.lasts(now) >= DAWDLES_MS;
+        let dawdles = |activity: &Arc<Activity>| !activity.is_idle() && activity.lasts(now) >= DAWDLES_MS;
         let own = taken.get(&by).filter(|own| own.len() >= (self.most as usize).div_ceil(2));
         own.is_some_and(|own| own.values().any(dawdles))
     }
@@ -111,7 +118,7 @@ impl Seats {
     }
 }
 
-impl Seat {
+impl Activity {
     /// Whether the caller asks nothing, and has every answer.
     fn is_idle(&self) -> bool {
         !self.is_asking.load(Ordering::Relaxed) && !self.is_stuck.load(Ordering::Relaxed)
@@ -123,31 +130,31 @@ impl Seat {
     }
 }
 
-impl Held {
-    /// Counts the connection for this caller, and no longer for the load balancer that forwarded it. Returns false if the caller gets no place: no
+impl ConnectionSlot {
+    /// Counts the connection for this caller, and no longer for the load balancer that forwarded it. Returns false if the caller gets no slot: no
     /// other one is free, and their network has half of all connections and holds up the server.
     pub(crate) fn belongs_to(&mut self, caller: IpAddr) -> bool {
         self.leave();
-        self.place.0 = crowd(caller);
-        let mut taken = self.seats.taken();
-        let has_place = self.seats.free.available_permits() > 0 || !self.seats.is_held_up(&taken, self.place.0);
-        taken.entry(self.place.0).or_default().insert(self.place.1, self.seat.clone());
-        has_place
+        self.key.0 = site_network(caller);
+        let mut taken = self.limits.taken();
+        let has_slot = self.limits.free.available_permits() > 0 || !self.limits.is_held_up(&taken, self.key.0);
+        taken.entry(self.key.0).or_default().insert(self.key.1, self.activity.clone());
+        has_slot
     }
 
     fn leave(&self) {
-        let (mut taken, (network, number)) = (self.seats.taken(), self.place);
-        if let Entry::Occupied(mut seats) = taken.entry(network) {
-            seats.get_mut().remove(&number);
-            if seats.get().is_empty() {
-                seats.remove();
+        let (mut taken, (network, number)) = (self.limits.taken(), self.key);
+        if let Entry::Occupied(mut connections) = taken.entry(network) {
+            connections.get_mut().remove(&number);
+            if connections.get().is_empty() {
+                connections.remove();
             }
         }
     }
 
     /// A flag that has to be true while the caller does not read an answer.
     pub(crate) fn is_stuck(&self) -> Arc<AtomicBool> {
-        self.seat.is_stuck.clone()
+        self.activity.is_stuck.clone()
     }
 
     /// The caller has sent a request, so the connection is not idle until the answer is there.
@@ -160,15 +167,15 @@ impl Held {
     }
 
     fn turn(&self, is_asking: bool) {
-        self.seat.since.store(self.seats.now(), Ordering::Relaxed);
-        self.seat.is_asking.store(is_asking, Ordering::Relaxed);
+        self.activity.since.store(self.limits.now(), Ordering::Relaxed);
+        self.activity.is_asking.store(is_asking, Ordering::Relaxed);
     }
 
-    /// Resolves when a new caller needs the place, and this connection is idle.
+    /// Resolves when a new caller needs the slot, and this connection is idle.
     pub(crate) async fn is_needed(&self) {
         loop {
-            self.seat.leaves.notified().await;
-            if self.seat.is_idle() {
+            self.activity.leaves.notified().await;
+            if self.activity.is_idle() {
                 return;
             }
         }
@@ -176,14 +183,14 @@ impl Held {
 }
 
 /// The network of a caller: a single address of IPv4, or the 48 bits that one site has of IPv6.
-fn crowd(caller: IpAddr) -> IpAddr {
+fn site_network(caller: IpAddr) -> IpAddr {
     match caller.to_canonical() {
         IpAddr::V4(address) => IpAddr::V4(address),
         IpAddr::V6(address) => IpAddr::V6((u128::from(address) >> 80 << 80).into()),
     }
 }
 
-impl Drop for Held {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         self.leave();
     }

@@ -8,23 +8,23 @@ use crate::config::Settings;
 use crate::server::{ListenError, listen};
 
 /// The most connections at one time to the port for health checks (`health.listen`).
-pub const WATCHERS: usize = 32;
+pub const HEALTH_CONNECTIONS: usize = 32;
 
 /// Listening sockets that the next server can take over.
 #[derive(Clone)]
-pub struct Doors {
+pub struct Listeners {
     /// That of http.listen.
     pub callers: Arc<TcpListener>,
     /// The socket of health.listen, for health checks and monitoring.
-    pub watchers: Option<Arc<TcpListener>>,
+    pub health: Option<Arc<TcpListener>>,
 }
 
-impl Doors {
+impl Listeners {
     /// Opens the sockets. If the service manager opened one, it is used instead of that of http.listen.
     ///
     /// # Errors
     /// An address is in use, or does not belong to this machine.
-    pub async fn open(settings: &Settings) -> Result<Doors, ListenError> {
+    pub async fn open(settings: &Settings) -> Result<Listeners, ListenError> {
         let callers = match &settings.socket {
             Some(socket) => adopt(socket).map_err(|source| {
                 let address = settings.listen;
@@ -32,11 +32,11 @@ impl Doors {
             })?,
             None => listen("http.listen", settings.listen).await?,
         };
-        let watchers = match settings.health_listen {
+        let health = match settings.health_listen {
             Some(address) => Some(Arc::new(listen("health.listen", address).await?)),
             None => None,
         };
-        Ok(Doors { callers: Arc::new(callers), watchers })
+        Ok(Listeners { callers: Arc::new(callers), health })
     }
 }
 

@@ -14,7 +14,7 @@ pub const MAX_LOGO_BYTES: u64 = 64 << 10;
 
 /// The branding of the pages. By default they look like Symbolon.
 #[derive(Clone, Debug, Default)]
-pub struct Look {
+pub struct Branding {
     /// The name of this server for people. If it is empty, pages show the host of the issuer.
     pub name: String,
     /// A picture beside the name.
@@ -46,15 +46,15 @@ pub enum BrandingError {
     Texts(#[from] TextsError),
 }
 
-impl Look {
+impl Branding {
     /// Reads the branding of the pages: the logo, and the texts in all languages.
-    pub fn read(settings: &Settings) -> Result<Look, BrandingError> {
+    pub fn read(settings: &Settings) -> Result<Branding, BrandingError> {
         let read =
             |path: &PathBuf| Logo::read(path).map_err(|source| BrandingError::Logo { path: path.clone(), source });
         let logo = settings.pages_logo.as_ref().map(read).transpose()?;
         let languages = Languages::read(&settings.pages_texts)?;
         let (name, help) = (settings.pages_name.clone(), settings.pages_help.clone());
-        Ok(Look { name, logo, accent: settings.pages_accent, languages, help, home: Home::of(&settings.file) })
+        Ok(Branding { name, logo, accent: settings.pages_accent, languages, help, home: Home::of(&settings.file) })
     }
 }
 

@@ -13,22 +13,22 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Sleep;
 
 /// A stream, and a timer that runs while the other side accepts no bytes.
-pub struct Unstalled<S> {
+pub struct WriteTimeout<S> {
     stream: S,
     limit: Duration,
     stalled: Option<Pin<Box<Sleep>>>,
     is_stalled: Arc<AtomicBool>,
 }
 
-impl<S: Unpin> Unstalled<S> {
+impl<S: Unpin> WriteTimeout<S> {
     /// Wraps a stream. A write fails if the other side has accepted nothing for `limit`.
-    pub fn new(stream: S, limit: Duration) -> Unstalled<S> {
-        Unstalled { stream, limit, stalled: None, is_stalled: Arc::default() }
+    pub fn new(stream: S, limit: Duration) -> WriteTimeout<S> {
+        WriteTimeout { stream, limit, stalled: None, is_stalled: Arc::default() }
     }
 
     /// The same stream; `is_stalled` is true while the other side accepts nothing.
-    pub fn telling(self, is_stalled: Arc<AtomicBool>) -> Unstalled<S> {
-        Unstalled { is_stalled, ..self }
+    pub fn telling(self, is_stalled: Arc<AtomicBool>) -> WriteTimeout<S> {
+        WriteTimeout { is_stalled, ..self }
     }
 
     fn within<T>(
@@ -50,13 +50,13 @@ impl<S: Unpin> Unstalled<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Unstalled<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for WriteTimeout<S> {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, to: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_read(context, to)
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Unstalled<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<S> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.within(context, |stream, context| stream.poll_write(context, bytes))
     }

@@ -26,7 +26,7 @@ const MAX_SESSIONS: usize = 256;
 #[derive(Default)]
 struct Agenda(BTreeMap<[u8; 16], Pending>);
 
-/// Such a session.
+/// The next attempt to tell the apps of one session.
 struct Pending {
     /// When it is tried next.
     due: Tick,
@@ -88,7 +88,7 @@ impl App {
 
 impl Responder {
     /// Looks for apps that still have to be told, for as long as the node runs.
-    pub async fn keep_telling(self) {
+    pub async fn keep_notifying_apps(self) {
         let app = self.app;
         let mut agenda = Agenda::default();
         loop {

@@ -19,7 +19,7 @@ const LOOK: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 /// Looks each minute, until the node stops.
-pub async fn keep_telling(serving: Arc<ArcSwap<ServerTls>>, clock: Arc<dyn Clock>, mut stop: watch::Receiver<bool>) {
+pub async fn keep_warning(serving: Arc<ArcSwap<ServerTls>>, clock: Arc<dyn Clock>, mut stop: watch::Receiver<bool>) {
     let mut told: Option<(Vec<&'static str>, Wall)> = None;
     if let Some(name) = serving.load().certificate.as_ref().and_then(|certificate| certificate.stranger()) {
         tracing::info!(
