@@ -46,9 +46,9 @@ impl Threads {
 }
 
 /// Counts a job from its arrival until it has ended or was cancelled.
-struct Inside(Arc<AtomicUsize>);
+struct JobGuard(Arc<AtomicUsize>);
 
-impl Drop for Inside {
+impl Drop for JobGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -79,7 +79,7 @@ impl BlockingPool for Threads {
             return Box::pin(async move { asked.await.map(Worked::Attested) });
         }
         let before = self.inside.fetch_add(1, Ordering::Relaxed);
-        let inside = Inside(self.inside.clone());
+        let inside = JobGuard(self.inside.clone());
         if before >= self.max_inside {
             return Box::pin(std::future::ready(None));
         }

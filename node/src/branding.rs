@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use hyper::body::Bytes;
 
 use crate::config::{Accent, Settings};
-use crate::own_command::Home;
+use crate::own_command::Deployment;
 use crate::texts::{Languages, TextsError};
 
 /// The longest logo, in bytes.
@@ -26,7 +26,7 @@ pub struct Branding {
     /// Where people get help who cannot sign in: an address, or a few words. If it is empty, pages say nothing about it.
     pub help: String,
     /// Where this node runs, for commands on the pages of administrators.
-    pub home: Home,
+    pub home: Deployment,
 }
 
 /// A picture that every browser shows.
@@ -54,7 +54,14 @@ impl Branding {
         let logo = settings.pages_logo.as_ref().map(read).transpose()?;
         let languages = Languages::read(&settings.pages_texts)?;
         let (name, help) = (settings.pages_name.clone(), settings.pages_help.clone());
-        Ok(Branding { name, logo, accent: settings.pages_accent, languages, help, home: Home::of(&settings.file) })
+        Ok(Branding {
+            name,
+            logo,
+            accent: settings.pages_accent,
+            languages,
+            help,
+            home: Deployment::of(&settings.file),
+        })
     }
 }
 

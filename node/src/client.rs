@@ -29,7 +29,7 @@ pub struct Client {
     is_open: bool,
 }
 
-pub struct Answer {
+pub struct NodeResponse {
     pub status: u16,
     /// The cookie that the answer set, as it has to be sent back.
     pub cookie: Option<Zeroizing<String>>,
@@ -110,7 +110,7 @@ impl Client {
         endpoint: (&str, &str),
         cookie: Option<&str>,
         body: Option<&Value>,
-    ) -> Result<Answer, String> {
+    ) -> Result<NodeResponse, String> {
         let right = cookie.map(|cookie| ("cookie", cookie));
         self.send(origin, endpoint, right.as_slice(), body).await
     }
@@ -125,7 +125,7 @@ impl Client {
         (method, path): (&str, &str),
         right: &[(&str, &str)],
         body: Option<&Value>,
-    ) -> Result<Answer, String> {
+    ) -> Result<NodeResponse, String> {
         let mut request = Request::builder().method(method).uri(path);
         for (name, value) in right {
             request = request.header(*name, *value);
@@ -135,7 +135,7 @@ impl Client {
         }
         let bytes = body.map_or_else(Bytes::new, |body| body.to_string().into());
         let response = self.exchange(origin, request.body(Full::new(bytes)).map_err(|e| e.to_string())?).await?;
-        Ok(Answer::of(&response))
+        Ok(NodeResponse::of(&response))
     }
 
     /// Sends any request to the node at this origin. The request names a path, and the host is put in here.
@@ -172,19 +172,19 @@ impl Client {
     }
 }
 
-impl Answer {
-    pub fn of(response: &Response<Bytes>) -> Answer {
+impl NodeResponse {
+    pub fn of(response: &Response<Bytes>) -> NodeResponse {
         let cookie = response.headers().get(header::SET_COOKIE).and_then(|value| value.to_str().ok());
         let cookie = cookie.and_then(|value| value.split(';').next()).map(|pair| Zeroizing::new(pair.to_owned()));
         let body = serde_json::from_slice(response.body()).unwrap_or(Value::Null);
-        Answer { status: response.status().as_u16(), cookie, body }
+        NodeResponse { status: response.status().as_u16(), cookie, body }
     }
 
     /// The answer, if its status is a success.
     ///
     /// # Errors
     /// The message in the answer.
-    pub fn success(self, origin: &str) -> Result<Answer, String> {
+    pub fn success(self, origin: &str) -> Result<NodeResponse, String> {
         if (200..300).contains(&self.status) {
             return Ok(self);
         }

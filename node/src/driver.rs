@@ -14,7 +14,7 @@ use symbolon_core::replica::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::handle::{Answered, Input, Shared};
+use crate::handle::{Input, ReplicaAnswer, Shared};
 use crate::ports::{NetFault, Outgoing, Payload, Ports, Report, Store};
 use crate::shutdown::stopped;
 
@@ -63,7 +63,7 @@ pub struct Driver {
 
 enum Waiter {
     Peer(oneshot::Sender<Result<Vec<u8>, Reject>>),
-    Caller(oneshot::Sender<Answered>),
+    Caller(oneshot::Sender<ReplicaAnswer>),
     Report(oneshot::Sender<Box<Stats>>),
 }
 
@@ -275,7 +275,7 @@ impl Driver {
     }
 }
 
-fn tell(waiter: Option<Waiter>, answered: Answered) {
+fn tell(waiter: Option<Waiter>, answered: ReplicaAnswer) {
     if let Some(Waiter::Caller(to)) = waiter {
         to.send(answered).ok();
     }

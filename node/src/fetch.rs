@@ -41,14 +41,14 @@ const AT_ONCE: usize = 16;
 pub struct Fetcher {
     dialler: Dialler,
     places: Semaphore,
-    known: Mutex<BTreeMap<String, Kept>>,
+    known: Mutex<BTreeMap<String, CachedDocument>>,
     /// Documents of upstream providers, and until when their headers allow to keep them.
     allowed: Mutex<BTreeMap<String, (Arc<str>, Instant)>>,
 }
 
 /// A document, and when it was read.
 #[derive(Clone)]
-struct Kept {
+struct CachedDocument {
     text: Option<Arc<str>>,
     read: Instant,
 }
@@ -90,7 +90,7 @@ impl Fetcher {
         if known.len() >= MAX_DOCUMENTS {
             known.retain(|_, kept| kept.read.elapsed() < LATELY);
         }
-        known.insert(address.clone(), Kept { text: text.clone(), read: Instant::now() });
+        known.insert(address.clone(), CachedDocument { text: text.clone(), read: Instant::now() });
         Worked::Fetched { address, text, is_fresh: true }
     }
 

@@ -25,7 +25,7 @@ pub const QUEUE: usize = 1024;
 const MAX_NOTED: Duration = Duration::from_secs(1);
 
 /// The answer of the replica, whose type the question knows, and the peers that hold its changes.
-pub type Answered = (Result<AnyAnswer, Unavailable>, Receipt);
+pub type ReplicaAnswer = (Result<AnyAnswer, Unavailable>, Receipt);
 
 /// Something for the driver.
 pub enum Input {
@@ -42,7 +42,7 @@ pub enum Input {
         /// How many peers must hold the change before the question is answered.
         concern: Option<WriteConcern>,
         /// Where the answer goes.
-        answer: oneshot::Sender<Answered>,
+        answer: oneshot::Sender<ReplicaAnswer>,
     },
     /// A request for the statistics of gossip.
     Report {

@@ -68,25 +68,25 @@ pub enum IdentityError {
 
 /// What protects an identity file: a passphrase, or the content of a file of random letters.
 #[derive(Clone)]
-pub struct Key {
+pub struct ProtectionKey {
     meant: Zeroizing<Vec<u8>>,
     /// The key with the byte order mark of its file, if there was one: older builds took the mark for a part of the key.
     saved: Option<Zeroizing<Vec<u8>>>,
 }
 
-impl Key {
+impl ProtectionKey {
     /// Takes a key as it was typed or read. What an editor adds does not count: a byte order mark, and line ends behind it.
     ///
     /// # Errors
     /// It is empty or too long.
-    pub fn new(mut bytes: Zeroizing<Vec<u8>>) -> Result<Key, IdentityError> {
+    pub fn new(mut bytes: Zeroizing<Vec<u8>>) -> Result<ProtectionKey, IdentityError> {
         let meant = secret_text::meant(&bytes);
         while bytes.last().is_some_and(|byte| b"\r\n".contains(byte)) {
             bytes.pop();
         }
         let saved = Some(bytes).filter(|saved| *saved != meant);
         match (1..=MAX_PASSWORD_BYTES).contains(&meant.len()) {
-            true => Ok(Key { meant, saved }),
+            true => Ok(ProtectionKey { meant, saved }),
             false => Err(IdentityError::Key(format!("it has 1 to {MAX_PASSWORD_BYTES} bytes"))),
         }
     }
@@ -105,7 +105,7 @@ impl Key {
     }
 }
 
-impl fmt::Debug for Key {
+impl fmt::Debug for ProtectionKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Key")
     }
@@ -123,7 +123,7 @@ pub fn is_protected_text(bytes: &[u8]) -> bool {
 }
 
 /// Reads the identity. The key counts only if the file is protected.
-pub fn load(path: &Path, key: Option<&Key>, crypto: &Crypto) -> Result<IdentityKeys, IdentityError> {
+pub fn load(path: &Path, key: Option<&ProtectionKey>, crypto: &Crypto) -> Result<IdentityKeys, IdentityError> {
     let io = |source| IdentityError::Io { path: path.to_owned(), source };
     let metadata = fs::metadata(path).map_err(io)?;
     let mode = metadata.permissions().mode() & 0o777;
@@ -137,7 +137,12 @@ pub fn load(path: &Path, key: Option<&Key>, crypto: &Crypto) -> Result<IdentityK
 }
 
 /// The identity in the bytes of the file at `path`.
-pub fn parse(path: &Path, bytes: &[u8], key: Option<&Key>, crypto: &Crypto) -> Result<IdentityKeys, IdentityError> {
+pub fn parse(
+    path: &Path,
+    bytes: &[u8],
+    key: Option<&ProtectionKey>,
+    crypto: &Crypto,
+) -> Result<IdentityKeys, IdentityError> {
     let damaged = || IdentityError::Damaged { path: path.to_owned() };
     let text = str::from_utf8(bytes).map_err(|_| damaged())?;
     let (head, body) = text.trim_end().rsplit_once('\n').ok_or_else(damaged)?;
@@ -169,7 +174,12 @@ pub fn create(path: &Path, keys: &IdentityKeys) -> Result<(), IdentityError> {
 }
 
 /// Writes the identity anew: protected by this key, or, without one, by nothing. At each moment the file is whole, as it was or as it shall be.
-pub fn rewrite(path: &Path, keys: &IdentityKeys, key: Option<&Key>, crypto: &Crypto) -> Result<(), IdentityError> {
+pub fn rewrite(
+    path: &Path,
+    keys: &IdentityKeys,
+    key: Option<&ProtectionKey>,
+    crypto: &Crypto,
+) -> Result<(), IdentityError> {
     let text = match key {
         Some(key) => protected(keys, key, crypto)?,
         None => plain(keys),
@@ -185,7 +195,7 @@ fn plain(keys: &IdentityKeys) -> Zeroizing<String> {
     Zeroizing::new(format!("{HEADER}\n{}\n", &*body))
 }
 
-fn protected(keys: &IdentityKeys, key: &Key, crypto: &Crypto) -> Result<Zeroizing<String>, IdentityError> {
+fn protected(keys: &IdentityKeys, key: &ProtectionKey, crypto: &Crypto) -> Result<Zeroizing<String>, IdentityError> {
     let derivation = new_derivation(crypto);
     let derived = derive(&key.meant, &derivation).map_err(IdentityError::Key)?;
     let (head, nonce) = (format!("{PROTECTED}\n{derivation}"), crypto.bytes::<12>());

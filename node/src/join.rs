@@ -22,16 +22,16 @@ use symbolon_core::state::{PinnedPeer, Roster, Statement};
 use symbolon_core::wire::row;
 use zeroize::Zeroizing;
 
-use crate::certificate::{Issued, Office, Wish, wishing};
-use crate::client::{Answer, Client, Trust};
+use crate::certificate::{CertificateFiles, Issued, SignedCertificateRequest, wishing};
+use crate::client::{Client, NodeResponse, Trust};
 use crate::clock::SystemClock;
 use crate::cluster_file::ClusterFile;
 use crate::config::Settings;
 use crate::net::SECRET_HEADER;
-use crate::ports::{Clock as _, Reply, Ticket};
-use crate::secret_text::Flaw;
+use crate::ports::{Clock as _, Ticket, TicketReply};
+use crate::secret_text::SecretFileError;
 use crate::store::write_peers;
-use crate::tls::Expected;
+use crate::tls::ExpectedCertificate;
 use crate::{crypto, directory, identity, kubernetes, secret_text};
 
 const UNREAD: &str = "its answer cannot be read";
@@ -83,13 +83,14 @@ pub async fn join(settings: &Settings, string: &str) -> Result<(), String> {
 /// Installs the certificate that a member signed, so that clients that trust the other nodes trust this one, too. Without it the node keeps its
 /// present certificate.
 fn take_certificate(settings: &Settings, issued: Option<&Issued>) {
-    let Some(office) = Office::of(settings).filter(|office| office.wish().is_some()) else { return };
+    let Some(office) = CertificateFiles::of(settings).filter(|office| office.wish().is_some()) else { return };
     let Some(issued) = issued else {
         tracing::info!("the member that was asked has no authority for certificates: the others are asked next");
         return;
     };
     let now = SystemClock::default().now().wall;
-    match office.take(issued, &Expected::of(settings), now).and_then(|()| office.adopt(&issued.authority)) {
+    match office.take(issued, &ExpectedCertificate::of(settings), now).and_then(|()| office.adopt(&issued.authority))
+    {
         Ok(()) => {
             tracing::info!("the cluster's authority signed the certificate of this node, and renews it in time")
         }
@@ -106,7 +107,7 @@ pub fn kept_invitation(settings: &Settings) -> Result<Option<Zeroizing<String>>,
     match secret_text::read(&path, MAX_INVITATION_BYTES) {
         // Bytes that are no text make an invalid invitation, which is refused later.
         Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned().into())),
-        Err(Flaw::Io(e)) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(SecretFileError::Io(e)) if e.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(flaw) => Err(format!("{}: {flaw}", path.display())),
     }
 }
@@ -152,10 +153,10 @@ impl Newcomer<'_> {
         })
     }
 
-    fn wish(&self) -> Option<Wish> {
-        let wanted = Office::of(self.settings)?.wish()?;
+    fn wish(&self) -> Option<SignedCertificateRequest> {
+        let wanted = CertificateFiles::of(self.settings)?.wish()?;
         let signature = encode(&self.keys.signer().sign(&wishing(&self.said, &wanted)));
-        Some(Wish { wanted, signature })
+        Some(SignedCertificateRequest { wanted, signature })
     }
 
     fn signature(&self) -> String {
@@ -210,7 +211,8 @@ impl Newcomer<'_> {
         let shown = shown.and_then(|header| STANDARD.decode(header.strip_prefix("Negotiate ")?).ok());
         let (told, signature) = told(&answer).ok_or_else(unread)?;
         let text = welcoming(self.info.node, told);
-        check(Reply { answer: &shown.ok_or_else(unread)?, text: &text, signature: &signature }).map_err(failed)?;
+        check(TicketReply { answer: &shown.ok_or_else(unread)?, text: &text, signature: &signature })
+            .map_err(failed)?;
         let welcome = Welcome::of(told, self.settings).and_then(|welcome| {
             welcome.check(&self.keys)?;
             Ok(welcome)
@@ -237,7 +239,7 @@ impl Newcomer<'_> {
             request = request.header(SECRET_HEADER, encode(proof.header()));
         }
         let response = client.exchange(origin, request.body(body.into()).map_err(|e| e.to_string())?).await?;
-        let answer = Answer::of(&response).success(origin)?;
+        let answer = NodeResponse::of(&response).success(origin)?;
         let shown = response.headers().get(SECRET_HEADER).and_then(|value| URL_SAFE_NO_PAD.decode(value).ok());
         match proof.map_or(Ok(()), |proof| proof.check(shown.as_deref(), response.body())) {
             Ok(()) => Ok((response.into_parts().0.headers, answer.body)),

@@ -20,7 +20,7 @@ const ADDRESS: &str = r#""$(hostname -I | cut -d' ' -f1)""#;
 
 /// Where a node runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Home {
+pub enum Deployment {
     /// As the service of its machine.
     #[default]
     Machine,
@@ -43,32 +43,36 @@ pub enum Installed {
     Program,
 }
 
-impl Home {
+impl Deployment {
     /// The home of the node with this configuration, in this process.
-    pub fn of(config: &Path) -> Home {
+    pub fn of(config: &Path) -> Deployment {
         let config = std::path::absolute(config).unwrap_or_else(|_| config.to_owned());
         if !config.parent().is_some_and(|dir| OF_MACHINE.map(Path::new).contains(&dir)) {
-            return Home::Elsewhere(config);
+            return Deployment::Elsewhere(config);
         }
         let line = |path: &str| fs::read_to_string(path).ok().map(|text| text.trim().to_owned());
         let host = || line("/proc/sys/kernel/hostname").unwrap_or_default();
         if std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
-            return Home::Pod(line(&format!("{ACCOUNT}/namespace")), host());
+            return Deployment::Pod(line(&format!("{ACCOUNT}/namespace")), host());
         }
-        if MARKS.iter().any(|mark| Path::new(mark).exists()) { Home::Container(host()) } else { Home::Machine }
+        if MARKS.iter().any(|mark| Path::new(mark).exists()) {
+            Deployment::Container(host())
+        } else {
+            Deployment::Machine
+        }
     }
 
     /// A command for the node, with these arguments.
     pub fn command(&self, arguments: &[&str]) -> String {
         let program = match self {
-            Home::Machine => "sudo symbolon".to_owned(),
-            Home::Container(host) if is_id(host) => format!("docker exec -it {host} {IN_IMAGE}"),
-            Home::Container(_) => format!("docker compose exec symbolon {IN_IMAGE}"),
-            Home::Pod(Some(namespace), name) => {
+            Deployment::Machine => "sudo symbolon".to_owned(),
+            Deployment::Container(host) if is_id(host) => format!("docker exec -it {host} {IN_IMAGE}"),
+            Deployment::Container(_) => format!("docker compose exec symbolon {IN_IMAGE}"),
+            Deployment::Pod(Some(namespace), name) => {
                 format!("kubectl -n {} exec -it {} -- {IN_IMAGE}", word(namespace), word(name))
             }
-            Home::Pod(None, name) => format!("kubectl exec -it {} -- {IN_IMAGE}", word(name)),
-            Home::Elsewhere(config) => format!("symbolon --config {}", word(&config.to_string_lossy())),
+            Deployment::Pod(None, name) => format!("kubectl exec -it {} -- {IN_IMAGE}", word(name)),
+            Deployment::Elsewhere(config) => format!("symbolon --config {}", word(&config.to_string_lossy())),
         };
         std::iter::once(program).chain(arguments.iter().map(|argument| word(argument))).collect::<Vec<_>>().join(" ")
     }
@@ -77,9 +81,9 @@ impl Home {
     pub fn others(&self) -> [Installed; 3] {
         use Installed::{Compose, Package, Program};
         match self {
-            Home::Machine => [Package, Compose, Program],
-            Home::Container(_) | Home::Pod(..) => [Compose, Package, Program],
-            Home::Elsewhere(_) => [Program, Package, Compose],
+            Deployment::Machine => [Package, Compose, Program],
+            Deployment::Container(_) | Deployment::Pod(..) => [Compose, Package, Program],
+            Deployment::Elsewhere(_) => [Program, Package, Compose],
         }
     }
 }

@@ -15,7 +15,7 @@ const VERSIONED: &str = "..data/";
 
 /// Why a file holds no secret that can be used.
 #[derive(Debug, thiserror::Error)]
-pub enum Flaw {
+pub enum SecretFileError {
     /// The file cannot be read.
     #[error("{0}")]
     Io(#[from] std::io::Error),
@@ -54,7 +54,7 @@ pub fn meant(bytes: &[u8]) -> Zeroizing<Vec<u8>> {
 ///
 /// # Errors
 /// The file cannot be read, is too long, or can be read by everybody.
-pub fn read(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, Flaw> {
+pub fn read(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
     Ok(meant(&saved(path, most)?))
 }
 
@@ -75,15 +75,15 @@ pub fn password(path: &Path) -> Result<Zeroizing<String>, String> {
 ///
 /// # Errors
 /// The errors of [`read`].
-pub fn saved(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, Flaw> {
+pub fn saved(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
     let metadata = fs::metadata(path)?;
     let mode = metadata.permissions().mode() & 0o777;
     // A pipe has no mode.
     if metadata.is_file() && mode & 0o007 != 0 && !is_mounted(path, mode) {
-        return Err(Flaw::Mode(mode));
+        return Err(SecretFileError::Mode(mode));
     }
     if metadata.len() > most {
-        return Err(Flaw::Long(most));
+        return Err(SecretFileError::Long(most));
     }
     Ok(Zeroizing::new(fs::read(path)?))
 }

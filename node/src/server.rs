@@ -26,7 +26,7 @@ use crate::callers::Callers;
 use crate::connection_limits::{ConnectionLimits, ConnectionSlot};
 use crate::dial::Stream;
 use crate::shutdown::stopped;
-use crate::tls::{ServerTls, Shown};
+use crate::tls::{ClientChain, ServerTls};
 use crate::write_timeout::WriteTimeout;
 
 /// The longest time for a TLS handshake.
@@ -80,7 +80,7 @@ impl<L: Listen> Listen for Arc<L> {
 }
 
 /// Answers requests. Cheap to clone.
-pub trait Answer: Clone + Send + Sync + 'static {
+pub trait Respond: Clone + Send + Sync + 'static {
     fn answer(self, request: Request<Incoming>) -> impl Future<Output = Response<Body>> + Send;
 }
 
@@ -98,7 +98,7 @@ pub struct Server<L, A> {
     pub callers: Arc<Callers>,
 }
 
-impl<L: Listen, A: Answer> Server<L, A> {
+impl<L: Listen, A: Respond> Server<L, A> {
     /// Serves until `stop` becomes true, then gives open requests up to [`DRAIN`] to finish.
     pub async fn run(self, mut stop: watch::Receiver<bool>) {
         let limits = ConnectionLimits::new(self.max_connections);
@@ -159,7 +159,7 @@ async fn admit(
     peer: SocketAddr,
     callers: Arc<Callers>,
     mut slot: ConnectionSlot,
-    (tls, responder, mut stop): (Option<Arc<ArcSwap<ServerTls>>>, impl Answer, watch::Receiver<bool>),
+    (tls, responder, mut stop): (Option<Arc<ArcSwap<ServerTls>>>, impl Respond, watch::Receiver<bool>),
 ) {
     let found = tokio::select! {
         found = tokio::time::timeout(HANDSHAKE_TIMEOUT, callers.find(&mut stream, peer)) => found,
@@ -174,13 +174,13 @@ async fn admit(
     }
     let slot = Arc::new(slot);
     tokio::select! {
-        () = connection(stream, Origin { caller, peer, callers }, tls, responder, &mut stop, slot.clone()) => {}
+        () = connection(stream, ConnectionSource { caller, peer, callers }, tls, responder, &mut stop, slot.clone()) => {}
         () = slot.is_needed() => tracing::debug!(%caller, "an idle connection was closed for a newcomer"),
     }
 }
 
 /// Where a connection comes from.
-struct Origin {
+struct ConnectionSource {
     /// The caller, as far as the connection tells.
     caller: SocketAddr,
     /// The other end of the connection.
@@ -190,9 +190,9 @@ struct Origin {
 
 async fn connection(
     stream: impl Stream + 'static,
-    from: Origin,
+    from: ConnectionSource,
     tls: Option<Arc<ArcSwap<ServerTls>>>,
-    responder: impl Answer,
+    responder: impl Respond,
     stop: &mut watch::Receiver<bool>,
     slot: Arc<ConnectionSlot>,
 ) {
@@ -201,7 +201,7 @@ async fn connection(
     let handshake = TlsAcceptor::from(tls.load().config.clone()).accept(stream);
     match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
         Ok(Ok(stream)) => {
-            let shown = Shown::on(stream.get_ref().1, &tls);
+            let shown = ClientChain::on(stream.get_ref().1, &tls);
             serve(stream, (from, shown), responder, stop, slot).await
         }
         Ok(Err(problem)) => tracing::debug!(%peer, %problem, "TLS handshake failed"),
@@ -212,8 +212,8 @@ async fn connection(
 /// Serves one connection of this caller until it ends. Once `stop` is true, the current request is the last.
 async fn serve(
     stream: impl Stream + 'static,
-    (Origin { caller, peer, callers }, shown): (Origin, Option<Shown>),
-    responder: impl Answer,
+    (ConnectionSource { caller, peer, callers }, shown): (ConnectionSource, Option<ClientChain>),
+    responder: impl Respond,
     stop: &mut watch::Receiver<bool>,
     slot: Arc<ConnectionSlot>,
 ) {
@@ -222,7 +222,7 @@ async fn serve(
     let service = service_fn(move |mut request: Request<Incoming>| {
         let caller = callers.behind(caller, request.headers());
         request.extensions_mut().insert(ConnectInfo(caller));
-        if let Some(certificate) = shown.as_ref().and_then(Shown::certificate) {
+        if let Some(certificate) = shown.as_ref().and_then(ClientChain::certificate) {
             request.extensions_mut().insert(certificate);
         }
         let (responder, slot) = (responder.clone(), slot.clone());

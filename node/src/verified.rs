@@ -13,14 +13,14 @@ const PLACES: usize = 4;
 const LONGEST_BYTES: usize = 8192;
 
 /// A table of hashes, each over key, signature and message. The oldest of a row gives way.
-pub(crate) struct Verified(Box<[Mutex<Row>]>);
+pub(crate) struct Verified(Box<[Mutex<CacheSet>]>);
 
 /// The name of a signature in the table.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Name([u8; 32]);
 
 #[derive(Default)]
-struct Row {
+struct CacheSet {
     names: [Name; PLACES],
     oldest: usize,
 }
@@ -58,7 +58,7 @@ impl Verified {
         row.oldest = (place + 1) % PLACES;
     }
 
-    fn row(&self, Name(hash): Name) -> &Mutex<Row> {
+    fn row(&self, Name(hash): Name) -> &Mutex<CacheSet> {
         &self.0[usize::from(u16::from_le_bytes([hash[0], hash[1]])) % ROWS]
     }
 }

@@ -12,7 +12,7 @@ use symbolon_node::authority::{Authority, Validity};
 use symbolon_node::client::{Client, Trust};
 use symbolon_node::clock::SystemClock;
 use symbolon_node::ports::Clock as _;
-use symbolon_node::tls::{Expected, Judged};
+use symbolon_node::tls::{ExpectedCertificate, JudgedCertificate};
 
 use crate::common::{self, Gate, World, at, directory, settings, symbolon};
 
@@ -99,7 +99,7 @@ fn notice_of_the_end_depends_on_the_length_of_a_life() {
     let flaws = |life: u32, left: u32| {
         let ends = now().after(DAY * left + DAY / 2);
         give(dir.path(), &["127.0.0.1"], Validity::Between(ends.before(DAY * life), ends));
-        let judged = Judged::in_file(&settings(dir.path(), &[])).expect("a certificate");
+        let judged = JudgedCertificate::in_file(&settings(dir.path(), &[])).expect("a certificate");
         judged.flaws(now()).into_iter().map(|(name, _)| name).collect::<Vec<_>>()
     };
     let soon = vec!["certificate_ends_soon"];
@@ -142,10 +142,10 @@ fn an_intermediate_authority_has_to_come_along() {
         format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n")
     };
     fs::write(&file, pem(&root)).expect("our directory");
-    let knowing = Expected { ca: Some(&file), ..Expected::default() };
-    let judged = |chain: &[&Made], expected: &Expected<'_>| {
+    let knowing = ExpectedCertificate { ca: Some(&file), ..ExpectedCertificate::default() };
+    let judged = |chain: &[&Made], expected: &ExpectedCertificate<'_>| {
         let chain: Vec<_> = chain.iter().map(|made| made.pem.clone()).collect();
-        let judged = Judged::of(&chain, expected).expect("it can be read");
+        let judged = JudgedCertificate::of(&chain, expected).expect("it can be read");
         let flaws: Vec<_> = judged.flaws(now()).into_iter().map(|(name, _)| name).collect();
         (flaws, judged.stranger().map(str::to_owned))
     };
@@ -153,6 +153,6 @@ fn an_intermediate_authority_has_to_come_along() {
     assert_eq!(judged(&[&own, &middle], &knowing), (vec![], None));
     assert_eq!(judged(&[&middle], &knowing), (vec![], None), "the authority itself signed it");
     // Where nobody says which authorities callers know, it may be a private one.
-    assert_eq!(judged(&[&own], &Expected::default()), (vec![], Some("CN=Example issuer".to_owned())));
-    assert_eq!(judged(&[&root], &Expected::default()), (vec![], None), "it signed itself");
+    assert_eq!(judged(&[&own], &ExpectedCertificate::default()), (vec![], Some("CN=Example issuer".to_owned())));
+    assert_eq!(judged(&[&root], &ExpectedCertificate::default()), (vec![], None), "it signed itself");
 }

@@ -15,7 +15,7 @@ use symbolon_node::client::{Client, Trust};
 use symbolon_node::clock::SystemClock;
 use symbolon_node::members::Silence;
 use symbolon_node::ports::Clock;
-use symbolon_node::tls::{Expected, Judged};
+use symbolon_node::tls::{ExpectedCertificate, JudgedCertificate};
 use symbolon_node::{join, tls};
 use tempfile::TempDir;
 use tokio_rustls::TlsConnector;
@@ -87,8 +87,8 @@ async fn seen(world: &World) -> Vec<CertificateDer<'static>> {
     client.certificates(&world.settings.address).await.expect("it listens")
 }
 
-async fn judged(world: &World) -> Judged {
-    Judged::of(&seen(world).await, &Expected::of(&world.settings)).expect("a certificate")
+async fn judged(world: &World) -> JudgedCertificate {
+    JudgedCertificate::of(&seen(world).await, &ExpectedCertificate::of(&world.settings)).expect("a certificate")
 }
 
 /// Whether a caller who trusts this authority trusts the node.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use symbolon_node::config::options::{self, Kind};
+use symbolon_node::config::options::{self, OptionKind};
 use symbolon_node::config::{Settings, docs, parse, parse_users, variables};
 
 const FILE: &str = "/etc/symbolon/symbolon.toml";
@@ -239,30 +239,30 @@ fn a_running_node_takes_up_some_options_and_names_all_others() {
         let variable = format!("SYMBOLON_{}", option.key.replace('.', "__").to_uppercase());
         let default = option.default.unwrap_or_default();
         let changed = match option.kind {
-            Kind::Number { .. } => (default.parse::<u64>().expect("a number") + 1).to_string(),
-            Kind::Flag => "true".to_owned(),
-            Kind::Choice(words) => (*words.iter().find(|word| **word != default).expect("another")).to_owned(),
-            Kind::Text
+            OptionKind::Number { .. } => (default.parse::<u64>().expect("a number") + 1).to_string(),
+            OptionKind::Flag => "true".to_owned(),
+            OptionKind::Choice(words) => (*words.iter().find(|word| **word != default).expect("another")).to_owned(),
+            OptionKind::Text
                 if ["http.listen", "mtls.listen", "link.listen", "link.address", "health.listen"]
                     .contains(&option.key) =>
             {
                 "127.0.0.1:1".to_owned()
             }
-            Kind::Text if option.key == "pages.accent" => "#0b6a5c".to_owned(),
-            Kind::Text if option.key == "kubernetes.account" => "auth/symbolon".to_owned(),
-            Kind::List if option.key == "tokens.id_token_algorithms" => "ES256,EdDSA".to_owned(),
-            Kind::List if ["http.balancers", "http.proxies"].contains(&option.key) => {
+            OptionKind::Text if option.key == "pages.accent" => "#0b6a5c".to_owned(),
+            OptionKind::Text if option.key == "kubernetes.account" => "auth/symbolon".to_owned(),
+            OptionKind::List if option.key == "tokens.id_token_algorithms" => "ES256,EdDSA".to_owned(),
+            OptionKind::List if ["http.balancers", "http.proxies"].contains(&option.key) => {
                 "10.0.0.0/8,192.0.2.1".to_owned()
             }
-            Kind::List if option.key == "directory.urls" => "ldap://other.example".to_owned(),
-            Kind::List if option.key == "directory.claims" => "name=displayName".to_owned(),
-            Kind::List if option.key == "directory.groups" => "theirs = ours".to_owned(),
-            Kind::List if option.key == "http.proxies" => "10.0.0.9".to_owned(),
-            Kind::Text if option.key.ends_with("filter") => "(uid=*)".to_owned(),
-            Kind::Text | Kind::List if option.key.starts_with("directory.") => "other".to_owned(),
-            Kind::Text if option.key == "mail.server" => "smtp://other.example".to_owned(),
-            Kind::Text if option.key == "mail.from" => "other@other.example".to_owned(),
-            Kind::Text | Kind::Path | Kind::List => "https://other.example".to_owned(),
+            OptionKind::List if option.key == "directory.urls" => "ldap://other.example".to_owned(),
+            OptionKind::List if option.key == "directory.claims" => "name=displayName".to_owned(),
+            OptionKind::List if option.key == "directory.groups" => "theirs = ours".to_owned(),
+            OptionKind::List if option.key == "http.proxies" => "10.0.0.9".to_owned(),
+            OptionKind::Text if option.key.ends_with("filter") => "(uid=*)".to_owned(),
+            OptionKind::Text | OptionKind::List if option.key.starts_with("directory.") => "other".to_owned(),
+            OptionKind::Text if option.key == "mail.server" => "smtp://other.example".to_owned(),
+            OptionKind::Text if option.key == "mail.from" => "other@other.example".to_owned(),
+            OptionKind::Text | OptionKind::Path | OptionKind::List => "https://other.example".to_owned(),
         };
         let new = read(text, &[(&variable, &changed)]).expect(option.key);
         let (after, kept) = before.reloaded(&new);

@@ -8,7 +8,7 @@ use std::process::{Command, Output, Stdio};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_node::crypto::production;
-use symbolon_node::identity::{self, IdentityError, Key};
+use symbolon_node::identity::{self, IdentityError, ProtectionKey};
 use tempfile::TempDir;
 
 use crate::common::{PATIENCE, at, directory};
@@ -103,8 +103,8 @@ fn keys_that_protect_nothing_are_refused() {
     assert_eq!(fs::read(home.path("identity.key")).expect("it is there"), before, "nothing was changed");
 }
 
-fn key(text: &str) -> Key {
-    Key::new(text.as_bytes().to_vec().into()).expect("a key")
+fn key(text: &str) -> ProtectionKey {
+    ProtectionKey::new(text.as_bytes().to_vec().into()).expect("a key")
 }
 
 fn load(path: &Path, text: Option<&str>, crypto: &Crypto) -> Result<[u8; 128], IdentityError> {

@@ -21,7 +21,7 @@ use symbolon_core::crypto::{spki_der_ml_kem, spki_der_p256};
 use symbolon_core::replica::IdentityKeys;
 use symbolon_node::crypto;
 use symbolon_node::directory::kerberos;
-use symbolon_node::ports::{Reply, Ticket};
+use symbolon_node::ports::{Ticket, TicketReply};
 use tempfile::TempDir;
 
 const REALM: &str = "TEST.EXAMPLE";
@@ -293,7 +293,7 @@ async fn a_host_that_is_named_brings_in_its_own_node() {
         let signature = URL_SAFE_NO_PAD.decode(body["signature"].as_str().expect("text")).expect("base64url");
         let mut text = welcoming(newcomer.info.node, body["welcome"].as_str().expect("text"));
         text.extend(says_another_text.then_some(b' '));
-        let checked = check(Reply { answer: &shown, text: &text, signature: &signature });
+        let checked = check(TicketReply { answer: &shown, text: &text, signature: &signature });
         assert_eq!(checked.is_err(), says_another_text, "{checked:?}");
     }
     Newcomer::at("127.0.0.2").is_refused(&world, "127.0.0.2", "this host has a node already").await;

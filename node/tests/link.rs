@@ -22,7 +22,8 @@ use symbolon_node::clock::SystemClock;
 use symbolon_node::dial::TcpDial;
 use symbolon_node::handle::{Handle, Input, Shared};
 use symbolon_node::link::{
-    HEAD_BYTES, Identity, Known, Link, Links, MAX_AT_ONCE, MAX_FOR_ONE_ADDRESS, MAX_HANDSHAKES, Slots, exporter,
+    HEAD_BYTES, Identity, Link, Links, MAX_AT_ONCE, MAX_FOR_ONE_ADDRESS, MAX_HANDSHAKES, MemberAddresses, Slots,
+    exporter,
 };
 use symbolon_node::net::{FRAME_HEADER, FRAME_TYPE, HttpNet, SECRET_HEADER};
 use symbolon_node::ports::{Clock, Net, Outgoing, Payload};
@@ -540,7 +541,7 @@ fn a_full_table_drops_its_oldest_and_members_have_slots_of_their_own() {
 #[test]
 fn a_member_keeps_its_slot_where_it_was_seen() {
     let (member, said, seen) = (NodeId([1; 16]), IpAddr::from([10, 0, 0, 1]), IpAddr::from([203, 0, 113, 1]));
-    let mut known = Known::default();
+    let mut known = MemberAddresses::default();
     known.learn(member, Some(said), None);
     assert!(known.has(said) && !known.has(seen));
     known.learn(member, Some(said), Some(seen));

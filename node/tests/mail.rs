@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde_json::json;
 use symbolon_core::time::Wall;
 use symbolon_node::config::parse;
-use symbolon_node::mail::{self, MAX_WAITING, Mailer, Server};
+use symbolon_node::mail::{self, MAX_WAITING, Mailer, SmtpRelay};
 use symbolon_node::mail_message::Message;
 use symbolon_node::ports::Unsent;
 use symbolon_node::telemetry::Meters;
@@ -29,7 +29,7 @@ fn message(to: &str) -> Message {
 fn mailer(node: &Path, server: &Smtp, more: &[(&str, &str)]) -> (Mailer, Arc<Meters>) {
     let (url, meters) = (server.url(), Arc::new(Meters::default()));
     let environment = [&[("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", ACCOUNT.0)], more].concat();
-    let server = Server::of(&settings(node, &environment)).expect("its files can be used");
+    let server = SmtpRelay::of(&settings(node, &environment)).expect("its files can be used");
     (Mailer::new(Arc::new(mail::Smtp::new(server)), meters.clone()), meters)
 }
 

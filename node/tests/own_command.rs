@@ -2,24 +2,27 @@
 
 use std::path::{Path, PathBuf};
 
-use symbolon_node::own_command::Home;
+use symbolon_node::own_command::Deployment;
 
 #[test]
 fn a_command_reaches_the_node_however_it_was_installed() {
-    let elsewhere = Home::Elsewhere(PathBuf::from("/srv/two words/symbolon.toml"));
+    let elsewhere = Deployment::Elsewhere(PathBuf::from("/srv/two words/symbolon.toml"));
     for (home, command) in [
-        (Home::Machine, "sudo symbolon node invite"),
-        (Home::Container("4e5f6a7b8c9d".into()), "docker exec -it 4e5f6a7b8c9d /usr/bin/symbolon node invite"),
-        (Home::Container("m1".into()), "docker compose exec symbolon /usr/bin/symbolon node invite"),
+        (Deployment::Machine, "sudo symbolon node invite"),
+        (Deployment::Container("4e5f6a7b8c9d".into()), "docker exec -it 4e5f6a7b8c9d /usr/bin/symbolon node invite"),
+        (Deployment::Container("m1".into()), "docker compose exec symbolon /usr/bin/symbolon node invite"),
         (
-            Home::Pod(Some("auth".into()), "id-0".into()),
+            Deployment::Pod(Some("auth".into()), "id-0".into()),
             "kubectl -n auth exec -it id-0 -- /usr/bin/symbolon node invite",
         ),
-        (Home::Pod(None, "id-0".into()), "kubectl exec -it id-0 -- /usr/bin/symbolon node invite"),
+        (Deployment::Pod(None, "id-0".into()), "kubectl exec -it id-0 -- /usr/bin/symbolon node invite"),
         (elsewhere, "symbolon --config '/srv/two words/symbolon.toml' node invite"),
     ] {
         assert_eq!(home.command(&["node", "invite"]), command);
     }
-    assert_eq!(Home::of(Path::new("/srv/id/symbolon.toml")), Home::Elsewhere("/srv/id/symbolon.toml".into()));
-    assert_eq!(Home::Machine.command(&["node", "expel", "$(reboot)"]), "sudo symbolon node expel '$(reboot)'");
+    assert_eq!(
+        Deployment::of(Path::new("/srv/id/symbolon.toml")),
+        Deployment::Elsewhere("/srv/id/symbolon.toml".into())
+    );
+    assert_eq!(Deployment::Machine.command(&["node", "expel", "$(reboot)"]), "sudo symbolon node expel '$(reboot)'");
 }

@@ -63,7 +63,7 @@ fn a_secret_may_have_the_modes_that_containers_give_it() {
     symlink("..data/secret", mounted.join("secret")).expect("our directory");
     fs::set_permissions(mounted.join("..data/secret"), Permissions::from_mode(0o644)).expect("our file");
     assert!(secret_text::read(&mounted.join("secret"), 100).is_ok());
-    assert!(matches!(secret_text::read(&mounted.join("secret"), 10), Err(secret_text::Flaw::Long(10))));
+    assert!(matches!(secret_text::read(&mounted.join("secret"), 10), Err(secret_text::SecretFileError::Long(10))));
 }
 
 /// An authority, what it signed, and the key of that.

@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 use symbolon_core::crypto::{Crypto, PublicPoint};
 use symbolon_core::replica::IdentityKeys;
 
-use super::{BackupError, FORMAT, Manifest, Owner, Seal};
+use super::{BackupError, FORMAT, FileOwner, Manifest, Seal};
 
 const MANIFEST: &str = "backup.json";
 /// The hashes of all members, in the format of `sha256sum`.
@@ -25,19 +25,19 @@ const CONTEXT: &[u8] = b"symbolon backup v1\n";
 const MAX_TEXT_BYTES: u64 = 16 << 20;
 
 /// Writes a backup.
-pub struct Writer<'a, W: Write> {
+pub struct ArchiveWriter<'a, W: Write> {
     tar: tar::Builder<W>,
     seal: Option<&'a Seal>,
     sums: String,
 }
 
-impl<'a, W: Write> Writer<'a, W> {
+impl<'a, W: Write> ArchiveWriter<'a, W> {
     /// Begins the archive with its manifest, which is never encrypted. With a seal, all files that are added later are encrypted.
     ///
     /// # Errors
     /// An error of the file system.
-    pub fn begin(out: W, manifest: &Manifest, seal: Option<&'a Seal>) -> io::Result<Writer<'a, W>> {
-        let mut writer = Writer { tar: tar::Builder::new(out), seal, sums: String::new() };
+    pub fn begin(out: W, manifest: &Manifest, seal: Option<&'a Seal>) -> io::Result<ArchiveWriter<'a, W>> {
+        let mut writer = ArchiveWriter { tar: tar::Builder::new(out), seal, sums: String::new() };
         let text = serde_json::to_vec_pretty(manifest)?;
         writer.append(MANIFEST, &mut header(manifest.made_ms / 1000), text.len() as u64, &text[..])?;
         Ok(writer)
@@ -52,7 +52,7 @@ impl<'a, W: Write> Writer<'a, W> {
         let metadata = file.metadata()?;
         let mut header = header(u64::try_from(metadata.mtime()).unwrap_or_default());
         header.set_mode(metadata.permissions().mode() & 0o777);
-        let Owner { user, group } = Owner::of(&metadata);
+        let FileOwner { user, group } = FileOwner::of(&metadata);
         // A user or group name that is too long for the header is left out.
         header.set_username(&user).and_then(|()| header.set_groupname(&group)).unwrap_or_default();
         // A file that grows while it is read is cut off at the length in its header.
@@ -118,12 +118,12 @@ impl<R: Read> Read for Hashing<R> {
 
 /// A file in a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Member {
+pub struct ArchiveEntry {
     pub name: String,
     /// Its permission bits.
     pub mode: u32,
     /// Whose it was.
-    pub owner: Owner,
+    pub owner: FileOwner,
 }
 
 /// A backup that matches its own hashes. [`Backup::is_by`] checks which node signed it.
@@ -132,7 +132,7 @@ pub struct Backup {
     /// What it says of itself.
     pub manifest: Manifest,
     /// The files in the backup, in the order of the archive.
-    pub members: Vec<Member>,
+    pub members: Vec<ArchiveEntry>,
     sums: String,
     signature: Vec<u8>,
 }
@@ -171,7 +171,7 @@ impl Backup {
                 }
                 members.push(member);
                 continue;
-            } else if members.last().is_some_and(|last: &Member| last.name == SUMS) {
+            } else if members.last().is_some_and(|last: &ArchiveEntry| last.name == SUMS) {
                 let signature = STANDARD.decode(text(&mut content).map_err(fault)?.trim_ascii());
                 members.pop();
                 let manifest = manifest.ok_or_else(strange)?;
@@ -228,12 +228,12 @@ impl Backup {
     }
 }
 
-fn member(entry: &tar::Entry<'_, impl Read>) -> io::Result<Member> {
+fn member(entry: &tar::Entry<'_, impl Read>) -> io::Result<ArchiveEntry> {
     let header = entry.header();
     let name = entry.path()?.to_str().ok_or(io::ErrorKind::InvalidData)?.to_owned();
     let text = |field: Option<&[u8]>| String::from_utf8_lossy(field.unwrap_or_default()).into_owned();
-    let owner = Owner { user: text(header.username_bytes()), group: text(header.groupname_bytes()) };
-    Ok(Member { name, mode: header.mode()? & 0o777, owner })
+    let owner = FileOwner { user: text(header.username_bytes()), group: text(header.groupname_bytes()) };
+    Ok(ArchiveEntry { name, mode: header.mode()? & 0o777, owner })
 }
 
 fn text(content: &mut impl Read) -> io::Result<Vec<u8>> {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::config::options::{self, Given, Kind};
+use crate::config::options::{self, Given, OptionKind};
 use crate::config::{self, Settings};
 
 /// The configuration, as backups name it.
@@ -21,7 +21,7 @@ const ELSEWHERE: [&str; 4] =
 
 /// One file of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct NodeFile {
     /// The name of the file in backups: the option that names the file, or the file's own name.
     pub name: String,
     /// Where it lies.
@@ -31,8 +31,8 @@ pub struct Part {
 }
 
 /// All files that a node with these settings may have, but for its database. The identity comes first, the configuration last.
-pub fn parts(place: &Path, settings: &Settings) -> Vec<Part> {
-    let part = |name: &str, path: PathBuf, is_private| Part { name: name.to_owned(), path, is_private };
+pub fn parts(place: &Path, settings: &Settings) -> Vec<NodeFile> {
+    let part = |name: &str, path: PathBuf, is_private| NodeFile { name: name.to_owned(), path, is_private };
     let mut parts = vec![
         part(IDENTITY, settings.identity_file.clone(), true),
         part("identity.peers", settings.peers_file(), false),
@@ -40,7 +40,8 @@ pub fn parts(place: &Path, settings: &Settings) -> Vec<Part> {
         part("identity.hosts", settings.hosts_file(), false),
     ];
     let base = place.parent().unwrap_or(Path::new(""));
-    for option in options::all().filter(|option| option.kind == Kind::Path && !ELSEWHERE.contains(&option.key)) {
+    for option in options::all().filter(|option| option.kind == OptionKind::Path && !ELSEWHERE.contains(&option.key))
+    {
         if let Some(Given::Text(path)) =
             settings.given.get(option.key).filter(|given| **given != Given::Text(String::new()))
         {

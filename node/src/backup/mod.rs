@@ -15,9 +15,9 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use symbolon_core::time::Wall;
 
-pub use archive::{Backup, Member, Writer};
-pub use files::{CONFIGURATION, DATABASE, IDENTITY, Part, parts};
-pub use owner::Owner;
+pub use archive::{ArchiveEntry, ArchiveWriter, Backup};
+pub use files::{CONFIGURATION, DATABASE, IDENTITY, NodeFile, parts};
+pub use owner::FileOwner;
 pub use seal::Seal;
 
 /// The form of backups that this build writes, and the latest that it reads.

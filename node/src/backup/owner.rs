@@ -10,16 +10,16 @@ const GROUPS: &str = "/etc/group";
 
 /// The names of a user and a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Owner {
+pub struct FileOwner {
     /// The user; empty if this machine has no name for them.
     pub user: String,
     pub group: String,
 }
 
-impl Owner {
-    pub fn of(metadata: &fs::Metadata) -> Owner {
+impl FileOwner {
+    pub fn of(metadata: &fs::Metadata) -> FileOwner {
         let name = |file, id| entry(file, |_, number| number == id).map(|(name, _)| name).unwrap_or_default();
-        Owner { user: name(USERS, metadata.uid()), group: name(GROUPS, metadata.gid()) }
+        FileOwner { user: name(USERS, metadata.uid()), group: name(GROUPS, metadata.gid()) }
     }
 
     /// Makes them the owner of a file. Returns false if this machine does not know the user. A process that is not root changes nothing and returns

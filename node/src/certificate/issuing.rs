@@ -15,14 +15,14 @@ use crate::authority::{self, Authority, P256};
 use crate::config::Settings;
 use crate::identity::write_over;
 use crate::pem;
-use crate::tls::{self, Expected, Judged};
+use crate::tls::{self, ExpectedCertificate, JudgedCertificate};
 
 /// The validity of a certificate that one member signed for another. The other member renews it when a third is left.
 pub const VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// What a node wants signed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wanted {
+pub struct CertificateRequest {
     /// The public key of its certificate: a SubjectPublicKeyInfo in base64url.
     pub key: String,
     /// The authority that has to sign, by its key identifier in base64url; none if any will do.
@@ -33,15 +33,15 @@ pub struct Wanted {
 /// The certificate request of a node that joins. The request to join is not sealed, so the node signs the key for the certificate together with its
 /// introduction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wish {
+pub struct SignedCertificateRequest {
     #[serde(flatten)]
-    pub wanted: Wanted,
+    pub wanted: CertificateRequest,
     /// The signature of the node's gossip key over [`wishing`], in base64url.
     pub signature: String,
 }
 
 /// The text that a joining node signs to request a certificate. `said` is the text that it signs to introduce itself.
-pub fn wishing(said: &[u8], wanted: &Wanted) -> Vec<u8> {
+pub fn wishing(said: &[u8], wanted: &CertificateRequest) -> Vec<u8> {
     [b"symbolon certificate v1\0", wanted.key.as_bytes(), b"\0", said].concat()
 }
 
@@ -54,7 +54,7 @@ pub struct Issued {
 }
 
 /// The owner of a new certificate, as the signing member knows it.
-pub struct Owner<'a> {
+pub struct CertificateOwner<'a> {
     /// The name for people.
     pub name: &'a str,
     /// The origin at which members reach it.
@@ -64,15 +64,15 @@ pub struct Owner<'a> {
 
 /// The files with which a node serves, and the authority that may lie beside them.
 #[derive(Clone, Debug)]
-pub struct Office {
+pub struct CertificateFiles {
     cert: PathBuf,
     key: PathBuf,
 }
 
-impl Office {
+impl CertificateFiles {
     /// The certificate files of a node with these settings; `None` without TLS.
-    pub fn of(settings: &Settings) -> Option<Office> {
-        (!settings.plain).then(|| Office { cert: settings.tls_cert.clone(), key: settings.tls_key.clone() })
+    pub fn of(settings: &Settings) -> Option<CertificateFiles> {
+        (!settings.plain).then(|| CertificateFiles { cert: settings.tls_cert.clone(), key: settings.tls_key.clone() })
     }
 
     /// The path of the authority's certificate beside that of this node, if this authority signed the certificate that callers see.
@@ -91,7 +91,7 @@ impl Office {
     fn authority(&self) -> Result<Authority, String> {
         let authority = Authority::read(self.directory())?;
         let (chain, _) = tls::chain_of(&self.cert, &self.key).map_err(|e| e.to_string())?;
-        let own = Judged::of(&chain, &Expected::default());
+        let own = JudgedCertificate::of(&chain, &ExpectedCertificate::default());
         match own.is_some_and(|own| own.authority().is_some() && own.authority() == authority.key_id().as_deref()) {
             true => Ok(authority),
             false => Err(format!("{} did not sign this node's own certificate", self.directory().display())),
@@ -100,18 +100,18 @@ impl Office {
 
     /// The certificate request of this node when it joins. `None` unless the authority beside its certificate signed it, as after `init`: any other
     /// certificate is the operator's own.
-    pub fn wish(&self) -> Option<Wanted> {
+    pub fn wish(&self) -> Option<CertificateRequest> {
         self.authority().ok()?;
         self.wanted(None)
     }
 
     /// A request for a new certificate with the same key; `None` if members cannot sign for a key of this kind.
-    pub(super) fn wanted(&self, authority: Option<&[u8]>) -> Option<Wanted> {
+    pub(super) fn wanted(&self, authority: Option<&[u8]>) -> Option<CertificateRequest> {
         let key =
             rcgen::KeyPair::from_pem(&zeroize::Zeroizing::new(std::fs::read_to_string(&self.key).ok()?)).ok()?;
         let point = key.public_key_raw().try_into().ok()?;
         let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
-        Some(Wanted { key: encode(&spki_der_p256(&point)), authority: authority.map(encode) })
+        Some(CertificateRequest { key: encode(&spki_der_p256(&point)), authority: authority.map(encode) })
     }
 
     /// Signs a certificate for a member. It also covers the `further` hosts, which a node may only add to a certificate that it signs for itself.
@@ -120,8 +120,8 @@ impl Office {
     /// A message: this node has no authority, or not the wanted one, or the key is invalid.
     pub fn issue(
         &self,
-        wanted: &Wanted,
-        (owner, further): (&Owner<'_>, &[String]),
+        wanted: &CertificateRequest,
+        (owner, further): (&CertificateOwner<'_>, &[String]),
         now: Wall,
     ) -> Result<Issued, String> {
         let authority = self.authority().map_err(|_| "this node has no authority that signed its own certificate")?;
@@ -145,7 +145,7 @@ impl Office {
     ///
     /// # Errors
     /// A message: what is wrong with it, or the file that cannot be written.
-    pub(crate) fn take(&self, issued: &Issued, expected: &Expected<'_>, now: Wall) -> Result<(), String> {
+    pub(crate) fn take(&self, issued: &Issued, expected: &ExpectedCertificate<'_>, now: Wall) -> Result<(), String> {
         let (_, key) = tls::chain_of(&self.cert, &self.key).map_err(|e| e.to_string())?;
         let shown = pem::certificates_in(issued.certificate.as_bytes())?;
         let at = UnixTime::since_unix_epoch(Duration::from_secs(now.seconds()));
@@ -153,7 +153,8 @@ impl Office {
         let chain: Vec<CertificateDer<'_>> = pem::chain(shown, &key, &tls::provider())
             .filter(|_| is_signed)
             .ok_or("the certificate that came back is for another key, or its authority did not sign it")?;
-        let judged = Judged::of(&chain, expected).ok_or("the certificate that came back cannot be read")?;
+        let judged =
+            JudgedCertificate::of(&chain, expected).ok_or("the certificate that came back cannot be read")?;
         if expected.authority.is_some_and(|known| judged.authority() != Some(known)) {
             return Err("another authority signed the certificate that came back".to_owned());
         }

@@ -5,6 +5,8 @@ mod issuing;
 mod renewal;
 mod warnings;
 
-pub use issuing::{Issued, Office, Owner, VALIDITY, Wanted, Wish, wishing};
+pub use issuing::{
+    CertificateFiles, CertificateOwner, CertificateRequest, Issued, SignedCertificateRequest, VALIDITY, wishing,
+};
 pub use renewal::{QUERY_KIND, Renewal};
 pub use warnings::keep_warning;

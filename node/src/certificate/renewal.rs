@@ -7,10 +7,10 @@ use std::time::Duration;
 use symbolon_core::state::{View, Word};
 use symbolon_core::time::Wall;
 
-use super::issuing::{Issued, Office, Owner};
+use super::issuing::{CertificateFiles, CertificateOwner, Issued};
 use crate::config::Settings;
 use crate::members::Members;
-use crate::tls::{self, Expected, Judged};
+use crate::tls::{self, ExpectedCertificate, JudgedCertificate};
 
 /// The kind of the query by which a node asks a member to sign a certificate.
 pub const QUERY_KIND: &str = "certificate";
@@ -36,8 +36,8 @@ pub struct Renewal {
 
 /// A certificate that is to be replaced.
 struct Due {
-    office: Office,
-    former: Judged,
+    office: CertificateFiles,
+    former: JudgedCertificate,
     /// The node has just joined, and the authority that `init` made for it signed what it serves with.
     is_first: bool,
 }
@@ -90,9 +90,9 @@ fn is_new(view: &View, now: Wall) -> bool {
 
 impl Due {
     fn of(settings: &Settings, is_new: bool, now: Wall) -> Option<Due> {
-        let office = Office::of(settings)?;
+        let office = CertificateFiles::of(settings)?;
         let (chain, _) = tls::chain_of(&settings.tls_cert, &settings.tls_key).ok()?;
-        let former = Judged::of(&chain, &Expected::of(settings))?;
+        let former = JudgedCertificate::of(&chain, &ExpectedCertificate::of(settings))?;
         former.authority()?;
         let is_first = is_new && office.wish().is_some();
         (is_first || former.lacks_host() || former.is_due(now)).then_some(Due { office, former, is_first })
@@ -101,7 +101,7 @@ impl Due {
     /// Has the certificate signed, and says by whom.
     async fn renew(&self, settings: &Settings, members: &Members) -> Result<String, String> {
         let Due { office, former, is_first } = self;
-        let mut expected = Expected::of(settings);
+        let mut expected = ExpectedCertificate::of(settings);
         if !is_first {
             // The new certificate also covers the names of the former one, so that callers can go on using them.
             expected
@@ -111,7 +111,8 @@ impl Due {
         expected.authority = former.authority().filter(|_| !is_first);
         let take = |issued: &Issued| office.take(issued, &expected, members.now());
         let wanted = office.wanted(expected.authority).ok_or("members sign only for keys of P-256")?;
-        let owner = Owner { name: &settings.node_name, address: &settings.address, issuer: &settings.issuer };
+        let owner =
+            CertificateOwner { name: &settings.node_name, address: &settings.address, issuer: &settings.issuer };
         if !is_first && let Ok(issued) = office.issue(&wanted, (&owner, former.hosts()), members.now()) {
             return take(&issued).map(|()| "the authority on this node".to_owned());
         }

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use crate::ports::Clock;
 use crate::shutdown::stopped;
-use crate::tls::{ENDS_SOON, Flaw, ServerTls};
+use crate::tls::{CertificateFlaw, ENDS_SOON, ServerTls};
 
 /// The pause before the first check. A certificate that the node can renew at its start causes no warning.
 const FIRST: Duration = Duration::from_secs(1);
@@ -44,7 +44,7 @@ pub async fn keep_warning(serving: Arc<ArcSwap<ServerTls>>, clock: Arc<dyn Clock
     }
 }
 
-fn tell((name, detail): &Flaw) {
+fn tell((name, detail): &CertificateFlaw) {
     match *name {
         ENDS_SOON => tracing::warn!(reason = name, "{detail}"),
         _ => tracing::error!(reason = name, "{detail}"),

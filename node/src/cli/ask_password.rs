@@ -11,7 +11,7 @@ use super::Failure;
 pub(super) fn ask_password(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     let failed = |e: io::Error| Failure::Failed(format!("standard input: {e}"));
     let stdin = io::stdin();
-    let silence = if stdin.is_terminal() { Some(Silence::begin().map_err(failed)?) } else { None };
+    let silence = if stdin.is_terminal() { Some(EchoGuard::begin().map_err(failed)?) } else { None };
     if silence.is_some() {
         // Without a standard error nobody sees the prompt, and the password can be typed all the same.
         write!(io::stderr(), "{prompt}: ").unwrap_or_default();
@@ -36,22 +36,22 @@ pub(super) fn ask_new_password(prompt: &str) -> Result<Zeroizing<String>, Failur
 
 /// Keeps the terminal from showing what is typed, until it is dropped. If a signal ends the command before that, the
 /// shell restores the terminal.
-struct Silence {
+struct EchoGuard {
     before: Termios,
 }
 
-impl Silence {
-    fn begin() -> io::Result<Silence> {
+impl EchoGuard {
+    fn begin() -> io::Result<EchoGuard> {
         let before = tcgetattr(io::stdin())?;
         let mut silent = before.clone();
         silent.local_modes.remove(LocalModes::ECHO);
         silent.local_modes.insert(LocalModes::ECHONL);
         tcsetattr(io::stdin(), OptionalActions::Flush, &silent)?;
-        Ok(Silence { before })
+        Ok(EchoGuard { before })
     }
 }
 
-impl Drop for Silence {
+impl Drop for EchoGuard {
     fn drop(&mut self) {
         // The terminal may be gone by now.
         tcsetattr(io::stdin(), OptionalActions::Now, &self.before).unwrap_or_default();

@@ -14,10 +14,10 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::identity::{chosen, unlocked};
 use super::{Failure, live, print, settings};
-use crate::backup::{Backup, DATABASE, FORMAT, Manifest, Part, Seal, Writer, parts};
+use crate::backup::{ArchiveWriter, Backup, DATABASE, FORMAT, Manifest, NodeFile, Seal, parts};
 use crate::clock::SystemClock;
 use crate::config::Settings;
-use crate::identity::Key;
+use crate::identity::ProtectionKey;
 use crate::ports::Clock;
 use crate::{crypto, identity, password, store};
 
@@ -25,7 +25,7 @@ use crate::{crypto, identity, password, store};
 const UNFINISHED: &str = "unfinished";
 
 #[derive(clap::Args)]
-pub(super) struct Args {
+pub(super) struct BackupArgs {
     /// The file to write, such as n1.tar.
     file: PathBuf,
     /// Leave the private keys out. Whoever finds the file can read clients, password hashes and addresses, and can neither sign nor open anything.
@@ -39,7 +39,7 @@ pub(super) struct Args {
     force: bool,
 }
 
-pub(super) fn run(args: &Args, reach: &live::Reach) -> Result<(), Failure> {
+pub(super) fn run(args: &BackupArgs, reach: &live::Reach) -> Result<(), Failure> {
     let place = reach.place()?;
     let settings = unlocked(settings(&place)?)?;
     check_free(args)?;
@@ -72,7 +72,7 @@ pub(super) fn run(args: &Args, reach: &live::Reach) -> Result<(), Failure> {
         configuration: configuration.clone(),
         sealed,
     };
-    let (taken, left): (Vec<Part>, Vec<Part>) = parts(&configuration, &settings)
+    let (taken, left): (Vec<NodeFile>, Vec<NodeFile>) = parts(&configuration, &settings)
         .into_iter()
         .filter(|part| part.path.is_file())
         .partition(|part| seal.is_some() || !part.is_private);
@@ -83,7 +83,7 @@ pub(super) fn run(args: &Args, reach: &live::Reach) -> Result<(), Failure> {
 }
 
 /// Checks the target before anybody types a passphrase in vain.
-fn check_free(args: &Args) -> Result<(), Failure> {
+fn check_free(args: &BackupArgs) -> Result<(), Failure> {
     let file = args.file.display();
     if args.file.is_dir() {
         return Err(Failure::Usage(format!("{file} is a directory: name the file, such as {file}/symbolon.tar")));
@@ -96,7 +96,7 @@ fn check_free(args: &Args) -> Result<(), Failure> {
     }
 }
 
-fn passphrase(args: &Args) -> Result<Key, Failure> {
+fn passphrase(args: &BackupArgs) -> Result<ProtectionKey, Failure> {
     chosen(args.key_file.as_deref(), "Passphrase for the backup").map_err(|failure| {
         match args.key_file.is_none() && !stdin().is_terminal() {
             true => Failure::Usage(format!(
@@ -198,11 +198,11 @@ fn remove_at_signals(files: [PathBuf; 2]) -> io::Result<()> {
 fn write(
     work: &Work,
     manifest: &Manifest,
-    (taken, seal): (&[Part], Option<&Seal>),
+    (taken, seal): (&[NodeFile], Option<&Seal>),
     keys: &IdentityKeys,
 ) -> io::Result<()> {
     let file = OpenOptions::new().write(true).truncate(true).open(&work.file)?;
-    let mut writer = Writer::begin(BufWriter::new(file), manifest, seal)?;
+    let mut writer = ArchiveWriter::begin(BufWriter::new(file), manifest, seal)?;
     for part in taken {
         let named =
             |problem: io::Error| io::Error::new(problem.kind(), format!("{}: {problem}", part.path.display()));
@@ -214,7 +214,7 @@ fn write(
 }
 
 /// Reads the finished file as `restore` will.
-fn check(work: &Work, taken: &[Part], seal: Option<&Seal>, settings: &Settings) -> Result<(), Failure> {
+fn check(work: &Work, taken: &[NodeFile], seal: Option<&Seal>, settings: &Settings) -> Result<(), Failure> {
     let backup = Backup::read(&work.file).map_err(failed)?;
     let names = taken.iter().map(|part| part.name.as_str()).chain([DATABASE]);
     assert!(names.eq(backup.members.iter().map(|member| &*member.name)), "it has what was put in");
@@ -229,7 +229,13 @@ fn check(work: &Work, taken: &[Part], seal: Option<&Seal>, settings: &Settings) 
     backup.extract(DATABASE, seal, &mut io::sink()).map_err(failed).map(drop)
 }
 
-fn tell(args: &Args, manifest: &Manifest, left: &[Part], length: u64, is_json: bool) -> Result<(), Failure> {
+fn tell(
+    args: &BackupArgs,
+    manifest: &Manifest,
+    left: &[NodeFile],
+    length: u64,
+    is_json: bool,
+) -> Result<(), Failure> {
     let (file, left) = (args.file.display(), left.iter().map(|part| &*part.name).collect::<Vec<_>>());
     if is_json {
         let told = serde_json::json!({ "file": args.file, "bytes": length, "left_out": left, "backup": manifest });

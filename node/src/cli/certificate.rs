@@ -18,7 +18,7 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 const MAX_DAYS: i64 = 825;
 
 #[derive(clap::Subcommand)]
-pub(super) enum Command {
+pub(super) enum CertificateCommand {
     /// Make an authority. Whoever has its key can make certificates that callers believe, so keep it away from the nodes.
     Authority {
         /// Where it lies afterwards, in ca.pem and ca.key.
@@ -42,10 +42,10 @@ pub(super) enum Command {
     },
 }
 
-pub(super) fn run(command: Command, reach: &live::Reach) -> Result<(), Failure> {
+pub(super) fn run(command: CertificateCommand, reach: &live::Reach) -> Result<(), Failure> {
     match command {
-        Command::Authority { dir } => make(&dir),
-        Command::Issue { ca, days, host, new_key } => {
+        CertificateCommand::Authority { dir } => make(&dir),
+        CertificateCommand::Issue { ca, days, host, new_key } => {
             let ca = Authority::read(&ca).map_err(|problem| Failure::Usage(format!("--ca: {problem}")))?;
             issue(&reach.place()?, &ca, DAY * days as u32, host, new_key)
         }

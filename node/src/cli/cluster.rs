@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 
 use super::ask_password::ask_password;
 use super::{Failure, live, print};
-use crate::client::{Answer, Client};
+use crate::client::{Client, NodeResponse};
 use crate::crypto;
 use crate::dial::Target;
 
@@ -22,14 +22,14 @@ const POLL: Duration = Duration::from_millis(100);
 const START: Duration = Duration::from_secs(10);
 
 #[derive(clap::Subcommand)]
-pub(super) enum Command {
+pub(super) enum ClusterCommand {
     /// Pin each node at each other, and wait until they hold one state. Members that these nodes know already are included.
     /// Safe to repeat, and to extend.
     Bootstrap(Bootstrap),
     /// Print a new secret for the replica link. Write it into a file of mode 0600 on each node, and name that file as link.secret_file.
     Secret,
     #[command(flatten)]
-    Members(live::members::Command),
+    Members(live::members::NodeCommand),
 }
 
 /// The nodes to make one.
@@ -50,7 +50,7 @@ pub(super) struct Bootstrap {
 }
 
 /// A node as it presented itself.
-struct Member {
+struct BootstrapNode {
     id: String,
     origin: String,
     cookie: Zeroizing<String>,
@@ -58,11 +58,11 @@ struct Member {
     name: String,
 }
 
-pub(super) fn run(command: Command, reach: &live::Reach) -> Result<(), Failure> {
+pub(super) fn run(command: ClusterCommand, reach: &live::Reach) -> Result<(), Failure> {
     let bootstrap = match command {
-        Command::Bootstrap(bootstrap) => bootstrap,
-        Command::Secret => return print(&format!("{}\n", *secret())),
-        Command::Members(command) => return live::run_members(command, reach),
+        ClusterCommand::Bootstrap(bootstrap) => bootstrap,
+        ClusterCommand::Secret => return print(&format!("{}\n", *secret())),
+        ClusterCommand::Members(command) => return live::run_members(command, reach),
     };
     let client = Client::new(bootstrap.ca.as_deref()).map_err(Failure::Usage)?;
     let password = ask_password("Password")?;
@@ -104,7 +104,7 @@ impl Bootstrap {
         &self,
         client: &Client,
         password: &str,
-        members: &mut Vec<Member>,
+        members: &mut Vec<BootstrapNode>,
     ) -> Result<Vec<String>, String> {
         let (mut problems, mut tried) = (Vec::new(), BTreeSet::new());
         let mut next = 0;
@@ -130,7 +130,13 @@ impl Bootstrap {
     }
 
     /// Logs in at a member whose address another member gave. The password never goes over the network without TLS.
-    async fn meet_known(&self, client: &Client, address: &str, password: &str, id: &str) -> Result<Member, String> {
+    async fn meet_known(
+        &self,
+        client: &Client,
+        address: &str,
+        password: &str,
+        id: &str,
+    ) -> Result<BootstrapNode, String> {
         if !address.starts_with("https://") && !Target::parse(address)?.is_loopback() {
             return Err("plain HTTP would show the password to the network; name this node in the command".to_owned());
         }
@@ -138,7 +144,13 @@ impl Bootstrap {
     }
 
     /// Asks a node who it is, and logs in. With an `id`, no other node gets the password.
-    async fn meet(&self, client: &Client, origin: &str, password: &str, id: Option<&str>) -> Result<Member, String> {
+    async fn meet(
+        &self,
+        client: &Client,
+        origin: &str,
+        password: &str,
+        id: Option<&str>,
+    ) -> Result<BootstrapNode, String> {
         let origin = origin.trim_end_matches('/').to_owned();
         let info = ask_started(client, &origin, ("GET", "/api/gossip/kem-info"), None).await?.body;
         let field = |name: &str| info.get(name).cloned().ok_or_else(|| format!("{origin}: kem-info has no {name}"));
@@ -159,10 +171,10 @@ impl Bootstrap {
             "cluster": info["cluster"],
             "issuer": info["issuer"],
         });
-        Ok(Member { id: found, origin, cookie, seed, name })
+        Ok(BootstrapNode { id: found, origin, cookie, seed, name })
     }
 
-    async fn wait_until_equal(&self, client: &Client, members: &[Member]) -> Result<Duration, String> {
+    async fn wait_until_equal(&self, client: &Client, members: &[BootstrapNode]) -> Result<Duration, String> {
         let begin = Instant::now();
         loop {
             let mut digests = Vec::new();
@@ -183,7 +195,7 @@ impl Bootstrap {
     }
 }
 
-impl Member {
+impl BootstrapNode {
     /// What the node tells an administrator about itself.
     async fn stats(&self, client: &Client) -> Result<Value, String> {
         let stats = client.ask(&self.origin, ("GET", "/api/gossip/stats"), Some(&self.cookie), None).await?;
@@ -197,7 +209,7 @@ async fn ask_started(
     origin: &str,
     endpoint: (&str, &str),
     body: Option<&Value>,
-) -> Result<Answer, String> {
+) -> Result<NodeResponse, String> {
     let begin = Instant::now();
     loop {
         let answer = client.ask(origin, endpoint, None, body).await?;

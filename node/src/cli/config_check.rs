@@ -10,7 +10,7 @@ use crate::config::{self, Settings};
 use crate::directory::{self, Ldap};
 use crate::fetch::Fetcher;
 use crate::ports::Clock as _;
-use crate::tls::Judged;
+use crate::tls::JudgedCertificate;
 use crate::{crypto, mail, node, tls};
 
 pub(super) fn run(path: &Path) -> Result<(), Failure> {
@@ -40,7 +40,7 @@ fn problems(settings: &Settings) -> Vec<String> {
         told(tls::for_peers(settings.gossip_ca.as_deref())),
         told(Fetcher::new(outgoing_ca.as_deref(), settings.calls_private_addresses)),
         told(Ldap::of(&settings.directory)),
-        told(mail::Server::of(settings)),
+        told(mail::SmtpRelay::of(settings)),
         told(crate::identity::load(identity_file, identity_key.as_ref(), &crypto::production())),
         told(node::cluster(settings)),
         told(directory::begin(&settings.hosts_file()))
@@ -54,7 +54,7 @@ fn problems(settings: &Settings) -> Vec<String> {
 
 /// Flaws for which callers refuse the certificate, or soon will.
 fn flaws_of_certificate(settings: &Settings) -> Vec<String> {
-    let judged = if settings.plain { None } else { Judged::in_file(settings) };
+    let judged = if settings.plain { None } else { JudgedCertificate::in_file(settings) };
     let flaws = judged.map_or_else(Vec::new, |judged| judged.flaws(SystemClock::default().now().wall));
     flaws.into_iter().map(|(_, detail)| detail).collect()
 }
@@ -71,8 +71,8 @@ fn notices(settings: &Settings) -> Vec<String> {
             "nobody in users.file is in the group {wanted:?}, which users.admin_group makes administrators{meant}"
         ));
     }
-    let judged = if settings.plain { None } else { Judged::in_file(settings) };
-    if let Some(name) = judged.as_ref().and_then(Judged::stranger) {
+    let judged = if settings.plain { None } else { JudgedCertificate::in_file(settings) };
+    if let Some(name) = judged.as_ref().and_then(JudgedCertificate::stranger) {
         notices.push(format!(
             "tls.cert: {name} signed the certificate, which neither the file nor this machine knows. Callers have to trust it; if it is an \
              intermediate authority, put its certificate behind the node's own"

@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use super::{Failure, ask_password, live, print, settings, variable};
 use crate::config::Settings;
-use crate::identity::{self, Key};
+use crate::identity::{self, ProtectionKey};
 use crate::{crypto, password, secret_text};
 
 /// The name of the systemd credential.
@@ -17,7 +17,7 @@ const CREDENTIAL: &str = "symbolon-identity-key";
 const VARIABLE: &str = "SYMBOLON_IDENTITY_KEY";
 
 #[derive(clap::Subcommand)]
-pub(super) enum Command {
+pub(super) enum IdentityCommand {
     /// Encrypt the identity file under a key, or under another one than before. The node needs the key at each start, and so do commands
     /// on this machine.
     Protect {
@@ -45,7 +45,7 @@ pub(super) fn opened(bytes: &[u8], settings: &Settings) -> Result<IdentityKeys, 
 }
 
 /// `None` if there is no key anywhere: reading the identity then says what is missing.
-fn find(settings: &Settings) -> Result<Option<Key>, Failure> {
+fn find(settings: &Settings) -> Result<Option<ProtectionKey>, Failure> {
     if let Some(path) = &settings.identity_key_file {
         return read("node.identity_key_file", path).map(Some);
     }
@@ -59,28 +59,28 @@ fn find(settings: &Settings) -> Result<Option<Key>, Failure> {
     stdin().is_terminal().then(|| typed(&format!("Key of {}", settings.identity_file.display()))).transpose()
 }
 
-fn read(name: &str, path: &Path) -> Result<Key, Failure> {
+fn read(name: &str, path: &Path) -> Result<ProtectionKey, Failure> {
     let bytes = secret_text::saved(path, password::MAX_PASSWORD_BYTES as u64);
     key(name, bytes.map_err(|flaw| Failure::Usage(format!("{name}: {}: {flaw}", path.display())))?)
 }
 
-fn typed(prompt: &str) -> Result<Key, Failure> {
+fn typed(prompt: &str) -> Result<ProtectionKey, Failure> {
     let mut typed = ask_password(prompt)?;
     key("the typed key", std::mem::take(&mut *typed).into_bytes().into())
 }
 
-fn key(name: &str, bytes: Zeroizing<Vec<u8>>) -> Result<Key, Failure> {
-    Key::new(bytes).map_err(|e| Failure::Usage(format!("{name}: {e}")))
+fn key(name: &str, bytes: Zeroizing<Vec<u8>>) -> Result<ProtectionKey, Failure> {
+    ProtectionKey::new(bytes).map_err(|e| Failure::Usage(format!("{name}: {e}")))
 }
 
-pub(super) fn run(command: Command, reach: &live::Reach) -> Result<(), Failure> {
+pub(super) fn run(command: IdentityCommand, reach: &live::Reach) -> Result<(), Failure> {
     let failed = |e: identity::IdentityError| Failure::Failed(e.to_string());
     let (settings, crypto) = (unlocked(settings(&reach.place()?)?)?, crypto::production());
     let path = &settings.identity_file;
     let keys = identity::load(path, settings.identity_key.as_ref(), &crypto).map_err(failed)?;
     let (new, told) = match command {
-        Command::Unprotect => (None, "lies in the clear now: whoever can read the file is this node"),
-        Command::Protect { key_file } => (
+        IdentityCommand::Unprotect => (None, "lies in the clear now: whoever can read the file is this node"),
+        IdentityCommand::Protect { key_file } => (
             Some(chosen(key_file.as_deref(), "New key")?),
             "is protected: try the key with `symbolon config check` before the next start",
         ),
@@ -90,7 +90,7 @@ pub(super) fn run(command: Command, reach: &live::Reach) -> Result<(), Failure> 
 }
 
 /// A new key for a file that others may get hold of: from the file that `--key-file` names, or typed.
-pub(super) fn chosen(key_file: Option<&Path>, prompt: &str) -> Result<Key, Failure> {
+pub(super) fn chosen(key_file: Option<&Path>, prompt: &str) -> Result<ProtectionKey, Failure> {
     let key = match key_file {
         Some(path) => read("--key-file", path)?,
         None => twice(prompt)?,
@@ -104,12 +104,12 @@ pub(super) fn chosen(key_file: Option<&Path>, prompt: &str) -> Result<Key, Failu
 }
 
 /// The key of a file that exists: from the file that `--key-file` names, or typed.
-pub(super) fn given(key_file: Option<&Path>, prompt: &str) -> Result<Key, Failure> {
+pub(super) fn given(key_file: Option<&Path>, prompt: &str) -> Result<ProtectionKey, Failure> {
     key_file.map_or_else(|| typed(prompt), |path| read("--key-file", path))
 }
 
 /// A new key, typed twice at a terminal so that a slip locks nobody out.
-fn twice(prompt: &str) -> Result<Key, Failure> {
+fn twice(prompt: &str) -> Result<ProtectionKey, Failure> {
     let first = ask_password(prompt)?;
     if stdin().is_terminal() && first != ask_password("The same again")? {
         return Err(Failure::Usage("the two keys differ: nothing was changed".into()));

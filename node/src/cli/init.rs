@@ -33,7 +33,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const PASSWORD_LETTERS: usize = 20;
 
 #[derive(clap::Args)]
-pub(super) struct Args {
+pub(super) struct InitArgs {
     /// The directory to make; it must be empty, or not there yet.
     dir: PathBuf,
     /// The node's name for people; by default that of the directory.
@@ -61,7 +61,7 @@ pub(super) struct Args {
     like: Option<PathBuf>,
 }
 
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &InitArgs) -> Result<(), Failure> {
     let dir = &args.dir;
     let failed = |what: &Path| {
         let what = what.display().to_string();
@@ -80,7 +80,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         )));
     }
     let name = name(args)?;
-    let shared = Shared::of(args, &name)?;
+    let shared = ClusterBasics::of(args, &name)?;
     let config = symbolon_toml(args, &name, &shared);
     let settings = config::parse(&dir.join("symbolon.toml"), &config, []).map_err(refused)?;
     fs::create_dir_all(dir.join("tls")).map_err(failed(dir))?;
@@ -126,7 +126,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 /// The cluster file of the new node, and a text about the cluster key. The first node of a cluster gets a new cluster key, which is printed and
 /// never saved. A node that is made like another one is signed in by that one.
 fn belonging(
-    args: &Args,
+    args: &InitArgs,
     keys: &IdentityKeys,
     crypto: &Crypto,
 ) -> Result<(Option<ClusterFile>, Zeroizing<String>), Failure> {
@@ -157,7 +157,7 @@ fn belonging(
 }
 
 /// The name that was given, or that of the new directory.
-fn name(args: &Args) -> Result<String, Failure> {
+fn name(args: &InitArgs) -> Result<String, Failure> {
     if let Some(name) = &args.name {
         return Ok(name.clone());
     }
@@ -175,7 +175,7 @@ fn refused(problems: Vec<Problem>) -> Failure {
 }
 
 /// What all nodes of a cluster have in common.
-struct Shared {
+struct ClusterBasics {
     cluster: String,
     issuer: Option<String>,
     /// The users file.
@@ -186,14 +186,14 @@ struct Shared {
     note: String,
 }
 
-impl Shared {
-    fn of(args: &Args, name: &str) -> Result<Shared, Failure> {
+impl ClusterBasics {
+    fn of(args: &InitArgs, name: &str) -> Result<ClusterBasics, Failure> {
         if let Some(invitation) = &args.join {
-            return Shared::of_inviter(args, invitation);
+            return ClusterBasics::of_inviter(args, invitation);
         }
         let Some(dir) = &args.like else {
             let (cluster, issuer) = (args.cluster.clone().unwrap_or_else(|| CLUSTER.into()), args.issuer.clone());
-            return Ok(Shared { cluster, issuer, users: None, whose: String::new(), note: String::new() });
+            return Ok(ClusterBasics { cluster, issuer, users: None, whose: String::new(), note: String::new() });
         };
         let settings = super::settings(&dir.join("symbolon.toml"))?;
         if settings.node_name == name {
@@ -203,7 +203,7 @@ impl Shared {
         let file = settings.users_file.unwrap_or_else(|| dir.join("users.toml"));
         let users =
             fs::read_to_string(&file).map_err(|e| Failure::Usage(format!("--like: {}: {e}", file.display())))?;
-        Ok(Shared {
+        Ok(ClusterBasics {
             whose: format!("Its users are those of {}.", dir.display()),
             note: if settings.issuer == settings.address { lone_issuer(&settings.issuer) } else { String::new() },
             cluster: settings.cluster_name,
@@ -213,7 +213,7 @@ impl Shared {
     }
 
     /// The settings that the inviting member publishes. They are verified when the new node joins, and it refuses to join if they are wrong.
-    fn of_inviter(args: &Args, invitation: &str) -> Result<Shared, Failure> {
+    fn of_inviter(args: &InitArgs, invitation: &str) -> Result<ClusterBasics, Failure> {
         let Some(member) = join::member(invitation) else {
             return Err(Failure::Usage(
                 "--join: that is no invitation: `symbolon cluster invite` prints one on a member".into(),
@@ -226,7 +226,7 @@ impl Shared {
                 Failure::Failed(format!("--join: {problem}: {right}"))
             })?,
         };
-        Ok(Shared {
+        Ok(ClusterBasics {
             cluster: args.cluster.clone().unwrap_or(told.0),
             issuer: Some(args.issuer.clone().unwrap_or(told.1)),
             users: Some(NO_USERS.to_owned().into()),
@@ -265,7 +265,7 @@ fn lone_issuer(issuer: &str) -> String {
 
 /// A CA and a server certificate for development: P-256, valid for twenty years. The certificate covers the node's own
 /// addresses and the issuer.
-fn certificates(args: &Args, name: &str, settings: &Settings) -> Result<Pems, Failure> {
+fn certificates(args: &InitArgs, name: &str, settings: &Settings) -> Result<Pems, Failure> {
     let failed = |e: rcgen::Error| Failure::Failed(format!("the certificate could not be made: {e}"));
     let ca = match &args.like {
         None => Authority::generate().map_err(failed)?,
@@ -281,7 +281,7 @@ fn generate_password(crypto: &Crypto) -> Zeroizing<String> {
     Zeroizing::new(random.iter().map(|byte| char::from(LETTERS[usize::from(byte % 32)])).collect())
 }
 
-fn symbolon_toml(args: &Args, name: &str, shared: &Shared) -> String {
+fn symbolon_toml(args: &InitArgs, name: &str, shared: &ClusterBasics) -> String {
     let (cluster, issuer, address) = (&*shared.cluster, shared.issuer.as_deref(), args.address.as_deref());
     Basics { cluster, issuer, name, listen: args.listen, address, http: "" }.text()
 }

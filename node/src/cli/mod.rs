@@ -40,9 +40,9 @@ const EXIT_CODES: &str = "Exit codes: 0 done, 1 failed or refused, 2 wrong usage
 #[derive(Subcommand)]
 enum Command {
     /// Make a directory from which a node can be served: configuration, identity, certificate, first user.
-    Init(init::Args),
+    Init(init::InitArgs),
     /// Serve a node until SIGTERM or SIGINT, and set it up first if there is none. SIGHUP reloads configuration and certificates.
-    Serve(serve::Args),
+    Serve(serve::ServeArgs),
     /// Print another link to the page on which a new node is set up.
     Setup {
         /// The directory that `serve` was given.
@@ -51,22 +51,22 @@ enum Command {
     },
     /// Invite nodes, list them, let them leave, put them out.
     #[command(subcommand, name = "node", alias = "cluster")]
-    Cluster(cluster::Command),
+    Cluster(cluster::ClusterCommand),
     /// Write all that the node on this machine needs into one file. It may run meanwhile.
-    Backup(backup::Args),
+    Backup(backup::BackupArgs),
     /// Bring a node back from such a file. It must not run.
-    Restore(restore::Args),
+    Restore(restore::RestoreArgs),
     /// Protect the private keys of a node by a key that is not on its disk.
     #[command(subcommand)]
-    Identity(identity::Command),
+    Identity(identity::IdentityCommand),
     /// Make a certificate authority, and certificates with which nodes serve.
     #[command(subcommand)]
-    Certificate(certificate::Command),
+    Certificate(certificate::CertificateCommand),
     /// Check or document the configuration.
     #[command(subcommand)]
     Config(ConfigCommand),
     #[command(flatten)]
-    Live(live::Command),
+    Live(live::LiveCommand),
     /// Print completions for a shell.
     Completions {
         /// The shell.

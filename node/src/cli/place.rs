@@ -17,7 +17,7 @@ const STATE: &str = "STATE_DIRECTORY";
 const OF_SERVICE: &str = "/etc/default/symbolon";
 
 /// What `serve` serves.
-pub(super) enum Place {
+pub(super) enum ServeTarget {
     /// A configuration that is there.
     File(PathBuf),
     /// A directory, perhaps without a node yet.
@@ -25,12 +25,12 @@ pub(super) enum Place {
 }
 
 /// The place of the node that `serve` runs, given its options `--config` and `--dir`.
-pub(super) fn of_server(config: Option<PathBuf>, dir: Option<PathBuf>) -> Result<Place, Failure> {
+pub(super) fn of_server(config: Option<PathBuf>, dir: Option<PathBuf>) -> Result<ServeTarget, Failure> {
     if let Some(config) = config {
-        return Ok(Place::File(config));
+        return Ok(ServeTarget::File(config));
     }
     if let Some(dir) = dir.or_else(|| variable(NAMED).map(PathBuf::from)) {
-        return Ok(Place::Home(dir));
+        return Ok(ServeTarget::Home(dir));
     }
     let own = of_person();
     let is_there = |dir: &PathBuf| dir.join(CONFIG).exists();
@@ -38,11 +38,11 @@ pub(super) fn of_server(config: Option<PathBuf>, dir: Option<PathBuf>) -> Result
         let state = PathBuf::from(state.split(':').next().unwrap_or_default());
         // The configuration may lie in /etc/symbolon, while the state directory has only the data.
         let elsewhere = Some(PathBuf::from(OF_MACHINE[0])).filter(|dir| !is_there(&state) && is_there(dir));
-        return Ok(elsewhere.map_or(Place::Home(state), |dir| Place::File(dir.join(CONFIG))));
+        return Ok(elsewhere.map_or(ServeTarget::Home(state), |dir| ServeTarget::File(dir.join(CONFIG))));
     }
     match (directories().find(is_there), own) {
-        (Some(found), own) if own.as_ref() != Some(&found) => Ok(Place::File(found.join(CONFIG))),
-        (_, Some(own)) => Ok(Place::Home(own)),
+        (Some(found), own) if own.as_ref() != Some(&found) => Ok(ServeTarget::File(found.join(CONFIG))),
+        (_, Some(own)) => Ok(ServeTarget::Home(own)),
         (_, None) => Err(Failure::Usage(format!(
             "no directory is named: give --dir DIR, or the variable {NAMED}, for a new node, or --config FILE for one that is there"
         ))),

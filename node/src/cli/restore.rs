@@ -12,7 +12,9 @@ use zeroize::Zeroizing;
 use super::backup::{date, failed};
 use super::identity::{given, opened};
 use super::{Failure, live, print, settings_of};
-use crate::backup::{Backup, CONFIGURATION, DATABASE, IDENTITY, Manifest, Member, Owner, Part, Seal, parts};
+use crate::backup::{
+    ArchiveEntry, Backup, CONFIGURATION, DATABASE, FileOwner, IDENTITY, Manifest, NodeFile, Seal, parts,
+};
 use crate::config::{self, Settings};
 use crate::crypto;
 use crate::ports::StoreError;
@@ -26,7 +28,7 @@ const NEXT: &str = "restored";
 const NEWER: [&str; 4] = [IDENTITY, "identity.peers", "identity.cluster", "identity.hosts"];
 
 #[derive(clap::Args)]
-pub(super) struct Args {
+pub(super) struct RestoreArgs {
     /// What `symbolon backup` wrote.
     file: PathBuf,
     /// The directory of the node, which is made if it is not there; by default the one that the node had.
@@ -39,7 +41,7 @@ pub(super) struct Args {
     force: bool,
 }
 
-pub(super) fn run(args: &Args, reach: &live::Reach) -> Result<(), Failure> {
+pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure> {
     let backup = Backup::read(&args.file).map_err(failed)?;
     let seal = seal(args, &backup.manifest)?;
     let plan = Plan::new(&place(args, reach, &backup.manifest), &backup, seal.as_ref())?;
@@ -61,7 +63,7 @@ pub(super) fn run(args: &Args, reach: &live::Reach) -> Result<(), Failure> {
 }
 
 /// Where the configuration lies from now on.
-fn place(args: &Args, reach: &live::Reach, manifest: &Manifest) -> PathBuf {
+fn place(args: &RestoreArgs, reach: &live::Reach, manifest: &Manifest) -> PathBuf {
     let name = manifest.configuration.file_name().unwrap_or(CONFIGURATION.as_ref());
     match (&args.dir, reach.config()) {
         (Some(dir), _) => dir.join(name),
@@ -71,7 +73,7 @@ fn place(args: &Args, reach: &live::Reach, manifest: &Manifest) -> PathBuf {
 }
 
 /// The key that opens the members, if they are sealed.
-fn seal(args: &Args, manifest: &Manifest) -> Result<Option<Seal>, Failure> {
+fn seal(args: &RestoreArgs, manifest: &Manifest) -> Result<Option<Seal>, Failure> {
     let Some(derivation) = &manifest.sealed else { return Ok(None) };
     let key = given(args.key_file.as_deref(), &format!("Passphrase of {}", args.file.display()))?;
     Ok(Some(Seal::new(crypto::production(), key.derived(derivation).map_err(failed)?)))
@@ -83,7 +85,7 @@ struct Plan {
     settings: Settings,
     keys: IdentityKeys,
     /// The files that are written, each with its member.
-    parts: Vec<(Part, Member)>,
+    parts: Vec<(NodeFile, ArchiveEntry)>,
     /// The files that exist with another content.
     replaced: Vec<PathBuf>,
     /// Whether the identity was not there before.
@@ -171,14 +173,14 @@ impl Plan {
         let member = backup.members.iter().find(|member| member.name == DATABASE).ok_or_else(damaged)?;
         let path = self.settings.database();
         // The copy in the backup belongs to the user who made the backup, such as root.
-        let member = Member { owner: self.owner(backup), ..member.clone() };
+        let member = ArchiveEntry { owner: self.owner(backup), ..member.clone() };
         staged.write(&path, &member, |out| backup.extract(DATABASE, seal, out).map_err(failed))?;
         store::check(&next(&path), &Auditor::new(crypto::production(), self.keys.clone())).map_err(failed)
     }
 
     /// The owner of the node: the user to whom its identity belongs.
-    fn owner(&self, backup: &Backup) -> Owner {
-        let there = fs::metadata(&self.settings.identity_file).ok().map(|metadata| Owner::of(&metadata));
+    fn owner(&self, backup: &Backup) -> FileOwner {
+        let there = fs::metadata(&self.settings.identity_file).ok().map(|metadata| FileOwner::of(&metadata));
         let then = || backup.members.iter().find(|member| member.name == IDENTITY).map(|member| member.owner.clone());
         there.or_else(then).unwrap_or_default()
     }
@@ -187,15 +189,16 @@ impl Plan {
     fn put_back(&self, stopped: &Stopped, staged: &mut Staged, manifest: &Manifest) -> Result<Vec<PathBuf>, Failure> {
         let mut kept = Vec::new();
         let (last, first): (Vec<_>, Vec<_>) = self.parts.iter().partition(|(part, _)| part.name == CONFIGURATION);
-        let mut place = |part: &Part| -> io::Result<()> {
+        let mut place = |part: &NodeFile| -> io::Result<()> {
             if part.path.exists() {
                 kept.push(store::keep(&part.path, KEPT)?);
             }
             fs::rename(next(&part.path), &part.path)?;
             File::open(parent(&part.path))?.sync_all()
         };
-        let told =
-            |part: &Part, problem| Failure::Failed(format!("{}: {problem}: restore once more", part.path.display()));
+        let told = |part: &NodeFile, problem| {
+            Failure::Failed(format!("{}: {problem}: restore once more", part.path.display()))
+        };
         for (part, _) in first {
             place(part).map_err(|problem| told(part, problem))?;
         }
@@ -220,7 +223,7 @@ fn directory_first(missing: &str) -> Failure {
 struct Staged {
     files: Vec<PathBuf>,
     /// Whose the files are.
-    owner: Owner,
+    owner: FileOwner,
     /// Users whom this machine does not know.
     strangers: BTreeSet<String>,
 }
@@ -229,7 +232,7 @@ impl Staged {
     fn write(
         &mut self,
         path: &Path,
-        member: &Member,
+        member: &ArchiveEntry,
         content: impl FnOnce(&mut dyn Write) -> Result<bool, Failure>,
     ) -> Result<(), Failure> {
         let next = next(path);

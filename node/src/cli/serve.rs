@@ -9,12 +9,12 @@ use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use zeroize::Zeroizing;
 
-use super::place::{self, Place};
+use super::place::{self, ServeTarget};
 use super::{Failure, identity, init, print, variable};
 use crate::config::Settings;
-use crate::first_start::{self, CONFIG, Home, Open, Vacant};
+use crate::first_start::{self, CONFIG, NodeDirectory, SetupServer, Vacant};
 use crate::handle::Handle;
-use crate::http::Reception;
+use crate::http::SetupResponder;
 use crate::join;
 use crate::listeners::Listeners;
 use crate::node::{Node, Reloader, cluster, knows_its_peers, production, users};
@@ -36,7 +36,7 @@ const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(60);
 const STACK_BYTES: usize = 1 << 20;
 
 #[derive(clap::Args)]
-pub(super) struct Args {
+pub(super) struct ServeArgs {
     /// The configuration file of a node that is there.
     #[arg(long, short)]
     config: Option<PathBuf>,
@@ -55,14 +55,14 @@ pub(super) struct Args {
     join: Option<String>,
 }
 
-pub(super) fn run(args: Args) -> Result<(), Failure> {
+pub(super) fn run(args: ServeArgs) -> Result<(), Failure> {
     let invitation = args.join.or_else(|| variable(INVITATION));
     let (config, vacant) = match place::of_server(args.config, args.dir)? {
-        Place::File(config) => (config, None),
-        Place::Home(dir) => {
+        ServeTarget::File(config) => (config, None),
+        ServeTarget::Home(dir) => {
             match first_start::look_at(&dir, environment(&dir, args.listen)?).map_err(Failure::Usage)? {
-                Home::Node => (dir.join(CONFIG), None),
-                Home::Vacant(vacant) => (dir.join(CONFIG), Some(vacant)),
+                NodeDirectory::Node => (dir.join(CONFIG), None),
+                NodeDirectory::Vacant(vacant) => (dir.join(CONFIG), Some(vacant)),
             }
         }
     };
@@ -170,7 +170,7 @@ impl Process {
         let signals = signals.insert(Signals::begin(runtime)?);
         vacant.settings.socket.clone_from(socket);
         runtime.block_on(async {
-            let open = vacant.open(Reception::new, Reception::for_health_checks).await.map_err(Failure::Failed)?;
+            let open = vacant.open(SetupResponder::new, SetupResponder::for_health_checks).await.map_err(Failure::Failed)?;
             announce(&open, config.parent().unwrap_or(config))?;
             manager.waiting();
             let mut made = std::pin::pin!(open.made());
@@ -201,14 +201,14 @@ impl Process {
         }
         let signals = signals.map_or_else(|| Signals::begin(&runtime), Ok)?;
         let is_invited_late = has_served && invitation.is_some_and(|invitation| !join::is_for_pods(invitation));
-        let start = Start { accept_clock, is_invited_late, listeners };
+        let start = StartOptions { accept_clock, is_invited_late, listeners };
         let source = Source { config, log_level, manager };
         runtime.block_on(serve(source, settings, start, signals)).map_err(|e| Failure::Failed(e.to_string()))
     }
 }
 
 /// Says where the page is. The log says it too, for whoever sees nothing else.
-fn announce(open: &Open, dir: &Path) -> Result<(), Failure> {
+fn announce(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
     let (dir, link, another) = (dir.display(), &*open.link, place::command_for_link(dir));
     let elsewhere = match &open.here {
         Some(here) => format!("If that address does not lead here yet, write {here} in its place.\n"),
@@ -290,7 +290,7 @@ fn tell_of_late_invitation(node: &Node, settings: &Settings) {
 }
 
 /// What the command says about this start.
-struct Start {
+struct StartOptions {
     accept_clock: bool,
     /// There is an invitation, and the node has served before.
     is_invited_late: bool,
@@ -301,7 +301,7 @@ struct Start {
 async fn serve(
     source: Source,
     settings: Settings,
-    start: Start,
+    start: StartOptions,
     Signals { terminate, interrupt, hangup }: Signals,
 ) -> Result<(), Box<dyn std::error::Error>> {
     let node = Node::start_at(start.listeners, &settings, production(&settings)?).await?;

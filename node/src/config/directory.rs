@@ -6,7 +6,7 @@ use std::time::Duration;
 use symbolon_core::config::Upstream;
 use zeroize::Zeroizing;
 
-use super::options::{Kind, Opt, filled, number};
+use super::options::{Opt, OptionKind, filled, number};
 use super::upstreams::group;
 use crate::dn::Dn;
 use crate::secret_text;
@@ -28,7 +28,7 @@ const CLAIMS: &[&str] = &[
 ];
 
 #[derive(Clone, Debug, Default)]
-pub struct Directory {
+pub struct DirectorySettings {
     pub urls: Vec<String>,
     pub ca: Option<PathBuf>,
     pub bind_dn: String,
@@ -73,7 +73,7 @@ impl std::fmt::Debug for Secret {
     }
 }
 
-impl Directory {
+impl DirectorySettings {
     /// The directory as an upstream provider for the core, if people sign in with their passwords there.
     pub fn provider(&self) -> Option<Upstream> {
         let provider = || Upstream {
@@ -112,14 +112,14 @@ impl Directory {
 pub const OPTIONS: &[Opt] = &[
     Opt {
         key: "directory.urls",
-        kind: Kind::List,
+        kind: OptionKind::List,
         default: Some(""),
         meaning: "LDAP servers with the same entries, such as `ldaps://ldap.example.org`. The next one is asked when one does not answer. With `ldap://` the connection turns to TLS before anything is said (StartTLS). Empty: there is no directory.",
         set: |s, v| urls(v.list()).map(|urls| s.directory.urls = urls),
     },
     Opt {
         key: "directory.ca",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "PEM file of the CAs by which these servers are known; by default those of the system.",
         set: |s, v| {
@@ -129,7 +129,7 @@ pub const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "directory.bind_dn",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The entry as which this node looks for people. It needs to read their names, and no more. Empty: nobody (anonymous).",
         set: |s, v| {
@@ -139,7 +139,7 @@ pub const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "directory.password_file",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "A file with the password of directory.bind_dn. Others may not read it, unless it is a secret that a container gets from outside.",
         set: |s, v| {
@@ -149,7 +149,7 @@ pub const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "directory.password",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The password itself, which wins over directory.password_file. Give it as `SYMBOLON_DIRECTORY__PASSWORD`: other users of the machine can often read the configuration.",
         set: |s, v| {
@@ -179,7 +179,7 @@ pub const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "directory.people",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The entry below which people are, such as `ou=people,dc=example,dc=org`.",
         set: |s, v| {
@@ -189,14 +189,14 @@ pub const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "directory.filter",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some("(|(objectClass=person)(objectClass=nsPerson))"),
         meaning: "Who of them may sign in, as an LDAP filter. Computers never do.",
         set: |s, v| filter(v.text()).map(|filter| s.directory.filter = filter),
     },
     Opt {
         key: "directory.login",
-        kind: Kind::List,
+        kind: OptionKind::List,
         default: Some(""),
         meaning: "Attributes that hold what people type as their user name, such as `uid` and `mail`. Who has no `preferred_username` is called by the first one. Empty: `uid`, and in Active Directory `sAMAccountName` and `userPrincipalName`.",
         set: |s, v| {
@@ -206,7 +206,7 @@ pub const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "directory.id",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The attribute by which a person is known for ever, also under another name. Empty: `entryUUID`, and in Active Directory `objectGUID`. FreeIPA has `ipaUniqueID`, too. Once people signed in, leave it as it is: they would come back as others.",
         set: |s, v| {
@@ -217,7 +217,7 @@ pub const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "directory.claims",
-        kind: Kind::List,
+        kind: OptionKind::List,
         default: Some("preferred_username=uid, name=cn, given_name=givenName, family_name=sn, email=mail"),
         meaning: "What becomes of attributes when somebody comes for the first time: each a standard claim and its attribute.",
         set: |s, v| {
@@ -228,7 +228,7 @@ pub const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "directory.trust_email",
-        kind: Kind::Flag,
+        kind: OptionKind::Flag,
         default: Some("false"),
         meaning: "Whether apps are told that e-mail addresses of the directory are verified. Leave it off where people change theirs by themselves.",
         set: |s, v| {
@@ -238,14 +238,14 @@ pub const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "directory.groups_attribute",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some("memberOf"),
         meaning: "The attribute of a person that names their groups. Groups that hold these groups count, too, and so does the primary group of Active Directory.",
         set: |s, v| attribute(v.text()).map(|name| s.directory.groups_attribute = name),
     },
     Opt {
         key: "directory.groups_base",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The entry below which groups are looked for that name their members in `member`, `uniqueMember` or `memberUid`. Empty: the entries that directory.groups names, and those that hold them.",
         set: |s, v| {
@@ -255,7 +255,7 @@ pub const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "directory.groups",
-        kind: Kind::List,
+        kind: OptionKind::List,
         default: Some(""),
         meaning: "Groups here that follow from those. `\"cn=it,ou=groups,dc=example,dc=org = admins\"`: at each sign-in the person enters or leaves `admins`. `\"ou=groups,dc=example,dc=org\"`: all groups below that entry have their own names here, and are made when somebody is in them; what they give, they take away, and nothing else. Such a name never makes administrators. Other groups stay as they are.",
         set: |s, v| {
@@ -268,7 +268,7 @@ pub const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "directory.nodes",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The entry below which the directory names the hosts that may be nodes, such as `cn=topology,cn=ipa,cn=etc,dc=example,dc=org` of FreeIPA. They count beside gossip.allowed_nodes. Empty: the directory has no say in this.",
         set: |s, v| {
@@ -278,14 +278,14 @@ pub const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "directory.nodes_filter",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some("(objectClass=ipaReplTopoSegment)"),
         meaning: "Which entries name them, as an LDAP filter.",
         set: |s, v| filter(v.text()).map(|filter| s.directory.nodes_filter = filter),
     },
     Opt {
         key: "directory.nodes_attributes",
-        kind: Kind::List,
+        kind: OptionKind::List,
         default: Some("ipaReplTopoSegmentLeftNode, ipaReplTopoSegmentRightNode"),
         meaning: "The attributes that hold their host names. A node is known by the host of its http.address.",
         set: |s, v| attributes(v.list()).map(|names| s.directory.nodes_attributes = names),

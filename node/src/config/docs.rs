@@ -1,6 +1,6 @@
 //! Generates docs/CONFIGURATION.md from the table of options, so that the two cannot differ.
 
-use super::options::{self, Kind};
+use super::options::{self, OptionKind};
 use super::upstreams;
 
 const HEAD: &str = "\
@@ -32,12 +32,14 @@ pub fn markdown() -> String {
     page
 }
 
-fn row(name: &str, kind: Kind, default: Option<&str>, meaning: &str) -> String {
+fn row(name: &str, kind: OptionKind, default: Option<&str>, meaning: &str) -> String {
     let default = match (default, kind) {
         (None, _) => "must be given".to_owned(),
-        (Some(""), Kind::List) => "`[]`".to_owned(),
-        (Some(default), Kind::Flag | Kind::Number { .. }) => format!("`{default}`"),
-        (Some(default), Kind::Text | Kind::Path | Kind::Choice(_) | Kind::List) => format!("`\"{default}\"`"),
+        (Some(""), OptionKind::List) => "`[]`".to_owned(),
+        (Some(default), OptionKind::Flag | OptionKind::Number { .. }) => format!("`{default}`"),
+        (Some(default), OptionKind::Text | OptionKind::Path | OptionKind::Choice(_) | OptionKind::List) => {
+            format!("`\"{default}\"`")
+        }
     };
     format!("| `{name}` | {} | {default} | {meaning} |\n", kind.describe())
 }

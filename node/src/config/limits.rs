@@ -1,6 +1,6 @@
 //! The options of the sections `limits`, `health`, `log` and `record`: how much a node takes on, and how much it tells.
 
-use super::options::{DAY_S, Kind, Opt, number};
+use super::options::{DAY_S, Opt, OptionKind, number};
 
 /// The options, in the order of the documentation.
 pub(super) const OPTIONS: &[Opt] = &[
@@ -36,7 +36,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "health.listen",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "A second IP address and port for `/livez`, `/readyz` and `/metrics` alone, in plain HTTP, so that probes need no certificate: `127.0.0.1:9090`, or `0.0.0.0:9090` in a container. Empty: they are at http.listen only.",
         set: |s, v| {
@@ -48,7 +48,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "log.level",
-        kind: Kind::Choice(&["error", "warn", "info", "debug", "trace"]),
+        kind: OptionKind::Choice(&["error", "warn", "info", "debug", "trace"]),
         default: Some("info"),
         meaning: "error: broken, needs a person. warn: wrong but handled. info: what an operator wants to have seen. debug, \
                   trace: for finding out why.",
@@ -59,7 +59,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "log.format",
-        kind: Kind::Choice(&["text", "json"]),
+        kind: OptionKind::Choice(&["text", "json"]),
         default: Some("text"),
         meaning: "Lines for people, or one JSON object a line.",
         set: |s, v| {
@@ -69,7 +69,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "record.file",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "The file in which this node records what happens to it, for `symbolon-sim recording`. Former lines are beside it, in a file with `.1` at its end. Empty: nothing is recorded.",
         set: |s, v| {

@@ -32,7 +32,7 @@ pub enum SecretError {
         /// The configuration key that names it.
         key: &'static str,
         path: PathBuf,
-        flaw: secret_text::Flaw,
+        flaw: secret_text::SecretFileError,
     },
     /// It is no good secret.
     #[error("{key}: {path}: {flaw}", path = path.display())]

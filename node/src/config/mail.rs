@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use hyper::http::uri::Authority;
 
 use super::directory::Secret;
-use super::options::{Kind, Opt};
+use super::options::{Opt, OptionKind};
 use crate::mail_message::Sender;
 
 /// The port of servers that speak TLS from the start (RFC 8314, section 7.3).
@@ -17,7 +17,7 @@ const EXAMPLE: &str = "is no mail server such as smtps://mail.example.org";
 
 /// How mails leave this node.
 #[derive(Clone, Debug, Default)]
-pub struct Mail {
+pub struct MailSettings {
     pub server: Option<MailServer>,
     pub from: Option<Sender>,
     pub user: String,
@@ -80,7 +80,7 @@ impl MailServer {
     }
 }
 
-impl Mail {
+impl MailSettings {
     /// Contradictions between these options, each with the key that it is about.
     pub(super) fn contradictions(&self) -> Vec<(&'static str, String)> {
         let mut found = Vec::new();
@@ -105,7 +105,7 @@ impl Mail {
 pub(super) const OPTIONS: &[Opt] = &[
     Opt {
         key: "mail.server",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The mail server, such as `smtps://mail.example.org` (port 465) or `smtp://mail.example.org` (port 587), which turns to TLS before anything is said (STARTTLS). Only to this machine mails go without TLS, unless `mail.ca` is set. Empty: nobody gets mail.",
         set: |s, v| {
@@ -116,7 +116,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "mail.from",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "From whom mails are: `login@example.org`, or with a name, `Example <login@example.org>`. Without one they have the name of the pages.",
         set: |s, v| {
@@ -127,7 +127,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "mail.user",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "As whom this node signs in at the mail server. Empty: it does not.",
         set: |s, v| {
@@ -137,7 +137,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "mail.password_file",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "A file with the password of mail.user. Others may not read it, unless it is a secret that a container gets from outside.",
         set: |s, v| {
@@ -147,7 +147,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "mail.password",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The password itself, which wins over mail.password_file. Give it as `SYMBOLON_MAIL__PASSWORD`: other users of the machine can often read the configuration.",
         set: |s, v| {
@@ -157,7 +157,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "mail.ca",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "PEM file of the CAs by which the mail server is known; by default those of the system.",
         set: |s, v| {

@@ -28,11 +28,11 @@ use symbolon_core::state::Statement;
 
 use crate::callers::Callers;
 use crate::cluster_file::ClusterFile;
-use crate::identity::Key;
+use crate::identity::ProtectionKey;
 pub use accent::Accent;
-pub use directory::Directory;
+pub use directory::DirectorySettings;
 pub use link::{LinkSettings, MAX_SECRET_BYTES, SecretError};
-pub use mail::{Mail, MailServer};
+pub use mail::{MailServer, MailSettings};
 use options::{Given, Opt};
 pub use pages::MAX_LANGUAGES;
 pub use read::{PREFIX, parse, read, text, variables};
@@ -79,7 +79,7 @@ pub struct Settings {
     pub pages_accent: Option<Accent>,
     pub pages_texts: Vec<PathBuf>,
     pub pages_help: String,
-    pub mail: Mail,
+    pub mail: MailSettings,
     pub outgoing_ca: Option<PathBuf>,
     pub calls_private_addresses: bool,
     /// The service account of Kubernetes whose pods may join; empty if none may.
@@ -87,7 +87,7 @@ pub struct Settings {
     /// The token with which this node joins as a pod.
     pub kubernetes_token_file: PathBuf,
     pub upstreams: Vec<core::Upstream>,
-    pub directory: Directory,
+    pub directory: DirectorySettings,
     pub log_level: String,
     pub log_json: bool,
     /// Where the node records what happens to it, if anywhere.
@@ -96,7 +96,7 @@ pub struct Settings {
     /// Warnings about values that were set and have no effect, which is hardly meant.
     pub notices: Vec<String>,
     /// The key of a protected identity, once a command found it.
-    pub identity_key: Option<Key>,
+    pub identity_key: Option<ProtectionKey>,
     /// The socket of http.listen, if the service manager opened it.
     pub socket: Option<Arc<TcpListener>>,
     /// Where the issuer is set.
@@ -122,7 +122,7 @@ pub struct IssuerPlace {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// The file and line, or the environment variable.
-    pub place: Place,
+    pub place: ProblemLocation,
     /// The key, if the problem belongs to one.
     pub key: Option<String>,
     /// A description of the problem, and of what would be right.
@@ -130,7 +130,7 @@ pub struct Problem {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum ProblemLocation {
     File {
         /// The path of the file, as it was given.
         path: PathBuf,
@@ -146,9 +146,9 @@ pub enum Place {
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.place {
-            Place::File { path, line: Some(line) } => write!(f, "{}:{line}: ", path.display())?,
-            Place::File { path, line: None } => write!(f, "{}: ", path.display())?,
-            Place::Environment { variable } => write!(f, "environment variable {variable}: ")?,
+            ProblemLocation::File { path, line: Some(line) } => write!(f, "{}:{line}: ", path.display())?,
+            ProblemLocation::File { path, line: None } => write!(f, "{}: ", path.display())?,
+            ProblemLocation::Environment { variable } => write!(f, "environment variable {variable}: ")?,
         }
         match &self.key {
             Some(key) => write!(f, "{key}: {}", self.message),
@@ -198,13 +198,13 @@ impl Settings {
             pages_accent: None,
             pages_texts: Vec::new(),
             pages_help: String::new(),
-            mail: Mail::default(),
+            mail: MailSettings::default(),
             outgoing_ca: None,
             calls_private_addresses: false,
             kubernetes_account: String::new(),
             kubernetes_token_file: PathBuf::new(),
             upstreams: Vec::new(),
-            directory: Directory::default(),
+            directory: DirectorySettings::default(),
             log_level: String::new(),
             log_json: false,
             record_file: None,

@@ -14,7 +14,7 @@ use crate::callers::Network;
 pub struct Opt {
     /// `section.key`.
     pub key: &'static str,
-    pub kind: Kind,
+    pub kind: OptionKind,
     /// The default as it would be written in an environment variable. `None`: the option is required.
     pub default: Option<&'static str>,
     /// For people, a sentence.
@@ -35,7 +35,7 @@ impl Opt {
 
 /// What an option takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum OptionKind {
     Text,
     /// A path, relative to the configuration file; empty for none.
     Path,
@@ -58,39 +58,39 @@ pub enum Kind {
 /// A value of the right kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Given {
-    /// Of [`Kind::Text`], [`Kind::Path`] and [`Kind::Choice`].
+    /// Of [`OptionKind::Text`], [`OptionKind::Path`] and [`OptionKind::Choice`].
     Text(String),
-    /// Of [`Kind::Flag`].
+    /// Of [`OptionKind::Flag`].
     Flag(bool),
-    /// Of [`Kind::Number`].
+    /// Of [`OptionKind::Number`].
     Number(u64),
-    /// Of [`Kind::List`].
+    /// Of [`OptionKind::List`].
     List(Vec<String>),
 }
 
-impl Kind {
+impl OptionKind {
     /// For people.
     pub fn describe(self) -> String {
         match self {
-            Kind::Text => "text".to_owned(),
-            Kind::Path => "path".to_owned(),
-            Kind::Flag => "true or false".to_owned(),
-            Kind::Number { unit, min, max } => format!("whole number of {unit}, {min} to {max}"),
-            Kind::Choice(words) => format!("one of {}", words.join(", ")),
-            Kind::List => "array of text".to_owned(),
+            OptionKind::Text => "text".to_owned(),
+            OptionKind::Path => "path".to_owned(),
+            OptionKind::Flag => "true or false".to_owned(),
+            OptionKind::Number { unit, min, max } => format!("whole number of {unit}, {min} to {max}"),
+            OptionKind::Choice(words) => format!("one of {}", words.join(", ")),
+            OptionKind::List => "array of text".to_owned(),
         }
     }
 
     /// The value that a string means, as in the environment.
     pub fn parse(self, text: &str) -> Result<Given, String> {
         match self {
-            Kind::Text | Kind::Path | Kind::Choice(_) => self.check(Given::Text(text.to_owned())),
-            Kind::Flag => text.parse().map(Given::Flag).map_err(|_| self.expected(text)),
-            Kind::Number { .. } => {
+            OptionKind::Text | OptionKind::Path | OptionKind::Choice(_) => self.check(Given::Text(text.to_owned())),
+            OptionKind::Flag => text.parse().map(Given::Flag).map_err(|_| self.expected(text)),
+            OptionKind::Number { .. } => {
                 text.parse().map(Given::Number).map_err(|_| self.expected(text)).and_then(|given| self.check(given))
             }
             // A list in a variable is written as in the file, or with commas alone.
-            Kind::List => match serde_json::from_str(text) {
+            OptionKind::List => match serde_json::from_str(text) {
                 Ok(items) => Ok(Given::List(items)),
                 Err(_) => {
                     let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
@@ -103,14 +103,16 @@ impl Kind {
     /// The value itself, if it is of this kind.
     pub fn check(self, given: Given) -> Result<Given, String> {
         match (self, given) {
-            (Kind::Number { min, max, .. }, Given::Number(n)) if !(min..=max).contains(&n) => Err(self.expected(n)),
-            (Kind::Choice(words), Given::Text(text)) if !words.contains(&text.as_str()) => {
+            (OptionKind::Number { min, max, .. }, Given::Number(n)) if !(min..=max).contains(&n) => {
+                Err(self.expected(n))
+            }
+            (OptionKind::Choice(words), Given::Text(text)) if !words.contains(&text.as_str()) => {
                 Err(self.expected(format!("{text:?}")))
             }
-            (Kind::Text | Kind::Path | Kind::Choice(_), given @ Given::Text(_))
-            | (Kind::Flag, given @ Given::Flag(_))
-            | (Kind::Number { .. }, given @ Given::Number(_))
-            | (Kind::List, given @ Given::List(_)) => Ok(given),
+            (OptionKind::Text | OptionKind::Path | OptionKind::Choice(_), given @ Given::Text(_))
+            | (OptionKind::Flag, given @ Given::Flag(_))
+            | (OptionKind::Number { .. }, given @ Given::Number(_))
+            | (OptionKind::List, given @ Given::List(_)) => Ok(given),
             (_, Given::Text(text)) => Err(self.expected(format!("the text {text:?}"))),
             (_, Given::Flag(flag)) => Err(self.expected(flag)),
             (_, Given::Number(n)) => Err(self.expected(n)),
@@ -176,8 +178,8 @@ impl Given {
 
 pub(super) const DAY_S: u64 = 24 * 3600;
 
-pub(super) const fn number(unit: &'static str, min: u64, max: u64) -> Kind {
-    Kind::Number { unit, min, max }
+pub(super) const fn number(unit: &'static str, min: u64, max: u64) -> OptionKind {
+    OptionKind::Number { unit, min, max }
 }
 
 /// All options, in the order of the documentation.
@@ -195,28 +197,28 @@ pub fn all() -> impl Iterator<Item = &'static Opt> + Clone {
 const OPTIONS: &[Opt] = &[
     Opt {
         key: "cluster.name",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some("symbolon"),
         meaning: "The cluster's name, the same on every node. Frames of another cluster are refused.",
         set: |s, v| filled(v.text()).map(|text| s.cluster_name = text),
     },
     Opt {
         key: "cluster.issuer",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The issuer identifier (RFC 8414), the same on every node. Empty: http.address, which suits a lone node. In the environment `SYMBOLON_ISSUER` is enough.",
         set: |s, v| origin(v.text(), true).map(|text| s.issuer = text),
     },
     Opt {
         key: "node.name",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some("n1"),
         meaning: "A name for people, in logs, statistics and the node's record.",
         set: |s, v| filled(v.text()).map(|text| s.node_name = text),
     },
     Opt {
         key: "node.data_dir",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some("data"),
         meaning: "Where the database lies. Each node has one of its own.",
         set: |s, v| {
@@ -226,14 +228,14 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "node.identity_file",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some("identity.key"),
         meaning: "The node's private identity, of mode 0600, made by `symbolon init`. Whoever has it is this node.",
         set: |s, v| filled(v.text()).map(|text| s.identity_file = text.into()),
     },
     Opt {
         key: "node.identity_key_file",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "The key of an identity that `symbolon identity protect` protects, best on another disk. Empty: the systemd credential `symbolon-identity-key`, the variable `SYMBOLON_IDENTITY_KEY`, or the terminal.",
         set: |s, v| {
@@ -243,7 +245,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "http.listen",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some("127.0.0.1:8080"),
         meaning: "The IP address and port to listen on.",
         set: |s, v| {
@@ -254,14 +256,14 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "http.address",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The origin at which peers and browsers reach this node. Empty: made of http.listen, unless that is 0.0.0.0.",
         set: |s, v| origin(v.text(), false).map(|text| s.address = text),
     },
     Opt {
         key: "http.plain",
-        kind: Kind::Flag,
+        kind: OptionKind::Flag,
         default: Some("false"),
         meaning: "Plain HTTP instead of TLS: on loopback only, unless http.allow_plain is set.",
         set: |s, v| {
@@ -271,7 +273,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "http.allow_plain",
-        kind: Kind::Flag,
+        kind: OptionKind::Flag,
         default: Some("false"),
         meaning: "Allows plain HTTP on other addresses, for a proxy in front that speaks TLS.",
         set: |s, v| {
@@ -281,21 +283,21 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "http.balancers",
-        kind: Kind::List,
+        kind: OptionKind::List,
         default: Some(""),
         meaning: "The load balancers in front, as addresses or networks such as `10.0.0.0/8`. Each of their connections has to begin with a PROXY header (version 1 or 2) that names the caller. Connections of others must not.",
         set: |s, v| networks(v).map(|networks| s.callers.balancers = networks),
     },
     Opt {
         key: "http.proxies",
-        kind: Kind::List,
+        kind: OptionKind::List,
         default: Some(""),
         meaning: "The proxies in front that end TLS, as addresses or networks. Callers are those whom they name in `X-Forwarded-For`. Whoever is in such a network can name anybody, so it holds proxies alone.",
         set: |s, v| networks(v).map(|networks| s.callers.proxies = networks),
     },
     Opt {
         key: "http.direct",
-        kind: Kind::Flag,
+        kind: OptionKind::Flag,
         default: Some("false"),
         meaning: "Whether all callers reach this node without a proxy. With this, with `balancers` or with `proxies`, wrong passwords are also counted by the address of the caller.",
         set: |s, v| {
@@ -315,7 +317,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "tls.cert",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some("tls/server.pem"),
         meaning: "The certificate chain, PEM, the server's own first.",
         set: |s, v| {
@@ -325,7 +327,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "tls.key",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some("tls/server.key"),
         meaning: "The private key of the certificate, PEM (PKCS#8).",
         set: |s, v| {
@@ -335,7 +337,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "mtls.listen",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The IP address and port at which clients may show a certificate (RFC 8705), beside http.listen; the certificate of the server is the same. Empty: nowhere.",
         set: |s, v| {
@@ -347,14 +349,14 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "mtls.address",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The origin at which clients reach that port, the same on every node. Empty: the host of the issuer, with the port of mtls.listen.",
         set: |s, v| origin(v.text(), false).map(|text| s.mtls_address = text),
     },
     Opt {
         key: "mtls.ca",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "PEM file of the CAs that vouch for the names in certificates of clients, for `tls_client_auth`.",
         set: |s, v| {
@@ -364,7 +366,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "mtls.revoked",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "PEM file of the revocation lists (X509 CRL) of those CAs. It is taken up as soon as it changes, also for connections that are open.",
         set: |s, v| {
@@ -374,7 +376,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "gossip.ca",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "The certificates, PEM, that sign the TLS certificates of peers. Empty: any certificate counts, since frames between nodes are signed and encrypted by themselves.",
         set: |s, v| {
@@ -454,7 +456,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "gossip.allowed_nodes",
-        kind: Kind::List,
+        kind: OptionKind::List,
         default: Some(""),
         meaning: "Nodes that may speak, by their ids, their names, or the hosts of their addresses. Empty: every pinned peer.",
         set: |s, v| {
@@ -464,7 +466,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "gossip.kerberos_realm",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The Kerberos realm whose tickets bring new nodes in, from hosts that gossip.allowed_nodes or the directory names. Only in builds with the feature `kerberos`. Empty: none does.",
         set: |s, v| {
@@ -474,7 +476,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "kubernetes.account",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The service account, as NAMESPACE/NAME, whose pods may join this cluster by a token of theirs. Every pod also needs link.secret_file. Empty: none may.",
         set: |s, v| {
@@ -489,7 +491,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "kubernetes.token_file",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some("/var/run/secrets/symbolon/token"),
         meaning: "The token with which this node joins as a pod, from a projected volume with the audience `symbolon`.",
         set: |s, v| {
@@ -499,21 +501,21 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "link.listen",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The IP address and port of the replica link, on which members alone speak with each other. Empty: nobody can call this node there. It still calls members that have such a port, and speaks over HTTP with all others.",
         set: |s, v| s.link.set_listen(&v.text()),
     },
     Opt {
         key: "link.address",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The host and port at which other members reach that port. Empty: the host of http.address, with the port of link.listen.",
         set: |s, v| s.link.set_address(v.text()),
     },
     Opt {
         key: "link.mode",
-        kind: Kind::Choice(&["off", "permissive", "required"]),
+        kind: OptionKind::Choice(&["off", "permissive", "required"]),
         default: Some("off"),
         meaning: "Whether members prove a secret that they share, beside their identities. off: no. permissive: they do, and take members that show none. required: they take nobody without it.",
         set: |s, v| {
@@ -523,7 +525,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "link.secret_file",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "The file with that secret, of mode 0600: what `symbolon cluster secret` prints. The secret itself can be given in the environment, as `SYMBOLON_LINK__SECRET`, and never here.",
         set: |s, v| {
@@ -533,7 +535,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "link.previous_secret_file",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "The file with another secret that is taken too, while the secret changes. In the environment: `SYMBOLON_LINK__PREVIOUS_SECRET`.",
         set: |s, v| {
@@ -583,7 +585,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "tokens.password_login",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The id of the client whose tokens people get at /api/login, for user name and password alone. Empty: they get none.",
         set: |s, v| {
@@ -593,14 +595,14 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "tokens.id_token_algorithms",
-        kind: Kind::List,
+        kind: OptionKind::List,
         default: Some("ES256,RS256"),
         meaning: "Algorithms that ID tokens can be signed with. ES256 is always there. RS256 and EdDSA are for clients that know no ES256, and ML-DSA-44 for those who prepare for quantum computers.",
         set: |s, v| algorithms(&v.list()).map(|algorithms| s.tokens.id_token_algorithms = algorithms),
     },
     Opt {
         key: "tokens.codes",
-        kind: Kind::Choice(&["eventual", "strict"]),
+        kind: OptionKind::Choice(&["eventual", "strict"]),
         default: Some("eventual"),
         meaning: "How a code is used once. eventual: any node gives tokens at once, and two uses void each other when their nodes hear of them. strict: only once a majority of all nodes knows of the use.",
         set: |s, v| {
@@ -610,7 +612,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "clients.registration",
-        kind: Kind::Choice(&["off", "token", "open"]),
+        kind: OptionKind::Choice(&["off", "token", "open"]),
         default: Some("off"),
         meaning: "Who may register apps beside administrators: nobody, whoever has an access token with the scope `register_clients`, or anybody.",
         set: |s, v| {
@@ -624,7 +626,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "outgoing.ca",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "PEM file of the CAs by which servers of others are known, such as those where apps publish their keys; by default those of the system.",
         set: |s, v| {
@@ -634,7 +636,7 @@ const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "outgoing.private_addresses",
-        kind: Kind::Flag,
+        kind: OptionKind::Flag,
         default: Some("false"),
         meaning: "Whether the node also calls private and loopback addresses that apps name. Only where no app registers itself, or for tests: whoever registers one could reach your network.",
         set: |s, v| {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::Accent;
-use super::options::{Kind, Opt};
+use super::options::{Opt, OptionKind};
 
 /// Characters of the name that people read on each page.
 const MAX_NAME_CHARS: usize = 60;
@@ -16,14 +16,14 @@ pub const MAX_LANGUAGES: usize = 100;
 pub(super) const OPTIONS: &[Opt] = &[
     Opt {
         key: "pages.name",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "What people call this place, on every page. At most 60 characters. Empty: the host of the issuer.",
         set: |s, v| line(v.text(), MAX_NAME_CHARS).map(|text| s.pages_name = text),
     },
     Opt {
         key: "pages.logo",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "A picture beside the name: PNG, JPEG, WebP or SVG, at most 64 KiB. It is 28 pixels high there, and at most 192 wide.",
         set: |s, v| {
@@ -33,7 +33,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "pages.accent",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "The colour of the main button, such as `#0b6a5c`. White text on it must be readable: a contrast of 4.5 to 1. Dark pages get a lighter one.",
         set: |s, v| {
@@ -44,7 +44,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "pages.texts",
-        kind: Kind::List,
+        kind: OptionKind::List,
         default: Some(""),
         meaning: "Files with the words of the pages in further languages, each named after its language: `it.toml`, `pt-BR.toml`. English, German and French are there without one; a file for them replaces words. People read the language of their browser, or the one that an app asks for (`ui_locales`), and English where there is no other. `symbolon config texts` prints the English words, to begin with.",
         set: |s, v| {
@@ -58,7 +58,7 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "pages.help",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "Whom people ask who cannot sign in: an e-mail address, a web address, or a few words such as `the help desk in room 12`. The sign-in page says so.",
         set: |s, v| line(v.text(), MAX_HELP_CHARS).map(|text| s.pages_help = text),

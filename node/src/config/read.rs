@@ -8,9 +8,9 @@ use std::path::Path;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::options::{self, Given, Kind, Opt, find};
+use super::options::{self, Given, Opt, OptionKind, find};
 use super::upstreams::{self, SECTION};
-use super::{IssuerPlace, Place, Problem, Settings};
+use super::{IssuerPlace, Problem, ProblemLocation, Settings};
 use crate::secret_text;
 
 /// The prefix of the environment variables that set options.
@@ -39,7 +39,7 @@ const MAX_FILE_BYTES: u64 = 1 << 20;
 /// Reads the file and applies the environment variables, which take precedence.
 pub fn read(path: &Path, environment: impl IntoIterator<Item = (String, String)>) -> Result<Settings, Vec<Problem>> {
     let cannot = |message: String| {
-        vec![Problem { place: Place::File { path: path.to_owned(), line: None }, key: None, message }]
+        vec![Problem { place: ProblemLocation::File { path: path.to_owned(), line: None }, key: None, message }]
     };
     let length = std::fs::metadata(path).map_err(|e| cannot(format!("cannot be read: {e}")))?.len();
     if length > MAX_FILE_BYTES {
@@ -65,7 +65,7 @@ pub fn parse(
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> Result<Settings, Vec<Problem>> {
     let (problems, given, upstreams, settings) = (Vec::new(), Vec::new(), Vec::new(), Settings::blank());
-    let mut reader = Reader { path, text, problems, given, upstreams, settings };
+    let mut reader = ConfigReader { path, text, problems, given, upstreams, settings };
     reader.defaults();
     reader.file();
     for (variable, value) in environment {
@@ -74,18 +74,18 @@ pub fn parse(
     reader.finish()
 }
 
-struct Reader<'a> {
+struct ConfigReader<'a> {
     path: &'a Path,
     text: &'a str,
     problems: Vec<Problem>,
     /// The places where keys were set. For each key the last one counts.
-    given: Vec<(&'static str, Place)>,
+    given: Vec<(&'static str, ProblemLocation)>,
     /// The place of each upstream provider.
-    upstreams: Vec<Place>,
+    upstreams: Vec<ProblemLocation>,
     settings: Settings,
 }
 
-impl Reader<'_> {
+impl ConfigReader<'_> {
     fn defaults(&mut self) {
         for option in options::all() {
             let Some(default) = option.default else { continue };
@@ -173,7 +173,7 @@ impl Reader<'_> {
         let Some(name) = variable.strip_prefix(PREFIX) else { return };
         let name = SHORT.iter().find(|(short, _)| *short == name).map_or(name, |(_, whole)| whole);
         let Some((section, key)) = name.split_once("__") else { return self.ignored(&variable, name) };
-        let place = Place::Environment { variable: variable.clone() };
+        let place = ProblemLocation::Environment { variable: variable.clone() };
         if let Some((name, field)) = key.split_once("__").filter(|_| section.eq_ignore_ascii_case(SECTION)) {
             if let Err(message) = self.upstream_variable(name, field, value) {
                 self.problem(place, SECTION, message);
@@ -187,7 +187,7 @@ impl Reader<'_> {
         let Some(option) = find(&key) else { return self.problem(place, &key, unknown(&key)) };
         let before = self.settings.given.get(option.key).cloned();
         let other = self.given.iter().find_map(|(given, place)| match place {
-            Place::Environment { variable } if *given == option.key => Some(variable.clone()),
+            ProblemLocation::Environment { variable } if *given == option.key => Some(variable.clone()),
             _ => None,
         });
         match option.kind.parse(value).and_then(|given| self.set(option, given)) {
@@ -195,7 +195,7 @@ impl Reader<'_> {
             Err(message) => return self.problem(place, &key, message),
         }
         if let Some(other) = other.filter(|_| self.settings.given.get(option.key) != before.as_ref()) {
-            let place = Place::Environment { variable };
+            let place = ProblemLocation::Environment { variable };
             self.problem(place, &key, format!("{other} says something else: give one of the two"));
         }
     }
@@ -220,7 +220,7 @@ impl Reader<'_> {
         if self.problems.is_empty() {
             for (key, message) in self.settings.contradictions() {
                 let place = self.given.iter().rev().find(|(given, _)| *given == key).map(|(_, place)| place.clone());
-                let place = place.unwrap_or(Place::File { path: self.path.to_owned(), line: None });
+                let place = place.unwrap_or(ProblemLocation::File { path: self.path.to_owned(), line: None });
                 self.problem(place, key, message);
             }
             for (at, message) in upstreams::flaws(&self.settings.upstreams) {
@@ -238,11 +238,11 @@ impl Reader<'_> {
     }
 
     fn issuer_place(&self) -> IssuerPlace {
-        let is_in_file = |place: &Place| matches!(place, Place::File { .. });
+        let is_in_file = |place: &ProblemLocation| matches!(place, ProblemLocation::File { .. });
         let places = || self.given.iter().filter(|(key, _)| *key == ISSUER).map(|(_, place)| place);
         let variable = places().find_map(|place| match place {
-            Place::Environment { variable } => Some(variable.clone()),
-            Place::File { .. } => None,
+            ProblemLocation::Environment { variable } => Some(variable.clone()),
+            ProblemLocation::File { .. } => None,
         });
         IssuerPlace {
             file: std::path::absolute(self.path).unwrap_or_else(|_| self.path.to_owned()).display().to_string(),
@@ -252,18 +252,18 @@ impl Reader<'_> {
         }
     }
 
-    fn problem(&mut self, place: Place, key: &str, message: String) {
+    fn problem(&mut self, place: ProblemLocation, key: &str, message: String) {
         self.problems.push(Problem { place, key: Some(key.to_owned()), message });
     }
 
-    fn at(&self, span: Range<usize>) -> Place {
+    fn at(&self, span: Range<usize>) -> ProblemLocation {
         let before = self.text.get(..span.start).unwrap_or(self.text);
         let line = before.bytes().filter(|byte| *byte == b'\n').count() + 1;
-        Place::File { path: self.path.to_owned(), line: Some(line) }
+        ProblemLocation::File { path: self.path.to_owned(), line: Some(line) }
     }
 }
 
-fn given(kind: Kind, value: &DeValue<'_>) -> Result<Given, String> {
+fn given(kind: OptionKind, value: &DeValue<'_>) -> Result<Given, String> {
     match value {
         DeValue::String(text) => kind.check(Given::Text(text.to_string())),
         DeValue::Boolean(flag) => kind.check(Given::Flag(*flag)),

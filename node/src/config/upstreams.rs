@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use symbolon_core::config::Upstream;
 use zeroize::Zeroizing;
 
-use super::options::{Given, Kind, filled};
+use super::options::{Given, OptionKind, filled};
 
 /// The name of the tables.
 pub const SECTION: &str = "upstream";
@@ -23,9 +23,9 @@ a `_` there.
 ";
 
 /// A field of an upstream provider.
-pub struct Field {
+pub struct UpstreamField {
     pub key: &'static str,
-    pub kind: Kind,
+    pub kind: OptionKind,
     /// `None`: it must be given.
     pub default: Option<&'static str>,
     /// For people, a sentence.
@@ -35,17 +35,17 @@ pub struct Field {
 }
 
 /// All fields, in the order of the documentation.
-pub const FIELDS: &[Field] = &[
-    Field {
+pub const FIELDS: &[UpstreamField] = &[
+    UpstreamField {
         key: "name",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: None,
         meaning: "A short name that stands in addresses: lower-case letters, digits and `-`. The provider sends people back to `{cluster.issuer}/ui/upstream/{name}/back`.",
         set: |upstream, given| name(given.text()).map(|name| upstream.name = name),
     },
-    Field {
+    UpstreamField {
         key: "title",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "What the button on the sign-in page says, such as `Example Workspace account`. Empty: the name.",
         set: |upstream, given| {
@@ -53,23 +53,23 @@ pub const FIELDS: &[Field] = &[
             Ok(())
         },
     },
-    Field {
+    UpstreamField {
         key: "issuer",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: None,
         meaning: "The issuer identifier, letter by letter as the provider's metadata have it. Its addresses are found by it.",
         set: |upstream, given| issuer(given.text().trim().to_owned()).map(|issuer| upstream.issuer = issuer),
     },
-    Field {
+    UpstreamField {
         key: "client_id",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: None,
         meaning: "The client id that the provider gave this server.",
         set: |upstream, given| filled(plain(&given.text())).map(|id| upstream.client_id = id),
     },
-    Field {
+    UpstreamField {
         key: "client_secret",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: None,
         meaning: "The secret that belongs to it, sent as `client_secret_basic`.",
         set: |upstream, given| {
@@ -78,9 +78,9 @@ pub const FIELDS: &[Field] = &[
             Ok(())
         },
     },
-    Field {
+    UpstreamField {
         key: "new_users",
-        kind: Kind::Flag,
+        kind: OptionKind::Flag,
         default: Some("true"),
         meaning: "Whether people whom nobody knows here get a user of their own. Turn it off where everybody can have an account at the provider.",
         set: |upstream, given| {
@@ -88,9 +88,9 @@ pub const FIELDS: &[Field] = &[
             Ok(())
         },
     },
-    Field {
+    UpstreamField {
         key: "trust_email",
-        kind: Kind::Flag,
+        kind: OptionKind::Flag,
         default: Some("false"),
         meaning: "Whether apps are told that an e-mail address is verified when this provider says so.",
         set: |upstream, given| {
@@ -98,16 +98,16 @@ pub const FIELDS: &[Field] = &[
             Ok(())
         },
     },
-    Field {
+    UpstreamField {
         key: "groups_claim",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some("groups"),
         meaning: "The claim that names the groups of a person there.",
         set: |upstream, given| filled(given.text()).map(|claim| upstream.groups_claim = claim),
     },
-    Field {
+    UpstreamField {
         key: "groups",
-        kind: Kind::List,
+        kind: OptionKind::List,
         default: Some(""),
         meaning: "Groups here that follow from that claim, such as `\"it-admins = admins\"`: at each sign-in the person enters or leaves `admins`. Other groups stay as they are.",
         set: |upstream, given| {
@@ -118,7 +118,7 @@ pub const FIELDS: &[Field] = &[
     },
 ];
 
-pub(super) fn find(key: &str) -> Result<&'static Field, String> {
+pub(super) fn find(key: &str) -> Result<&'static UpstreamField, String> {
     let names = || FIELDS.iter().map(|field| field.key).collect::<Vec<_>>().join(", ");
     FIELDS.iter().find(|field| field.key == key).ok_or_else(|| format!("unknown key; there are {}", names()))
 }

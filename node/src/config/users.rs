@@ -9,7 +9,7 @@ use symbolon_core::state::text::check_name;
 use symbolon_core::state::{Group, View, name};
 
 use super::Settings;
-use super::options::{Kind, Opt, filled};
+use super::options::{Opt, OptionKind, filled};
 use crate::password;
 
 /// Users in one file.
@@ -19,7 +19,7 @@ const MAX_USERS: usize = 10_000;
 pub(super) const OPTIONS: &[Opt] = &[
     Opt {
         key: "users.file",
-        kind: Kind::Path,
+        kind: OptionKind::Path,
         default: Some(""),
         meaning: "A TOML file of users: `[[user]]` with `name`, `password_hash` (from `symbolon user hash`) and `groups`.",
         set: |s, v| {
@@ -29,14 +29,14 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
     Opt {
         key: "users.admin_group",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some("admins"),
         meaning: "Members of this group are administrators.",
         set: |s, v| filled(v.text()).map(|text| s.admin_group = text),
     },
     Opt {
         key: "users.helper_group",
-        kind: Kind::Text,
+        kind: OptionKind::Text,
         default: Some(""),
         meaning: "Members of this group see people, and make links by which somebody gets in again who forgot their password: at `/ui/`, and by command. They change nothing else, and help neither administrators nor each other. Empty: nobody.",
         set: |s, v| {

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use ldap3::{SearchEntry, ldap_escape};
 use symbolon_core::state::text::check_name;
 
-use super::server::{Kind, Session, bytes, values};
+use super::server::{LdapSession, ServerKind, bytes, values};
 use crate::config;
 use crate::dn::{self, Dn, folded};
 
@@ -33,26 +33,26 @@ pub(super) struct Groups {
 
 /// Finds the groups of a person. It searches only if the configuration gives groups of the directory a meaning.
 pub(super) async fn of(
-    session: &mut Session,
-    settings: &config::Directory,
+    session: &mut LdapSession,
+    settings: &config::DirectorySettings,
     person: &SearchEntry,
 ) -> Result<Groups, String> {
     if settings.groups.is_empty() && settings.group_branches.is_empty() {
         return Ok(Groups::default());
     }
-    let mut found = Found::default();
+    let mut found = FoundGroups::default();
     found.add(values(person, &settings.groups_attribute));
     for base in bases(settings) {
         match session.kind {
-            Kind::ActiveDirectory => found.add_in_chain(session, &base, person).await?,
-            Kind::Ds389 | Kind::Usual => found.walk(session, &base, person, settings).await?,
+            ServerKind::ActiveDirectory => found.add_in_chain(session, &base, person).await?,
+            ServerKind::Ds389 | ServerKind::Usual => found.walk(session, &base, person, settings).await?,
         }
     }
     Ok(found.meaning(settings))
 }
 
 /// The entries below which groups are looked for: those that the configuration names, or those that hold the groups that it names.
-fn bases(settings: &config::Directory) -> Vec<String> {
+fn bases(settings: &config::DirectorySettings) -> Vec<String> {
     let named = Some(settings.groups_base.as_str()).filter(|base| !base.is_empty());
     let parents = settings.groups.iter().filter(|_| named.is_none()).filter_map(|(group, _)| dn::parent(group));
     let all = named.into_iter().chain(settings.group_branches.iter().map(String::as_str)).chain(parents);
@@ -65,14 +65,14 @@ fn bases(settings: &config::Directory) -> Vec<String> {
 
 /// Groups of a person, each once.
 #[derive(Default)]
-struct Found {
+struct FoundGroups {
     /// Groups with a distinguished name, as the directory writes it.
     entries: BTreeMap<Dn, String>,
     /// The names of all groups as text, also those that are no distinguished names.
     words: BTreeSet<String>,
 }
 
-impl Found {
+impl FoundGroups {
     /// Adds groups by their names. Returns those that are new.
     fn add<'a>(&mut self, names: impl Iterator<Item = &'a str>) -> Vec<String> {
         let mut new = Vec::new();
@@ -86,7 +86,12 @@ impl Found {
         new
     }
 
-    async fn add_in_chain(&mut self, session: &mut Session, base: &str, person: &SearchEntry) -> Result<(), String> {
+    async fn add_in_chain(
+        &mut self,
+        session: &mut LdapSession,
+        base: &str,
+        person: &SearchEntry,
+    ) -> Result<(), String> {
         let mut filter = format!("(|({IN_CHAIN}={})", ldap_escape(person.dn.as_str()));
         if let Some(sid) = primary_group(person) {
             write!(filter, "(objectSid={sid})").expect("memory");
@@ -104,13 +109,13 @@ impl Found {
     /// Looks for groups that name the person, then for those that name these groups, and so on.
     async fn walk(
         &mut self,
-        session: &mut Session,
+        session: &mut LdapSession,
         base: &str,
         person: &SearchEntry,
-        settings: &config::Directory,
+        settings: &config::DirectorySettings,
     ) -> Result<(), String> {
         // There `memberOf` names them all.
-        if session.kind == Kind::Ds389 && settings.groups_base.is_empty() {
+        if session.kind == ServerKind::Ds389 && settings.groups_base.is_empty() {
             return Ok(());
         }
         let mut next: Vec<String> = self.entries.values().cloned().chain([person.dn.clone()]).collect();
@@ -131,7 +136,7 @@ impl Found {
         Err(format!("groups hold each other in more than {MAX_STEPS} steps"))
     }
 
-    fn meaning(&self, settings: &config::Directory) -> Groups {
+    fn meaning(&self, settings: &config::DirectorySettings) -> Groups {
         let is_theirs = |group: &str| {
             Dn::parse(group).is_some_and(|dn| self.entries.contains_key(&dn)) || self.words.contains(&folded(group))
         };
@@ -151,7 +156,7 @@ impl Found {
 }
 
 /// The names of all groups below `base` that a filter fits.
-async fn search(session: &mut Session, base: &str, filter: &str) -> Result<Vec<String>, String> {
+async fn search(session: &mut LdapSession, base: &str, filter: &str) -> Result<Vec<String>, String> {
     let found = session.search((base, filter), &["1.1"], MAX_GROUPS).await?.ok_or_else(too_many)?;
     Ok(found.into_iter().map(|group| group.dn).collect())
 }

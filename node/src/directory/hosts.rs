@@ -10,7 +10,7 @@ use std::time::Duration;
 use symbolon_core::config::{Config, Hosts};
 use tokio::sync::watch;
 
-use super::server::{Session, values};
+use super::server::{LdapSession, values};
 use crate::config;
 use crate::handle::Handle;
 use crate::identity::write_new;
@@ -21,7 +21,10 @@ use crate::shutdown::stopped;
 const MAX_ENTRIES: usize = 4096;
 
 /// Reads the names of all hosts.
-pub(super) async fn read(mut session: Session, settings: &config::Directory) -> Result<BTreeSet<String>, String> {
+pub(super) async fn read(
+    mut session: LdapSession,
+    settings: &config::DirectorySettings,
+) -> Result<BTreeSet<String>, String> {
     let wanted: Vec<&str> = settings.nodes_attributes.iter().map(String::as_str).collect();
     let found = session.search((&settings.nodes, &settings.nodes_filter), &wanted, MAX_ENTRIES).await?;
     let found = found.ok_or_else(|| format!("more than {MAX_ENTRIES} entries name nodes"))?;

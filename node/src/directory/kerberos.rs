@@ -27,7 +27,7 @@ mod gss {
     use sha2::{Digest, Sha256};
     use tokio::sync::Semaphore;
 
-    use crate::ports::{Accepted, Kerberos, Pending, Reply, Ticket};
+    use crate::ports::{Accepted, Kerberos, Pending, Ticket, TicketReply};
 
     /// The most tickets that are requested or verified at one time. Each blocks a thread.
     const AT_ONCE: usize = 2;
@@ -84,7 +84,7 @@ mod gss {
         let mut context = ClientCtx::new(Some(own), other, flags, Some(GSS_MECH_SPNEGO));
         let message = Sha256::digest(message);
         let token = context.step(None, Some(&message)).map_err(told)?.ok_or("it gives no ticket")?;
-        let check = Box::new(move |Reply { answer, text, signature }: Reply<'_>| {
+        let check = Box::new(move |TicketReply { answer, text, signature }: TicketReply<'_>| {
             context.step(Some(answer), Some(&message)).map_err(told)?;
             match context.is_complete() {
                 true => context.verify_mic(text, signature).map_err(told),

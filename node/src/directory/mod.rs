@@ -44,7 +44,7 @@ pub enum DirectoryError {
 /// A directory that is asked over LDAP. Each question has a connection of its own.
 pub struct Ldap {
     servers: Arc<Servers>,
-    settings: Arc<config::Directory>,
+    settings: Arc<config::DirectorySettings>,
     places: Arc<Semaphore>,
     inside: Arc<AtomicUsize>,
 }
@@ -54,7 +54,7 @@ impl Ldap {
     ///
     /// # Errors
     /// A file cannot be used.
-    pub fn of(settings: &config::Directory) -> Result<Option<Arc<dyn ports::Directory>>, DirectoryError> {
+    pub fn of(settings: &config::DirectorySettings) -> Result<Option<Arc<dyn ports::Directory>>, DirectoryError> {
         if settings.urls.is_empty() {
             return Ok(None);
         }
@@ -74,7 +74,7 @@ impl Ldap {
 impl ports::Directory for Ldap {
     fn attest(&self, inquiry: Inquiry) -> Pending<Option<Attested>> {
         let before = self.inside.fetch_add(1, Ordering::Relaxed);
-        let inside = Inside(self.inside.clone());
+        let inside = InquiryGuard(self.inside.clone());
         if before >= self.settings.connections.saturating_mul(1 + WAITING_PER_PLACE) {
             return Box::pin(std::future::ready(None));
         }
@@ -109,9 +109,9 @@ async fn within<T>(timeout: Duration, asked: impl Future<Output = Result<T, Stri
 }
 
 /// Counts a question from its arrival until it was answered or given up.
-struct Inside(Arc<AtomicUsize>);
+struct InquiryGuard(Arc<AtomicUsize>);
 
-impl Drop for Inside {
+impl Drop for InquiryGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }

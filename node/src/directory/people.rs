@@ -8,15 +8,15 @@ use symbolon_core::ask::{Attested, Inquiry};
 use symbolon_core::login::Vouched;
 use symbolon_core::time::Wall;
 
-use super::server::{Kind, Session, bytes, values};
-use super::verdict::Verdict;
+use super::server::{LdapSession, ServerKind, bytes, values};
+use super::verdict::BindVerdict;
 use super::{account_status, groups};
 use crate::config;
 
 /// Asks the directory about somebody.
 pub(super) async fn attest(
-    mut session: Session,
-    settings: &config::Directory,
+    mut session: LdapSession,
+    settings: &config::DirectorySettings,
     (inquiry, now): (&Inquiry, Wall),
 ) -> Result<Attested, String> {
     let settings = &completed(settings, session.kind);
@@ -33,30 +33,30 @@ pub(super) async fn attest(
     let stays_out = |why: &str| person_is(Map::from_iter([(Vouched::STAYS_OUT.to_owned(), json!(why))]));
     let verdict = match inquiry {
         Inquiry::Password { password, .. } => session.bind(&person.dn, password).await?,
-        Inquiry::Named { .. } | Inquiry::Person { .. } => Verdict::Right,
+        Inquiry::Named { .. } | Inquiry::Person { .. } => BindVerdict::Right,
     };
     let is_over = account_status::is_over(&person, now);
     match (verdict, inquiry) {
-        (Verdict::Refused, _) => {
+        (BindVerdict::Refused, _) => {
             tracing::debug!(person = person.dn, "the directory refuses a password");
             Ok(Attested::Nobody)
         }
         (_, Inquiry::Person { .. }) if is_over => Ok(Attested::Nobody),
-        (Verdict::Ended, _) => stays_out(Vouched::HAS_ENDED),
+        (BindVerdict::Ended, _) => stays_out(Vouched::HAS_ENDED),
         _ if is_over => stays_out(Vouched::HAS_ENDED),
-        (Verdict::MustChange, _) => stays_out(Vouched::MUST_CHANGE),
-        (Verdict::Right, Inquiry::Password { .. }) if account_status::has_old_password(&person, now) => {
+        (BindVerdict::MustChange, _) => stays_out(Vouched::MUST_CHANGE),
+        (BindVerdict::Right, Inquiry::Password { .. }) if account_status::has_old_password(&person, now) => {
             stays_out(Vouched::MUST_CHANGE)
         }
-        (Verdict::Right, _) => person_is(claims(&person, settings, &groups)),
+        (BindVerdict::Right, _) => person_is(claims(&person, settings, &groups)),
     }
 }
 
 /// The settings, with defaults that depend on the kind of the server.
-fn completed(settings: &config::Directory, kind: Kind) -> config::Directory {
+fn completed(settings: &config::DirectorySettings, kind: ServerKind) -> config::DirectorySettings {
     let (id, login): (_, &[&str]) = match kind {
-        Kind::ActiveDirectory => ("objectGUID", &["sAMAccountName", "userPrincipalName"]),
-        Kind::Ds389 | Kind::Usual => ("entryUUID", &["uid"]),
+        ServerKind::ActiveDirectory => ("objectGUID", &["sAMAccountName", "userPrincipalName"]),
+        ServerKind::Ds389 | ServerKind::Usual => ("entryUUID", &["uid"]),
     };
     let mut settings = settings.clone();
     if settings.id.is_empty() {
@@ -69,8 +69,8 @@ fn completed(settings: &config::Directory, kind: Kind) -> config::Directory {
 }
 
 async fn find(
-    session: &mut Session,
-    settings: &config::Directory,
+    session: &mut LdapSession,
+    settings: &config::DirectorySettings,
     username: &str,
 ) -> Result<Option<SearchEntry>, String> {
     let username = username.trim();
@@ -91,8 +91,8 @@ async fn find(
 
 /// Finds a person by their permanent identifier in the directory.
 async fn find_again(
-    session: &mut Session,
-    settings: &config::Directory,
+    session: &mut LdapSession,
+    settings: &config::DirectorySettings,
     known: &str,
 ) -> Result<Option<SearchEntry>, String> {
     // An identifier that is no text is stored as hexadecimal digits.
@@ -107,14 +107,14 @@ async fn find_again(
 }
 
 /// The attributes that are read of a person.
-fn wanted(settings: &config::Directory) -> Vec<&str> {
+fn wanted(settings: &config::DirectorySettings) -> Vec<&str> {
     let own = [&settings.id, &settings.groups_attribute].into_iter().chain(&settings.login);
     let all = own.chain(settings.claims.iter().map(|(_, attribute)| attribute)).map(String::as_str);
     all.chain(account_status::ATTRIBUTES.iter().chain(groups::ATTRIBUTES).copied()).collect()
 }
 
 /// A filter for people who may sign in, and who have one of these attributes with this value. The values are escaped already.
-fn filter(settings: &config::Directory, any: impl Iterator<Item = (String, String)>) -> String {
+fn filter(settings: &config::DirectorySettings, any: impl Iterator<Item = (String, String)>) -> String {
     let mut filter = format!("(&{}(|", settings.filter);
     for (attribute, value) in any {
         write!(filter, "({attribute}={value})").expect("memory");
@@ -137,7 +137,7 @@ fn subject(person: &SearchEntry, attribute: &str) -> Result<String, String> {
 }
 
 /// The person's attributes as the claims of an OpenID provider. If no attribute gives `preferred_username`, it is the login name.
-fn claims(person: &SearchEntry, settings: &config::Directory, groups: &groups::Groups) -> Map<String, Value> {
+fn claims(person: &SearchEntry, settings: &config::DirectorySettings, groups: &groups::Groups) -> Map<String, Value> {
     let one = |(claim, attribute): &(String, String)| Some((claim.clone(), json!(values(person, attribute).next()?)));
     let mut claims: Map<String, Value> = settings.claims.iter().filter_map(one).collect();
     if let Some(login) = settings.login.first().and_then(|login| values(person, login).next()) {

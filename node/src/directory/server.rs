@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 use zeroize::Zeroizing;
 
 use super::DirectoryError;
-use super::verdict::{PASSWORD_POLICY, Verdict, verdict};
+use super::verdict::{BindVerdict, PASSWORD_POLICY, verdict};
 use crate::{config, tls};
 
 /// The result code of a search that found more than it was allowed to give (RFC 4511, appendix A).
@@ -22,7 +22,7 @@ const ACTIVE_DIRECTORY: &str = "1.2.840.113556.1.4.800";
 
 /// The kinds of servers that differ in what their entries mean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum ServerKind {
     /// Active Directory, also that of Samba.
     ActiveDirectory,
     /// 389 Directory Server and FreeIPA: `memberOf` names all groups, also those through other groups.
@@ -34,7 +34,7 @@ pub(super) enum Kind {
 pub(super) struct Servers {
     urls: Vec<String>,
     /// The kind of the servers, once one of them has answered.
-    kind: OnceCell<Kind>,
+    kind: OnceCell<ServerKind>,
     tls: Arc<ClientConfig>,
     /// The entry as which this node binds, and its password; both are empty for an anonymous bind.
     own: (String, Zeroizing<String>),
@@ -42,10 +42,10 @@ pub(super) struct Servers {
 }
 
 /// A connection to one of the servers.
-pub(super) struct Session {
+pub(super) struct LdapSession {
     ldap: Ldap,
     /// The kind of the server at the other end.
-    pub(super) kind: Kind,
+    pub(super) kind: ServerKind,
     _driving: Driving,
 }
 
@@ -59,7 +59,10 @@ impl Drop for Driving {
 }
 
 impl Servers {
-    pub(super) fn new(settings: &config::Directory, password: Zeroizing<String>) -> Result<Servers, DirectoryError> {
+    pub(super) fn new(
+        settings: &config::DirectorySettings,
+        password: Zeroizing<String>,
+    ) -> Result<Servers, DirectoryError> {
         let urls = settings.urls.clone();
         // Each server gets an equal share of the time, so that one that does not answer leaves time for the others.
         let timeout = settings.timeout / u32::try_from(urls.len()).unwrap_or(u32::MAX);
@@ -73,7 +76,7 @@ impl Servers {
     /// A sentence for the log: what was wrong with each of them.
     pub(super) async fn ask<T, A: Future<Output = Result<T, String>>>(
         &self,
-        question: impl Fn(Session) -> A,
+        question: impl Fn(LdapSession) -> A,
     ) -> Result<T, String> {
         let mut problems = Vec::new();
         for url in &self.urls {
@@ -87,7 +90,7 @@ impl Servers {
         Err(problems.join("; "))
     }
 
-    async fn open(&self, url: &str) -> Result<Session, String> {
+    async fn open(&self, url: &str) -> Result<LdapSession, String> {
         // An address that begins with ldaps:// uses TLS from the start, whatever this says.
         let settings = LdapConnSettings::new().set_config(self.tls.clone()).set_starttls(true);
         let (connection, ldap) = LdapConnAsync::with_settings(settings, url).await.map_err(|e| e.to_string())?;
@@ -96,11 +99,11 @@ impl Servers {
                 tracing::debug!(%problem, "a connection to the directory broke");
             }
         }));
-        let mut session = Session { ldap, kind: Kind::Usual, _driving };
+        let mut session = LdapSession { ldap, kind: ServerKind::Usual, _driving };
         let (name, password) = &self.own;
         if !name.is_empty() {
             match session.bind(name, password).await? {
-                Verdict::Right => {}
+                BindVerdict::Right => {}
                 other => return Err(format!("it refuses directory.bind_dn with its password: {other}")),
             }
         }
@@ -109,9 +112,9 @@ impl Servers {
     }
 }
 
-impl Session {
+impl LdapSession {
     /// Verifies a password by a bind, and asks for the control that tells whether it has expired.
-    pub(super) async fn bind(&mut self, name: &str, password: &str) -> Result<Verdict, String> {
+    pub(super) async fn bind(&mut self, name: &str, password: &str) -> Result<BindVerdict, String> {
         // The server would take both for an anonymous bind, and answer with success (RFC 4513, section 5.1).
         if name.is_empty() || password.is_empty() {
             return Err("an empty name or password proves nothing".to_owned());
@@ -122,7 +125,7 @@ impl Session {
     }
 
     /// Finds out the kind of a server by its root entry (RFC 4512, section 5.1). A server that does not name its kind is a usual one.
-    async fn find_kind(&self) -> Result<Kind, String> {
+    async fn find_kind(&self) -> Result<ServerKind, String> {
         let wanted = ["supportedCapabilities", "vendorName"];
         let found = self.ldap.clone().search("", Scope::Base, "(objectClass=*)", wanted).await;
         let found = found.map_err(|e| e.to_string())?.0.into_iter().next().map(SearchEntry::construct);
@@ -130,8 +133,8 @@ impl Session {
             found.iter().flat_map(|entry| values(entry, attribute)).any(|value| value.contains(text))
         };
         let is_active_directory = says(wanted[0], ACTIVE_DIRECTORY);
-        let other = if says(wanted[1], "389 Project") { Kind::Ds389 } else { Kind::Usual };
-        Ok(if is_active_directory { Kind::ActiveDirectory } else { other })
+        let other = if says(wanted[1], "389 Project") { ServerKind::Ds389 } else { ServerKind::Usual };
+        Ok(if is_active_directory { ServerKind::ActiveDirectory } else { other })
     }
 
     /// All entries below `base` that a filter fits. `None` if there are more than `most`.

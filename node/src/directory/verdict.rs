@@ -14,7 +14,7 @@ const REFUSALS: &[u32] = &[19, 48, 49, 50, 53];
 
 /// What a server says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Verdict {
+pub(super) enum BindVerdict {
     #[error("it is right")]
     Right,
     /// The password is right, and has to be changed before it is used.
@@ -32,7 +32,7 @@ pub(super) enum Verdict {
 ///
 /// # Errors
 /// The server failed, and did not judge the password.
-pub(super) fn verdict(said: &LdapResult) -> Result<Verdict, String> {
+pub(super) fn verdict(said: &LdapResult) -> Result<BindVerdict, String> {
     let has_expired = said.ctrls.iter().any(|control| match control.1.ctype.as_str() {
         PASSWORD_POLICY => {
             control.1.val.as_deref().and_then(policy_error).is_some_and(|error| [0, 2].contains(&error))
@@ -41,21 +41,21 @@ pub(super) fn verdict(said: &LdapResult) -> Result<Verdict, String> {
         _ => false,
     });
     match said.rc {
-        0 | 49 if has_expired => Ok(Verdict::MustChange),
-        0 => Ok(Verdict::Right),
+        0 | 49 if has_expired => Ok(BindVerdict::MustChange),
+        0 => Ok(BindVerdict::Right),
         49 => Ok(by_text(&said.text)),
-        code if REFUSALS.contains(&code) => Ok(Verdict::Refused),
+        code if REFUSALS.contains(&code) => Ok(BindVerdict::Refused),
         code => Err(format!("it does not check a password (LDAP result {code})")),
     }
 }
 
 /// Active Directory gives the reason as a Windows error in the text: `…, data 773, v1db1`. It says these four only to the right password.
-fn by_text(text: &str) -> Verdict {
+fn by_text(text: &str) -> BindVerdict {
     let data = text.split_once("data ").map(|(_, rest)| rest.split([',', ' ']).next().unwrap_or_default());
     match data {
-        Some("532" | "773") => Verdict::MustChange,
-        Some("533" | "701") => Verdict::Ended,
-        _ => Verdict::Refused,
+        Some("532" | "773") => BindVerdict::MustChange,
+        Some("533" | "701") => BindVerdict::Ended,
+        _ => BindVerdict::Refused,
     }
 }
 

@@ -8,17 +8,17 @@ use symbolon_core::time::Wall;
 use tokio::sync::{Mutex, watch};
 use zeroize::Zeroizing;
 
-use super::files::Origin;
-use super::link::Waiting;
+use super::files::UserSource;
+use super::link::SetupLock;
 use super::{Vacant, now};
 use crate::password::{self, MAX_PASSWORD_BYTES};
 use crate::texts::Languages;
 use crate::web_origin::origin_of;
 
 /// Where the page is served.
-pub(crate) struct Desk {
+pub(crate) struct SetupState {
     vacant: Arc<Vacant>,
-    waiting: Waiting,
+    waiting: SetupLock,
     pub(crate) languages: Languages,
     /// Locked while answers are processed, so that two browsers cannot both make the node.
     turn: Mutex<()>,
@@ -26,7 +26,7 @@ pub(crate) struct Desk {
 }
 
 /// What somebody filled in.
-pub(crate) struct Answers {
+pub(crate) struct SetupForm {
     pub(crate) address: String,
     /// The administrator's name.
     pub(crate) name: String,
@@ -35,7 +35,7 @@ pub(crate) struct Answers {
 
 /// Why the answers did not make a node.
 #[derive(Debug)]
-pub(crate) enum Refused {
+pub(crate) enum SetupError {
     Address,
     /// This server speaks TLS, and the address says otherwise.
     Insecure,
@@ -49,9 +49,14 @@ pub(crate) enum Refused {
     Failed(String),
 }
 
-impl Desk {
-    pub(super) fn new(vacant: Vacant, waiting: Waiting, languages: Languages, made: watch::Sender<bool>) -> Desk {
-        Desk { vacant: Arc::new(vacant), waiting, languages, turn: Mutex::default(), made }
+impl SetupState {
+    pub(super) fn new(
+        vacant: Vacant,
+        waiting: SetupLock,
+        languages: Languages,
+        made: watch::Sender<bool>,
+    ) -> SetupState {
+        SetupState { vacant: Arc::new(vacant), waiting, languages, turn: Mutex::default(), made }
     }
 
     pub(crate) fn now(&self) -> Wall {
@@ -79,45 +84,45 @@ impl Desk {
     }
 
     /// Makes the node of these answers.
-    pub(crate) async fn make(&self, answers: Answers) -> Result<(), Refused> {
+    pub(crate) async fn make(&self, answers: SetupForm) -> Result<(), SetupError> {
         let issuer = match self.chosen_address() {
             Some(issuer) => issuer.to_owned(),
             None => meant(&answers.address, self.speaks_tls())?,
         };
-        let name = new_login_name(&answers.name).map_err(|invalid| Refused::Name(invalid.to_string()))?;
+        let name = new_login_name(&answers.name).map_err(|invalid| SetupError::Name(invalid.to_string()))?;
         let password = answers.password;
         let is_short = password_form(&password).chars().count() < MIN_PASSWORD_CHARS;
         if is_short || password.len() > MAX_PASSWORD_BYTES {
-            return Err(Refused::Password);
+            return Err(SetupError::Password);
         }
         let _turn = self.turn.lock().await;
         if *self.made.borrow() {
-            return Err(Refused::Late);
+            return Err(SetupError::Late);
         }
         let vacant = self.vacant.clone();
         let making = tokio::task::spawn_blocking(move || {
             let hash = password::hash(&password, &vacant.crypto)?;
-            vacant.make(Origin::Administrator { name: &name, hash: &hash }, &issuer)
+            vacant.make(UserSource::Administrator { name: &name, hash: &hash }, &issuer)
         });
-        making.await.unwrap_or_else(|panic| Err(panic.to_string())).map_err(Refused::Failed)?;
+        making.await.unwrap_or_else(|panic| Err(panic.to_string())).map_err(SetupError::Failed)?;
         self.made.send_replace(true);
         Ok(())
     }
 }
 
 /// The issuer identifier that the typed text means. People may type a bare host name, or copy the address of this page.
-pub(crate) fn meant(typed: &str, speaks_tls: bool) -> Result<String, Refused> {
+pub(crate) fn meant(typed: &str, speaks_tls: bool) -> Result<String, SetupError> {
     let typed = typed.trim();
     let whole = if typed.contains("://") { typed.to_owned() } else { format!("https://{typed}") };
     let whole = whole.split("/ui/").next().unwrap_or_default().trim_end_matches('/');
-    let uri: hyper::Uri = whole.parse().map_err(|_| Refused::Address)?;
+    let uri: hyper::Uri = whole.parse().map_err(|_| SetupError::Address)?;
     let (scheme, host) = (uri.scheme_str().unwrap_or_default(), uri.host().unwrap_or_default());
     let is_plain = uri.query().is_none() && !whole.contains(['@', '#']);
     match scheme {
-        "http" if speaks_tls => Err(Refused::Insecure),
+        "http" if speaks_tls => Err(SetupError::Insecure),
         "http" | "https" if !host.is_empty() && is_plain => {
             Ok(format!("{}{}", origin_of(whole), uri.path().trim_end_matches('/')))
         }
-        _ => Err(Refused::Address),
+        _ => Err(SetupError::Address),
     }
 }

@@ -24,7 +24,7 @@ const ASIDE: &str = "setup.new";
 pub(super) const DONE: &str = "setup.done";
 
 /// Where the users of a new node come from.
-pub(super) enum Origin<'a> {
+pub(super) enum UserSource<'a> {
     Administrator {
         name: &'a str,
         hash: &'a str,
@@ -65,16 +65,16 @@ impl Vacant {
     }
 
     /// Makes the node.
-    pub(super) fn make(&self, origin: Origin<'_>, issuer: &str) -> Result<(), String> {
+    pub(super) fn make(&self, origin: UserSource<'_>, issuer: &str) -> Result<(), String> {
         if self.dir.join(DONE).exists() {
             // An earlier attempt made the node, but could not move its files to their places.
             return install(&self.dir, &self.environment);
         }
         let cluster = match &origin {
-            Origin::Administrator { .. } => &self.settings.cluster_name,
-            Origin::Invited { cluster, .. } => *cluster,
+            UserSource::Administrator { .. } => &self.settings.cluster_name,
+            UserSource::Invited { cluster, .. } => *cluster,
         };
-        let config = self.config(cluster, issuer, matches!(origin, Origin::Invited { .. }));
+        let config = self.config(cluster, issuer, matches!(origin, UserSource::Invited { .. }));
         let settings = match self.has_config {
             true => self.settings.clone(),
             false => config::parse(&self.dir.join(CONFIG), &config, self.environment.clone()).map_err(told)?,
@@ -87,8 +87,8 @@ impl Vacant {
         identity::create(&aside.join("identity.key"), &IdentityKeys::generate(&self.crypto))
             .map_err(|e| e.to_string())?;
         match origin {
-            Origin::Administrator { name, hash } => write("users.toml", &users_toml(name, hash), 0o600)?,
-            Origin::Invited { invitation, .. } => {
+            UserSource::Administrator { name, hash } => write("users.toml", &users_toml(name, hash), 0o600)?,
+            UserSource::Invited { invitation, .. } => {
                 write("users.toml", NO_USERS, 0o600)?;
                 write("identity.invitation", &format!("{}\n", invitation.trim()), 0o600)?;
             }

@@ -26,18 +26,18 @@ pub struct LinkKey {
 }
 
 /// A directory that waits for its first start. It is locked for this process until this value is dropped.
-pub struct Waiting {
+pub struct SetupLock {
     /// Makes its links.
     pub key: LinkKey,
     _lock: File,
 }
 
-impl Waiting {
+impl SetupLock {
     /// Locks a directory, and writes a new secret for links to this origin. Links of an earlier process are void.
     ///
     /// # Errors
     /// A message: the file cannot be written, or another process waits there.
-    pub fn begin(dir: &Path, origin: String, crypto: &Crypto) -> Result<Waiting, String> {
+    pub fn begin(dir: &Path, origin: String, crypto: &Crypto) -> Result<SetupLock, String> {
         let path = dir.join(FILE);
         let failed = |problem: io::Error| format!("{}: {problem}", path.display());
         let key = LinkKey { secret: crypto.bytes(), origin };
@@ -53,7 +53,7 @@ impl Waiting {
         }
         let text = Zeroizing::new(format!("{}\n{}\n", &*hex(&key.secret[..]), key.origin));
         file.set_len(0).and_then(|()| file.write_all(text.as_bytes())).map_err(failed)?;
-        Ok(Waiting { key, _lock: file })
+        Ok(SetupLock { key, _lock: file })
     }
 }
 

@@ -15,8 +15,8 @@ use symbolon_core::time::Wall;
 use tokio::sync::watch;
 use zeroize::Zeroizing;
 
-pub(crate) use self::desk::{Answers, Desk, Refused, meant};
-use self::link::{LinkKey, Waiting};
+pub(crate) use self::desk::{SetupError, SetupForm, SetupState, meant};
+use self::link::{LinkKey, SetupLock};
 use crate::branding::Branding;
 use crate::clock::SystemClock;
 use crate::config::options::Given;
@@ -24,7 +24,7 @@ use crate::config::{self, Problem, Settings};
 use crate::listeners::{HEALTH_CONNECTIONS, Listeners};
 use crate::new_node::{Basics, CLUSTER, in_the_way};
 use crate::ports::Clock as _;
-use crate::server::{Answer, Server, affordable};
+use crate::server::{Respond, Server, affordable};
 use crate::shutdown::stopped;
 use crate::{crypto, tls};
 
@@ -39,7 +39,7 @@ const MAY_BE_THERE: [&str; 3] = ["tls", link::FILE, files::DONE];
 pub type Environment = Vec<(String, String)>;
 
 /// What lies in the directory of a node.
-pub enum Home {
+pub enum NodeDirectory {
     /// A node, perhaps one that lost files.
     Node,
     /// Nothing yet.
@@ -61,7 +61,7 @@ pub struct Vacant {
 ///
 /// # Errors
 /// Messages: what is wrong with the configuration, or what is in the way.
-pub fn look_at(dir: &Path, environment: Environment) -> Result<Home, String> {
+pub fn look_at(dir: &Path, environment: Environment) -> Result<NodeDirectory, String> {
     files::install(dir, &environment)?;
     let path = dir.join(CONFIG);
     let has_config = path.exists();
@@ -80,7 +80,7 @@ pub fn look_at(dir: &Path, environment: Environment) -> Result<Home, String> {
     let trace = traces.into_iter().find(|trace| trace.exists());
     let stranger = || in_the_way(dir, &MAY_BE_THERE);
     match (has_config, trace.or_else(|| if has_config { None } else { stranger() })) {
-        (true, Some(_)) => return Ok(Home::Node),
+        (true, Some(_)) => return Ok(NodeDirectory::Node),
         (false, Some(found)) => {
             return Err(format!(
                 "{} has no {CONFIG}, and there is {}: put the configuration of that node back, or name an empty directory for a new one",
@@ -98,7 +98,7 @@ pub fn look_at(dir: &Path, environment: Environment) -> Result<Home, String> {
     if settings.issuer == NOWHERE {
         settings.issuer = settings.address.clone();
     }
-    Ok(Home::Vacant(Box::new(Vacant { dir, environment, settings, has_config, crypto })))
+    Ok(NodeDirectory::Vacant(Box::new(Vacant { dir, environment, settings, has_config, crypto })))
 }
 
 /// Problems of a configuration, one a line.
@@ -150,11 +150,11 @@ impl Vacant {
     ///
     /// # Errors
     /// Messages: the directory cannot be written, the address is taken, or the configuration does not fit.
-    pub(crate) async fn open<A: Answer>(
+    pub(crate) async fn open<A: Respond>(
         self,
-        page: fn(Arc<Desk>) -> A,
-        health: fn(Arc<Desk>) -> A,
-    ) -> Result<Open, String> {
+        page: fn(Arc<SetupState>) -> A,
+        health: fn(Arc<SetupState>) -> A,
+    ) -> Result<SetupServer, String> {
         let users = self.settings.users_file.clone();
         let config = self.dir.join(CONFIG);
         match users {
@@ -175,7 +175,7 @@ impl Vacant {
         std::fs::create_dir_all(&self.dir).map_err(|problem| format!("{}: {problem}", self.dir.display()))?;
         let listeners = Listeners::open(&self.settings).await.map_err(|e| e.to_string())?;
         let port = listeners.callers.local_addr().map_or(self.settings.listen.port(), |address| address.port());
-        let waiting = Waiting::begin(&self.dir, self.origin(port), &self.crypto)?;
+        let waiting = SetupLock::begin(&self.dir, self.origin(port), &self.crypto)?;
         let is_for_development = self.make_certificate()?;
         let Settings { tls_cert, tls_key, plain, callers, connections, .. } = &self.settings;
         let tls = (!plain).then(|| tls::server(tls_cert, tls_key)).transpose().map_err(|e| e.to_string())?;
@@ -187,7 +187,7 @@ impl Vacant {
         let link = waiting.key.link(now());
         let here = Some(here(&self.settings, port)).filter(|here| is_known && !link.starts_with(here));
         let made = watch::Sender::new(false);
-        let desk = Arc::new(Desk::new(self, waiting, languages, made.clone()));
+        let desk = Arc::new(SetupState::new(self, waiting, languages, made.clone()));
         let (responder, tls) = (page(desk.clone()), tls.map(|tls| Arc::new(ArcSwap::new(tls))));
         if let Some(listener) = listeners.health.clone() {
             let responder = health(desk);
@@ -203,7 +203,7 @@ impl Vacant {
         let server = Server { listener: listeners.callers.clone(), tls, responder, max_connections, callers };
         // The server stops when the node is made, after it has answered the open requests.
         tokio::spawn(server.run(made.subscribe()));
-        Ok(Open { link, here, is_anywhere, warns, listeners, made })
+        Ok(SetupServer { link, here, is_anywhere, warns, listeners, made })
     }
 
     /// Makes a node that joins the cluster of this name and issuer when it is served.
@@ -213,14 +213,14 @@ impl Vacant {
     pub fn join(&self, cluster: &str, issuer: &str, invitation: &str) -> Result<(), String> {
         std::fs::create_dir_all(&self.dir).map_err(|problem| format!("{}: {problem}", self.dir.display()))?;
         // The lock keeps other processes from making a node in this directory meanwhile.
-        let _waiting = Waiting::begin(&self.dir, self.origin(self.settings.listen.port()), &self.crypto)?;
+        let _waiting = SetupLock::begin(&self.dir, self.origin(self.settings.listen.port()), &self.crypto)?;
         self.make_certificate()?;
-        self.make(files::Origin::Invited { cluster, invitation }, issuer)
+        self.make(files::UserSource::Invited { cluster, invitation }, issuer)
     }
 }
 
 /// A page that is served.
-pub struct Open {
+pub struct SetupServer {
     pub link: Zeroizing<String>,
     /// The origin of this process on its own machine, if the link leads to a public address that the operator chose.
     pub here: Option<String>,
@@ -232,7 +232,7 @@ pub struct Open {
     made: watch::Sender<bool>,
 }
 
-impl Open {
+impl SetupServer {
     /// Waits until the node is made. Returns the sockets, on which the node is served next.
     pub async fn made(self) -> Listeners {
         let mut made = self.made.subscribe();

@@ -32,7 +32,7 @@ use symbolon_core::state::{Credential, ListedApp, ListedSession, Passkey, Scope,
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
-use super::browsers::{self, Place};
+use super::browsers::{self, SignInSource};
 use super::consent::{place_of, words_of};
 use super::error::no_store;
 use super::pages::{Pages, Site};
@@ -130,7 +130,7 @@ struct ShownPasskey<'a> {
 #[template(path = "authenticator.html")]
 struct AuthenticatorPage<'a> {
     site: Site,
-    start: Option<Start>,
+    start: Option<AuthenticatorSecret>,
     hidden: &'a str,
     /// The authorization request of an app that requires a second factor, with which the person goes on afterwards. Empty if no app sent them.
     request: &'a str,
@@ -138,7 +138,7 @@ struct AuthenticatorPage<'a> {
 }
 
 /// The secret of a new authenticator app, in three forms.
-struct Start {
+struct AuthenticatorSecret {
     picture: String,
     secret: String,
     /// The `otpauth:` address, for an app on the same device.
@@ -165,7 +165,7 @@ pub(super) struct Person {
     pub(super) app: Pages,
     pub(super) session: Session,
     /// The browser and the network address of the request.
-    place: Place,
+    place: SignInSource,
 }
 
 /// The answer to a request that cannot be served, such as a redirect to the sign-in page.
@@ -496,7 +496,7 @@ async fn set_up_app(
     // The declaration of XML has no place within a page.
     let picture = picture.split_once("?>").map_or(picture.as_str(), |(_, picture)| picture).to_owned();
     let secret: Vec<&str> = (0..started.secret.len()).step_by(4).map(|at| &started.secret[at..at + 4]).collect();
-    let start = Some(Start { picture, secret: secret.join(" "), address: started.address.clone() });
+    let start = Some(AuthenticatorSecret { picture, secret: secret.join(" "), address: started.address.clone() });
     Ok(render(&AuthenticatorPage { site: app.site(), start, hidden: &started.hidden, request, problem: None }))
 }
 
@@ -581,9 +581,9 @@ async fn ask_for_new_passkey(State(app): State<Arc<App>>, Signed(session): Signe
 
 /// A passkey that a browser made, and what its owner calls it.
 #[derive(Deserialize)]
-struct MadePasskey {
-    name: String,
-    credential: Answer,
+pub(super) struct MadePasskey {
+    pub(super) name: String,
+    pub(super) credential: Answer,
 }
 
 async fn add_passkey(

@@ -24,10 +24,10 @@ const MAX_SESSIONS: usize = 256;
 
 /// Sessions with apps that were not told.
 #[derive(Default)]
-struct Agenda(BTreeMap<[u8; 16], Pending>);
+struct Agenda(BTreeMap<[u8; 16], LogoutRetry>);
 
 /// The next attempt to tell the apps of one session.
-struct Pending {
+struct LogoutRetry {
     /// When it is tried next.
     due: Tick,
     failures: u32,
@@ -38,7 +38,7 @@ impl Agenda {
     fn update(&mut self, untold: &[[u8; 16]], first: Tick) {
         self.0.retain(|sid, _| untold.contains(sid));
         for sid in untold {
-            self.0.entry(*sid).or_insert(Pending { due: first, failures: 0 });
+            self.0.entry(*sid).or_insert(LogoutRetry { due: first, failures: 0 });
         }
     }
 
@@ -53,7 +53,7 @@ impl Agenda {
     fn note_failure(&mut self, sid: [u8; 16], now: Tick) {
         if let Some(session) = self.0.get_mut(&sid) {
             let pause_ms = FIRST_PAUSE_MS << session.failures.min(MAX_DOUBLINGS);
-            *session = Pending { due: Tick(now.0 + pause_ms), failures: session.failures + 1 };
+            *session = LogoutRetry { due: Tick(now.0 + pause_ms), failures: session.failures + 1 };
         }
     }
 }

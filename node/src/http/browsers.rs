@@ -18,9 +18,9 @@ const LEAST_ROOM_BYTES: u64 = 64 << 20;
 
 /// A browser or an operating system: its number, a word in its `User-Agent`, and its name. Stored sessions have the number, from 1 to 15, so it never
 /// changes. Many browsers also send the words of others, so the first match counts.
-type Known = (u8, &'static str, &'static str);
+type UserAgentPattern = (u8, &'static str, &'static str);
 
-const BROWSERS: &[Known] = &[
+const BROWSERS: &[UserAgentPattern] = &[
     (1, "Edg", "Edge"),
     (2, "OPR/", "Opera"),
     (3, "SamsungBrowser/", "Samsung Internet"),
@@ -31,7 +31,7 @@ const BROWSERS: &[Known] = &[
     (6, "Chrome/", "Chrome"),
     (7, "Safari/", "Safari"),
 ];
-const SYSTEMS: &[Known] = &[
+const SYSTEMS: &[UserAgentPattern] = &[
     (1, "iPhone", "iPhone"),
     (2, "iPad", "iPad"),
     (3, "Android", "Android"),
@@ -43,12 +43,12 @@ const SYSTEMS: &[Known] = &[
 
 /// The browser and the network address of a sign-in.
 #[derive(Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct SignInSource {
     browser: u8,
     address: Option<IpAddr>,
 }
 
-impl Place {
+impl SignInSource {
     /// The entry of this session in the list of its user.
     pub(super) fn of(self, session: &Session) -> ListedSession {
         let Session { sid, authenticated, expires, .. } = *session;
@@ -58,7 +58,8 @@ impl Place {
 
 /// The names of the browser and the system behind a number; `None` for what is unknown.
 pub(super) fn names(number: u8) -> (Option<&'static str>, Option<&'static str>) {
-    let name = |table: &[Known], number: u8| table.iter().find(|known| known.0 == number).map(|known| known.2);
+    let name =
+        |table: &[UserAgentPattern], number: u8| table.iter().find(|known| known.0 == number).map(|known| known.2);
     (name(BROWSERS, number >> 4), name(SYSTEMS, number & 0xf))
 }
 
@@ -74,18 +75,19 @@ pub(super) fn words(text: &Texts, number: u8) -> Words<'_> {
 
 fn number(headers: &HeaderMap) -> u8 {
     let says = headers.get(USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let find = |table: &[Known]| table.iter().find(|known| says.contains(known.1)).map_or(0, |known| known.0);
+    let find =
+        |table: &[UserAgentPattern]| table.iter().find(|known| says.contains(known.1)).map_or(0, |known| known.0);
     find(BROWSERS) << 4 | find(SYSTEMS)
 }
 
 impl App {
     /// The browser and the network address of a request. The address is left out where it may be that of a proxy, which would mislead people.
-    pub(super) fn place_of(&self, address: IpAddr, headers: &HeaderMap) -> Place {
-        Place { browser: number(headers), address: self.callers.are_known().then_some(address) }
+    pub(super) fn place_of(&self, address: IpAddr, headers: &HeaderMap) -> SignInSource {
+        SignInSource { browser: number(headers), address: self.callers.are_known().then_some(address) }
     }
 
     /// Adds a new session to the list of its user. The sign-in does not wait for this, so it also works where nothing can be written.
-    pub(super) fn list_session(&self, session: &Session, Place { browser, address }: Place) {
+    pub(super) fn list_session(&self, session: &Session, SignInSource { browser, address }: SignInSource) {
         if self.storage.room().is_some_and(|room| room.free_bytes < LEAST_ROOM_BYTES) {
             return;
         }

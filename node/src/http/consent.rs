@@ -28,11 +28,11 @@ struct ConsentPage<'a> {
     site: Site,
     asking: &'a Asking,
     letters: [String; 2],
-    asks: Vec<Ask<'a>>,
+    asks: Vec<ConsentItem<'a>>,
 }
 
 /// One thing that an app asks for, in words.
-struct Ask<'a> {
+struct ConsentItem<'a> {
     title: Words<'a>,
     detail: Words<'a>,
     is_new: bool,
@@ -110,22 +110,22 @@ pub(super) fn place_of(name: &str) -> usize {
 }
 
 /// What the app asks for, in words.
-fn asks<'a>(text: &'a Texts, asking: &Asking) -> Vec<Ask<'a>> {
+fn asks<'a>(text: &'a Texts, asking: &Asking) -> Vec<ConsentItem<'a>> {
     let mut scopes: Vec<_> = asking.scopes.iter().collect();
     scopes.sort_by_key(|(name, ..)| place_of(name));
     let scopes = scopes.into_iter().map(|(name, description, is_new)| {
         let (title, detail) = words_of(text, name, description);
-        Ask { title, detail, is_new: *is_new }
+        ConsentItem { title, detail, is_new: *is_new }
     });
     let claims: Vec<&str> = asking.claims.iter().map(String::as_str).collect();
-    let named = (!claims.is_empty()).then(|| Ask {
+    let named = (!claims.is_empty()).then(|| ConsentItem {
         title: text.scopes.claims(),
         detail: Words::of(&claims.join(", ")),
         is_new: false,
     });
     let one_by_one = asking.details.iter().map(|(kind, said)| {
         let (title, detail) = (Words::of(kind), Words::of(said));
-        Ask { title, detail, is_new: false }
+        ConsentItem { title, detail, is_new: false }
     });
     one_by_one.chain(scopes).chain(named).collect()
 }

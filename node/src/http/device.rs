@@ -82,7 +82,7 @@ struct CodePage<'a> {
 
 #[derive(Template)]
 #[template(path = "device-confirm.html")]
-struct ConfirmPage<'a> {
+struct DeviceConfirmPage<'a> {
     site: Site,
     person: String,
     letter: String,
@@ -161,7 +161,7 @@ async fn confirm(
             let words = |(name, description): &(String, String)| words_of(&app.text, name, description);
             let wishes = scopes.into_iter().map(words).collect();
             let user = &*session.user;
-            return Ok(after_form(&ConfirmPage { site, person, letter, user, device: &device, wishes, age }));
+            return Ok(after_form(&DeviceConfirmPage { site, person, letter, user, device: &device, wishes, age }));
         }
     };
     let client = form.get("client").unwrap_or_default().to_owned();

@@ -23,7 +23,7 @@ pub struct ApiError {
 
 /// The content of an error. It travels in the extensions of the response, so that a browser can get a page instead of the JSON.
 #[derive(Clone)]
-pub(super) struct Told {
+pub(super) struct ErrorContent {
     pub(super) error: &'static str,
     pub(super) message: String,
 }
@@ -115,7 +115,7 @@ impl IntoResponse for ApiError {
         if self.retry {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(RETRY_S));
         }
-        response.extensions_mut().insert(Told { error: self.error, message: self.message });
+        response.extensions_mut().insert(ErrorContent { error: self.error, message: self.message });
         response
     }
 }

@@ -14,7 +14,7 @@ use symbolon_core::ask::{Actor, Question};
 use symbolon_core::login::{ForgotPassword, Forgotten};
 
 use super::limit::Limiter;
-use super::mails::{About, Reader};
+use super::mails::{About, Recipient};
 use super::pages::{Pages, Site};
 use super::people::{after_form, again, go, or_account, render};
 use super::session::{MAX_USERNAME_BYTES, SameOrigin};
@@ -125,5 +125,5 @@ async fn remind(app: Arc<App>, address: IpAddr, typed: String, accepted: String)
         return refuse("they got some mails already: further ones wait");
     }
     app.note(&actor, ForgotPassword::NAME, user.clone());
-    app.mailer.post(app.compose(Reader { user, email }, &accepted, &About::Forgotten((&link).into())));
+    app.mailer.post(app.compose(Recipient { user, email }, &accepted, &About::Forgotten((&link).into())));
 }

@@ -19,7 +19,7 @@ use super::admin::Peer;
 use super::read::Json;
 use super::{ApiError, App, gossip, secret};
 use crate::callers::network;
-use crate::certificate::{Issued, Owner, Wish, wishing};
+use crate::certificate::{CertificateOwner, Issued, SignedCertificateRequest, wishing};
 use crate::link::Links;
 use crate::net::SECRET_HEADER;
 use crate::tls::bare_host;
@@ -99,14 +99,14 @@ pub(super) fn written(app: &App, invitation: &Invitation) -> String {
 }
 
 /// Signs the certificate that a new node asks for, if this node has an authority. It is for the hosts of the node's address and of the issuer alone.
-fn certificate(app: &App, newcomer: &PeerInfo, wish: &Wish) -> Option<Issued> {
+fn certificate(app: &App, newcomer: &PeerInfo, wish: &SignedCertificateRequest) -> Option<Issued> {
     let signature = URL_SAFE_NO_PAD.decode(&wish.signature).ok()?.try_into().ok()?;
     let key = app.crypto.ecdsa.verifying_key(&newcomer.gossip_key)?;
     if !key.verify(&wishing(&admin::joining(newcomer), &wish.wanted), &signature) {
         return None;
     }
     let (host, view) = (bare_host(&newcomer.address), app.handle.view());
-    let owner = Owner { name: &host, address: &newcomer.address, issuer: &view.config.issuer };
+    let owner = CertificateOwner { name: &host, address: &newcomer.address, issuer: &view.config.issuer };
     match app.office.as_ref()?.issue(&wish.wanted, (&owner, &[]), app.now()) {
         Ok(issued) => {
             tracing::info!(node = %newcomer.node, address = newcomer.address, "signed a certificate for the new member");
@@ -120,7 +120,7 @@ fn certificate(app: &App, newcomer: &PeerInfo, wish: &Wish) -> Option<Issued> {
 }
 
 /// The answer to a new node: the cluster, its members, and perhaps a certificate. It is text, since it will be signed.
-pub(super) fn welcome(app: &App, introduced: &PeerInfo, wish: Option<&Wish>) -> String {
+pub(super) fn welcome(app: &App, introduced: &PeerInfo, wish: Option<&SignedCertificateRequest>) -> String {
     let newcomer = introduced.node;
     let view = app.handle.view();
     let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);

@@ -11,25 +11,24 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use hyper::StatusCode;
 use hyper::header::{HeaderMap, SET_COOKIE};
-use serde::Deserialize;
 use serde_json::json;
 use symbolon_core::ask::Question;
-use symbolon_core::login::webauthn::Answer;
 use symbolon_core::login::{
     AccountFault, AddPasskeyByLink, ContinueSession, LinkFault, MIN_PASSWORD_CHARS, NewPasskeyByLink, Opened,
     Purpose, ReadLink, Session, UseLink,
 };
 use zeroize::Zeroizing;
 
+use super::account::MadePasskey;
 use super::error::no_store;
 use super::pages::{Pages, Site};
 use super::people::{again, go, in_a_moment, not_now, render, stop};
 use super::read::{self, Json, Named, soon};
 use super::session::{SameOrigin, open};
-use super::sign_in::{Entry, Visitor};
+use super::sign_in::{SignInStep, Visitor};
 use super::{ApiError, second_step};
 use crate::password::MAX_PASSWORD_BYTES;
-use crate::telemetry::Way;
+use crate::telemetry::SignInMethod;
 use crate::texts::Words;
 
 /// The page to which an opened link redirects.
@@ -122,7 +121,7 @@ impl<'a> Holder<'a> {
     }
 
     /// Uses the link up. That ends all sessions of its user, so the answer has a new one.
-    async fn act<Q>(&self, question: Q, next: Next) -> Result<Response, ApiError>
+    async fn act<Q>(&self, question: Q, next: NextResponse) -> Result<Response, ApiError>
     where
         Q: Question<Answer = Result<Session, LinkFault>>,
     {
@@ -132,12 +131,12 @@ impl<'a> Holder<'a> {
             Err(fault) => {
                 app.note_refusal(&self.visitor.actor(), Q::NAME, user.clone(), &fault.to_string());
                 let refused = ApiError::from(fault);
-                app.meters.sign_in(Way::Link, refused.error);
+                app.meters.sign_in(SignInMethod::Link, refused.error);
                 return Err(refused);
             }
         };
         let logged_in = app.ask(self.visitor.actor(), ContinueSession { session }, None).await?.0?;
-        let Entry::In(_, cookies) = self.visitor.welcome(logged_in, Q::NAME).await? else {
+        let SignInStep::In(_, cookies) = self.visitor.welcome(logged_in, Q::NAME).await? else {
             return Err(LinkFault::NotReady.into());
         };
         let mut response = next(&app.site());
@@ -148,7 +147,7 @@ impl<'a> Holder<'a> {
 }
 
 /// Makes the answer after a password or a passkey was set.
-type Next = fn(&Site) -> Response;
+type NextResponse = fn(&Site) -> Response;
 
 /// The page for a link that is not valid, with what its holder can do.
 fn closed(app: &Pages, fault: &LinkFault) -> Response {
@@ -187,7 +186,7 @@ async fn set_password(
         return Err(refused());
     }
     let (link, session, user) = (holder.link.clone(), holder.session.clone(), holder.opened.user.clone());
-    let next: Next = match holder.opened.purpose {
+    let next: NextResponse = match holder.opened.purpose {
         Purpose::Invitation => |site| go(&site.at("/ui/my-apps?done=password")),
         Purpose::Reset => |site| go(&site.at("/ui/account/ways-in")),
     };
@@ -216,13 +215,6 @@ async fn ask_for_passkey(
     Ok(response)
 }
 
-/// A passkey that a browser made, and what its owner calls it.
-#[derive(Deserialize)]
-struct MadePasskey {
-    name: String,
-    credential: Answer,
-}
-
 async fn take_passkey(
     app: Pages,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
@@ -234,7 +226,7 @@ async fn take_passkey(
     let holder = Holder::find(&app, visitor).await.map_err(|_| LinkFault::Void)?;
     let (link, session, user) = (holder.link.clone(), holder.session.clone(), holder.opened.user.clone());
     let question = AddPasskeyByLink { link, user, session, name, answer: credential };
-    let next: Next = |site| {
+    let next: NextResponse = |site| {
         let mut response = axum::Json(json!({ "next": site.at("/ui/my-apps?done=passkey") })).into_response();
         no_store(response.headers_mut());
         response

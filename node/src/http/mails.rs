@@ -17,7 +17,7 @@ const MAX_NAME_CHARS: usize = 100;
 const ACCENT: &str = "#0b6a5c";
 
 /// Somebody who gets a mail.
-pub(super) struct Reader {
+pub(super) struct Recipient {
     /// The login name.
     pub(super) user: String,
     /// The e-mail address.
@@ -45,7 +45,7 @@ pub(super) struct WayIn<'a> {
 /// The content of a mail. Many mail programs ignore style sheets, so its HTML has inline styles.
 #[derive(Template)]
 #[template(path = "mail.html")]
-struct Said<'a> {
+struct MailContent<'a> {
     site: &'a Site,
     colour: String,
     subject: Words<'a>,
@@ -83,13 +83,13 @@ impl App {
             Purpose::Invitation => About::Invitation((&link).into()),
             Purpose::Reset => About::Reset((&link).into()),
         };
-        let reader = Reader { user, email: email.clone() };
+        let reader = Recipient { user, email: email.clone() };
         self.mailer.post(self.compose(reader, "", &about)).then_some(email)
     }
 
     /// Writes a mail in the language of its reader's profile, or else in one that the requesting browser accepts.
-    pub(super) fn compose(&self, reader: Reader, accepted: &str, about: &About<'_>) -> Message {
-        let Reader { user, email } = reader;
+    pub(super) fn compose(&self, reader: Recipient, accepted: &str, about: &About<'_>) -> Message {
+        let Recipient { user, email } = reader;
         let view = self.handle.view();
         let Profile { name, locale, .. } = view.user(&user).map(|user| user.profile.clone()).unwrap_or_default();
         let locale = locale.unwrap_or_default().replace('_', "-");
@@ -102,7 +102,7 @@ impl App {
         Message { to: email, place, subject, text, html, date, id }
     }
 
-    fn say<'a>(&self, site: &'a Site, (name, user): (&str, &str), about: &About<'a>) -> Said<'a> {
+    fn say<'a>(&self, site: &'a Site, (name, user): (&str, &str), about: &About<'a>) -> MailContent<'a> {
         let (text, place) = (&site.text.mail, &site.name);
         let until = |way: &WayIn<'_>| text.until(moment(&site.text, way.until));
         let (subject, lead, way, notes) = match about {
@@ -126,11 +126,11 @@ impl App {
         let colour = self.branding.accent.map_or_else(|| ACCENT.to_owned(), |accent| accent.on_white());
         let greeting = if name.is_empty() { text.greeting_to_anybody() } else { text.greeting(name) };
         let button = way.map(|way| (text.choose_password(), way.link));
-        Said { site, colour, subject, greeting, lead, button, notes }
+        MailContent { site, colour, subject, greeting, lead, button, notes }
     }
 }
 
-impl Said<'_> {
+impl MailContent<'_> {
     /// The plain text, for programs that show no HTML, and for people who want none.
     fn plain(&self, issuer: &str) -> String {
         let mut paragraphs = vec![self.greeting.plain(), self.lead.plain()];

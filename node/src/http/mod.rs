@@ -65,7 +65,7 @@ use tokio::sync::watch;
 
 use crate::branding::Branding;
 use crate::callers::Callers;
-use crate::certificate::Office;
+use crate::certificate::CertificateFiles;
 use crate::config::IssuerPlace;
 use crate::handle::Handle;
 use crate::link::Links;
@@ -79,7 +79,7 @@ use crate::web_origin::origin_of;
 
 pub use error::ApiError;
 pub(crate) use operator::JUST_BEGUN;
-pub(crate) use setup::Reception;
+pub(crate) use setup::SetupResponder;
 
 /// A request waits this long for the replica, beyond the time that its write concern allows.
 const ASK_TIMEOUT: Duration = Duration::from_secs(15);
@@ -104,7 +104,7 @@ struct App {
     callers: Arc<Callers>,
     devices: device::Devices,
     proofs: operator::Proofs,
-    refusals: trail::Refusals,
+    refusals: trail::RefusalLimits,
     uploads: uploads::Uploads,
     signing_queue: signing_queue::SigningQueue,
     counts: ops::Counts,
@@ -119,7 +119,7 @@ struct App {
     /// Where this node has its issuer from.
     issuer_place: IssuerPlace,
     /// Signs certificates for other members, if the key of an authority lies beside the certificate of this node.
-    office: Option<Office>,
+    office: Option<CertificateFiles>,
     /// Whether this node speaks TLS itself. Its cookies then have the prefix `__Host-`, which ties them to this host.
     over_tls: bool,
     /// The origin of the issuer, which is that of all our pages.
@@ -145,7 +145,7 @@ pub struct Front {
     /// The TLS configuration; `None` without TLS.
     pub tls: Option<Arc<ArcSwap<ServerTls>>>,
     /// The files of its certificate.
-    pub office: Option<Office>,
+    pub office: Option<CertificateFiles>,
     /// Where its issuer is set.
     pub issuer_place: IssuerPlace,
     /// Turns true when the node stops. Event streams end then.
@@ -187,7 +187,7 @@ impl Responder {
             callers,
             devices: device::Devices::default(),
             proofs: operator::Proofs::default(),
-            refusals: trail::Refusals::default(),
+            refusals: trail::RefusalLimits::default(),
             uploads: uploads::Uploads::default(),
             signing_queue: signing_queue::SigningQueue::of_this_machine(),
             counts: ops::Counts::default(),
@@ -214,7 +214,7 @@ impl Responder {
     }
 }
 
-impl server::Answer for Responder {
+impl server::Respond for Responder {
     async fn answer(self, mut request: Request<Incoming>) -> Response<Body> {
         front::lead(&self.app, &mut request);
         let route = Route::of(request.uri().path());
@@ -225,7 +225,7 @@ impl server::Answer for Responder {
             true => unless_it_panics(server::route(self.router, request)).await,
             false => ApiError::new(400, "invalid", "name the host, once").into_response(),
         };
-        if let Some(told) = response.extensions_mut().remove::<error::Told>() {
+        if let Some(told) = response.extensions_mut().remove::<error::ErrorContent>() {
             origin::note(&self.app, &told);
             if let Some(reader) = reader {
                 response = people::instead_of(&response, &told, &reader);

@@ -15,7 +15,7 @@ use symbolon_core::time::Tick;
 
 use super::App;
 use crate::telemetry::Present;
-use crate::tls::Judged;
+use crate::tls::JudgedCertificate;
 
 /// Counting walks the whole view, so a count is shown this long before it is made anew.
 const COUNTS_TTL_MS: u64 = 1000;
@@ -46,7 +46,7 @@ pub(super) fn readiness(app: &App) -> Value {
 }
 
 /// The certificate that callers see, if it could be judged.
-pub(super) fn served(app: &App) -> Option<Judged> {
+pub(super) fn served(app: &App) -> Option<JudgedCertificate> {
     app.tls.as_ref()?.load().certificate.clone()
 }
 

@@ -9,7 +9,7 @@ use hyper::HeaderMap;
 use hyper::header::{HOST, HeaderName, ORIGIN};
 use hyper::http::request::Parts;
 
-use super::error::Told;
+use super::error::ErrorContent;
 use super::{ApiError, App};
 use crate::web_origin::without_usual_port;
 
@@ -79,7 +79,7 @@ fn foreign(app: &App, headers: &HeaderMap) -> ApiError {
 }
 
 /// Logs that a form of another origin was refused. A proxy may be the cause, and only its operators can mend it.
-pub(super) fn note(app: &App, told: &Told) {
+pub(super) fn note(app: &App, told: &ErrorContent) {
     if told.error == FOREIGN && app.foreign_forms.allows((), LINE_REFILL_MS, app.clock.now().tick) {
         tracing::warn!(why = told.message, "a form was refused");
     }

@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 use super::error::no_store;
 use super::read::{self, Json};
 use super::session::{MAX_USERNAME_BYTES, SameOrigin};
-use super::sign_in::{Entry, Visitor};
+use super::sign_in::{SignInStep, Visitor};
 use super::{ApiError, App};
 use crate::password::MAX_PASSWORD_BYTES;
 use crate::telemetry;
@@ -30,7 +30,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Login {
+struct LoginBody {
     username: String,
     #[serde(deserialize_with = "read::secret")]
     password: Zeroizing<String>,
@@ -65,10 +65,10 @@ async fn login(
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     _: SameOrigin,
     headers: HeaderMap,
-    Json(login): Json<Login>,
+    Json(login): Json<LoginBody>,
 ) -> Result<Response, ApiError> {
     check_on(&app)?;
-    let Login { username, password, required_claims, filter_claims } = login;
+    let LoginBody { username, password, required_claims, filter_claims } = login;
     if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
         return Err(ApiError::new(400, "invalid", "user name or password is too long"));
     }
@@ -77,7 +77,7 @@ async fn login(
         Required::AllOfOne(choices) => choices,
     };
     let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
-    let Entry::In(session, _) = visitor.log_in(&username, password).await?? else {
+    let SignInStep::In(session, _) = visitor.log_in(&username, password).await?? else {
         let why = "this user has a second factor, and gets no token for a password: they sign in with a browser";
         return Err(ApiError::new(401, "second_factor_required", why));
     };

@@ -25,12 +25,12 @@ use symbolon_core::oauth::{
 };
 use zeroize::Zeroizing;
 
-use super::error::Told;
+use super::error::ErrorContent;
 use super::origin::{FOREIGN, keeps_no_session};
 use super::pages::{Pages, Site};
-use super::read::Filled;
+use super::read::FormFields;
 use super::session::{MAX_USERNAME_BYTES, SameOrigin, cookie_of, session_cookie};
-use super::sign_in::{Cookies, Entry, Visitor};
+use super::sign_in::{Cookies, SignInStep, Visitor};
 use super::{ApiError, App, barred, link, read, second_step, session};
 use crate::password::MAX_PASSWORD_BYTES;
 use crate::texts::Words;
@@ -264,14 +264,14 @@ async fn sign_in(
     };
     // Pages of ours give power over the account and the cluster. For them the second factor is always asked for, also in a trusted browser.
     let entry = match entry {
-        Entry::Half(ticket) if own_page(query).is_none() => {
-            visitor.trust(ticket.clone()).await?.unwrap_or(Entry::Half(ticket))
+        SignInStep::Half(ticket) if own_page(query).is_none() => {
+            visitor.trust(ticket.clone()).await?.unwrap_or(SignInStep::Half(ticket))
         }
         entry => entry,
     };
     Ok(match entry {
-        Entry::In(session, cookies) => signed_in(&app, query, session, cookies).await,
-        Entry::Half(ticket) => second_step::begin(&app, query, &ticket),
+        SignInStep::In(session, cookies) => signed_in(&app, query, session, cookies).await,
+        SignInStep::Half(ticket) => second_step::begin(&app, query, &ticket),
     })
 }
 
@@ -356,7 +356,7 @@ async fn sign_out(
         let query = String::from_utf8(body.to_vec()).unwrap_or_default();
         return Ok(go(&format!("{}/ui/sign-out?{query}", app.site().root)));
     }
-    let query = Filled::parse(&body)?.get("request").unwrap_or_default().to_owned();
+    let query = FormFields::parse(&body)?.get("request").unwrap_or_default().to_owned();
     let app = app.for_request(&query);
     Ok(match leaving(&app, peer, &query, &headers).await {
         // `form-action` lets no form of ours redirect to an app, so this page is the end. It has a link to the app at most.
@@ -506,7 +506,7 @@ fn elsewhere(app: &Pages, query: &str) -> Response {
 }
 
 /// The page that people get in place of an error in JSON.
-pub(super) fn instead_of(error: &Response, told: &Told, app: &Pages) -> Response {
+pub(super) fn instead_of(error: &Response, told: &ErrorContent, app: &Pages) -> Response {
     let (site, text) = (app.site(), &app.text.problem);
     let account = site.at("/ui/account");
     let (headline, lead, problem) = match (error.status(), told.error) {

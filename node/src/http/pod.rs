@@ -24,7 +24,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Shown {
+struct PodToken {
     token: Zeroizing<String>,
 }
 
@@ -32,7 +32,7 @@ async fn invite(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
-    Json(Shown { token }): Json<Shown>,
+    Json(PodToken { token }): Json<PodToken>,
 ) -> Result<Response, ApiError> {
     let Some(pods) = &app.pods else {
         return Err(ApiError::new(404, "off", "pods join only where kubernetes.account names their account"));

@@ -201,13 +201,13 @@ async fn jwks(State(app): State<Arc<App>>) -> Response {
 
 /// Which keys are wanted: `?local=true` leaves out those of other nodes.
 #[derive(Deserialize)]
-struct Which {
+struct KeySelection {
     #[serde(default)]
     local: bool,
 }
 
 /// The keys of `/jwks`, with the time after which they should be fetched again.
-async fn pkeys(State(app): State<Arc<App>>, Params(Which { local }): Params<Which>) -> Response {
+async fn pkeys(State(app): State<Arc<App>>, Params(KeySelection { local }): Params<KeySelection>) -> Response {
     key_set(&app, "application/json", |view, now| oauth::pkeys(view, now, local))
 }
 

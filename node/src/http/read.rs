@@ -82,17 +82,17 @@ pub(super) fn is_type(headers: &HeaderMap, wanted: &str) -> bool {
 
 /// The fields of a form on one of our pages. Their values are wiped when dropped.
 #[derive(Default)]
-pub(super) struct Filled(Vec<(String, Zeroizing<String>)>);
+pub(super) struct FormFields(Vec<(String, Zeroizing<String>)>);
 
 /// The form of a page. It may hold the whole request of an app, encoded twice.
-pub(super) async fn form(sent: Body) -> Result<Filled, ApiError> {
-    Filled::parse(&body(sent, MAX_FORM_BYTES).await?)
+pub(super) async fn form(sent: Body) -> Result<FormFields, ApiError> {
+    FormFields::parse(&body(sent, MAX_FORM_BYTES).await?)
 }
 
-impl Filled {
-    pub(super) fn parse(form: &[u8]) -> Result<Filled, ApiError> {
+impl FormFields {
+    pub(super) fn parse(form: &[u8]) -> Result<FormFields, ApiError> {
         let damaged = |problem| ApiError::new(400, "invalid", format!("the form is damaged: {problem}"));
-        serde_urlencoded::from_bytes(form).map(Filled).map_err(damaged)
+        serde_urlencoded::from_bytes(form).map(FormFields).map_err(damaged)
     }
 
     /// All values under one name, such as those of checkboxes.

@@ -19,9 +19,9 @@ use zeroize::Zeroizing;
 
 use super::pages::{Pages, Site};
 use super::people::{again, begin_anew, first_step, go, letter_of, next, not_now, render, signed_in};
-use super::read::{self, Filled, Json};
+use super::read::{self, FormFields, Json};
 use super::session::SameOrigin;
-use super::sign_in::{Entry, TICKET, TICKET_MAX_AGE_S, Visitor};
+use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
 use super::{ApiError, App};
 use crate::texts::Words;
 
@@ -96,7 +96,7 @@ async fn page(
 
 /// The name of the app that sent somebody to sign in.
 fn sender(app: &Pages, query: &str) -> Option<String> {
-    let asked = Filled::parse(query.as_bytes()).ok()?;
+    let asked = FormFields::parse(query.as_bytes()).ok()?;
     Some(app.handle.view().get::<Client>(asked.get("client_id")?)?.name.clone())
 }
 
@@ -116,13 +116,13 @@ async fn take_code(
     let text = &app.text.second_step;
     let wrong = if recovers { text.wrong_recovery_code() } else { text.wrong_code() };
     Ok(match visitor.show_code(ticket, Zeroizing::new(field("code").to_owned())).await {
-        Ok(Ok(Entry::In(session, mut cookies))) => {
+        Ok(Ok(SignInStep::In(session, mut cookies))) => {
             if form.get("trust").is_some() {
                 cookies.trust(&app, &session.user).await?;
             }
             signed_in(&app, query, session, cookies).await
         }
-        Ok(Ok(Entry::Half(_)) | Err(LoginFault::TooLate)) => begin_anew(&app, peer, query).await,
+        Ok(Ok(SignInStep::Half(_)) | Err(LoginFault::TooLate)) => begin_anew(&app, peer, query).await,
         Ok(Err(LoginFault::NotReady)) => not_now(&app, &LoginFault::NotReady.to_string()),
         Ok(Err(_)) => page(&app, visitor, query, (recovers, Some(wrong))).await,
         Err(error) if error.status == 429 => {
@@ -167,7 +167,7 @@ async fn take_passkey(
     Json(PasskeyAnswer { request, credential }): Json<PasskeyAnswer>,
 ) -> Result<Response, ApiError> {
     let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
-    let Entry::In(session, cookies) = visitor.use_passkey(credential).await?? else {
+    let SignInStep::In(session, cookies) = visitor.use_passkey(credential).await?? else {
         return Err(LoginFault::TooLate.into());
     };
     let next = next(&app, &request, session).await;

@@ -22,7 +22,7 @@ use zeroize::Zeroizing;
 
 pub(super) use super::origin::SameOrigin;
 use super::read::{self, Json};
-use super::sign_in::{Entry, Visitor};
+use super::sign_in::{SignInStep, Visitor};
 use super::{ApiError, App};
 use crate::password::MAX_PASSWORD_BYTES;
 
@@ -86,10 +86,10 @@ async fn login(
     }
     let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
     let entry = match (visitor.log_in(&username, password).await??, code) {
-        (Entry::Half(ticket), Some(code)) => visitor.show_code(ticket, code).await??,
+        (SignInStep::Half(ticket), Some(code)) => visitor.show_code(ticket, code).await??,
         (entry, _) => entry,
     };
-    let Entry::In(session, cookies) = entry else {
+    let SignInStep::In(session, cookies) = entry else {
         let how =
             "this user has a second factor: send the code of the authenticator app, or a recovery code, as `code`";
         return Err(ApiError::new(401, "second_factor_required", how));

@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 use super::pages::{Pages, Site};
 use super::people::{again, asset, go, render, tell};
 use super::{ApiError, date, error, names_one_host, read, unless_it_panics};
-use crate::first_start::{Answers, Desk, Refused, link};
+use crate::first_start::{SetupError, SetupForm, SetupState, link};
 use crate::password::MAX_PASSWORD_BYTES;
 use crate::server;
 use crate::texts::{Texts, Words};
@@ -47,29 +47,29 @@ struct SetupPage<'a> {
 
 /// Answers for a server that is not set up yet. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Reception {
+pub(crate) struct SetupResponder {
     router: Router,
-    desk: Arc<Desk>,
+    desk: Arc<SetupState>,
 }
 
-impl Reception {
-    pub(crate) fn new(desk: Arc<Desk>) -> Reception {
+impl SetupResponder {
+    pub(crate) fn new(desk: Arc<SetupState>) -> SetupResponder {
         let page = Router::new().route(link::PATH, get(show).post(fill_in)).route("/ui/assets/{name}", get(asset));
         let router = page.merge(for_health_checks()).fallback(nothing).with_state(desk.clone());
-        Reception { router, desk }
+        SetupResponder { router, desk }
     }
 
     /// The answers on a port for monitoring: `/livez` and `/readyz`. The page is not there, since it takes TLS.
-    pub(crate) fn for_health_checks(desk: Arc<Desk>) -> Reception {
-        Reception { router: for_health_checks().fallback(nothing).with_state(desk.clone()), desk }
+    pub(crate) fn for_health_checks(desk: Arc<SetupState>) -> SetupResponder {
+        SetupResponder { router: for_health_checks().fallback(nothing).with_state(desk.clone()), desk }
     }
 }
 
-fn for_health_checks() -> Router<Arc<Desk>> {
+fn for_health_checks() -> Router<Arc<SetupState>> {
     Router::new().route("/livez", get(|| async { axum::Json(json!({ "alive": true })) })).route("/readyz", get(ready))
 }
 
-impl server::Answer for Reception {
+impl server::Respond for SetupResponder {
     async fn answer(self, request: hyper::Request<Incoming>) -> Response<Body> {
         let mut response = match names_one_host(&request) {
             true => unless_it_panics(server::route(self.router, request)).await,
@@ -88,17 +88,17 @@ pub(super) async fn done(app: Pages) -> Response {
 }
 
 /// A request, and the texts in the language of its sender.
-struct Caller<'a> {
-    desk: &'a Desk,
+struct SetupRequest<'a> {
+    desk: &'a SetupState,
     headers: &'a HeaderMap,
     text: Arc<Texts>,
     path: &'a str,
 }
 
-impl<'a> Caller<'a> {
-    fn of(desk: &'a Desk, headers: &'a HeaderMap, address: &'a Uri) -> Caller<'a> {
+impl<'a> SetupRequest<'a> {
+    fn of(desk: &'a SetupState, headers: &'a HeaderMap, address: &'a Uri) -> SetupRequest<'a> {
         let accepted = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-        Caller { desk, headers, text: desk.languages.choose("", accepted), path: address.path() }
+        SetupRequest { desk, headers, text: desk.languages.choose("", accepted), path: address.path() }
     }
 
     fn site(&self) -> Site {
@@ -155,8 +155,8 @@ fn token_in(address: &Uri) -> &str {
     query.split('&').find_map(|pair| pair.strip_prefix("token=")).unwrap_or_default()
 }
 
-async fn show(State(desk): State<Arc<Desk>>, headers: HeaderMap, address: Uri) -> Response {
-    let (caller, token) = (Caller::of(&desk, &headers, &address), token_in(&address));
+async fn show(State(desk): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
+    let (caller, token) = (SetupRequest::of(&desk, &headers, &address), token_in(&address));
     match desk.admits(token) {
         true => render(&caller.page(token, (&caller.address(), ADMINISTRATOR), None)),
         false => caller.is_over(),
@@ -164,13 +164,13 @@ async fn show(State(desk): State<Arc<Desk>>, headers: HeaderMap, address: Uri) -
 }
 
 async fn fill_in(
-    State(desk): State<Arc<Desk>>,
+    State(desk): State<Arc<SetupState>>,
     ConnectInfo(peer): ConnectInfo<std::net::SocketAddr>,
     headers: HeaderMap,
     address: Uri,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let (caller, token) = (Caller::of(&desk, &headers, &address), token_in(&address));
+    let (caller, token) = (SetupRequest::of(&desk, &headers, &address), token_in(&address));
     if !desk.admits(token) {
         return Ok(caller.is_over());
     }
@@ -183,7 +183,7 @@ async fn fill_in(
     if form.get("again").is_some_and(|again| again != *password) {
         return asked_anew(text.differ());
     }
-    let answers = Answers { address: typed.0.to_owned(), name: typed.1.to_owned(), password };
+    let answers = SetupForm { address: typed.0.to_owned(), name: typed.1.to_owned(), password };
     match desk.make(answers).await {
         Ok(()) => {
             tracing::info!(by = %peer.ip(), "the page was filled in, and there is a node");
@@ -192,12 +192,12 @@ async fn fill_in(
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             Ok(response)
         }
-        Err(Refused::Address) => asked_anew(text.wrong_address()),
-        Err(Refused::Insecure) => asked_anew(text.insecure()),
-        Err(Refused::Name(reason)) => asked_anew(text.wrong_name(&*caller.text.say(&reason))),
-        Err(Refused::Password) => asked_anew(text.wrong_password(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES)),
-        Err(Refused::Late) => Ok(tell(caller.site(), StatusCode::GONE, (text.done(), text.done_lead("sign-in")))),
-        Err(Refused::Failed(problem)) => {
+        Err(SetupError::Address) => asked_anew(text.wrong_address()),
+        Err(SetupError::Insecure) => asked_anew(text.insecure()),
+        Err(SetupError::Name(reason)) => asked_anew(text.wrong_name(&*caller.text.say(&reason))),
+        Err(SetupError::Password) => asked_anew(text.wrong_password(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES)),
+        Err(SetupError::Late) => Ok(tell(caller.site(), StatusCode::GONE, (text.done(), text.done_lead("sign-in")))),
+        Err(SetupError::Failed(problem)) => {
             tracing::error!(problem, "the node could not be made");
             asked_anew(text.failed(&*caller.text.say(&problem)))
         }
@@ -211,12 +211,12 @@ async fn ready() -> Response {
 }
 
 /// All other paths. The status 503 lets a load balancer go on to another node.
-async fn nothing(State(desk): State<Arc<Desk>>, headers: HeaderMap, address: Uri) -> Response {
+async fn nothing(State(desk): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
     let refusal = ApiError::new(503, "not_set_up", NOT_YET).retry().into_response();
     if !error::is_for_people(&headers) {
         return refusal;
     }
-    let caller = Caller::of(&desk, &headers, &address);
+    let caller = SetupRequest::of(&desk, &headers, &address);
     let text = &caller.text.setup;
     let mut page = tell(caller.site(), StatusCode::SERVICE_UNAVAILABLE, (text.not_yet(), text.not_yet_lead()));
     if let Some(seconds) = refusal.headers().get(RETRY_AFTER) {

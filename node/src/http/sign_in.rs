@@ -22,7 +22,7 @@ use super::read::soon;
 use super::session::{cookie, session_cookie};
 use super::{ApiError, App};
 use crate::callers::network;
-use crate::telemetry::{self, Way};
+use crate::telemetry::{self, SignInMethod};
 
 /// Wrong passwords and codes for one account in one burst.
 const GUESSES: u64 = 10;
@@ -72,7 +72,7 @@ pub(super) struct Visitor<'a> {
 }
 
 /// What came of one step of a sign-in.
-pub(super) enum Entry {
+pub(super) enum SignInStep {
     /// They are signed in.
     In(Session, Cookies),
     /// They have to show a second factor, with this ticket.
@@ -81,11 +81,11 @@ pub(super) enum Entry {
 
 /// An answer in a sign-in. The inner error is about what the person showed. The outer one is about the request: too many guesses, or a node that
 /// cannot answer.
-type Answered<T> = Result<Result<T, LoginFault>, ApiError>;
+type SignInResult<T> = Result<Result<T, LoginFault>, ApiError>;
 
 impl Visitor<'_> {
     /// Checks a password, unless too many were wrong.
-    pub(super) async fn log_in(self, username: &str, password: Zeroizing<String>) -> Answered<Entry> {
+    pub(super) async fn log_in(self, username: &str, password: Zeroizing<String>) -> SignInResult<SignInStep> {
         // However a name is typed, wrong guesses count for the one user whom it means.
         let user = self.app.handle.view().meant_user(username);
         let question = LogIn { username: username.to_owned(), password };
@@ -95,13 +95,17 @@ impl Visitor<'_> {
         }
         Ok(match answer? {
             Ok(Passed::In(logged_in)) => Ok(self.welcome(logged_in, LogIn::NAME).await?),
-            Ok(Passed::Half(ticket)) => Ok(Entry::Half(ticket.0)),
+            Ok(Passed::Half(ticket)) => Ok(SignInStep::Half(ticket.0)),
             Err(fault) => Err(fault),
         })
     }
 
     /// Checks a code that follows a password, unless too many were wrong.
-    pub(super) async fn show_code(self, ticket: Zeroizing<String>, code: Zeroizing<String>) -> Answered<Entry> {
+    pub(super) async fn show_code(
+        self,
+        ticket: Zeroizing<String>,
+        code: Zeroizing<String>,
+    ) -> SignInResult<SignInStep> {
         let user = match self.read_ticket(ticket.clone()).await? {
             Ok(Awaited { user, .. }) => user,
             Err(fault) => return Ok(Err(fault)),
@@ -118,7 +122,7 @@ impl Visitor<'_> {
     }
 
     /// Signs somebody in without a second factor if their browser is trusted; `None` if it is not.
-    pub(super) async fn trust(self, ticket: Zeroizing<String>) -> Result<Option<Entry>, ApiError> {
+    pub(super) async fn trust(self, ticket: Zeroizing<String>) -> Result<Option<SignInStep>, ApiError> {
         let Some(shown) = self.own_cookie(TRUSTED) else { return Ok(None) };
         let proof = Proof::TrustedBrowser(shown);
         let kind = proof.kind();
@@ -132,17 +136,17 @@ impl Visitor<'_> {
     }
 
     /// Checks the answer of a passkey, and signs its owner in.
-    pub(super) async fn use_passkey(self, answer: Answer) -> Answered<Entry> {
+    pub(super) async fn use_passkey(self, answer: Answer) -> SignInResult<SignInStep> {
         let browser = self.own_cookie(TICKET).unwrap_or_default();
         let question = LogInWithPasskey { browser, answer };
         let answer = self.app.ask(self.actor(), question, Some(soon())).await.map(|(answer, _)| answer);
         let answer = answer.map_err(ApiError::from);
         if let Some(cause) = cause(&answer) {
-            self.app.meters.sign_in(Way::Passkey, cause);
+            self.app.meters.sign_in(SignInMethod::Passkey, cause);
         }
         match answer? {
             Ok(logged_in) => {
-                if self.app.way_of(&logged_in.session) != Way::Passkey {
+                if self.app.way_of(&logged_in.session) != SignInMethod::Passkey {
                     self.app.meters.second_factor("passkey", telemetry::OK);
                 }
                 Ok(Ok(self.welcome(logged_in, LogInWithPasskey::NAME).await?))
@@ -155,7 +159,7 @@ impl Visitor<'_> {
     }
 
     /// Reads the ticket of the first factor: whose it is, and which second factors they have.
-    pub(super) async fn read_ticket(self, ticket: Zeroizing<String>) -> Answered<Awaited> {
+    pub(super) async fn read_ticket(self, ticket: Zeroizing<String>) -> SignInResult<Awaited> {
         Ok(self.app.ask(self.actor(), ReadTicket { ticket }, None).await?.0)
     }
 
@@ -175,7 +179,7 @@ impl Visitor<'_> {
     }
 
     /// Checks a password or a code, and counts it if it is wrong.
-    async fn guess<Q, T>(self, user: &str, question: Q, concern: Option<WriteConcern>) -> Answered<T>
+    async fn guess<Q, T>(self, user: &str, question: Q, concern: Option<WriteConcern>) -> SignInResult<T>
     where
         Q: Question<Answer = Result<T, LoginFault>>,
     {
@@ -235,12 +239,12 @@ impl Visitor<'_> {
         self,
         LoggedIn { cookie, session }: LoggedIn,
         how: &'static str,
-    ) -> Result<Entry, ApiError> {
+    ) -> Result<SignInStep, ApiError> {
         let (app, user) = (self.app, session.user.clone());
         app.note_sign_in(&self.actor(), how, &session);
         app.list_session(&session, app.place_of(self.address, self.headers));
         let is_link = [UseLink::NAME, AddPasskeyByLink::NAME].contains(&how);
-        let way = if is_link { Way::Link } else { app.way_of(&session) };
+        let way = if is_link { SignInMethod::Link } else { app.way_of(&session) };
         app.meters.sign_in(way, telemetry::OK);
         let left_s = session.expires.seconds().saturating_sub(app.now().seconds());
         let mut cookies = Cookies(vec![session_cookie(app, &cookie, left_s)]);
@@ -258,12 +262,12 @@ impl Visitor<'_> {
         if self.own_cookie(TICKET).is_some() {
             cookies.0.push(app.set_cookie(&app.own_name(TICKET), "", "Strict", 0));
         }
-        Ok(Entry::In(session, cookies))
+        Ok(SignInStep::In(session, cookies))
     }
 }
 
 /// Why nobody was signed in, by the name of the error that the API has for it.
-fn cause<T>(answer: &Answered<T>) -> Option<&'static str> {
+fn cause<T>(answer: &SignInResult<T>) -> Option<&'static str> {
     match answer {
         Ok(Ok(_)) => None,
         Ok(Err(fault)) => Some(ApiError::from(*fault).error),
@@ -293,19 +297,19 @@ impl Cookies {
 
 impl App {
     /// The first factor of a session.
-    fn way_of(&self, session: &Session) -> Way {
+    fn way_of(&self, session: &Session) -> SignInMethod {
         match session.amr.first().map(String::as_str) {
-            Some(amr::UPSTREAM) => Way::Provider,
-            Some(amr::HARDWARE_KEY | amr::SOFTWARE_KEY) => Way::Passkey,
+            Some(amr::UPSTREAM) => SignInMethod::Provider,
+            Some(amr::HARDWARE_KEY | amr::SOFTWARE_KEY) => SignInMethod::Passkey,
             _ => self.way_of_password(&session.user),
         }
     }
 
     /// Who checks the password of this user. The directory also has people who are unknown here.
-    fn way_of_password(&self, user: &str) -> Way {
+    fn way_of_password(&self, user: &str) -> SignInMethod {
         let view = self.handle.view();
         let is_ours = view.credential(user).is_some_and(|credential| !credential.is_in_directory());
-        if view.config.directory.is_none() || is_ours { Way::Password } else { Way::Directory }
+        if view.config.directory.is_none() || is_ours { SignInMethod::Password } else { SignInMethod::Directory }
     }
 
     /// The name of a cookie. Where this node speaks TLS itself, it has the prefix that ties the cookie to this host.

@@ -18,7 +18,7 @@ use symbolon_core::wire::audit::Line;
 use super::admin::Admin;
 use super::limit::Limiter;
 use super::read::Params;
-use super::trails::{self, Wanted};
+use super::trails::{self, TrailRequest};
 use super::{ApiError, App};
 use crate::ports::Past;
 
@@ -36,7 +36,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
 }
 
 /// Limits the lines that anybody can cause.
-pub(super) struct Refusals {
+pub(super) struct RefusalLimits {
     answers: Bucket,
     requests: Bucket,
     /// Clients whose ID tokens lack groups.
@@ -52,10 +52,10 @@ struct Bucket {
     state: Mutex<(u64, u64)>,
 }
 
-impl Default for Refusals {
-    fn default() -> Refusals {
+impl Default for RefusalLimits {
+    fn default() -> RefusalLimits {
         let [answers, requests] = [REFUSALS, REQUESTS].map(|size| Bucket { size, ..Bucket::default() });
-        Refusals { answers, requests, lack_groups: Limiter::new(1) }
+        RefusalLimits { answers, requests, lack_groups: Limiter::new(1) }
     }
 }
 
@@ -165,7 +165,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin, Params(query): Params<Query
         let why = "before: each node numbers its lines by itself, so this goes without `nodes` alone";
         return Err(ApiError::new(400, "invalid", why));
     }
-    let wanted = Wanted { since_ms, actor, subject, limit, ..Wanted::default() };
+    let wanted = TrailRequest { since_ms, actor, subject, limit, ..TrailRequest::default() };
     let trails = match nodes.as_str() {
         "all" => trails::all(&app, wanted).await,
         name => {

@@ -24,7 +24,7 @@ const CLOCKS_DIFFER_MS: i64 = 600_000;
 
 /// Lines that one node is asked for.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Wanted {
+pub(super) struct TrailRequest {
     pub(super) since_ms: i64,
     /// The time of the last line that is wanted. Nodes of older builds ignore it, and send their latest lines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -51,9 +51,9 @@ pub(super) struct Trails {
     pub(super) silent: Vec<Value>,
 }
 
-type Answers = BTreeMap<NodeId, Result<Vec<Value>, String>>;
+type LinesByNode = BTreeMap<NodeId, Result<Vec<Value>, String>>;
 
-impl Wanted {
+impl TrailRequest {
     /// Whether a line is not later than `until_ms`.
     fn is_until(&self, line: &Value) -> bool {
         self.until_ms.is_none_or(|until| line["at_ms"].as_i64().is_some_and(|at| at <= until))
@@ -68,17 +68,17 @@ impl Wanted {
     }
 }
 
-impl From<Wanted> for Past {
-    fn from(Wanted { since_ms, until_ms, actor, subject, also, proven, limit, authors }: Wanted) -> Past {
+impl From<TrailRequest> for Past {
+    fn from(TrailRequest { since_ms, until_ms, actor, subject, also, proven, limit, authors }: TrailRequest) -> Past {
         Past { before: None, since_ms, until_ms, actor, subject, also, proven, limit, authors }
     }
 }
 
 /// The latest lines of the whole cluster, each once.
-pub(super) async fn all(app: &Arc<App>, wanted: Wanted) -> Trails {
+pub(super) async fn all(app: &Arc<App>, wanted: TrailRequest) -> Trails {
     let own = app.handle.view().identity.node;
     let everybody = app.members.others().into_iter().chain([own]);
-    let first = ask(app, everybody, &Wanted { authors: Authors::This, ..wanted.clone() }).await;
+    let first = ask(app, everybody, &TrailRequest { authors: Authors::This, ..wanted.clone() }).await;
     let answered: BTreeSet<NodeId> = first.iter().filter(|(_, told)| told.is_ok()).map(|(node, _)| *node).collect();
     // An actor such as `node a` stands for changes that came from that node. Lines about those are at the nodes that received them.
     let names_node = wanted.actor.as_deref().is_some_and(|actor| actor.starts_with("node "));
@@ -88,7 +88,7 @@ pub(super) async fn all(app: &Arc<App>, wanted: Wanted) -> Trails {
     let heard_from = answered.iter().copied().filter(|_| !has_told_all);
     let others = Authors::Others(told.iter().map(ToString::to_string).collect());
     let since_ms = wanted.since_ms.max(last_wanted(&first, wanted.limit).unwrap_or(i64::MIN));
-    let second = ask(app, heard_from, &Wanted { since_ms, authors: others, ..wanted.clone() }).await;
+    let second = ask(app, heard_from, &TrailRequest { since_ms, authors: others, ..wanted.clone() }).await;
 
     let names = Names::of(app);
     let silent = first.iter().filter_map(|(node, told)| Some(names.silent(*node, told.as_ref().err()?))).collect();
@@ -104,7 +104,7 @@ pub(super) async fn all(app: &Arc<App>, wanted: Wanted) -> Trails {
 }
 
 /// The time since which lines about others' changes are wanted, if there are `limit` lines already: older ones would be cut off.
-fn last_wanted(answers: &Answers, limit: usize) -> Option<i64> {
+fn last_wanted(answers: &LinesByNode, limit: usize) -> Option<i64> {
     let lines = answers.values().flatten().flatten();
     let mut times: Vec<i64> = lines.filter_map(|line| line["at_ms"].as_i64()).collect();
     times.sort_unstable_by(|one, other| other.cmp(one));
@@ -112,7 +112,7 @@ fn last_wanted(answers: &Answers, limit: usize) -> Option<i64> {
 }
 
 /// The latest lines of one node, as it holds them. `None` if no node has this name or id.
-pub(super) async fn one(app: &Arc<App>, node: &str, wanted: Wanted) -> Option<Trails> {
+pub(super) async fn one(app: &Arc<App>, node: &str, wanted: TrailRequest) -> Option<Trails> {
     let names = Names::of(app);
     let own = app.handle.view().identity.node;
     let is_meant = |id: &NodeId| names.means(&id.to_string(), node);
@@ -124,7 +124,7 @@ pub(super) async fn one(app: &Arc<App>, node: &str, wanted: Wanted) -> Option<Tr
 }
 
 /// Asks several nodes at the same time, perhaps this one among them.
-async fn ask(app: &Arc<App>, nodes: impl IntoIterator<Item = NodeId>, wanted: &Wanted) -> Answers {
+async fn ask(app: &Arc<App>, nodes: impl IntoIterator<Item = NodeId>, wanted: &TrailRequest) -> LinesByNode {
     let own = app.handle.view().identity.node;
     let mut asked = JoinSet::new();
     for node in nodes {
@@ -144,7 +144,7 @@ async fn ask(app: &Arc<App>, nodes: impl IntoIterator<Item = NodeId>, wanted: &W
         });
     }
     // The tasks do not panic, so all answers arrive here.
-    let mut answers = Answers::new();
+    let mut answers = LinesByNode::new();
     while let Some(answer) = asked.join_next().await {
         answers.extend(answer);
     }
@@ -152,7 +152,7 @@ async fn ask(app: &Arc<App>, nodes: impl IntoIterator<Item = NodeId>, wanted: &W
 }
 
 /// Lines about changes that came from elsewhere, each once, with the node that made the change.
-fn heard(answers: Answers) -> Vec<(String, Value)> {
+fn heard(answers: LinesByNode) -> Vec<(String, Value)> {
     let mut told = BTreeSet::new();
     let mut lines = Vec::new();
     for mut line in answers.into_values().flat_map(Result::unwrap_or_default) {

@@ -30,10 +30,10 @@ const PERIOD: Duration = Duration::from_secs(3);
 /// of the memory, but only while nobody else needs it. Peers behind the address of an attacker get through as well,
 /// because their uploads are short and the stalled ones are older.
 #[derive(Default)]
-pub(super) struct Uploads(Mutex<Held>);
+pub(super) struct Uploads(Mutex<OpenUploads>);
 
 #[derive(Default)]
-struct Held {
+struct OpenUploads {
     bytes: usize,
     last: u64,
     /// By number, which is the order in which they began.
@@ -50,10 +50,10 @@ struct Upload {
 /// A complete frame. Its memory counts as used until this is dropped.
 pub(super) struct Received<'a> {
     pub(super) frame: Vec<u8>,
-    _place: Place<'a>,
+    _place: UploadGuard<'a>,
 }
 
-struct Place<'a> {
+struct UploadGuard<'a> {
     uploads: &'a Uploads,
     number: u64,
 }
@@ -90,21 +90,21 @@ impl Uploads {
         Ok(Received { frame, _place: place })
     }
 
-    fn begin(&self, address: IpAddr, end: Arc<Notify>) -> Place<'_> {
+    fn begin(&self, address: IpAddr, end: Arc<Notify>) -> UploadGuard<'_> {
         let number = self.with(|held| {
             held.last += 1;
             held.uploads.insert(held.last, Upload { address, bytes: 0, end: Some(end) });
             held.last
         });
-        Place { uploads: self, number }
+        UploadGuard { uploads: self, number }
     }
 
-    fn with<T>(&self, act: impl FnOnce(&mut Held) -> T) -> T {
+    fn with<T>(&self, act: impl FnOnce(&mut OpenUploads) -> T) -> T {
         act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
-impl Held {
+impl OpenUploads {
     /// Charges an upload for more bytes. Returns false if it was ended, or if there is no memory for it.
     fn charge(&mut self, number: u64, bytes: usize) -> bool {
         while self.bytes + bytes > MAX_HELD_BYTES {
@@ -144,7 +144,7 @@ impl Held {
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for UploadGuard<'_> {
     fn drop(&mut self) {
         self.uploads.with(|held| held.release(self.number));
     }

@@ -19,9 +19,9 @@ use symbolon_core::oauth::{ComeBack, Form, LeaveFor, Left, Returned};
 use super::pages::{Pages, Site};
 use super::people::{go, go_on, not_now, own_page, page, render, sign_in_for, signed_in};
 use super::session::{Signed, open};
-use super::sign_in::{Entry, TICKET, TICKET_MAX_AGE_S, Visitor};
+use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
 use super::{ApiError, App};
-use crate::telemetry::Way;
+use crate::telemetry::SignInMethod;
 use crate::texts::{Texts, Words};
 
 /// The cookie that ties the way back to the browser that left, and how long it stays.
@@ -85,7 +85,7 @@ async fn come_back(
         Ok(who) => finish_tie(&app, peer, &headers, (&ties, who)).await,
         Err(fault) => {
             if ties.is_empty() {
-                app.meters.sign_in(Way::Provider, cause(fault));
+                app.meters.sign_in(SignInMethod::Provider, cause(fault));
             }
             app.note_refusal(&actor(peer), ComeBack::NAME, upstream, &fault.to_string());
             failed(&app, peer, request.filter(|_| ties.is_empty()), fault).await
@@ -116,8 +116,8 @@ async fn sign_in(
     }
     match answer {
         Ok(Passed::In(logged_in)) => match visitor.welcome(logged_in, LogInFromUpstream::NAME).await {
-            Ok(Entry::In(session, cookies)) => signed_in(app, request, session, cookies).await,
-            Ok(Entry::Half(_)) => not_now(app, "the sign-in stopped half way"),
+            Ok(SignInStep::In(session, cookies)) => signed_in(app, request, session, cookies).await,
+            Ok(SignInStep::Half(_)) => not_now(app, "the sign-in stopped half way"),
             Err(error) => not_now(app, &error.message),
         },
         // The ticket for the second step is in a `Strict` cookie, which browsers do not send on a redirect that began at another site. So a page of
@@ -128,7 +128,7 @@ async fn sign_in(
             with(go_on(app, app.text.common.one_moment(), next), ticket)
         }
         Err(fault) => {
-            app.meters.sign_in(Way::Provider, cause(fault));
+            app.meters.sign_in(SignInMethod::Provider, cause(fault));
             app.note_refusal(&actor, LogInFromUpstream::NAME, subject, &fault.to_string());
             failed(app, peer, Some(request), fault).await
         }

@@ -27,12 +27,12 @@ pub(super) fn routes() -> Router<Arc<App>> {
 #[template(path = "ways-in.html")]
 struct WaysInPage<'a> {
     site: Site,
-    ways: Vec<Way<'a>>,
+    ways: Vec<CredentialRow<'a>>,
 }
 
 /// A way to sign in beside the password.
-struct Way<'a> {
-    kind: Kind,
+struct CredentialRow<'a> {
+    kind: CredentialKind,
     /// What its owner calls it.
     name: String,
     added: Words<'a>,
@@ -40,7 +40,7 @@ struct Way<'a> {
     id: String,
 }
 
-enum Kind {
+enum CredentialKind {
     Passkey,
     /// An account at this provider.
     Account(String),
@@ -54,26 +54,26 @@ async fn show(
 ) -> Result<Response, Response> {
     let Person { app, session, .. } = Person::find(app, peer, &headers).await?;
     let (view, text, user) = (app.handle.view(), &*app.text, &session.user);
-    let passkeys = view.passkeys(user).into_iter().map(|key| Way {
-        kind: Kind::Passkey,
+    let passkeys = view.passkeys(user).into_iter().map(|key| CredentialRow {
+        kind: CredentialKind::Passkey,
         name: key.name.clone(),
         added: shown_day(text, key.added),
         id: URL_SAFE_NO_PAD.encode(&key.credential),
     });
     let accounts = accounts(text, &view, user).into_iter();
-    let accounts = accounts.map(|ShownAccount { id, provider, name, added }| Way {
-        kind: Kind::Account(provider),
+    let accounts = accounts.map(|ShownAccount { id, provider, name, added }| CredentialRow {
+        kind: CredentialKind::Account(provider),
         name,
         added,
         id,
     });
-    let authenticator = view.authenticator(user).map(|phone| Way {
-        kind: Kind::Authenticator,
+    let authenticator = view.authenticator(user).map(|phone| CredentialRow {
+        kind: CredentialKind::Authenticator,
         name: String::new(),
         added: shown_day(text, phone.added),
         id: String::new(),
     });
-    let ways: Vec<Way<'_>> = passkeys.chain(accounts).chain(authenticator).collect();
+    let ways: Vec<CredentialRow<'_>> = passkeys.chain(accounts).chain(authenticator).collect();
     Ok(match ways.is_empty() {
         true => go(&app.site().at("/ui/account?done=password")),
         false => render(&WaysInPage { site: app.site(), ways }),

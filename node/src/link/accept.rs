@@ -7,8 +7,8 @@ use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 
-use super::Room;
-use super::open::{Failed, HANDSHAKE_TIMEOUT, Side};
+use super::LinkContext;
+use super::open::{HANDSHAKE_TIMEOUT, HandshakeError, Side};
 use super::slots::Slots;
 use crate::callers::network;
 use crate::dial::Stream;
@@ -21,7 +21,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 type InFlight = Mutex<Slots<oneshot::Sender<()>>>;
 
 /// Accepts links until `stop` becomes true, then ends them.
-pub(super) async fn accept(room: &Arc<Room>, mut stop: watch::Receiver<bool>) {
+pub(super) async fn accept(room: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
     let slots = Arc::new(InFlight::default());
     let mut connections = JoinSet::new();
     loop {
@@ -43,10 +43,10 @@ pub(super) async fn accept(room: &Arc<Room>, mut stop: watch::Receiver<bool>) {
     }
 }
 
-async fn connection(room: Arc<Room>, stream: Box<dyn Stream>, from: IpAddr, slots: Arc<InFlight>) {
+async fn connection(room: Arc<LinkContext>, stream: Box<dyn Stream>, from: IpAddr, slots: Arc<InFlight>) {
     let ((end, ended), address) = (oneshot::channel(), network(from));
     let slot = lock(&slots).take(address, room.is_known(address), end);
-    let broken = |problem: &str| Err((None, Failed::Broken(problem.to_owned())));
+    let broken = |problem: &str| Err((None, HandshakeError::Broken(problem.to_owned())));
     let outcome = tokio::select! {
         biased;
         _ = ended => broken("others needed its place"),

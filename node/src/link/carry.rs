@@ -39,7 +39,7 @@ pub struct Link {
     pub proof: Proof,
     pub address: IpAddr,
     outbox: mpsc::Sender<Vec<u8>>,
-    open: Mutex<Open>,
+    open: Mutex<OpenExchanges>,
     parting: Notify,
     heard: Notify,
     ended: watch::Sender<bool>,
@@ -47,7 +47,7 @@ pub struct Link {
 
 /// Questions that wait for their answers, on both sides.
 #[derive(Default)]
-struct Open {
+struct OpenExchanges {
     /// This side asks nothing more.
     is_parting: bool,
     /// The other side asks nothing more.
@@ -58,7 +58,7 @@ struct Open {
     waiting: BTreeMap<u32, oneshot::Sender<Result<Vec<u8>, Option<Reject>>>>,
 }
 
-impl Open {
+impl OpenExchanges {
     /// Gives a question its number, unless the link is coming to its end.
     fn ask(&mut self, answer: oneshot::Sender<Result<Vec<u8>, Option<Reject>>>) -> Option<u32> {
         if self.is_parting || self.has_parted {
@@ -238,7 +238,7 @@ impl Link {
         self.settle();
     }
 
-    fn open(&self) -> MutexGuard<'_, Open> {
+    fn open(&self) -> MutexGuard<'_, OpenExchanges> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -13,8 +13,8 @@ use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
 
-use super::Room;
-use super::open::{Failed, HANDSHAKE_TIMEOUT, Side};
+use super::LinkContext;
+use super::open::{HANDSHAKE_TIMEOUT, HandshakeError, Side};
 use crate::callers::network;
 use crate::shutdown::stopped;
 
@@ -31,7 +31,7 @@ struct Calls {
 }
 
 /// Keeps links until `stop` becomes true.
-pub(super) async fn keep(room: &Arc<Room>, mut stop: watch::Receiver<bool>) {
+pub(super) async fn keep(room: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
     let mut calls: BTreeMap<NodeId, Calls> = BTreeMap::new();
     let mut tasks = JoinSet::new();
     loop {
@@ -60,17 +60,17 @@ pub(super) async fn keep(room: &Arc<Room>, mut stop: watch::Receiver<bool>) {
 }
 
 /// Calls a peer, and keeps the link until it ends. Returns how long the link lasted.
-async fn call(room: Arc<Room>, peer: Arc<PinnedPeer>, place: Arc<str>) -> (NodeId, Duration) {
+async fn call(room: Arc<LinkContext>, peer: Arc<PinnedPeer>, place: Arc<str>) -> (NodeId, Duration) {
     let outcome = tokio::time::timeout(HANDSHAKE_TIMEOUT, room.call(peer.clone(), place)).await;
     let begun = Instant::now();
-    match outcome.unwrap_or_else(|_| Err(Failed::Broken("it took too long".to_owned()))) {
+    match outcome.unwrap_or_else(|_| Err(HandshakeError::Broken("it took too long".to_owned()))) {
         Ok(opened) => room.carry(Side::Calling, opened).await,
         Err(failed) => room.meetings.failed(Side::Calling, Some(peer.node), &failed),
     }
     (peer.node, begun.elapsed())
 }
 
-impl Room {
+impl LinkContext {
     /// Ends links with nodes that are no longer members, and links that the present secrets do not allow. Notes the addresses of members.
     fn sweep(&self) {
         let (view, secrets) = (self.handle.view(), self.links.secrets.load());

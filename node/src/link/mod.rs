@@ -30,7 +30,7 @@ use crate::telemetry::Meters;
 
 pub use self::carry::{HEAD_BYTES, Link, MAX_AT_ONCE, Outbox};
 pub use self::session::{Session, Sessions, TlsSessions};
-pub use self::slots::{Known, MAX_FOR_ONE_ADDRESS, MAX_HANDSHAKES, Slots};
+pub use self::slots::{MAX_FOR_ONE_ADDRESS, MAX_HANDSHAKES, MemberAddresses, Slots};
 pub use self::tls::{ALPN, Identity, exporter, is_member};
 
 /// The pause between two log lines about requests that do not prove the link secret.
@@ -56,14 +56,14 @@ pub struct Port {
 }
 
 /// What accepting and calling share.
-struct Room {
+struct LinkContext {
     links: Arc<Links>,
     sessions: Arc<dyn Sessions>,
     handle: Handle,
     meetings: Meetings,
     crypto: Crypto,
     /// The addresses of members, by their records and by their earlier links.
-    known: Mutex<Known>,
+    known: Mutex<MemberAddresses>,
 }
 
 impl Links {
@@ -172,7 +172,7 @@ impl Port {
     pub async fn run(self, handle: Handle, meters: Arc<Meters>, stop: watch::Receiver<bool>) {
         let Port { sessions, links, crypto } = self;
         let (meetings, known) = (Meetings::new(meters), Mutex::default());
-        let room = Arc::new(Room { links, sessions, handle, meetings, crypto, known });
+        let room = Arc::new(LinkContext { links, sessions, handle, meetings, crypto, known });
         tokio::join!(accept::accept(&room, stop.clone()), dial::keep(&room, stop.clone()));
     }
 }

@@ -15,7 +15,7 @@ use tracing::{debug, info, warn};
 
 use super::carry::Link;
 use super::session::Session;
-use super::{Links, Room};
+use super::{LinkContext, Links};
 use crate::dial::Stream;
 use crate::telemetry::Meters;
 
@@ -36,7 +36,7 @@ pub(super) struct Opened {
 
 /// Why no link came about.
 #[derive(Debug)]
-pub(super) enum Failed {
+pub(super) enum HandshakeError {
     /// One side refused the other.
     Refused(Status),
     /// The connection or the session failed.
@@ -52,14 +52,14 @@ pub(super) enum Side {
     Called,
 }
 
-impl From<io::Error> for Failed {
-    fn from(problem: io::Error) -> Failed {
-        Failed::Broken(problem.to_string())
+impl From<io::Error> for HandshakeError {
+    fn from(problem: io::Error) -> HandshakeError {
+        HandshakeError::Broken(problem.to_string())
     }
 }
 
-impl Room {
-    pub async fn call(&self, peer: Arc<PinnedPeer>, place: Arc<str>) -> Result<Opened, Failed> {
+impl LinkContext {
+    pub async fn call(&self, peer: Arc<PinnedPeer>, place: Arc<str>) -> Result<Opened, HandshakeError> {
         let (Session { peer, exporter, mut stream }, address) = self.sessions.call(peer, place).await?;
         let secrets = self.links.secrets.load_full();
         let (hello, waiting) = self.party(&secrets, peer, exporter).hello();
@@ -67,7 +67,7 @@ impl Room {
         stream.flush().await?;
         let mut answer = [0; FRAME_BYTES];
         stream.read_exact(&mut answer).await?;
-        let met = waiting.take(&answer).map_err(Failed::Refused)?;
+        let met = waiting.take(&answer).map_err(HandshakeError::Refused)?;
         Ok(Opened { peer, met, address, stream })
     }
 
@@ -76,14 +76,19 @@ impl Room {
         &self,
         stream: Box<dyn Stream>,
         address: IpAddr,
-    ) -> Result<Opened, (Option<NodeId>, Failed)> {
+    ) -> Result<Opened, (Option<NodeId>, HandshakeError)> {
         let session = self.sessions.welcome(stream, self.handle.clone()).await.map_err(|e| (None, e.into()))?;
         let Session { peer, exporter, mut stream } = session;
         let met = self.answer(&mut stream, peer, exporter).await.map_err(|failed| (Some(peer), failed))?;
         Ok(Opened { peer, met, address, stream })
     }
 
-    async fn answer(&self, stream: &mut Box<dyn Stream>, peer: NodeId, exporter: [u8; 32]) -> Result<Met, Failed> {
+    async fn answer(
+        &self,
+        stream: &mut Box<dyn Stream>,
+        peer: NodeId,
+        exporter: [u8; 32],
+    ) -> Result<Met, HandshakeError> {
         let mut hello = [0; FRAME_BYTES];
         stream.read_exact(&mut hello).await?;
         let secrets = self.links.secrets.load_full();
@@ -93,7 +98,7 @@ impl Room {
         if met.is_err() {
             stream.shutdown().await?;
         }
-        met.map_err(Failed::Refused)
+        met.map_err(HandshakeError::Refused)
     }
 
     fn party<'a>(&self, secrets: &'a Secrets, peer: NodeId, exporter: [u8; 32]) -> Party<'a> {
@@ -107,7 +112,7 @@ impl Room {
         let Opened { peer, met, address, stream } = opened;
         let (link, outbox) = Link::new(peer, met.proof, address);
         self.links.keep(link.clone());
-        let _kept = Kept { links: &self.links, link: &link };
+        let _kept = OpenLinkGuard { links: &self.links, link: &link };
         let mut running = pin!(link.run(stream, outbox, &self.handle));
         // The caller may refuse this side's proof. Then it closes the connection without a message.
         let early = match side {
@@ -121,7 +126,7 @@ impl Room {
         let outcome = match early {
             Some(outcome) => {
                 if outcome.is_err() {
-                    self.meetings.failed(side, Some(peer), &Failed::Broken(HUNG_UP.to_owned()));
+                    self.meetings.failed(side, Some(peer), &HandshakeError::Broken(HUNG_UP.to_owned()));
                 }
                 outcome
             }
@@ -136,12 +141,12 @@ impl Room {
 }
 
 /// A link in the list of open links. It is removed from the list when its task ends, also if the task is dropped or panics.
-struct Kept<'a> {
+struct OpenLinkGuard<'a> {
     links: &'a Links,
     link: &'a Arc<Link>,
 }
 
-impl Drop for Kept<'_> {
+impl Drop for OpenLinkGuard<'_> {
     fn drop(&mut self) {
         self.links.forget(self.link);
     }
@@ -165,18 +170,24 @@ impl Meetings {
         info!(%peer, incarnation = incarnation.0, ?proof, "a replica link is open");
     }
 
-    pub fn failed(&self, side: Side, peer: Option<NodeId>, failed: &Failed) {
+    pub fn failed(&self, side: Side, peer: Option<NodeId>, failed: &HandshakeError) {
         let (reason, problem) = match failed {
-            Failed::Refused(status) => (status.name(), None),
-            Failed::Broken(problem) => ("broken", Some(problem)),
+            HandshakeError::Refused(status) => (status.name(), None),
+            HandshakeError::Broken(problem) => ("broken", Some(problem)),
         };
         self.count(side, reason);
         let is_new = peer.is_some_and(|peer| self.told().insert((side, peer), reason) != Some(reason));
         let peer = peer.map(|peer| peer.to_string());
         match failed {
-            Failed::Refused(_) if is_new => warn!(peer, ?side, reason, "a replica link was refused; HTTP serves"),
-            Failed::Broken(_) if is_new => info!(peer, ?side, problem, "a replica link did not open; HTTP serves"),
-            Failed::Refused(_) | Failed::Broken(_) => debug!(peer, ?side, reason, problem, "no replica link"),
+            HandshakeError::Refused(_) if is_new => {
+                warn!(peer, ?side, reason, "a replica link was refused; HTTP serves")
+            }
+            HandshakeError::Broken(_) if is_new => {
+                info!(peer, ?side, problem, "a replica link did not open; HTTP serves")
+            }
+            HandshakeError::Refused(_) | HandshakeError::Broken(_) => {
+                debug!(peer, ?side, reason, problem, "no replica link")
+            }
         }
     }
 

@@ -24,9 +24,9 @@ struct Slot<End> {
 
 /// The addresses of members: the one in a member's record, and the one at which it was last seen. Behind a NAT they differ.
 #[derive(Default)]
-pub struct Known(BTreeMap<NodeId, [Option<IpAddr>; 2]>);
+pub struct MemberAddresses(BTreeMap<NodeId, [Option<IpAddr>; 2]>);
 
-impl Known {
+impl MemberAddresses {
     /// Updates the addresses of a member. Without an open link `seen` is `None`, and the address of the last link still counts.
     pub fn learn(&mut self, member: NodeId, said: Option<IpAddr>, seen: Option<IpAddr>) {
         let known = self.0.entry(member).or_default();

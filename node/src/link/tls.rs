@@ -43,7 +43,7 @@ impl Identity {
         let mut config = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])
             .expect("the provider speaks TLS 1.3")
-            .with_client_cert_verifier(Arc::new(Members(members)))
+            .with_client_cert_verifier(Arc::new(MemberVerifier(members)))
             .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(self.0.clone())));
         config.alpn_protocols = vec![ALPN.to_vec()];
         // Links are not resumed by session tickets, so that each one proves the membership again.
@@ -58,7 +58,7 @@ impl Identity {
             .with_protocol_versions(&[&TLS13])
             .expect("the provider speaks TLS 1.3")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Peer(peer)))
+            .with_custom_certificate_verifier(Arc::new(PeerVerifier(peer)))
             .with_client_cert_resolver(Arc::new(AlwaysResolvesClientRawPublicKeys::new(self.0.clone())));
         config.alpn_protocols = vec![ALPN.to_vec()];
         config.resumption = Resumption::disabled();
@@ -125,18 +125,18 @@ impl fmt::Debug for GossipKey {
 
 /// Accepts only the key of the peer that was called.
 #[derive(Debug)]
-struct Peer(PublicPoint);
+struct PeerVerifier(PublicPoint);
 
 /// Accepts the keys of all present members.
-struct Members(Handle);
+struct MemberVerifier(Handle);
 
-impl fmt::Debug for Members {
+impl fmt::Debug for MemberVerifier {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Members")
     }
 }
 
-impl ServerCertVerifier for Peer {
+impl ServerCertVerifier for PeerVerifier {
     fn verify_server_cert(
         &self,
         key: &CertificateDer<'_>,
@@ -178,7 +178,7 @@ impl ServerCertVerifier for Peer {
     }
 }
 
-impl ClientCertVerifier for Members {
+impl ClientCertVerifier for MemberVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::Semaphore;
 
-pub use smtp::{MailError, Server, Smtp};
+pub use smtp::{MailError, Smtp, SmtpRelay};
 
 use crate::mail_message::Message;
 use crate::ports::{Mail, Unsent};
@@ -57,7 +57,7 @@ impl Mailer {
 
     /// Queues a mail, and does not wait until it is sent. Returns false if the queue is full.
     pub fn post(&self, mail: Message) -> bool {
-        let waiting = Waiting { to: masked(&mail.to), meters: self.meters.clone(), is_over: false };
+        let waiting = QueuedMail { to: masked(&mail.to), meters: self.meters.clone(), is_over: false };
         let Ok(place) = self.room.clone().try_acquire_owned() else {
             waiting.end("dropped", &format!("{MAX_WAITING} mails are waiting already"));
             return false;
@@ -89,13 +89,13 @@ impl Mailer {
 }
 
 /// A mail that is not sent yet. If the node stops before it is sent, the log says so.
-struct Waiting {
+struct QueuedMail {
     to: String,
     meters: Arc<Meters>,
     is_over: bool,
 }
 
-impl Waiting {
+impl QueuedMail {
     fn end(mut self, outcome: &'static str, problem: &str) {
         self.is_over = true;
         self.meters.mail(outcome);
@@ -107,7 +107,7 @@ impl Waiting {
     }
 }
 
-impl Drop for Waiting {
+impl Drop for QueuedMail {
     fn drop(&mut self) {
         if !self.is_over {
             tracing::warn!(to = self.to, "this node stops before a mail was sent");

@@ -43,7 +43,7 @@ pub enum MailError {
 }
 
 /// A mail server, and how this node speaks to it.
-pub struct Server {
+pub struct SmtpRelay {
     at: MailServer,
     from: Sender,
     user: String,
@@ -55,13 +55,13 @@ pub struct Server {
     name: String,
 }
 
-impl Server {
+impl SmtpRelay {
     /// The mail server of the configuration, if there is one. Nothing is sent yet, so a node also starts while it is away.
     ///
     /// # Errors
     /// A file cannot be used.
     pub fn of(settings: &Settings) -> Result<Option<Arc<dyn Relay>>, MailError> {
-        let config::Mail { server, from, user, password_file, password, ca } = &settings.mail;
+        let config::MailSettings { server, from, user, password_file, password, ca } = &settings.mail;
         let (Some(at), Some(from)) = (server.clone(), from.clone()) else { return Ok(None) };
         let password = match (&password.0, password_file) {
             (given, Some(path)) if given.is_empty() => {
@@ -71,7 +71,7 @@ impl Server {
         };
         let (tls, has_ca) = (tls::for_mail(ca.as_deref())?, ca.is_some());
         let name = introduction(&settings.issuer);
-        Ok(Some(Arc::new(Server { at, from, user: user.clone(), password, tls, has_ca, name })))
+        Ok(Some(Arc::new(SmtpRelay { at, from, user: user.clone(), password, tls, has_ca, name })))
     }
 
     /// Sends one mail. Returns the last reply of the server.
@@ -214,7 +214,7 @@ fn introduction(issuer: &str) -> String {
     }
 }
 
-impl Relay for Server {
+impl Relay for SmtpRelay {
     fn send(self: Arc<Self>, mail: Arc<Message>) -> Pending<Result<String, Unsent>> {
         Box::pin(async move { self.deliver(&mail).await })
     }

@@ -19,7 +19,7 @@ pub use self::reload::Reloader;
 use crate::blocking_pool::Threads;
 use crate::branding::{Branding, BrandingError};
 use crate::callers::Callers;
-use crate::certificate::{self, Office};
+use crate::certificate::{self, CertificateFiles};
 use crate::clock::{CryptoEntropy, SystemClock};
 use crate::cluster_file::ClusterFile;
 use crate::config::{self, IssuerPlace, SecretError, Settings, UsersError, parse_users, tell_of_admin_group};
@@ -157,7 +157,7 @@ pub struct Setup {
     pub scrub_interval: Duration,
     pub branding: Branding,
     /// The files of its certificate, where it signs for other members; `None` without TLS.
-    pub office: Option<Office>,
+    pub office: Option<CertificateFiles>,
     /// Where its issuer is set.
     pub issuer_place: IssuerPlace,
 }
@@ -179,7 +179,7 @@ pub fn production(settings: &Settings) -> Result<Ports, NodeError> {
         entropy: Arc::new(CryptoEntropy(crypto.clone())),
         blocking_pool: Arc::new(Threads::new(settings.password_hashes, crypto.clone(), fetcher, directory.clone())),
         directory,
-        mail: Arc::new(Smtp::new(mail::Server::of(settings)?)),
+        mail: Arc::new(Smtp::new(mail::SmtpRelay::of(settings)?)),
         kerberos: directory::kerberos::of_this_build(),
         pods: pods.map(|interface| Arc::new(Arc::new(interface)) as Arc<dyn Pods>),
         observer: Arc::new(Unwatched),
@@ -250,7 +250,7 @@ impl Node {
             callers: settings.callers.clone(),
             scrub_interval: settings.scrub_interval,
             branding,
-            office: Office::of(settings),
+            office: CertificateFiles::of(settings),
             issuer_place: settings.issuer_place.clone(),
         };
         let directory = ports.directory.clone().filter(|_| !settings.directory.nodes.is_empty());

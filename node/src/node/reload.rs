@@ -30,18 +30,18 @@ pub struct Reloader {
     members: Arc<Members>,
     renewal: Renewal,
     /// The files of certificates, keys and revocations as they were looked at last.
-    seen: Seen,
+    seen: FileHashes,
 }
 
 /// The hashes of these files, where they could be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Seen([Option<[u8; 32]>; 4]);
+struct FileHashes([Option<[u8; 32]>; 4]);
 
-impl Seen {
-    fn now(settings: &Settings) -> Seen {
+impl FileHashes {
+    fn now(settings: &Settings) -> FileHashes {
         let hash = |path: Option<&PathBuf>| Some(Sha256::digest(std::fs::read(path?).ok()?).into());
         let Settings { tls_cert, tls_key, mtls_ca, mtls_revoked, .. } = settings;
-        Seen([Some(tls_cert), Some(tls_key), mtls_ca.as_ref(), mtls_revoked.as_ref()].map(hash))
+        FileHashes([Some(tls_cert), Some(tls_key), mtls_ca.as_ref(), mtls_revoked.as_ref()].map(hash))
     }
 }
 
@@ -49,7 +49,7 @@ impl Node {
     /// The reloader of this node, which was started with `settings`.
     pub fn reloader(&self, settings: Settings) -> Reloader {
         Reloader {
-            seen: Seen::now(&settings),
+            seen: FileHashes::now(&settings),
             settings,
             tls: self.tls.clone(),
             tls_for_clients: self.tls_for_clients.clone(),
@@ -73,7 +73,7 @@ impl Reloader {
         loop {
             if self.tls.is_some() {
                 self.renewal.look(&self.settings, &self.members).await;
-                let seen = Seen::now(&self.settings);
+                let seen = FileHashes::now(&self.settings);
                 if seen != self.seen {
                     self.seen = seen;
                     return self.serve_certificates(&self.settings);
@@ -106,9 +106,9 @@ impl Reloader {
         let (settings, kept) = self.settings.reloaded(new);
         let config = settings.replica(users(&settings)?, cluster(&settings)?);
         let secrets = settings.link.secrets()?;
-        let mail = mail::Server::of(&settings)?;
+        let mail = mail::SmtpRelay::of(&settings)?;
         let trust = tls::for_peers(settings.gossip_ca.as_deref())?;
-        let seen = Seen::now(&settings);
+        let seen = FileHashes::now(&settings);
         self.serve_certificates(&settings)?;
         self.seen = seen;
         self.net.trust(trust);

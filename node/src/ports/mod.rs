@@ -111,13 +111,13 @@ pub trait Storage: Send + Sync {
     /// Lines of the audit trail, the latest first: number, time in milliseconds, and the line. It blocks its caller.
     fn past(&self, past: &Past) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError>;
     /// The free space on the disk, if it is known.
-    fn room(&self) -> Option<Room> {
+    fn room(&self) -> Option<DiskSpace> {
         None
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Room {
+pub struct DiskSpace {
     /// What the database takes.
     pub used_bytes: u64,
     /// The bytes that this process can still write.
@@ -267,12 +267,12 @@ pub trait Pods: Send + Sync {
 pub struct Ticket {
     pub token: Vec<u8>,
     /// Judges what came back.
-    pub check: Box<dyn FnOnce(Reply<'_>) -> Result<(), String> + Send>,
+    pub check: Box<dyn FnOnce(TicketReply<'_>) -> Result<(), String> + Send>,
 }
 
 /// The answer that the owner of a ticket got from the node to which it was shown.
 #[derive(Clone, Copy)]
-pub struct Reply<'a> {
+pub struct TicketReply<'a> {
     /// Proves that the node has the keys of its host.
     pub answer: &'a [u8],
     /// What the node says.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value};
 
 use super::quote::{Syntax, Within};
-use super::{Recipe, Setting, When};
+use super::{Recipe, RecipeSetting, When};
 
 /// Lines of a compose file, made of variables of the environment.
 const COMPOSE: &str = "compose";
@@ -28,7 +28,7 @@ pub struct Filling {
 
 /// A setting, ready to be put into the app.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Filled {
+pub struct FilledSetting {
     /// The file, page or shell in which it is set.
     pub place: String,
     pub syntax: Syntax,
@@ -84,7 +84,7 @@ impl Recipe {
     ///
     /// # Errors
     /// What would be right: there is no such way, or a value has no name.
-    pub fn settings(&self, filling: &Filling) -> Result<Vec<Filled>, String> {
+    pub fn settings(&self, filling: &Filling) -> Result<Vec<FilledSetting>, String> {
         self.check_way(filling.way.as_deref())?;
         let chosen = match filling.way.as_deref() {
             Some(COMPOSE) => {
@@ -94,7 +94,7 @@ impl Recipe {
             Some(way) if !self.is_usual(way) => Some(way),
             Some(_) | None => self.usual_way(),
         };
-        let is_needed = |setting: &&Setting| {
+        let is_needed = |setting: &&RecipeSetting| {
             (setting.way.is_none() || setting.way.as_deref() == chosen)
                 && (setting.when == When::Always || filling.has_private_ca)
         };
@@ -168,8 +168,8 @@ pub fn registrations(
         .collect()
 }
 
-fn filled(setting: &Setting, filling: &Filling, as_compose: bool) -> Result<Filled, String> {
-    let Setting { place, syntax, inner, text, fields, .. } = setting;
+fn filled(setting: &RecipeSetting, filling: &Filling, as_compose: bool) -> Result<FilledSetting, String> {
+    let RecipeSetting { place, syntax, inner, text, fields, .. } = setting;
     let value_of = |name: &str| filling.value(name);
     let plain = |text: &str| replaced(text, value_of, |_, value| value.to_owned());
     let write = |line: &str, value: &str| written(*syntax, *inner, line, value);
@@ -187,14 +187,14 @@ fn filled(setting: &Setting, filling: &Filling, as_compose: bool) -> Result<Fill
             })?;
             lines.push(format!("  {name}: {}", Value::from(value.replace('$', "$$"))));
         }
-        return Ok(Filled {
+        return Ok(FilledSetting {
             place,
             syntax: Syntax::Yaml,
             text: ENVIRONMENT.to_owned() + &lines.join("\n") + "\n",
             fields,
         });
     }
-    Ok(Filled { place, syntax: *syntax, text: replaced(text, value_of, write)?, fields })
+    Ok(FilledSetting { place, syntax: *syntax, text: replaced(text, value_of, write)?, fields })
 }
 
 /// A value as it stands behind this beginning of a line.

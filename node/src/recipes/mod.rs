@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 use crate::texts::Texts;
 
 pub use check::{Mistake, read};
-pub use fill::{Filled, Filling, registrations};
+pub use fill::{FilledSetting, Filling, registrations};
 pub use wanted::Values;
 
 /// The recipes of this build, by name.
@@ -58,14 +58,14 @@ pub struct Recipe {
     pub addresses: Addresses,
     /// Further values that can be chosen.
     #[serde(default)]
-    pub ask: BTreeMap<String, Ask>,
+    pub ask: BTreeMap<String, RecipeParameter>,
     /// What is registered: one client, or several with suffixes.
-    pub client: Vec<Registered>,
+    pub client: Vec<RecipeClient>,
     /// What people can be in the app.
     #[serde(default)]
     pub role: Vec<Role>,
     /// What is to be set in the app.
-    pub setting: Vec<Setting>,
+    pub setting: Vec<RecipeSetting>,
 }
 
 /// How many addresses an app has.
@@ -84,7 +84,7 @@ pub enum Addresses {
 /// A value that can be chosen.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Ask {
+pub struct RecipeParameter {
     pub about: String,
     /// The value if nobody chooses one. Without it, somebody has to.
     pub default: Option<String>,
@@ -95,7 +95,7 @@ pub struct Ask {
 
 /// A client of the app.
 #[derive(Clone, Debug, Deserialize)]
-pub struct Registered {
+pub struct RecipeClient {
     /// What is added to the id of the app; empty for the first client.
     #[serde(default)]
     pub suffix: String,
@@ -125,7 +125,7 @@ pub struct Role {
 /// Something to be set in the app.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Setting {
+pub struct RecipeSetting {
     /// Only then it is needed.
     #[serde(default)]
     pub when: When,

@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::wanted::of_suffix;
-use super::{Filled, Recipe, Values};
+use super::{FilledSetting, Recipe, Values};
 use crate::crypto;
 
 /// Stands where the secret was, once it was shown.
@@ -60,16 +60,16 @@ pub fn shown_once(recipe: &Recipe, id: &str) -> Values {
 }
 
 /// Secrets that the settings leave out, by name. Nobody can show a secret again, so they are shown beside the settings.
-pub fn left_out<'a>(values: &'a Values, all: &[Filled]) -> Vec<(&'a String, &'a String)> {
+pub fn left_out<'a>(values: &'a Values, all: &[FilledSetting]) -> Vec<(&'a String, &'a String)> {
     let is_told = |secret: &str| {
-        let in_fields = |filled: &Filled| filled.fields.iter().any(|(_, value)| value.contains(secret));
+        let in_fields = |filled: &FilledSetting| filled.fields.iter().any(|(_, value)| value.contains(secret));
         all.iter().any(|filled| filled.text.contains(secret) || in_fields(filled))
     };
     values.iter().filter(|(name, secret)| name.ends_with("secret") && !is_told(secret)).collect()
 }
 
 /// The settings of an app without a recipe, as it is registered.
-pub fn general(values: &Values, client: &Value) -> Filled {
+pub fn general(values: &Values, client: &Value) -> FilledSetting {
     // A program that acts for nobody sends no people here.
     let is_for_people = client["grant_types"] != json!(["client_credentials"]);
     let fields = [
@@ -87,5 +87,10 @@ pub fn general(values: &Values, client: &Value) -> Filled {
     let registered = client["scope"].as_str().filter(|scope| !scope.is_empty());
     let scopes = registered.or(is_for_people.then_some("openid profile email groups"));
     let fields = fields.chain(scopes.map(|scopes| ("Scopes".to_owned(), scopes.to_owned()))).collect();
-    Filled { place: "The settings of the app".to_owned(), syntax: Default::default(), text: String::new(), fields }
+    FilledSetting {
+        place: "The settings of the app".to_owned(),
+        syntax: Default::default(),
+        text: String::new(),
+        fields,
+    }
 }

@@ -13,7 +13,7 @@ pub const RULE: [&str; 2] = ["for", "second_factor"];
 pub type Values = BTreeMap<String, String>;
 
 /// An app that a recipe describes, as somebody wants it connected.
-pub struct Wanted<'a> {
+pub struct WantedApp<'a> {
     pub recipe: &'a Recipe,
     pub name: String,
     pub id: String,
@@ -27,7 +27,7 @@ pub struct Wanted<'a> {
     pub typed: Map<String, Value>,
 }
 
-impl Wanted<'_> {
+impl WantedApp<'_> {
     /// What is registered: for each client its suffix and its profile.
     ///
     /// # Errors

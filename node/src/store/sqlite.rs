@@ -12,9 +12,9 @@ use rusqlite::{Connection, ErrorCode, OpenFlags};
 use symbolon_core::replica::{Content, Recovered, Row, Table};
 use tokio::sync::mpsc;
 
-use super::writer::Writer;
+use super::writer::StoreWriter;
 use super::{former, pins, trail};
-use crate::ports::{Clock, Past, Report, Room, Storage, Store, StoreError};
+use crate::ports::{Clock, DiskSpace, Past, Report, Storage, Store, StoreError};
 
 /// The version of the tables, stored in `user_version`.
 const SCHEMA_VERSION: u32 = 1;
@@ -51,7 +51,7 @@ impl Storage for SqliteStorage {
             Err(source) => StoreError::Io { path: self.peers.clone(), source },
         })?;
         let (connection, recovered) = load(connection).map_err(|source| classify(&self.path, source))?;
-        let writer = Writer::start(connection, (self.path.clone(), self.peers.clone()), lock, reports)
+        let writer = StoreWriter::start(connection, (self.path.clone(), self.peers.clone()), lock, reports)
             .map_err(|source| StoreError::Io { path: self.path.clone(), source })?;
         Ok((Box::new(writer), recovered))
     }
@@ -82,14 +82,14 @@ impl Storage for SqliteStorage {
         trail::read(&connection, past).map_err(|source| classify(&self.path, source))
     }
 
-    fn room(&self) -> Option<Room> {
+    fn room(&self) -> Option<DiskSpace> {
         let files = ["", "-wal", "-shm"].map(|suffix| {
             let mut name = self.path.clone().into_os_string();
             name.push(suffix);
             fs::metadata(name).map_or(0, |file| file.len())
         });
         let disk = rustix::fs::statvfs(self.path.parent()?).ok()?;
-        Some(Room { used_bytes: files.iter().sum(), free_bytes: disk.f_bavail.saturating_mul(disk.f_frsize) })
+        Some(DiskSpace { used_bytes: files.iter().sum(), free_bytes: disk.f_bavail.saturating_mul(disk.f_frsize) })
     }
 }
 

@@ -21,7 +21,7 @@ const STACK_BYTES: usize = 512 << 10;
 
 /// The queue of the writing thread. It has no limit of its own: the driver takes no input while too many writes are
 /// open.
-pub(super) struct Writer {
+pub(super) struct StoreWriter {
     orders: Sender<Order>,
     path: PathBuf,
     reports: mpsc::UnboundedSender<Report>,
@@ -35,13 +35,13 @@ enum Order {
     Close(oneshot::Sender<()>),
 }
 
-impl Writer {
+impl StoreWriter {
     pub(super) fn start(
         connection: Connection,
         (path, peers): (PathBuf, PathBuf),
         lock: File,
         reports: mpsc::UnboundedSender<Report>,
-    ) -> std::io::Result<Writer> {
+    ) -> std::io::Result<StoreWriter> {
         let (orders, queue) = channel();
         let to = reports.clone();
         thread::Builder::new().name("store".into()).stack_size(STACK_BYTES).spawn(move || {
@@ -52,11 +52,11 @@ impl Writer {
                 closed.send(()).ok();
             }
         })?;
-        Ok(Writer { orders, path, reports })
+        Ok(StoreWriter { orders, path, reports })
     }
 }
 
-impl Store for Writer {
+impl Store for StoreWriter {
     fn commit(&self, id: WriteId, batch: Vec<Row>) {
         // This fails only if the thread has ended, and then the error was already reported.
         self.orders.send(Order::Commit(id, batch)).ok();

@@ -12,8 +12,8 @@ use tokio::time::Instant;
 use tracing::{debug, error, info, warn};
 
 use super::Meters;
-use super::outage::Outage;
-use super::refusals::Refusals;
+use super::outage::StoreOutage;
+use super::refusals::LoggedRefusals;
 
 /// Logs and counts facts.
 pub struct Facts {
@@ -26,8 +26,8 @@ pub struct Facts {
     persist_errors: Counter,
     /// Sessions that were ended here, by the question that ended them.
     ended: [(&'static str, Counter); 3],
-    refusals: Refusals,
-    outage: Outage,
+    refusals: LoggedRefusals,
+    outage: StoreOutage,
 }
 
 impl Facts {
@@ -44,8 +44,8 @@ impl Facts {
             persist_errors: meters.counter("symbolon_persist_errors_total"),
             ended: [(EndSession::NAME, "session"), (EndSessions::NAME, "user"), (EndEverything::NAME, "everybody")]
                 .map(ended),
-            refusals: Refusals::default(),
-            outage: Outage::default(),
+            refusals: LoggedRefusals::default(),
+            outage: StoreOutage::default(),
         }
     }
 

@@ -13,7 +13,7 @@ use super::meters::{METADATA, key};
 
 /// What was seen of the counters of one incarnation of the replica.
 #[derive(Default)]
-pub(super) struct Seen {
+pub(super) struct CounterSnapshot {
     began: Wall,
     counts: BTreeMap<Key, u64>,
 }
@@ -23,7 +23,7 @@ impl Meters {
     pub(super) fn gossip(&self, stats: &Stats) {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         if seen.began != stats.started_at {
-            *seen = Seen { began: stats.started_at, counts: BTreeMap::new() };
+            *seen = CounterSnapshot { began: stats.started_at, counts: BTreeMap::new() };
         }
         let mut count = |name, labels: &[(&'static str, &str)], value: u64| {
             let key = key(name, labels);

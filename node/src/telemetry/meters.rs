@@ -8,8 +8,8 @@ use symbolon_core::gossip::Stats;
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
-use super::gossip::Seen;
-use crate::ports::Room;
+use super::gossip::CounterSnapshot;
+use crate::ports::DiskSpace;
 
 /// Upper bounds of the latency buckets, in seconds.
 const BUCKETS: [f64; 12] = [0.000_05, 0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.05, 0.25, 1.0, 5.0];
@@ -52,7 +52,7 @@ const ROUTES: [(Route, &str); 11] = [
 pub struct Meters {
     pub(super) recorder: PrometheusRecorder,
     /// What the replica counted when it was last asked.
-    pub(super) seen: Mutex<Seen>,
+    pub(super) seen: Mutex<CounterSnapshot>,
     handle: PrometheusHandle,
     requests: [[OnceLock<Counter>; STATUSES.len()]; ROUTES.len()],
     latency: [Histogram; ROUTES.len()],
@@ -165,7 +165,7 @@ impl Meters {
     }
 
     /// Says how much room the database takes, and how much there is for it.
-    pub fn room(&self, Room { used_bytes, free_bytes }: Room) {
+    pub fn room(&self, DiskSpace { used_bytes, free_bytes }: DiskSpace) {
         self.gauge("symbolon_database_bytes", used_bytes as f64);
         self.gauge("symbolon_disk_free_bytes", free_bytes as f64);
     }

@@ -16,5 +16,5 @@ mod refusals;
 pub use facts::Facts;
 pub use log::{LogLevel, start as start_logging};
 pub use meters::{Load, Meters, Route};
-pub use people::{OK, Way};
+pub use people::{OK, SignInMethod};
 pub use present::Present;

@@ -11,22 +11,22 @@ const PERIOD: Duration = Duration::from_secs(60);
 
 /// What was last logged about a store that fails.
 #[derive(Default)]
-pub(super) struct Outage(Mutex<State>);
+pub(super) struct StoreOutage(Mutex<State>);
 
 #[derive(Default)]
 struct State {
     /// Whether no replica runs.
     is_on: bool,
-    told: Option<Told>,
+    told: Option<LoggedFailure>,
 }
 
-struct Told {
+struct LoggedFailure {
     problem: String,
     at: Instant,
     left_out: u64,
 }
 
-impl Outage {
+impl StoreOutage {
     /// The store failed, or cannot be opened again.
     pub(super) fn failed(&self, problem: &str) {
         let (mut state, now) = (self.0.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
@@ -38,7 +38,7 @@ impl Outage {
             }
             told => told.map_or(0, |told| told.left_out),
         };
-        state.told = Some(Told { problem: problem.to_owned(), at: now, left_out: 0 });
+        state.told = Some(LoggedFailure { problem: problem.to_owned(), at: now, left_out: 0 });
         match left_out {
             0 => error!(problem, "the store failed; changes are refused until it works"),
             _ => error!(problem, attempts = left_out, "the store still fails"),

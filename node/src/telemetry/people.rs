@@ -12,7 +12,7 @@ const TOKENS: &str = "symbolon_tokens_total";
 pub const OK: &str = "ok";
 /// How somebody signs in, by the first thing that they show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum SignInMethod {
     /// A password that the cluster has.
     Password,
     /// A password that the directory of the organisation has.
@@ -24,34 +24,40 @@ pub enum Way {
     Link,
 }
 
-impl Way {
-    const ALL: [Way; 5] = [Way::Password, Way::Directory, Way::Passkey, Way::Provider, Way::Link];
+impl SignInMethod {
+    const ALL: [SignInMethod; 5] = [
+        SignInMethod::Password,
+        SignInMethod::Directory,
+        SignInMethod::Passkey,
+        SignInMethod::Provider,
+        SignInMethod::Link,
+    ];
 
     fn name(self) -> &'static str {
         match self {
-            Way::Password => "password",
-            Way::Directory => "directory",
-            Way::Passkey => "passkey",
-            Way::Provider => "provider",
-            Way::Link => "link",
+            SignInMethod::Password => "password",
+            SignInMethod::Directory => "directory",
+            SignInMethod::Passkey => "passkey",
+            SignInMethod::Provider => "provider",
+            SignInMethod::Link => "link",
         }
     }
 
     /// Outcomes whose first event should raise an alert. Their counters begin at zero.
     fn usual(self) -> &'static [&'static str] {
         match self {
-            Way::Password => &[OK, "bad_credentials", "too_many_guesses"],
-            Way::Directory => &[OK, "bad_credentials", "too_many_guesses", "directory_silent"],
-            Way::Passkey => &[OK, "bad_passkey"],
-            Way::Provider => &[OK, "provider_silent"],
-            Way::Link => &[OK],
+            SignInMethod::Password => &[OK, "bad_credentials", "too_many_guesses"],
+            SignInMethod::Directory => &[OK, "bad_credentials", "too_many_guesses", "directory_silent"],
+            SignInMethod::Passkey => &[OK, "bad_passkey"],
+            SignInMethod::Provider => &[OK, "provider_silent"],
+            SignInMethod::Link => &[OK],
         }
     }
 }
 
 impl Meters {
     /// Somebody signed in, or was refused for this cause.
-    pub fn sign_in(&self, way: Way, outcome: &'static str) {
+    pub fn sign_in(&self, way: SignInMethod, outcome: &'static str) {
         self.count(SIGN_INS, [("way", way.name()), ("outcome", outcome)]).increment(1);
     }
 
@@ -73,7 +79,7 @@ impl Meters {
 
     /// Creates the usual counters with the value 0. Prometheus sees no increase in a counter that appears with its first event.
     pub(super) fn begin_at_zero(&self) {
-        for way in Way::ALL {
+        for way in SignInMethod::ALL {
             for outcome in way.usual() {
                 self.count(SIGN_INS, [("way", way.name()), ("outcome", *outcome)]).increment(0);
             }

@@ -14,14 +14,14 @@ const PERIOD: Duration = Duration::from_secs(60);
 
 /// Refusals that were logged lately, by sender and reason.
 #[derive(Default)]
-pub(super) struct Refusals(Mutex<BTreeMap<(Option<NodeId>, Reject), Logged>>);
+pub(super) struct LoggedRefusals(Mutex<BTreeMap<(Option<NodeId>, Reject), Logged>>);
 
 struct Logged {
     at: Instant,
     left_out: u64,
 }
 
-impl Refusals {
+impl LoggedRefusals {
     /// Logs a refused frame, or counts it if there was a line for the same sender and reason lately.
     pub(super) fn note(&self, from: Option<NodeId>, reason: Reject) {
         let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);

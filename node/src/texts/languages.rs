@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::read::{TextsError, read};
 use super::{READY, Texts};
-use crate::config::{Place, Problem};
+use crate::config::{Problem, ProblemLocation};
 
 /// Languages of one browser that are looked at. All others come after these.
 pub const MAX_WISHES: usize = 20;
@@ -38,7 +38,7 @@ impl Languages {
             match read(path) {
                 Ok(texts) if own.iter().any(|known| known.language.eq_ignore_ascii_case(&texts.language)) => {
                     problems.push(Problem {
-                        place: Place::File { path: path.clone(), line: None },
+                        place: ProblemLocation::File { path: path.clone(), line: None },
                         key: None,
                         message: format!("is the second file for {}: name one", texts.language),
                     });

@@ -10,7 +10,7 @@ use toml::de::{DeTable, DeValue};
 use super::messages::{self, Messages};
 use super::sentence::Sentence;
 use super::{KEYS, Texts, built_in};
-use crate::config::{Place, Problem};
+use crate::config::{Problem, ProblemLocation};
 
 /// The longest file with words, in bytes.
 pub const MAX_TEXTS_BYTES: u64 = 256 << 10;
@@ -23,7 +23,7 @@ const MIN_LIKENESS: f64 = 0.75;
 pub struct TextsError(pub Vec<Problem>);
 
 /// The words of one key.
-pub(super) struct Line {
+pub(super) struct TextEntry {
     pub(super) text: String,
     /// Where the key begins in the file, in bytes.
     at: usize,
@@ -33,7 +33,7 @@ pub(super) struct Line {
 ///
 /// # Errors
 /// The place and the cause, if the file is no TOML or has something else than sections of sentences.
-pub(super) fn table(text: &str) -> Result<BTreeMap<String, Line>, (usize, String)> {
+pub(super) fn table(text: &str) -> Result<BTreeMap<String, TextEntry>, (usize, String)> {
     let root = DeTable::parse(text).map_err(|e| (e.span().unwrap_or_default().start, e.message().to_owned()))?;
     let mut lines = BTreeMap::new();
     for (section, table) in root.get_ref() {
@@ -46,7 +46,7 @@ pub(super) fn table(text: &str) -> Result<BTreeMap<String, Line>, (usize, String
         for (key, value) in table {
             let (at, key) = (key.span().start, format!("{}.{}", section.get_ref(), key.get_ref()));
             let DeValue::String(text) = value.get_ref() else { return Err((at, format!("{key}: takes text"))) };
-            lines.insert(key, Line { text: text.to_string(), at });
+            lines.insert(key, TextEntry { text: text.to_string(), at });
         }
     }
     Ok(lines)
@@ -57,7 +57,8 @@ pub(super) fn table(text: &str) -> Result<BTreeMap<String, Line>, (usize, String
 /// # Errors
 /// Everything that is wrong in the file.
 pub(super) fn read(path: &Path) -> Result<Texts, TextsError> {
-    let problem = |line, key, message| Problem { place: Place::File { path: path.to_owned(), line }, key, message };
+    let problem =
+        |line, key, message| Problem { place: ProblemLocation::File { path: path.to_owned(), line }, key, message };
     let whole = |message| TextsError(vec![problem(None, None, message)]);
     let language = path
         .file_stem()
@@ -78,7 +79,7 @@ pub(super) fn read(path: &Path) -> Result<Texts, TextsError> {
         |key: &str| key.strip_prefix(messages::SECTION).and_then(|rest| rest.strip_prefix('.')).is_some();
     let (said, own): (BTreeMap<_, _>, BTreeMap<_, _>) = own.into_iter().partition(|(key, _)| is_message(key));
     let said = said.into_iter().map(|(key, line)| (key[messages::SECTION.len() + 1..].to_owned(), line));
-    let said: BTreeMap<String, Line> = said.collect();
+    let said: BTreeMap<String, TextEntry> = said.collect();
     let wrong = said.iter().filter_map(|(english, line)| {
         Some((line.at, format!("{}.{english:?}", messages::SECTION), messages::problem(english, &line.text)?))
     });

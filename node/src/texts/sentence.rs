@@ -12,9 +12,9 @@ use symbolon_core::time::Wall;
 const LINK: &str = "link";
 
 /// A sentence that was checked. Its own words are escaped already.
-pub(crate) struct Sentence(Vec<Part>);
+pub(crate) struct Sentence(Vec<SentencePart>);
 
-enum Part {
+enum SentencePart {
     Html(String),
     /// The place of a value in the list of all that are filled in.
     Value(usize),
@@ -189,13 +189,13 @@ impl Sentence {
             };
             let value = values.iter().position(|value| *value == name).ok_or_else(|| unknown(name, values))?;
             missing.retain(|value| *value != name);
-            parts.extend([Part::Html(std::mem::take(&mut html)), Part::Value(value)]);
+            parts.extend([SentencePart::Html(std::mem::take(&mut html)), SentencePart::Value(value)]);
             if name == LINK {
                 html += "\">";
             }
         }
         escape(&mut html, rest);
-        parts.push(Part::Html(html));
+        parts.push(SentencePart::Html(html));
         match (open, missing.first()) {
             (Some(end), _) => Err(format!("{end} is missing")),
             (None, Some(name)) => Err(format!("{} is missing", shown(name))),
@@ -205,14 +205,14 @@ impl Sentence {
 
     /// The sentence with these values, in the order of their names.
     pub(super) fn fill(&self, values: &[&dyn Value]) -> Words<'_> {
-        if let [Part::Html(html)] = &self.0[..] {
+        if let [SentencePart::Html(html)] = &self.0[..] {
             return Words(html.as_str().into());
         }
         let mut filled = String::new();
         for part in &self.0 {
             match part {
-                Part::Html(html) => filled += html,
-                Part::Value(at) => values[*at].write(&mut filled),
+                SentencePart::Html(html) => filled += html,
+                SentencePart::Value(at) => values[*at].write(&mut filled),
             }
         }
         Words(filled.into())

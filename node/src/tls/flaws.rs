@@ -30,11 +30,11 @@ const NAME: &str = "certificate_name";
 pub const ENDS_SOON: &str = "certificate_ends_soon";
 
 /// Something for which callers refuse a certificate, or soon will: its stable name, and a sentence.
-pub type Flaw = (&'static str, String);
+pub type CertificateFlaw = (&'static str, String);
 
 /// What callers expect of a certificate.
 #[derive(Clone, Debug, Default)]
-pub struct Expected<'a> {
+pub struct ExpectedCertificate<'a> {
     /// The hosts that the certificate has to cover, each with a description for messages.
     pub hosts: Vec<(String, &'static str)>,
     /// The file with the authorities by which nodes verify each other (`gossip.ca`).
@@ -45,11 +45,11 @@ pub struct Expected<'a> {
 
 /// A certificate as callers judge it.
 #[derive(Clone, Debug)]
-pub struct Judged {
+pub struct JudgedCertificate {
     begins: Wall,
     ends: Wall,
     /// Flaws that last as long as this certificate is served.
-    lasting: Vec<Flaw>,
+    lasting: Vec<CertificateFlaw>,
     /// The name of the authority that signed the certificate, if neither the certificate file nor this machine has that authority.
     stranger: Option<String>,
     issuer: String,
@@ -58,39 +58,39 @@ pub struct Judged {
     hosts: Vec<String>,
 }
 
-impl<'a> Expected<'a> {
+impl<'a> ExpectedCertificate<'a> {
     /// What callers expect of a node with these settings. Behind a proxy people see the proxy's certificate, so this one need not cover the issuer.
-    pub fn of(settings: &'a Settings) -> Expected<'a> {
+    pub fn of(settings: &'a Settings) -> ExpectedCertificate<'a> {
         let mut hosts = vec![(bare_host(&settings.address), "this node's own address")];
         if settings.callers.proxies.is_empty() {
             hosts.push((bare_host(&settings.issuer), "the host of the issuer"));
         }
         hosts.dedup_by(|one, other| one.0 == other.0);
-        Expected { hosts, ca: settings.gossip_ca.as_deref(), authority: None }
+        ExpectedCertificate { hosts, ca: settings.gossip_ca.as_deref(), authority: None }
     }
 }
 
-impl Judged {
+impl JudgedCertificate {
     /// Judges a chain that begins with the node's own certificate; `None` if that certificate cannot be parsed.
-    pub fn of(chain: &[CertificateDer<'_>], expected: &Expected<'_>) -> Option<Judged> {
+    pub fn of(chain: &[CertificateDer<'_>], expected: &ExpectedCertificate<'_>) -> Option<JudgedCertificate> {
         let (own, others) = chain.split_first()?;
         let read = Certificate::from_der(own).ok()?;
         let told = read.tbs_certificate();
         let seconds = |time: x509_cert::time::Time| Wall::from_seconds(time.to_unix_duration().as_secs());
-        let mut lasting: Vec<Flaw> = uncovered(own, &expected.hosts).into_iter().collect();
+        let mut lasting: Vec<CertificateFlaw> = uncovered(own, &expected.hosts).into_iter().collect();
         let standing = standing(&read, others, expected.ca);
-        if let Standing::Incomplete(name) = &standing {
+        if let ChainStatus::Incomplete(name) = &standing {
             let right = "put the certificate of that authority behind the node's own in tls.cert";
             let problem = format!("the chain is incomplete, so many callers refuse it: {name} signed it; {right}");
             lasting.push(("certificate_chain", problem));
         }
         let key = told.get_extension::<AuthorityKeyIdentifier>().ok().flatten();
         let key = key.and_then(|(_, identifier)| identifier.key_identifier).map(|key| key.as_bytes().to_vec());
-        Some(Judged {
+        Some(JudgedCertificate {
             begins: seconds(told.validity().not_before),
             ends: seconds(told.validity().not_after),
             lasting,
-            stranger: if let Standing::Stranger(name) = standing { Some(name) } else { None },
+            stranger: if let ChainStatus::Stranger(name) = standing { Some(name) } else { None },
             issuer: told.issuer().to_string(),
             authority: key,
             hosts: hosts(&read),
@@ -98,9 +98,9 @@ impl Judged {
     }
 
     /// Judges the certificate in the file of these settings; `None` if there is none to judge.
-    pub fn in_file(settings: &Settings) -> Option<Judged> {
+    pub fn in_file(settings: &Settings) -> Option<JudgedCertificate> {
         let (chain, _) = super::chain_of(&settings.tls_cert, &settings.tls_key).ok()?;
-        Judged::of(&chain, &Expected::of(settings))
+        JudgedCertificate::of(&chain, &ExpectedCertificate::of(settings))
     }
 
     /// The time at which the certificate expires.
@@ -115,7 +115,7 @@ impl Judged {
     }
 
     /// Whether one authority signed both.
-    pub fn is_like(&self, other: &Judged) -> bool {
+    pub fn is_like(&self, other: &JudgedCertificate) -> bool {
         (&self.issuer, &self.authority) == (&other.issuer, &other.authority)
     }
 
@@ -140,7 +140,7 @@ impl Judged {
     }
 
     /// The flaws of the certificate at this time.
-    pub fn flaws(&self, now: Wall) -> Vec<Flaw> {
+    pub fn flaws(&self, now: Wall) -> Vec<CertificateFlaw> {
         let notice = NOTICE.min(self.ends.distance(self.begins) / SHARE);
         let (begins, ends) = (date(self.begins), date(self.ends));
         let of_time = if now >= self.ends {
@@ -162,7 +162,7 @@ impl Judged {
 }
 
 /// Whether callers can know the authority that signed a certificate.
-enum Standing {
+enum ChainStatus {
     /// The authority lies beside the certificate, or callers may know it.
     Known,
     /// The certificate of an intermediate authority is missing in the chain.
@@ -171,7 +171,7 @@ enum Standing {
     Stranger(String),
 }
 
-fn standing(own: &Certificate, others: &[CertificateDer<'_>], ca: Option<&Path>) -> Standing {
+fn standing(own: &Certificate, others: &[CertificateDer<'_>], ca: Option<&Path>) -> ChainStatus {
     let told = own.tbs_certificate();
     let (issuer, subject) = (told.issuer(), told.subject());
     let is_issuer = |der: &CertificateDer<'_>| {
@@ -179,16 +179,16 @@ fn standing(own: &Certificate, others: &[CertificateDer<'_>], ca: Option<&Path>)
     };
     let is_among = |path: &Path| pem::certificates(path).is_ok_and(|found| found.iter().any(is_issuer));
     if issuer == subject || others.iter().any(is_issuer) || ca.is_some_and(is_among) {
-        return Standing::Known;
+        return ChainStatus::Known;
     }
     // Certificates of public authorities name an address where the intermediate certificate can be had (RFC 5280, section 4.2.2.1). Members verify
     // each other by `gossip.ca` alone.
     let names_a_place = matches!(told.get_extension::<AuthorityInfoAccessSyntax>(), Ok(Some(_)));
     match () {
-        () if issuer.to_string() == authority::SUBJECT => Standing::Known,
-        () if rustls_native_certs::load_native_certs().certs.iter().any(is_issuer) => Standing::Known,
-        () if names_a_place || ca.is_some() => Standing::Incomplete(issuer.to_string()),
-        () => Standing::Stranger(issuer.to_string()),
+        () if issuer.to_string() == authority::SUBJECT => ChainStatus::Known,
+        () if rustls_native_certs::load_native_certs().certs.iter().any(is_issuer) => ChainStatus::Known,
+        () if names_a_place || ca.is_some() => ChainStatus::Incomplete(issuer.to_string()),
+        () => ChainStatus::Stranger(issuer.to_string()),
     }
 }
 
@@ -208,7 +208,7 @@ fn hosts(own: &Certificate) -> Vec<String> {
 }
 
 /// The hosts that a certificate does not cover, in one sentence.
-fn uncovered(own: &CertificateDer<'_>, hosts: &[(String, &'static str)]) -> Option<Flaw> {
+fn uncovered(own: &CertificateDer<'_>, hosts: &[(String, &'static str)]) -> Option<CertificateFlaw> {
     let parsed = ParsedCertificate::try_from(own).ok()?;
     let is_covered = |host: &str| {
         // A host that is no valid server name for TLS is not a flaw of the certificate.

@@ -22,7 +22,7 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
 pub(crate) use self::flaws::bare_host;
-pub use self::flaws::{ENDS_SOON, Expected, Flaw, Judged};
+pub use self::flaws::{CertificateFlaw, ENDS_SOON, ExpectedCertificate, JudgedCertificate};
 use crate::config::Settings;
 use crate::pem;
 
@@ -67,7 +67,7 @@ pub fn provider() -> Arc<CryptoProvider> {
 pub struct ServerTls {
     pub config: Arc<ServerConfig>,
     /// The certificate that callers see, on ports where its flaws are reported.
-    pub certificate: Option<Judged>,
+    pub certificate: Option<JudgedCertificate>,
     /// The authorities that vouch for client certificates.
     authorities: Option<Arc<dyn ClientCertVerifier>>,
 }
@@ -85,21 +85,21 @@ impl ServerTls {
 }
 
 /// The certificates that a caller showed. The handshake proved that the caller has the key of the first one, and no more.
-pub struct Shown {
+pub struct ClientChain {
     certificates: Vec<CertificateDer<'static>>,
     serving: Arc<ArcSwap<ServerTls>>,
     /// The client certificate as it was last checked, and the configuration that it was checked by.
     judged: Mutex<(Arc<ServerTls>, Option<Arc<ClientCertificate>>)>,
 }
 
-impl Shown {
+impl ClientChain {
     /// The certificates that the client of a connection showed; `None` if there are none.
-    pub fn on(connection: &ServerConnection, serving: &Arc<ArcSwap<ServerTls>>) -> Option<Shown> {
+    pub fn on(connection: &ServerConnection, serving: &Arc<ArcSwap<ServerTls>>) -> Option<ClientChain> {
         let certificates: Vec<_> =
             connection.peer_certificates()?.iter().map(|each| each.clone().into_owned()).collect();
         let tls = serving.load_full();
         let judged = Mutex::new((tls.clone(), tls.judge(&certificates)));
-        Some(Shown { certificates, serving: serving.clone(), judged })
+        Some(ClientChain { certificates, serving: serving.clone(), judged })
     }
 
     /// The client certificate by the present authorities. It is checked again when the authorities or their revocation lists change, also on a
@@ -123,7 +123,7 @@ pub fn server(cert: &Path, key: &Path) -> Result<Arc<ServerTls>, TlsError> {
 /// The TLS configuration of a node with these settings, with a judgement of its certificate.
 pub fn server_of(settings: &Settings) -> Result<Arc<ServerTls>, TlsError> {
     let (chain, key) = chain_of(&settings.tls_cert, &settings.tls_key)?;
-    let certificate = Judged::of(&chain, &Expected::of(settings));
+    let certificate = JudgedCertificate::of(&chain, &ExpectedCertificate::of(settings));
     Ok(Arc::new(ServerTls { config: serving((chain, key), Arc::new(NoClientAuth))?, certificate, authorities: None }))
 }
 
@@ -279,7 +279,7 @@ pub fn for_peers(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     if ca.is_some() {
         return client(ca);
     }
-    let verifier = Known { certificate: None, others: None, provider: provider() };
+    let verifier = PinnedVerifier { certificate: None, others: None, provider: provider() };
     knowing(verifier)
 }
 
@@ -295,10 +295,10 @@ pub fn client_of(certificate: &Path, ca: Option<&Path>) -> Result<Arc<ClientConf
         true => None,
         false => WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build().ok(),
     };
-    knowing(Known { certificate: Some(certificate), others, provider: provider() })
+    knowing(PinnedVerifier { certificate: Some(certificate), others, provider: provider() })
 }
 
-fn knowing(verifier: Known) -> Result<Arc<ClientConfig>, TlsError> {
+fn knowing(verifier: PinnedVerifier) -> Result<Arc<ClientConfig>, TlsError> {
     let mut config = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(TlsError::Pair)?
@@ -374,13 +374,13 @@ fn has_same_key(one: &CertificateDer<'_>, other: &CertificateDer<'_>) -> bool {
 
 /// Trusts a server that has the key of one certificate, and other servers by their CA. Without a certificate to compare with, it trusts any server.
 #[derive(Debug)]
-struct Known {
+struct PinnedVerifier {
     certificate: Option<CertificateDer<'static>>,
     others: Option<Arc<WebPkiServerVerifier>>,
     provider: Arc<CryptoProvider>,
 }
 
-impl ServerCertVerifier for Known {
+impl ServerCertVerifier for PinnedVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,

@@ -28,7 +28,7 @@ use symbolon_core::replica::{Auditor, Recovered, Row, WriteId};
 use symbolon_node::config::{self, Settings};
 use symbolon_node::dial::Stream;
 use symbolon_node::node::{Node, production};
-use symbolon_node::ports::{Past, Pending, Ports, Report, Room, Storage, Store, StoreError};
+use symbolon_node::ports::{DiskSpace, Past, Pending, Ports, Report, Storage, Store, StoreError};
 use symbolon_node::tls;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
@@ -389,7 +389,7 @@ impl Storage for GatedStorage {
         self.storage.past(past)
     }
 
-    fn room(&self) -> Option<Room> {
+    fn room(&self) -> Option<DiskSpace> {
         self.storage.room()
     }
 }

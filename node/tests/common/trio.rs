@@ -5,7 +5,7 @@ use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use symbolon_node::client::{Answer, Client};
+use symbolon_node::client::{Client, NodeResponse};
 use tempfile::TempDir;
 
 use super::{PATIENCE, Process, at, directory, free_address, symbolon};
@@ -100,7 +100,13 @@ impl Trio {
         self.browse(node, ("GET", "/api/auth/session"), Some(cookie), None).status == 200
     }
 
-    pub fn browse(&self, node: usize, endpoint: (&str, &str), cookie: Option<&str>, body: Option<&Value>) -> Answer {
+    pub fn browse(
+        &self,
+        node: usize,
+        endpoint: (&str, &str),
+        cookie: Option<&str>,
+        body: Option<&Value>,
+    ) -> NodeResponse {
         let client = Client::new(Some(&self.dir.path().join("node/tls/ca.pem"))).expect("a CA");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         runtime.block_on(client.ask(&self.origin(node), endpoint, cookie, body)).expect("an answer")

@@ -4,21 +4,21 @@ use clap::Subcommand;
 use serde_json::{Map, Value, json};
 
 use super::fields::FOR;
-use super::reach::{Node, Reach, segment};
+use super::reach::{Reach, RemoteNode, segment};
 use super::recipes::found;
 use super::settings::{common_values, notes, print_filled, print_settings};
-use super::{Wait, change, clients, holders, made, show};
+use super::{WaitArgs, change, clients, holders, made, show};
 use crate::cli::Failure;
 use crate::dial::Target;
 use crate::recipes::values::{self, NO_RANDOM, NO_SECRET, general, random};
-use crate::recipes::wanted::{self, Wanted, of_suffix, slug};
+use crate::recipes::wanted::{self, WantedApp, of_suffix, slug};
 use crate::recipes::{Addresses, Filling, Recipe, Values, nearest};
 
 /// `recipe=none` connects an app without a recipe, also if its name has one.
 const WITHOUT: &str = "none";
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub(in crate::cli) enum AppCommand {
     /// Connect an app: register it as it needs to be, and print its own settings. `symbolon recipe list` shows the apps that are known by name.
     Add(Add),
     /// Print the app's own settings again. Its secret was shown once.
@@ -30,7 +30,7 @@ pub(in crate::cli) enum Command {
         way: Option<String>,
     },
     #[command(flatten)]
-    Registered(clients::Registered),
+    Registered(clients::RegisteredClientCommand),
 }
 
 /// A new app.
@@ -46,16 +46,18 @@ pub(in crate::cli) struct Add {
     #[arg(long = "as", value_name = "FORM")]
     way: Option<String>,
     #[command(flatten)]
-    wait: Wait,
+    wait: WaitArgs,
 }
 
-impl Command {
-    pub(super) async fn run(self, node: &Node, reach: &Reach) -> Result<(), Failure> {
+impl AppCommand {
+    pub(super) async fn run(self, node: &RemoteNode, reach: &Reach) -> Result<(), Failure> {
         match self {
-            Command::Add(add) => add.run(node, reach).await,
-            Command::Settings { name, way } => settings(node, reach, &name, way).await,
-            Command::Registered(clients::Registered::Delete { id, wait }) => delete(node, &id, &wait).await,
-            Command::Registered(command) => {
+            AppCommand::Add(add) => add.run(node, reach).await,
+            AppCommand::Settings { name, way } => settings(node, reach, &name, way).await,
+            AppCommand::Registered(clients::RegisteredClientCommand::Delete { id, wait }) => {
+                delete(node, &id, &wait).await
+            }
+            AppCommand::Registered(command) => {
                 if let Some(typed) = command.changed() {
                     let id = clients::id_of(node, typed).await?;
                     for same in further(node, &id).await?.iter().filter_map(|id| command.of_further(id)) {
@@ -69,7 +71,7 @@ impl Command {
 }
 
 impl Add {
-    async fn run(self, node: &Node, reach: &Reach) -> Result<(), Failure> {
+    async fn run(self, node: &RemoteNode, reach: &Reach) -> Result<(), Failure> {
         let (fields, addresses): (Vec<String>, Vec<String>) =
             self.more.iter().cloned().partition(|one| is_field(one));
         let (named, rest): (Vec<String>, Vec<String>) =
@@ -95,10 +97,10 @@ impl Add {
         check_addresses(recipe, &self.name, &addresses)?;
         recipe.check_way(self.way.as_deref()).map_err(Failure::Usage)?;
         let title = if slug(&self.name) == name { &recipe.title } else { &self.name };
-        self.by_recipe(node, reach, Wanted { recipe, name, id, title, addresses, chosen, typed }).await
+        self.by_recipe(node, reach, WantedApp { recipe, name, id, title, addresses, chosen, typed }).await
     }
 
-    async fn by_recipe(&self, node: &Node, reach: &Reach, wanted: Wanted<'_>) -> Result<(), Failure> {
+    async fn by_recipe(&self, node: &RemoteNode, reach: &Reach, wanted: WantedApp<'_>) -> Result<(), Failure> {
         let mut values = common_values(node, reach, &wanted.addresses).await?;
         values.extend(wanted.chosen.clone());
         warn_of_loopback(&values);
@@ -136,7 +138,7 @@ impl Add {
     /// Connects an app without a recipe, with the settings that most apps need.
     async fn without_recipe(
         &self,
-        node: &Node,
+        node: &RemoteNode,
         reach: &Reach,
         (id, mut profile): (String, Map<String, Value>),
         addresses: Vec<String>,
@@ -172,10 +174,10 @@ impl Add {
 
 /// Registers a client under an id.
 async fn register(
-    node: &Node,
+    node: &RemoteNode,
     id: &str,
     mut profile: Map<String, Value>,
-    wait: &Wait,
+    wait: &WaitArgs,
 ) -> Result<(Value, Result<(), Failure>), Failure> {
     profile.insert("client_id".into(), json!(id));
     let endpoint = ("POST", "/api/admin/clients");
@@ -194,7 +196,7 @@ async fn register(
 }
 
 /// The further clients that the recipe of an app registered.
-async fn further(node: &Node, id: &str) -> Result<Vec<String>, Failure> {
+async fn further(node: &RemoteNode, id: &str) -> Result<Vec<String>, Failure> {
     let path = |id: &str| format!("/api/admin/clients/{}", segment(id));
     let client = node.ask(("GET", &path(id)), None).await?;
     let recipe = client["recipe"]["recipe"].as_str().and_then(|name| found(name).ok().flatten());
@@ -209,7 +211,7 @@ async fn further(node: &Node, id: &str) -> Result<Vec<String>, Failure> {
 }
 
 /// Deletes an app, with the further clients that its recipe registered.
-async fn delete(node: &Node, id: &str, wait: &Wait) -> Result<(), Failure> {
+async fn delete(node: &RemoteNode, id: &str, wait: &WaitArgs) -> Result<(), Failure> {
     let path = |id: &str| format!("/api/admin/clients/{}", segment(id));
     for further in further(node, id).await? {
         change(node, ("DELETE", &path(&further)), None, (wait, &format!("deleted {further}"))).await?;
@@ -217,7 +219,7 @@ async fn delete(node: &Node, id: &str, wait: &Wait) -> Result<(), Failure> {
     change(node, ("DELETE", &path(id)), None, (wait, &format!("deleted {id}"))).await.map(drop)
 }
 
-async fn settings(node: &Node, reach: &Reach, name: &str, way: Option<String>) -> Result<(), Failure> {
+async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<String>) -> Result<(), Failure> {
     let name = &*clients::id_of(node, name).await?;
     let client = node.ask(("GET", &format!("/api/admin/clients/{}", segment(name))), None).await?;
     let mut chosen: Values = serde_json::from_value(client["recipe"].clone()).unwrap_or_default();

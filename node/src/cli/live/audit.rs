@@ -6,7 +6,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use super::reach::{Node, now, segment};
+use super::reach::{RemoteNode, now, segment};
 use super::show::{self, column, field};
 use crate::cli::Failure;
 
@@ -18,7 +18,7 @@ const LATE_S: u64 = 15;
 const MAX_NEW: u32 = 1000;
 
 #[derive(clap::Args)]
-pub(in crate::cli) struct Args {
+pub(in crate::cli) struct AuditArgs {
     /// Only lines of this actor, such as `user ada`, `operator` or `node n2`.
     #[arg(long)]
     actor: Option<String>,
@@ -45,8 +45,8 @@ pub(in crate::cli) struct Args {
 /// Lines, the earliest first, and sentences about nodes that did not answer.
 type Read = (Vec<Value>, Vec<String>);
 
-impl Args {
-    pub(super) async fn run(&self, node: &Node) -> Result<(), Failure> {
+impl AuditArgs {
+    pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
         let since = self.since.map(|hours| now().seconds().saturating_sub(u64::from(hours) * 3600));
         if self.follow {
             return self.follow(node, since).await;
@@ -65,7 +65,7 @@ impl Args {
     }
 
     /// Asks for the latest lines.
-    async fn read(&self, node: &Node, since: Option<u64>, limit: u32) -> Result<Read, Failure> {
+    async fn read(&self, node: &RemoteNode, since: Option<u64>, limit: u32) -> Result<Read, Failure> {
         let mut path = format!("/api/admin/audit?limit={limit}");
         for (name, value) in [("actor", &self.actor), ("subject", &self.subject)] {
             if let Some(value) = value {
@@ -99,7 +99,7 @@ impl Args {
     }
 
     /// Prints each line once, and then those that are new.
-    async fn follow(&self, node: &Node, since: Option<u64>) -> Result<(), Failure> {
+    async fn follow(&self, node: &RemoteNode, since: Option<u64>) -> Result<(), Failure> {
         let mut from = now().seconds().saturating_sub(LATE_S);
         // Lines that exist already are not new, even if the limit keeps them out of the first output.
         let (there, _) = self.read(node, Some(from), MAX_NEW).await?;

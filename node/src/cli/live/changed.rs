@@ -5,7 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use super::reach::{self, Node};
+use super::reach::{self, RemoteNode};
 use super::show::{self, column, field};
 use crate::cli::Failure;
 
@@ -24,12 +24,12 @@ pub(in crate::cli) struct Since {
 /// Entries that changed, as the audit trail of one node tells.
 pub(super) struct Changed {
     hours: u32,
-    entries: BTreeMap<String, Entry>,
+    entries: BTreeMap<String, ChangedSubject>,
     is_whole: bool,
 }
 
 #[derive(Default)]
-struct Entry {
+struct ChangedSubject {
     last_ms: u64,
     by: BTreeSet<String>,
     /// A node that the operator does not trust wrote the entry.
@@ -38,7 +38,7 @@ struct Entry {
 
 impl Since {
     /// Reads the trail of a node. Entries that one of the `suspects` wrote, by their ids, come first in the list.
-    pub(super) async fn read(&self, node: &Node, suspects: &[&str]) -> Result<Changed, Failure> {
+    pub(super) async fn read(&self, node: &RemoteNode, suspects: &[&str]) -> Result<Changed, Failure> {
         let since = reach::now().seconds().saturating_sub(u64::from(self.hours) * 3600);
         let mut changed = Changed { hours: self.hours, entries: BTreeMap::new(), is_whole: false };
         let mut before = String::new();
@@ -75,8 +75,8 @@ impl Changed {
     }
 
     /// Prints the entries.
-    pub(super) fn show(&self, node: &Node) -> Result<(), Failure> {
-        let row = |(name, entry): (&String, &Entry)| {
+    pub(super) fn show(&self, node: &RemoteNode) -> Result<(), Failure> {
+        let row = |(name, entry): (&String, &ChangedSubject)| {
             let at = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(entry.last_ms));
             json!({ "entry": name, "changed": at, "changed_ms": entry.last_ms, "by": entry.by, "suspect": entry.is_suspect })
         };

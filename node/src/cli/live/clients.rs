@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 use symbolon_core::state::{AppRule, Client, schema_of};
 
 use super::fields::{self, FOR, Fields};
-use super::reach::{Node, segment};
+use super::reach::{RemoteNode, segment};
 use super::show::{self, column};
-use super::{Wait, all, change, holders, made};
+use super::{WaitArgs, all, change, holders, made};
 use crate::cli::Failure;
 use crate::recipes::wanted::RULE;
 
@@ -17,7 +17,7 @@ pub(super) const SECRETS: [&str; 2] = ["client_id", "client_secret"];
 
 /// `symbolon client`, the former name of `symbolon app`.
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub(in crate::cli) enum ClientCommand {
     /// Register a client, and print its id and its secret. The secret is shown once.
     Add {
         /// Its name, for people.
@@ -25,15 +25,15 @@ pub(in crate::cli) enum Command {
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     #[command(flatten)]
-    Registered(Registered),
+    Registered(RegisteredClientCommand),
 }
 
 /// What can be done with a client that is there.
 #[derive(Subcommand)]
-pub(in crate::cli) enum Registered {
+pub(in crate::cli) enum RegisteredClientCommand {
     /// List all apps.
     List,
     /// Show one app, as it is registered.
@@ -48,7 +48,7 @@ pub(in crate::cli) enum Registered {
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Shut one person out of an app, whatever groups they are in.
     Deny {
@@ -57,7 +57,7 @@ pub(in crate::cli) enum Registered {
         /// The person's login name.
         user: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Let somebody use an app again who was shut out of it.
     Allow {
@@ -66,26 +66,26 @@ pub(in crate::cli) enum Registered {
         /// The person's login name.
         user: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Give an app another secret, and print it. The former one is good for another hour.
     Secret {
         /// Its id, or its name.
         id: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Delete an app. Its tokens are void at once.
     Delete {
         /// Its id.
         id: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
 }
 
 /// The id of the app that somebody means by its id, or by its name if one alone has it.
-pub(super) async fn id_of(node: &Node, typed: &str) -> Result<String, Failure> {
+pub(super) async fn id_of(node: &RemoteNode, typed: &str) -> Result<String, Failure> {
     let by_id = format!("/api/admin/clients/{}", segment(typed));
     if node.send(&node.origin, ("GET", &by_id), None).await.map_err(Failure::Failed)?.status != 404 {
         return Ok(typed.to_owned());
@@ -109,11 +109,11 @@ pub(in crate::cli) fn known_fields() -> Fields {
     Fields::in_schema(&schema_of::<Client>(), &SECRETS).and(&schema_of::<AppRule>())
 }
 
-impl Command {
-    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
+impl ClientCommand {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let (name, typed, wait) = match self {
-            Command::Add { name, fields, wait } => (name, fields, wait),
-            Command::Registered(command) => return command.run(node).await,
+            ClientCommand::Add { name, fields, wait } => (name, fields, wait),
+            ClientCommand::Registered(command) => return command.run(node).await,
         };
         let fields = known_fields();
         if fields.is_field(&name) {
@@ -131,42 +131,46 @@ impl Command {
     }
 }
 
-impl Registered {
+impl RegisteredClientCommand {
     /// The app that a command changes, by the name that was typed.
     pub(super) fn changed(&self) -> Option<&str> {
         match self {
-            Registered::Set { id, .. } | Registered::Deny { id, .. } | Registered::Allow { id, .. } => Some(id),
-            Registered::List | Registered::Show { .. } | Registered::Secret { .. } | Registered::Delete { .. } => {
-                None
-            }
+            RegisteredClientCommand::Set { id, .. }
+            | RegisteredClientCommand::Deny { id, .. }
+            | RegisteredClientCommand::Allow { id, .. } => Some(id),
+            RegisteredClientCommand::List
+            | RegisteredClientCommand::Show { .. }
+            | RegisteredClientCommand::Secret { .. }
+            | RegisteredClientCommand::Delete { .. } => None,
         }
     }
 
     /// The same command for another client of the app, if it changes who may use the app.
-    pub(super) fn of_further(&self, id: &str) -> Option<Registered> {
+    pub(super) fn of_further(&self, id: &str) -> Option<RegisteredClientCommand> {
         let id = id.to_owned();
         match self {
-            Registered::Set { fields, wait, .. } => {
+            RegisteredClientCommand::Set { fields, wait, .. } => {
                 let is_of_rule = |typed: &&String| {
                     let name = typed.split('=').next().unwrap_or_default().trim_end_matches(['+', '-']);
                     RULE.contains(&&*name.to_ascii_lowercase().replace('-', "_"))
                 };
                 let fields: Vec<String> = fields.iter().filter(is_of_rule).cloned().collect();
-                (!fields.is_empty()).then(|| Registered::Set { id, fields, wait: wait.clone() })
+                (!fields.is_empty()).then(|| RegisteredClientCommand::Set { id, fields, wait: wait.clone() })
             }
-            Registered::Deny { user, wait, .. } => {
-                Some(Registered::Deny { id, user: user.clone(), wait: wait.clone() })
+            RegisteredClientCommand::Deny { user, wait, .. } => {
+                Some(RegisteredClientCommand::Deny { id, user: user.clone(), wait: wait.clone() })
             }
-            Registered::Allow { user, wait, .. } => {
-                Some(Registered::Allow { id, user: user.clone(), wait: wait.clone() })
+            RegisteredClientCommand::Allow { user, wait, .. } => {
+                Some(RegisteredClientCommand::Allow { id, user: user.clone(), wait: wait.clone() })
             }
-            Registered::List | Registered::Show { .. } | Registered::Secret { .. } | Registered::Delete { .. } => {
-                None
-            }
+            RegisteredClientCommand::List
+            | RegisteredClientCommand::Show { .. }
+            | RegisteredClientCommand::Secret { .. }
+            | RegisteredClientCommand::Delete { .. } => None,
         }
     }
 
-    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let path = |id: &str| format!("/api/admin/clients/{}", segment(id));
         let columns = [
             column("id", "client_id"),
@@ -176,23 +180,23 @@ impl Registered {
             column("scope", "scope"),
         ];
         match self {
-            Registered::List => {
+            RegisteredClientCommand::List => {
                 let clients = all(node, "/api/admin/clients", "clients", "client_id").await?;
                 match node.json {
                     true => show::json(&Value::Array(clients)),
                     false => show::table(&columns, &clients.into_iter().map(in_words).collect::<Vec<_>>()),
                 }
             }
-            Registered::Show { id } => {
+            RegisteredClientCommand::Show { id } => {
                 let client = node.ask(("GET", &path(&id_of(node, &id).await?)), None).await?;
                 if node.json { show::json(&client) } else { show::fields(&in_words(client)) }
             }
-            Registered::Deny { id, user, wait } => {
+            RegisteredClientCommand::Deny { id, user, wait } => {
                 let (id, done) = (id_of(node, &id).await?, format!("{user} may not use {id}"));
                 let endpoint = ("PUT", &*format!("{}/denied/{}", path(&id), segment(&user)));
                 change(node, endpoint, None, (&wait, &done)).await.map(drop)
             }
-            Registered::Allow { id, user, wait } => {
+            RegisteredClientCommand::Allow { id, user, wait } => {
                 let id = id_of(node, &id).await?;
                 let endpoint = ("DELETE", &*format!("{}/denied/{}", path(&id), segment(&user)));
                 let done = format!("{user} is not shut out of {id}");
@@ -203,7 +207,7 @@ impl Registered {
                 }
                 Ok(())
             }
-            Registered::Set { id, fields, wait } => {
+            RegisteredClientCommand::Set { id, fields, wait } => {
                 let id = id_of(node, &id).await?;
                 let body = known_fields().change(node, &path(&id), &fields).await?;
                 if SECRETS.iter().any(|name| body.get(name).is_some()) {
@@ -216,12 +220,12 @@ impl Registered {
                 warn(&answer);
                 Ok(())
             }
-            Registered::Secret { id, wait } => {
+            RegisteredClientCommand::Secret { id, wait } => {
                 let id = id_of(node, &id).await?;
                 let endpoint = ("POST", &*format!("{}/secret", path(&id)));
                 secret(node, endpoint, None, (&wait, "made another secret")).await
             }
-            Registered::Delete { id, wait } => {
+            RegisteredClientCommand::Delete { id, wait } => {
                 let done = format!("deleted client {id}");
                 change(node, ("DELETE", &path(&id)), None, (&wait, &done)).await.map(drop)
             }
@@ -230,12 +234,12 @@ impl Registered {
 }
 
 /// Whether somebody may use an app, as the node sees it.
-pub(super) async fn verdict(node: &Node, id: &str, user: &str) -> Result<Value, Failure> {
+pub(super) async fn verdict(node: &RemoteNode, id: &str, user: &str) -> Result<Value, Failure> {
     node.ask(("GET", &format!("/api/admin/clients/{}/access/{}", segment(id), segment(user))), None).await
 }
 
 /// Says whether somebody may use an app, and why.
-pub(super) async fn why(node: &Node, user: &str, app: &str) -> Result<(), Failure> {
+pub(super) async fn why(node: &RemoteNode, user: &str, app: &str) -> Result<(), Failure> {
     let verdict = verdict(node, &id_of(node, app).await?, user).await?;
     match node.json {
         true => show::json(&verdict)?,
@@ -256,10 +260,10 @@ fn in_words(mut client: Value) -> Value {
 
 /// Makes a change whose answer holds a secret, and shows id and secret: also if too few nodes hold it yet, since nobody can show it again.
 async fn secret(
-    node: &Node,
+    node: &RemoteNode,
     endpoint: (&str, &str),
     body: Option<&Value>,
-    (wait, done): (&Wait, &str),
+    (wait, done): (&WaitArgs, &str),
 ) -> Result<(), Failure> {
     let (answer, came) = made(node, endpoint, body, wait).await?;
     match node.json {

@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::reach::Node;
+use super::reach::RemoteNode;
 use crate::claim;
 use crate::cli::Failure;
 
@@ -28,7 +28,7 @@ pub(in crate::cli) struct Fields {
 
 /// What a field takes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
+enum FieldKind {
     Text,
     /// Words, kept as one text.
     Words,
@@ -48,7 +48,7 @@ enum How {
 
 /// Fields that were typed, as JSON.
 #[derive(Default)]
-pub(super) struct Typed {
+pub(super) struct FieldArguments {
     fields: Map<String, Value>,
     /// Values to add to a list, or to take out of it.
     changes: Vec<(String, How, Vec<Value>)>,
@@ -76,7 +76,7 @@ impl Fields {
 
     /// The fields as JSON, for something new.
     pub(super) fn new_one(&self, typed: &[String]) -> Result<Map<String, Value>, Failure> {
-        let Typed { mut fields, changes } = self.read(typed)?;
+        let FieldArguments { mut fields, changes } = self.read(typed)?;
         for (name, how, values) in changes {
             let list = fields.remove(&name).unwrap_or(Value::Null);
             fields.insert(name.clone(), self.changed(&name, &list, how, &values));
@@ -85,8 +85,8 @@ impl Fields {
     }
 
     /// The fields as JSON, for the thing that the node shows at this path.
-    pub(super) async fn change(&self, node: &Node, path: &str, typed: &[String]) -> Result<Value, Failure> {
-        let Typed { mut fields, changes } = self.read(typed)?;
+    pub(super) async fn change(&self, node: &RemoteNode, path: &str, typed: &[String]) -> Result<Value, Failure> {
+        let FieldArguments { mut fields, changes } = self.read(typed)?;
         if !changes.is_empty() {
             let known = node.ask(("GET", path), None).await?;
             for (name, how, values) in changes {
@@ -109,11 +109,11 @@ impl Fields {
             let about = schema["description"].as_str().unwrap_or_default().replace('\n', " ");
             let about = about.split_once(". ").map_or(about.as_str(), |(first, _)| first).trim_end_matches('.');
             let kind = match kind_of(name, schema) {
-                Kind::Text => "text",
-                Kind::Words | Kind::List => "list",
-                Kind::YesNo => "yes or no",
-                Kind::Number => "number",
-                Kind::Object => "JSON, or @FILE",
+                FieldKind::Text => "text",
+                FieldKind::Words | FieldKind::List => "list",
+                FieldKind::YesNo => "yes or no",
+                FieldKind::Number => "number",
+                FieldKind::Object => "JSON, or @FILE",
             };
             text.push_str(&format!("  {name} ({kind})"));
             text.push_str(&if about.is_empty() { "\n".to_owned() } else { format!(": {about}\n") });
@@ -121,8 +121,8 @@ impl Fields {
         text
     }
 
-    fn read(&self, typed: &[String]) -> Result<Typed, Failure> {
-        let mut all = Typed::default();
+    fn read(&self, typed: &[String]) -> Result<FieldArguments, Failure> {
+        let mut all = FieldArguments::default();
         for typed in typed {
             // cmd.exe leaves the quotes of other shells where they are.
             let typed = typed.strip_prefix('\'').and_then(|typed| typed.strip_suffix('\'')).unwrap_or(typed);
@@ -139,14 +139,14 @@ impl Fields {
         Ok(all)
     }
 
-    fn take(&self, all: &mut Typed, (typed, how, value): (&str, How, &str)) -> Result<(), Failure> {
+    fn take(&self, all: &mut FieldArguments, (typed, how, value): (&str, How, &str)) -> Result<(), Failure> {
         let (outer, inner) = match self.find(typed) {
             Some(_) => (typed, None),
             None => typed.split_once('.').map_or((typed, None), |(outer, inner)| (outer, Some(inner))),
         };
         let Some((name, schema)) = self.find(outer) else { return Err(self.unknown(typed)) };
         let kind = kind_of(name, schema);
-        if let (Some(inner), Kind::Object) = (inner, kind) {
+        if let (Some(inner), FieldKind::Object) = (inner, kind) {
             let value = read_member(schema, inner, value);
             let value = value.map_err(|right| Failure::Usage(format!("{typed}: {right}")))?;
             if let Value::Object(members) = all.fields.entry(name.clone()).or_insert_with(|| json!({})) {
@@ -160,7 +160,7 @@ impl Fields {
             (How::Put, _) => {
                 all.fields.insert(name.clone(), value);
             }
-            (_, Kind::List | Kind::Words) => all.changes.push((name.clone(), how, values_of(&value))),
+            (_, FieldKind::List | FieldKind::Words) => all.changes.push((name.clone(), how, values_of(&value))),
             _ => return Err(Failure::Usage(format!("{name}: += and -= are for lists; write {name}=…"))),
         }
         Ok(())
@@ -220,7 +220,7 @@ fn values_of(list: &Value) -> Vec<Value> {
 fn read_member(schema: &Value, name: &str, typed: &str) -> Result<Value, String> {
     let member = member_of(schema, name);
     match kind_of(name, &member) {
-        Kind::List => Ok(claim::read(typed)),
+        FieldKind::List => Ok(claim::read(typed)),
         kind => read_as(name, kind, &member, typed),
     }
 }
@@ -238,52 +238,52 @@ fn solid(schema: &Value) -> &Value {
     choices.find(|choice| choice["type"] != "null").unwrap_or(schema)
 }
 
-fn kind_of(name: &str, schema: &Value) -> Kind {
+fn kind_of(name: &str, schema: &Value) -> FieldKind {
     let schema = solid(schema);
     let told = schema["type"].as_array().and_then(|all| all.iter().find(|one| **one != "null"));
     match told.unwrap_or(&schema["type"]).as_str() {
-        Some("string") if name == WORDS => Kind::Words,
-        Some("boolean") => Kind::YesNo,
-        Some("integer" | "number") => Kind::Number,
-        Some("array") => Kind::List,
-        Some("object") => Kind::Object,
-        _ => Kind::Text,
+        Some("string") if name == WORDS => FieldKind::Words,
+        Some("boolean") => FieldKind::YesNo,
+        Some("integer" | "number") => FieldKind::Number,
+        Some("array") => FieldKind::List,
+        Some("object") => FieldKind::Object,
+        _ => FieldKind::Text,
     }
 }
 
 /// The value that somebody typed for a field of this kind. Nothing, and `null` where it is no text, take the field away.
-fn read_as(name: &str, kind: Kind, schema: &Value, typed: &str) -> Result<Value, String> {
+fn read_as(name: &str, kind: FieldKind, schema: &Value, typed: &str) -> Result<Value, String> {
     let as_json: Option<Value> = serde_json::from_str(typed).ok();
     match typed.trim() {
         "" if name == FOR => return Ok(json!([])),
         EVERYBODY if name == FOR => return Ok(Value::Null),
         _ => {}
     }
-    if typed.is_empty() || kind != Kind::Text && as_json == Some(Value::Null) {
+    if typed.is_empty() || kind != FieldKind::Text && as_json == Some(Value::Null) {
         return Ok(Value::Null);
     }
     match (kind, as_json) {
         // A command line stands in the history of its shell, and in the list of processes.
-        (Kind::Text, _) if name == "client_secret" && typed.starts_with('@') => {
+        (FieldKind::Text, _) if name == "client_secret" && typed.starts_with('@') => {
             secret_in(&typed[1..]).map(Value::from)
         }
-        (Kind::Text, Some(Value::String(text))) => Ok(text.into()),
-        (Kind::Text, _) => Ok(typed.into()),
-        (Kind::Words, Some(Value::String(text))) => Ok(text.into()),
-        (Kind::Words, json) => {
+        (FieldKind::Text, Some(Value::String(text))) => Ok(text.into()),
+        (FieldKind::Text, _) => Ok(typed.into()),
+        (FieldKind::Words, Some(Value::String(text))) => Ok(text.into()),
+        (FieldKind::Words, json) => {
             let words = list(name, json, typed);
             Ok(words.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(" ").into())
         }
-        (Kind::YesNo, _) => match typed.trim().to_ascii_lowercase().as_str() {
+        (FieldKind::YesNo, _) => match typed.trim().to_ascii_lowercase().as_str() {
             "true" | "yes" | "on" | "1" => Ok(true.into()),
             "false" | "no" | "off" | "0" => Ok(false.into()),
             _ => Err(format!("{typed:?} is neither yes nor no")),
         },
-        (Kind::Number, Some(number @ Value::Number(_))) => Ok(number),
-        (Kind::Number, _) => Err(format!("{typed:?} is no whole number")),
-        (Kind::List, json) => Ok(list(name, json, typed).into()),
-        (Kind::Object, Some(object @ (Value::Object(_) | Value::Array(_)))) => Ok(object),
-        (Kind::Object, json) => object(schema, json, typed),
+        (FieldKind::Number, Some(number @ Value::Number(_))) => Ok(number),
+        (FieldKind::Number, _) => Err(format!("{typed:?} is no whole number")),
+        (FieldKind::List, json) => Ok(list(name, json, typed).into()),
+        (FieldKind::Object, Some(object @ (Value::Object(_) | Value::Array(_)))) => Ok(object),
+        (FieldKind::Object, json) => object(schema, json, typed),
     }
 }
 

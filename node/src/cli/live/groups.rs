@@ -4,13 +4,13 @@ use clap::Subcommand;
 use symbolon_core::state::{Group, schema_of};
 
 use super::fields::Fields;
-use super::reach::{Node, segment};
+use super::reach::{RemoteNode, segment};
 use super::show::field;
-use super::{Wait, change, check_free, fields, list, one};
+use super::{WaitArgs, change, check_free, fields, list, one};
 use crate::cli::Failure;
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub(in crate::cli) enum GroupCommand {
     /// List all groups.
     List,
     /// Show one group.
@@ -25,7 +25,7 @@ pub(in crate::cli) enum Command {
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Change fields of a group, or add it.
     Set {
@@ -34,7 +34,7 @@ pub(in crate::cli) enum Command {
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Take a user into a group.
     Join {
@@ -43,7 +43,7 @@ pub(in crate::cli) enum Command {
         /// The login name.
         user: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Take a user out of a group.
     Leave {
@@ -52,14 +52,14 @@ pub(in crate::cli) enum Command {
         /// The login name.
         user: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Delete a group.
     Delete {
         /// Its name.
         name: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
 }
 
@@ -68,33 +68,35 @@ pub(in crate::cli) fn known_fields() -> Fields {
     Fields::in_schema(&schema_of::<Group>(), &[])
 }
 
-impl Command {
-    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
+impl GroupCommand {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let path = |name: &str| format!("/api/admin/groups/{}", segment(name));
         let member = |name: &str, user: &str| format!("/api/admin/users/{}/groups/{}", segment(user), segment(name));
         match self {
-            Command::List => list(node, "/api/admin/groups", "groups", &[field("name"), field("description")]).await,
-            Command::Show { name } => one(node, &path(&name)).await,
-            Command::Add { name, fields, wait } => {
+            GroupCommand::List => {
+                list(node, "/api/admin/groups", "groups", &[field("name"), field("description")]).await
+            }
+            GroupCommand::Show { name } => one(node, &path(&name)).await,
+            GroupCommand::Add { name, fields, wait } => {
                 check_free(node, &path(&name), &format!("group {name}")).await?;
                 let body = known_fields().new_one(&fields)?.into();
                 let done = format!("added group {name}");
                 change(node, ("PUT", &path(&name)), Some(&body), (&wait, &done)).await.map(drop)
             }
-            Command::Set { name, fields, wait } => {
+            GroupCommand::Set { name, fields, wait } => {
                 let body = known_fields().change(node, &path(&name), &fields).await?;
                 let done = format!("set group {name}");
                 change(node, ("PUT", &path(&name)), Some(&body), (&wait, &done)).await.map(drop)
             }
-            Command::Join { name, user, wait } => {
+            GroupCommand::Join { name, user, wait } => {
                 let done = format!("{user} belongs to {name}");
                 change(node, ("PUT", &member(&name, &user)), None, (&wait, &done)).await.map(drop)
             }
-            Command::Leave { name, user, wait } => {
+            GroupCommand::Leave { name, user, wait } => {
                 let done = format!("{user} does not belong to {name}");
                 change(node, ("DELETE", &member(&name, &user)), None, (&wait, &done)).await.map(drop)
             }
-            Command::Delete { name, wait } => {
+            GroupCommand::Delete { name, wait } => {
                 let done = format!("deleted group {name}");
                 change(node, ("DELETE", &path(&name)), None, (&wait, &done)).await.map(drop)
             }

@@ -2,13 +2,13 @@
 
 use clap::Subcommand;
 
-use super::reach::{Node, segment};
+use super::reach::{RemoteNode, segment};
 use super::show::{self, field};
-use super::{Wait, change, list};
+use super::{WaitArgs, change, list};
 use crate::cli::Failure;
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub(in crate::cli) enum KeyCommand {
     /// List the signing keys of all nodes.
     List,
     /// Show one signing key.
@@ -17,34 +17,34 @@ pub(in crate::cli) enum Command {
         kid: String,
     },
     /// Let the asked node take another signing key. The current one goes on until caches know the new one.
-    Rotate(Wait),
+    Rotate(WaitArgs),
     /// Withdraw a signing key of any node at once: all its tokens are void.
     Withdraw {
         /// Its kid.
         kid: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
 }
 
-impl Command {
-    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
+impl KeyCommand {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         match self {
-            Command::List => {
+            KeyCommand::List => {
                 list(node, "/api/admin/keys", "keys", &[field("kid"), field("stage"), field("owner")]).await
             }
-            Command::Show { kid } => {
+            KeyCommand::Show { kid } => {
                 let all = node.ask(("GET", "/api/admin/keys"), None).await?;
                 let all = all["keys"].as_array().cloned().unwrap_or_default();
                 let unknown = || Failure::Failed(format!("there is no key {kid:?}"));
                 let key = all.iter().find(|key| key["kid"] == *kid).ok_or_else(unknown)?;
                 if node.json { show::json(key) } else { show::fields(key) }
             }
-            Command::Rotate(wait) => {
+            KeyCommand::Rotate(wait) => {
                 let said = (&wait, "another signing key is published");
                 change(node, ("POST", "/api/admin/keys/rotate"), None, said).await.map(drop)
             }
-            Command::Withdraw { kid, wait } => {
+            KeyCommand::Withdraw { kid, wait } => {
                 let path = format!("/api/admin/keys/{}", segment(&kid));
                 change(node, ("DELETE", &path), None, (&wait, "withdrew the key")).await.map(drop)
             }

@@ -3,12 +3,12 @@
 use clap::Subcommand;
 use serde_json::json;
 
-use super::reach::Node;
+use super::reach::RemoteNode;
 use super::show;
 use crate::cli::Failure;
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub(in crate::cli) enum MailCommand {
     /// Send a test mail, and tell what the mail server says.
     Test {
         /// The address to which it goes.
@@ -16,9 +16,9 @@ pub(in crate::cli) enum Command {
     },
 }
 
-impl Command {
-    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
-        let Command::Test { address } = self;
+impl MailCommand {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
+        let MailCommand::Test { address } = self;
         let answer = node.ask(("POST", "/api/admin/mail/test"), Some(&json!({ "to": address }))).await?;
         let said = answer["answer"].as_str().unwrap_or_default();
         match node.json {

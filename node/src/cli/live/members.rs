@@ -13,9 +13,9 @@ use symbolon_core::state::{Statement, Word};
 use zeroize::Zeroizing;
 
 use super::changed::Since;
-use super::reach::{Node, now, segment};
+use super::reach::{RemoteNode, now, segment};
 use super::show::{self, column, field};
-use super::{Wait, change};
+use super::{WaitArgs, change};
 use crate::cli::{Failure, ask_password};
 use crate::cluster_file::ClusterFile;
 use crate::crypto;
@@ -27,7 +27,7 @@ const POLL: Duration = Duration::from_millis(200);
 const AT_ONCE: usize = 16;
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub(in crate::cli) enum NodeCommand {
     /// Invite a node: prints what `symbolon serve --join` takes. It is good for one node, within an hour.
     Invite,
     /// List the members, and who brought them in.
@@ -39,7 +39,7 @@ pub(in crate::cli) enum Command {
     /// List the entries that changed, as this node knows, and who wrote them. After an expulsion, each node may know of others.
     Changed(Since),
     /// Sign all members in anew, with the cluster key: then nobody rests on another node, and each may leave.
-    Renew(Wait),
+    Renew(WaitArgs),
 }
 
 /// Who goes, and what else.
@@ -57,11 +57,11 @@ pub(in crate::cli) struct Expulsion {
     #[command(flatten)]
     since: Since,
     #[command(flatten)]
-    wait: Wait,
+    wait: WaitArgs,
 }
 
 /// The cluster as the asked node knows it.
-struct Known {
+struct Membership {
     members: Vec<Value>,
     /// Nodes that left by themselves. Somebody who stole one may have had it leave.
     left: Vec<Value>,
@@ -70,10 +70,10 @@ struct Known {
     cluster_key: String,
 }
 
-impl Command {
-    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
+impl NodeCommand {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         match self {
-            Command::Invite => {
+            NodeCommand::Invite => {
                 let invite = async || node.ask(("POST", "/api/admin/members/invite"), None).await;
                 let (mut made, mut key) = (invite().await, None);
                 if made.is_err() {
@@ -91,18 +91,18 @@ impl Command {
                     false => show::line(made["invitation"].as_str().unwrap_or_default()),
                 }
             }
-            Command::List => {
-                let known = Known::read(node).await?;
+            NodeCommand::List => {
+                let known = Membership::read(node).await?;
                 match node.json {
                     true => show::json(&Value::Array(known.members)),
                     false => known.show(),
                 }
             }
-            Command::Changed(since) => since.read(node, &[]).await?.show(node),
-            Command::Leave => leave(node).await,
-            Command::Expel(expulsion) => expel(node, expulsion).await,
-            Command::Renew(wait) => {
-                let known = Known::read(node).await?;
+            NodeCommand::Changed(since) => since.read(node, &[]).await?.show(node),
+            NodeCommand::Leave => leave(node).await,
+            NodeCommand::Expel(expulsion) => expel(node, expulsion).await,
+            NodeCommand::Renew(wait) => {
+                let known = Membership::read(node).await?;
                 let key = known.key()?;
                 // This statement is signed first and sent last: until it arrives, the older statements count.
                 let anew = known.members.first().map(|member| says(&*key, Word::Anew, member));
@@ -116,7 +116,7 @@ impl Command {
 
 /// Gives a lone node on this machine its cluster key, if it was set up without one. The key is shown once, and beside the invitation, so that scripts
 /// can take that alone.
-async fn begin_cluster(node: &Node) -> Result<Option<Zeroizing<String>>, Failure> {
+async fn begin_cluster(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, Failure> {
     let Some((id, file)) = node.own() else { return Ok(None) };
     let known = node.ask(("GET", "/api/admin/members"), None).await?;
     if known["cluster_key"].is_string() {
@@ -149,7 +149,7 @@ async fn begin_cluster(node: &Node) -> Result<Option<Zeroizing<String>>, Failure
     Ok(Some(shown))
 }
 
-async fn leave(node: &Node) -> Result<(), Failure> {
+async fn leave(node: &RemoteNode) -> Result<(), Failure> {
     let begun = tokio::time::Instant::now();
     loop {
         let answer = node.ask(("POST", "/api/admin/members/leave"), None).await?;
@@ -170,12 +170,15 @@ async fn leave(node: &Node) -> Result<(), Failure> {
     }
 }
 
-async fn expel(node: &Node, Expulsion { nodes, keep, compromised, since, wait }: Expulsion) -> Result<(), Failure> {
+async fn expel(
+    node: &RemoteNode,
+    Expulsion { nodes, keep, compromised, since, wait }: Expulsion,
+) -> Result<(), Failure> {
     if compromised && node.is_known_elsewhere() {
         let why = "--compromised ends all sessions, also the one behind --url: run it on the machine of a member";
         return Err(Failure::Usage(why.into()));
     }
-    let known = Known::read(node).await?;
+    let known = Membership::read(node).await?;
     let leaving = nodes.iter().map(|name| known.find_leaving(name, compromised)).collect::<Result<Vec<_>, _>>()?;
     let kept = keep.iter().map(|name| known.find(name)).collect::<Result<Vec<_>, _>>()?;
     let is_in = |member: &Value, of: &[&Value]| of.iter().any(|other| other["node_id"] == member["node_id"]);
@@ -209,7 +212,7 @@ async fn expel(node: &Node, Expulsion { nodes, keep, compromised, since, wait }:
 }
 
 /// What is left to do by hand when a node is out.
-fn advise(node: &Node, out: &[&Value]) -> Result<(), Failure> {
+fn advise(node: &RemoteNode, out: &[&Value]) -> Result<(), Failure> {
     if node.json {
         return Ok(());
     }
@@ -222,8 +225,8 @@ fn advise(node: &Node, out: &[&Value]) -> Result<(), Failure> {
 }
 
 /// Ends everything that the owner of a stolen node may have read or made, as far as a command can.
-async fn start_over(node: &Node, out: &[String]) -> Result<(), Failure> {
-    let wait = Wait::default();
+async fn start_over(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
+    let wait = WaitArgs::default();
     let done = "ended all sessions, and replaced the keys that sealed them";
     let ended = change(node, ("DELETE", "/api/admin/sessions"), None, (&wait, done)).await?;
     let administrators = ended["administrators"].as_array().into_iter().flatten().filter_map(Value::as_str);
@@ -258,7 +261,7 @@ fn described(member: &Value) -> String {
 
 /// Sends statements of the cluster key to a node, in several requests. Only the last one waits for other nodes, which receive the earlier
 /// statements before it.
-async fn tell(node: &Node, said: Vec<String>, (wait, done): (&Wait, &str)) -> Result<(), Failure> {
+async fn tell(node: &RemoteNode, said: Vec<String>, (wait, done): (&WaitArgs, &str)) -> Result<(), Failure> {
     let path = "/api/admin/members/statements";
     let (first, last) = said.split_at(said.len().saturating_sub(1) / AT_ONCE * AT_ONCE);
     for some in first.chunks(AT_ONCE) {
@@ -267,12 +270,12 @@ async fn tell(node: &Node, said: Vec<String>, (wait, done): (&Wait, &str)) -> Re
     change(node, ("POST", path), Some(&json!({ "statements": last })), (wait, done)).await.map(drop)
 }
 
-impl Known {
-    async fn read(node: &Node) -> Result<Known, Failure> {
+impl Membership {
+    async fn read(node: &RemoteNode) -> Result<Membership, Failure> {
         let mut known = node.ask(("GET", "/api/admin/members"), None).await?;
         let [members, left, put_out] =
             ["members", "left", "put_out"].map(|list| known[list].take().as_array().cloned().unwrap_or_default());
-        Ok(Known {
+        Ok(Membership {
             members,
             left,
             put_out,

@@ -28,47 +28,47 @@ pub(super) use plain::commands as plain_commands;
 pub(super) use reach::Reach;
 
 use super::Failure;
-use reach::Node;
-use show::Shown;
+use reach::RemoteNode;
+use show::TableColumn;
 
 /// A command on a running cluster.
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub(super) enum LiveCommand {
     /// Sign in at a node that is not on this machine. The session is kept in a file that only you can read.
-    Login(saved::Login),
+    Login(saved::LoginArgs),
     /// Forget the session of `login`, and end it.
     Logout,
     /// Add, change, disable and list users.
     #[command(subcommand)]
-    User(users::Command),
+    User(users::UserCommand),
     /// Add, change and list groups, and who belongs to them.
     #[command(subcommand)]
-    Group(groups::Command),
+    Group(groups::GroupCommand),
     /// Connect apps, change and list them.
     #[command(subcommand)]
-    App(apps::Command),
+    App(apps::AppCommand),
     /// Show the apps that `app add` knows by name.
     #[command(subcommand)]
-    Recipe(recipes::Command),
+    Recipe(recipes::RecipeCommand),
     /// Register, change and list OAuth clients.
     #[command(subcommand, hide = true)]
-    Client(clients::Command),
+    Client(clients::ClientCommand),
     /// List what a user has open, and end it.
     #[command(subcommand)]
     Session(users::SessionCommand),
     /// Rotate, withdraw and list signing keys.
     #[command(subcommand)]
-    Key(keys::Command),
+    Key(keys::KeyCommand),
     /// Try the mail server.
     #[command(subcommand)]
-    Mail(mail::Command),
+    Mail(mail::MailCommand),
     /// Show all nodes: whether they serve, how far they are behind, and their clocks.
-    Status(status::Args),
+    Status(status::StatusArgs),
     /// Check that people and apps are served by every node. What it takes is made for the check, and removed again.
     #[command(subcommand)]
-    Check(check::Command),
+    Check(check::CheckCommand),
     /// Show who did what, on all nodes: changes, log-ins and refusals.
-    Audit(audit::Args),
+    Audit(audit::AuditArgs),
     /// Say whether somebody may use an app, and why. The exit code is 4 if they may not.
     Why {
         /// The person's login name.
@@ -80,7 +80,7 @@ pub(super) enum Command {
 
 /// Which nodes must hold a change before the command ends.
 #[derive(Clone, Default, clap::Args)]
-pub(super) struct Wait {
+pub(super) struct WaitArgs {
     /// End with exit code 3 unless so many other nodes hold the change: a number, `majority` or `all`.
     #[arg(long, value_name = "NODES")]
     wait: Option<String>,
@@ -92,7 +92,7 @@ pub(super) struct Wait {
 /// How long a command waits for peers by default. Peers that can be reached hold a change within milliseconds.
 const SOON: Duration = Duration::from_millis(500);
 
-impl Wait {
+impl WaitArgs {
     /// The query of a request that changes something.
     fn query(&self) -> Result<String, Failure> {
         let timeout = match &self.wait {
@@ -119,44 +119,44 @@ pub(super) fn fields_of_commands() -> impl Iterator<Item = (&'static str, &'stat
 }
 
 /// Runs a command.
-pub(super) fn run(command: Command, reach: &Reach) -> Result<(), Failure> {
-    if let Command::User(user) = &command
+pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
+    if let LiveCommand::User(user) = &command
         && let Some(outcome) = user.alone()
     {
         return outcome;
     }
-    if let Command::Login(login) = command {
+    if let LiveCommand::Login(login) = command {
         return login.run(reach);
     }
-    if let Command::Check(check) = command {
+    if let LiveCommand::Check(check) = command {
         return in_runtime(check.run(reach));
     }
-    if let Command::Recipe(recipe) = command {
+    if let LiveCommand::Recipe(recipe) = command {
         return recipe.run(reach);
     }
-    if let Command::Status(status) = &command
+    if let LiveCommand::Status(status) = &command
         && status.check
     {
         return in_runtime(status.check(reach));
     }
     with_node(reach, async |node| match command {
-        Command::Login(_) | Command::Check(_) | Command::Recipe(_) => Ok(()),
-        Command::App(command) => command.run(node, reach).await,
-        Command::Logout => saved::log_out(node).await,
-        Command::User(command) => command.run(node).await,
-        Command::Group(command) => command.run(node).await,
-        Command::Client(command) => command.run(node).await,
-        Command::Session(command) => command.run(node).await,
-        Command::Key(command) => command.run(node).await,
-        Command::Mail(command) => command.run(node).await,
-        Command::Status(args) => args.run(node).await,
-        Command::Audit(args) => args.run(node).await,
-        Command::Why { user, app } => clients::why(node, &user, &app).await,
+        LiveCommand::Login(_) | LiveCommand::Check(_) | LiveCommand::Recipe(_) => Ok(()),
+        LiveCommand::App(command) => command.run(node, reach).await,
+        LiveCommand::Logout => saved::log_out(node).await,
+        LiveCommand::User(command) => command.run(node).await,
+        LiveCommand::Group(command) => command.run(node).await,
+        LiveCommand::Client(command) => command.run(node).await,
+        LiveCommand::Session(command) => command.run(node).await,
+        LiveCommand::Key(command) => command.run(node).await,
+        LiveCommand::Mail(command) => command.run(node).await,
+        LiveCommand::Status(args) => args.run(node).await,
+        LiveCommand::Audit(args) => args.run(node).await,
+        LiveCommand::Why { user, app } => clients::why(node, &user, &app).await,
     })
 }
 
 /// Runs a command about members.
-pub(super) fn run_members(command: members::Command, reach: &Reach) -> Result<(), Failure> {
+pub(super) fn run_members(command: members::NodeCommand, reach: &Reach) -> Result<(), Failure> {
     with_node(reach, async |node| command.run(node).await)
 }
 
@@ -166,7 +166,7 @@ pub(super) fn run_plain(matches: &ArgMatches, reach: &Reach) -> Option<Result<()
     Some(with_node(reach, async |node| command.run(node).await))
 }
 
-fn with_node(reach: &Reach, act: impl AsyncFnOnce(&Node) -> Result<(), Failure>) -> Result<(), Failure> {
+fn with_node(reach: &Reach, act: impl AsyncFnOnce(&RemoteNode) -> Result<(), Failure>) -> Result<(), Failure> {
     in_runtime(async { act(&reach.node()?).await })
 }
 
@@ -178,10 +178,10 @@ fn in_runtime(act: impl Future<Output = Result<(), Failure>>) -> Result<(), Fail
 
 /// Asks for a change, and says what came of it: what was done, in words, and which nodes hold it.
 async fn change(
-    node: &Node,
+    node: &RemoteNode,
     endpoint: (&str, &str),
     body: Option<&Value>,
-    (wait, done): (&Wait, &str),
+    (wait, done): (&WaitArgs, &str),
 ) -> Result<Value, Failure> {
     let (answer, came) = made(node, endpoint, body, wait).await?;
     match node.json {
@@ -196,10 +196,10 @@ async fn change(
 
 /// Asks for a change, and says nothing yet. Beside the answer stands a failure if fewer nodes hold the change than were asked for.
 async fn made(
-    node: &Node,
+    node: &RemoteNode,
     (method, path): (&str, &str),
     body: Option<&Value>,
-    wait: &Wait,
+    wait: &WaitArgs,
 ) -> Result<(Value, Result<(), Failure>), Failure> {
     let path = format!("{path}{}", wait.query()?);
     let answer = node.ask((method, &path), body).await?;
@@ -217,7 +217,7 @@ async fn made(
 }
 
 /// Which nodes hold a change, as the end of a sentence.
-async fn holders(node: &Node, answer: &Value) -> String {
+async fn holders(node: &RemoteNode, answer: &Value) -> String {
     let held = answer["held_by"].as_array().map_or(0, Vec::len);
     match answer["peers"].as_u64().unwrap_or(0) {
         0 => "; this node is alone".to_owned(),
@@ -226,7 +226,7 @@ async fn holders(node: &Node, answer: &Value) -> String {
 }
 
 /// Refuses to add something that exists, because the request would change it.
-async fn check_free(node: &Node, path: &str, what: &str) -> Result<(), Failure> {
+async fn check_free(node: &RemoteNode, path: &str, what: &str) -> Result<(), Failure> {
     let answer = node.send(&node.origin, ("GET", path), None).await.map_err(Failure::Failed)?;
     match answer.status {
         200 => Err(Failure::Failed(format!("{what} exists already (unchanged)"))),
@@ -236,7 +236,7 @@ async fn check_free(node: &Node, path: &str, what: &str) -> Result<(), Failure> 
 }
 
 /// All members of a collection, which are told apart by the field `id`.
-async fn all(node: &Node, path: &str, name: &str, id: &str) -> Result<Vec<Value>, Failure> {
+async fn all(node: &RemoteNode, path: &str, name: &str, id: &str) -> Result<Vec<Value>, Failure> {
     let mut all = Vec::new();
     loop {
         let after = all.last().and_then(|last: &Value| last[id].as_str()).unwrap_or_default();
@@ -251,7 +251,7 @@ async fn all(node: &Node, path: &str, name: &str, id: &str) -> Result<Vec<Value>
 }
 
 /// Shows a list, as a table or as JSON.
-async fn list(node: &Node, path: &str, name: &str, columns: &[Shown]) -> Result<(), Failure> {
+async fn list(node: &RemoteNode, path: &str, name: &str, columns: &[TableColumn]) -> Result<(), Failure> {
     let all = all(node, path, name, columns[0].field).await?;
     match node.json {
         true => show::json(&Value::Array(all)),
@@ -260,7 +260,7 @@ async fn list(node: &Node, path: &str, name: &str, columns: &[Shown]) -> Result<
 }
 
 /// Shows one thing.
-async fn one(node: &Node, path: &str) -> Result<(), Failure> {
+async fn one(node: &RemoteNode, path: &str) -> Result<(), Failure> {
     let answer = node.ask(("GET", path), None).await?;
     if node.json { show::json(&answer) } else { show::fields(&answer) }
 }

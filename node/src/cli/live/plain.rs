@@ -4,16 +4,16 @@ use clap::{Arg, ArgMatches, Args as _, Command as Clap, FromArgMatches as _};
 use symbolon_core::state::{Kind, PlainKind};
 
 use super::fields::Fields;
-use super::reach::{Node, segment};
+use super::reach::{RemoteNode, segment};
 use super::show::field;
-use super::{Wait, change, check_free, fields, list, one};
+use super::{WaitArgs, change, check_free, fields, list, one};
 use crate::cli::Failure;
 
 /// The entries of this collection are named by the ids of clients.
 const OF_CLIENTS: &str = "exchange-rule";
 
 /// A command on one collection.
-pub(super) struct Command {
+pub(super) struct CollectionCommand {
     kind: &'static Kind,
     plain: &'static PlainKind,
     what: What,
@@ -22,9 +22,9 @@ pub(super) struct Command {
 enum What {
     List,
     Show(String),
-    Add(String, Vec<String>, Wait),
-    Set(String, Vec<String>, Wait),
-    Delete(String, Wait),
+    Add(String, Vec<String>, WaitArgs),
+    Set(String, Vec<String>, WaitArgs),
+    Delete(String, WaitArgs),
 }
 
 /// A command for each plain collection.
@@ -33,7 +33,7 @@ pub(in crate::cli) fn commands() -> impl Iterator<Item = Clap> {
         let name = || Arg::new("name").required(true).help(format!("The name of the {}", plain.noun));
         let field = Arg::new("fields").value_name("FIELD").num_args(0..).help(fields::HELP);
         let with_fields = |verb: &'static str, about: String| {
-            Wait::augment_args(Clap::new(verb).about(about).arg(name()).arg(field.clone()))
+            WaitArgs::augment_args(Clap::new(verb).about(about).arg(name()).arg(field.clone()))
                 .after_help(Fields::in_schema(&(plain.schema)(), &[]).help())
         };
         Clap::new(plain.noun)
@@ -44,12 +44,14 @@ pub(in crate::cli) fn commands() -> impl Iterator<Item = Clap> {
             .subcommand(Clap::new("show").about(format!("Show one {}", plain.noun)).arg(name()))
             .subcommand(with_fields("add", format!("Add a {}", plain.noun)))
             .subcommand(with_fields("set", format!("Change fields of a {}, or add it", plain.noun)))
-            .subcommand(Wait::augment_args(Clap::new("delete").about(format!("Delete a {}", plain.noun)).arg(name())))
+            .subcommand(WaitArgs::augment_args(
+                Clap::new("delete").about(format!("Delete a {}", plain.noun)).arg(name()),
+            ))
     })
 }
 
 /// The command, if these arguments name a plain collection.
-pub(super) fn matched(matches: &ArgMatches) -> Option<Command> {
+pub(super) fn matched(matches: &ArgMatches) -> Option<CollectionCommand> {
     let (noun, matches) = matches.subcommand()?;
     let (kind, plain) = Kind::plain().find(|(_, plain)| plain.noun == noun)?;
     let (what, matches) = matches.subcommand()?;
@@ -59,17 +61,17 @@ pub(super) fn matched(matches: &ArgMatches) -> Option<Command> {
         "show" => What::Show(name()),
         "add" | "set" => {
             let fields = matches.get_many::<String>("fields").into_iter().flatten().cloned().collect();
-            let wait = Wait::from_arg_matches(matches).ok()?;
+            let wait = WaitArgs::from_arg_matches(matches).ok()?;
             if what == "add" { What::Add(name(), fields, wait) } else { What::Set(name(), fields, wait) }
         }
-        _ => What::Delete(name(), Wait::from_arg_matches(matches).ok()?),
+        _ => What::Delete(name(), WaitArgs::from_arg_matches(matches).ok()?),
     };
-    Some(Command { kind, plain, what })
+    Some(CollectionCommand { kind, plain, what })
 }
 
-impl Command {
-    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
-        let Command { kind, plain, what } = self;
+impl CollectionCommand {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
+        let CollectionCommand { kind, plain, what } = self;
         let all = format!("/api/admin/{}", kind.name);
         let path = |name: &str| format!("{all}/{}", segment(name));
         let fields = Fields::in_schema(&(plain.schema)(), &[]);

@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 use super::saved::Saved;
 use crate::cli::identity::unlocked;
 use crate::cli::{Failure, place, settings};
-use crate::client::{Answer, Client, Trust};
+use crate::client::{Client, NodeResponse, Trust};
 use crate::http::JUST_BEGUN;
 use crate::net::SECRET_HEADER;
 use crate::{clock, crypto, identity};
@@ -43,7 +43,7 @@ pub(in crate::cli) struct Reach {
 }
 
 /// A node, and the credentials with which it is asked.
-pub(super) struct Node {
+pub(super) struct RemoteNode {
     pub(super) client: Arc<Client>,
     /// Asks other nodes of the cluster. Without `gossip.ca` their certificates cannot be verified, so they get no lasting secrets.
     pub(super) others: Arc<Client>,
@@ -61,7 +61,7 @@ enum Right {
 
 impl Reach {
     /// The node that a command asks.
-    pub(super) fn node(&self) -> Result<Node, Failure> {
+    pub(super) fn node(&self) -> Result<RemoteNode, Failure> {
         self.url().and_then(|_| self.any_node())
     }
 
@@ -75,12 +75,12 @@ impl Reach {
     }
 
     /// Of several nodes that `--url` names, the one at which somebody signed in.
-    pub(super) fn any_node(&self) -> Result<Node, Failure> {
+    pub(super) fn any_node(&self) -> Result<RemoteNode, Failure> {
         if !self.url.is_empty() {
             let Saved { origin, ca, cookie } = Saved::read(&self.url)?;
             let client = Arc::new(Client::new(ca.as_deref()).map_err(Failure::Usage)?);
             let others = client.clone();
-            return Ok(Node { client, others, origin, json: self.json, right: Right::Session(cookie) });
+            return Ok(RemoteNode { client, others, origin, json: self.json, right: Right::Session(cookie) });
         }
         let settings = unlocked(settings(&self.place()?)?)?;
         let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production());
@@ -102,7 +102,7 @@ impl Reach {
             None => Arc::new(Client::trusting(Trust::Anybody, None).map_err(Failure::Usage)?),
         };
         let (origin, right) = (format!("{scheme}://{address}"), Right::Identity(keys, secrets, cluster_file));
-        Ok(Node { client, others, origin, json: self.json, right })
+        Ok(RemoteNode { client, others, origin, json: self.json, right })
     }
 
     /// Whether the command prints JSON.
@@ -137,7 +137,7 @@ impl Reach {
     }
 }
 
-impl Node {
+impl RemoteNode {
     /// Asks the node; an answer that is no success is a failure with the node's own words.
     pub(super) async fn ask(&self, endpoint: (&str, &str), body: Option<&Value>) -> Result<Value, Failure> {
         let answer = self.answer(endpoint, body).await?;
@@ -150,7 +150,7 @@ impl Node {
     }
 
     /// The node's answer, whatever it is. One that has just begun is asked again.
-    pub(super) async fn answer(&self, endpoint: (&str, &str), body: Option<&Value>) -> Result<Answer, Failure> {
+    pub(super) async fn answer(&self, endpoint: (&str, &str), body: Option<&Value>) -> Result<NodeResponse, Failure> {
         let begun = Instant::now();
         loop {
             let answer = self.send(&self.origin, endpoint, body).await.map_err(Failure::Failed)?;
@@ -180,7 +180,7 @@ impl Node {
         origin: &str,
         (method, path): (&str, &str),
         body: Option<&Value>,
-    ) -> Result<Answer, String> {
+    ) -> Result<NodeResponse, String> {
         let bytes = body.map_or_else(Vec::new, |body| body.to_string().into_bytes());
         let mut secret = None;
         let (header, value) = match &self.right {

@@ -8,13 +8,13 @@ use serde_json::{Value, json};
 use super::reach::Reach;
 use super::saved::Saved;
 use super::show::{self, field};
-use crate::certificate::Office;
+use crate::certificate::CertificateFiles;
 use crate::cli::{Failure, settings};
 use crate::config::Settings;
 use crate::recipes::{self, Addresses, Recipe, nearest, read, values};
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub(in crate::cli) enum RecipeCommand {
     /// List the apps that are known by name.
     List,
     /// Show how an app is connected: what can be chosen, what does not work, and with which version it was tried.
@@ -31,11 +31,11 @@ pub(in crate::cli) enum Command {
     Docs,
 }
 
-impl Command {
+impl RecipeCommand {
     /// These commands need no node.
     pub(super) fn run(&self, reach: &Reach) -> Result<(), Failure> {
         match self {
-            Command::List => {
+            RecipeCommand::List => {
                 let row = |(name, recipe): (&str, Recipe)| json!({ "app": name, "about": recipe.about, "tried": recipe.tried });
                 let rows: Vec<Value> = recipes::all().map(row).collect();
                 match reach.json {
@@ -43,7 +43,7 @@ impl Command {
                     false => show::table(&[field("app"), field("about"), field("tried")], &rows),
                 }
             }
-            Command::Show { name } => {
+            RecipeCommand::Show { name } => {
                 let unknown = || {
                     let meant = nearest(name).map(|known| format!("; did you mean {known}?"));
                     Failure::Failed(format!("there is no recipe {name:?}{}", meant.unwrap_or_default()))
@@ -51,11 +51,11 @@ impl Command {
                 let told = told(name, &found(name)?.ok_or_else(unknown)?);
                 if reach.json { show::json(&told) } else { show::fields(&told) }
             }
-            Command::Check { file } => {
+            RecipeCommand::Check { file } => {
                 found(&file.to_string_lossy())?;
                 show::line(&format!("{}: no mistakes", file.display()))
             }
-            Command::Docs => show::line(recipes::docs::markdown().trim_end()),
+            RecipeCommand::Docs => show::line(recipes::docs::markdown().trim_end()),
         }
     }
 }
@@ -115,7 +115,7 @@ pub(super) fn authority(reach: &Reach) -> Option<(PathBuf, String)> {
 /// The authority beside the certificate of a node, if it signed the certificate that apps see. `init` leaves an authority there. Apps do not need
 /// it if the operator installed another certificate, or if a proxy does TLS for the node.
 fn beside(settings: &Settings) -> Option<PathBuf> {
-    Office::of(settings).filter(|_| settings.callers.proxies.is_empty())?.of_authority()
+    CertificateFiles::of(settings).filter(|_| settings.callers.proxies.is_empty())?.of_authority()
 }
 
 /// The name of this server for people (`pages.name`), if the operator chose one.

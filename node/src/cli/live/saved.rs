@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use super::reach::{Node, Reach};
+use super::reach::{Reach, RemoteNode};
 use super::show;
 use crate::cli::{Failure, ask_password, variable};
 use crate::client::Client;
 
 /// Signs in.
 #[derive(clap::Args)]
-pub(in crate::cli) struct Login {
+pub(in crate::cli) struct LoginArgs {
     /// The CA that signed the node's certificate.
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
@@ -32,7 +32,7 @@ pub(super) struct Saved {
     pub(super) cookie: Zeroizing<String>,
 }
 
-impl Login {
+impl LoginArgs {
     pub(super) fn run(&self, reach: &Reach) -> Result<(), Failure> {
         let missing = || Failure::Usage("name the node with --url, such as --url https://id.example.org".into());
         let origin = reach.url()?.ok_or_else(missing)?.trim_end_matches('/').to_owned();
@@ -63,7 +63,7 @@ impl Login {
 }
 
 /// Ends the session, and forgets it.
-pub(super) async fn log_out(node: &Node) -> Result<(), Failure> {
+pub(super) async fn log_out(node: &RemoteNode) -> Result<(), Failure> {
     node.ask(("POST", "/api/auth/logout"), None).await?;
     let place = place()?;
     std::fs::remove_file(&place).map_err(|problem| Failure::Failed(format!("{}: {problem}", place.display())))?;

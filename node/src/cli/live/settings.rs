@@ -2,18 +2,18 @@
 
 use serde_json::{Map, Value, json};
 
-use super::reach::{Node, Reach};
+use super::reach::{Reach, RemoteNode};
 use super::recipes::{authority, place};
 use super::{all, show};
 use crate::cli::Failure;
-use crate::recipes::{Filled, Filling, Recipe, Values, values};
+use crate::recipes::{FilledSetting, Filling, Recipe, Values, values};
 
 /// The most people who are named when an app would refuse them.
 const NAMED: usize = 5;
 
 /// Prints the settings of an app, in the form that was chosen.
 pub(super) async fn print_settings(
-    node: &Node,
+    node: &RemoteNode,
     reach: &Reach,
     recipe: &Recipe,
     mut filling: Filling,
@@ -29,7 +29,12 @@ pub(super) async fn print_settings(
 }
 
 /// Prints settings, with comments for where they belong: so they can be copied, or written into a file, as a whole.
-pub(super) fn print_filled(node: &Node, values: &Values, start: Option<&str>, all: &[Filled]) -> Result<(), Failure> {
+pub(super) fn print_filled(
+    node: &RemoteNode,
+    values: &Values,
+    start: Option<&str>,
+    all: &[FilledSetting],
+) -> Result<(), Failure> {
     if node.json {
         return show::json(&as_json(values, start, all));
     }
@@ -51,7 +56,7 @@ pub(super) fn print_filled(node: &Node, values: &Values, start: Option<&str>, al
 }
 
 /// The settings as JSON for programs, with each client by its suffix.
-fn as_json(values: &Values, start: Option<&str>, all: &[Filled]) -> Value {
+fn as_json(values: &Values, start: Option<&str>, all: &[FilledSetting]) -> Value {
     let mut clients = Map::new();
     for (name, id) in values {
         let Some(suffix) = name.strip_suffix("id").filter(|suffix| suffix.is_empty() || suffix.ends_with('.')) else {
@@ -60,7 +65,7 @@ fn as_json(values: &Values, start: Option<&str>, all: &[Filled]) -> Value {
         let secret = values.get(&format!("{suffix}secret"));
         clients.insert(suffix.trim_end_matches('.').to_owned(), json!({ "id": id, "secret": secret }));
     }
-    let setting = |filled: &Filled| match filled.fields.is_empty() {
+    let setting = |filled: &FilledSetting| match filled.fields.is_empty() {
         true => json!({ "where": filled.place, "syntax": filled.syntax, "text": filled.text }),
         false => json!({ "where": filled.place, "fields": filled.fields }),
     };
@@ -76,7 +81,7 @@ fn as_json(values: &Values, start: Option<&str>, all: &[Filled]) -> Value {
 
 /// Prints what else people have to know to connect the app.
 pub(super) async fn notes(
-    node: &Node,
+    node: &RemoteNode,
     reach: &Reach,
     recipe: &Recipe,
     (id, chosen): (&str, &Values),
@@ -109,7 +114,7 @@ pub(super) async fn notes(
 }
 
 /// Values that every recipe has: the addresses of the app and of this server.
-pub(super) async fn common_values(node: &Node, reach: &Reach, addresses: &[String]) -> Result<Values, Failure> {
+pub(super) async fn common_values(node: &RemoteNode, reach: &Reach, addresses: &[String]) -> Result<Values, Failure> {
     let metadata = node.ask(("GET", "/.well-known/openid-configuration"), None).await?;
     Ok(values::common(&metadata, place(reach), addresses))
 }

@@ -5,19 +5,19 @@ use serde_json::Value;
 use crate::cli::{Failure, print};
 
 /// A column: its heading, and the field that it shows.
-pub(super) struct Shown {
+pub(super) struct TableColumn {
     pub heading: &'static str,
     pub field: &'static str,
 }
 
 /// A column whose heading is the field's name.
-pub(super) const fn field(field: &'static str) -> Shown {
-    Shown { heading: field, field }
+pub(super) const fn field(field: &'static str) -> TableColumn {
+    TableColumn { heading: field, field }
 }
 
 /// A column with a heading of its own.
-pub(super) const fn column(heading: &'static str, field: &'static str) -> Shown {
-    Shown { heading, field }
+pub(super) const fn column(heading: &'static str, field: &'static str) -> TableColumn {
+    TableColumn { heading, field }
 }
 
 /// Prints a line.
@@ -43,7 +43,7 @@ pub(super) fn words(value: &Value) -> String {
 }
 
 /// Prints one row for each value.
-pub(super) fn table(columns: &[Shown], rows: &[Value]) -> Result<(), Failure> {
+pub(super) fn table(columns: &[TableColumn], rows: &[Value]) -> Result<(), Failure> {
     let mut cells = vec![columns.iter().map(|column| column.heading.to_uppercase()).collect::<Vec<_>>()];
     cells.extend(rows.iter().map(|row| columns.iter().map(|column| words(&row[column.field])).collect()));
     let widths: Vec<usize> = (0..columns.len())

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::reach::{Node, Reach};
+use super::reach::{Reach, RemoteNode};
 use super::show::{self, column, field};
 use crate::cli::Failure;
 use crate::client::{Client, Trust};
@@ -13,7 +13,7 @@ use crate::client::{Client, Trust};
 const PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(clap::Args)]
-pub(in crate::cli) struct Args {
+pub(in crate::cli) struct StatusArgs {
     /// Look again every two seconds, until Ctrl-C.
     #[arg(long)]
     watch: bool,
@@ -26,7 +26,7 @@ pub(in crate::cli) struct Args {
 /// A health check ends after this, answered or not.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-impl Args {
+impl StatusArgs {
     /// Asks the node whether it serves.
     pub(super) async fn check(&self, reach: &Reach) -> Result<(), Failure> {
         let (origin, client) = reach.watched()?;
@@ -48,7 +48,7 @@ impl Args {
         }
     }
 
-    pub(super) async fn run(&self, node: &Node) -> Result<(), Failure> {
+    pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
         loop {
             let rows = look(node).await?;
             if self.watch && !node.json {
@@ -73,7 +73,7 @@ impl Args {
     }
 }
 
-const COLUMNS: [show::Shown; 7] = [
+const COLUMNS: [show::TableColumn; 7] = [
     field("name"),
     field("state"),
     column("behind by", "lag"),
@@ -87,7 +87,7 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-async fn look(node: &Node) -> Result<Vec<Value>, Failure> {
+async fn look(node: &RemoteNode) -> Result<Vec<Value>, Failure> {
     let status = node.ask(("GET", "/api/admin/status"), None).await?;
     let now = status["now"].as_f64().unwrap_or_default();
     let mut rows = Vec::new();
@@ -121,7 +121,7 @@ async fn look(node: &Node) -> Result<Vec<Value>, Failure> {
 }
 
 /// Whether another node holds the same as the asked one, by its own word.
-async fn holds_the_same(node: &Node, other: &Value) -> bool {
+async fn holds_the_same(node: &RemoteNode, other: &Value) -> bool {
     let (address, path) = (other["address"].as_str().unwrap_or_default(), "/api/gossip/stats");
     let Ok(client) = Client::trusting(Trust::Anybody, None) else { return false };
     let theirs = tokio::time::timeout(PAUSE, client.send(address, ("GET", path), &[], None)).await;

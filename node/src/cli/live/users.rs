@@ -8,13 +8,13 @@ use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{Profile, schema_of};
 
 use super::fields::Fields;
-use super::reach::{Node, segment};
+use super::reach::{RemoteNode, segment};
 use super::show::{self, column, field};
-use super::{Wait, change, fields, holders, list, made, one};
+use super::{WaitArgs, change, fields, holders, list, made, one};
 use crate::cli::{Failure, ask_new_password, hash};
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub(in crate::cli) enum UserCommand {
     /// List all users.
     List,
     /// Show one user.
@@ -35,7 +35,7 @@ pub(in crate::cli) enum Command {
         #[arg(long)]
         no_password: bool,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Add a user, and print a link by which they get in and choose a password. It works once, within 7 days. Somebody who was added before, and
     /// has no password yet, gets another link.
@@ -51,7 +51,7 @@ pub(in crate::cli) enum Command {
         #[arg(long)]
         no_mail: bool,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Print a link by which a user chooses a new password. It works once, within a day; until then the former password counts.
     Reset {
@@ -71,42 +71,42 @@ pub(in crate::cli) enum Command {
         #[arg(long)]
         password: bool,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Shut a user out, everywhere and at once.
     Disable {
         /// The login name.
         name: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Let a user in again.
     Enable {
         /// The login name.
         name: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// End all sessions of a user.
     RevokeSessions {
         /// The login name.
         name: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Forget the authenticator app, the passkeys and the recovery codes of a user who lost them, and end their sessions.
     ResetFactors {
         /// The login name.
         name: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Delete a user. Whoever gets the name afterwards is another person.
     Delete {
         /// The login name.
         name: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
     /// Read a password from standard input and print its hash for the users file.
     Hash,
@@ -118,7 +118,7 @@ pub(in crate::cli) fn known_fields() -> Fields {
 }
 
 /// Adds the user to groups, and removes them from others, so that they are in exactly these groups.
-async fn set_groups(node: &Node, path: &str, groups: &Value, wait: &Wait) -> Result<(), Failure> {
+async fn set_groups(node: &RemoteNode, path: &str, groups: &Value, wait: &WaitArgs) -> Result<(), Failure> {
     let known = node.ask(("GET", path), None).await?;
     let names = |list: &Value| -> Vec<String> {
         list.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
@@ -143,7 +143,12 @@ fn new_user(name: &str, fields: &[String], groups: Vec<String>) -> Result<Value,
 }
 
 /// Adds a user, unless they are there, and prints a link for them.
-async fn invite(node: &Node, name: &str, body: &Value, (wait, no_mail): (&Wait, bool)) -> Result<(), Failure> {
+async fn invite(
+    node: &RemoteNode,
+    name: &str,
+    body: &Value,
+    (wait, no_mail): (&WaitArgs, bool),
+) -> Result<(), Failure> {
     if body.get("password").or(body.get("password_hash")).is_some() {
         let right = "who is invited chooses a password: leave it out, or use `symbolon user add`";
         return Err(Failure::Usage(right.to_owned()));
@@ -165,7 +170,7 @@ async fn invite(node: &Node, name: &str, body: &Value, (wait, no_mail): (&Wait, 
 }
 
 /// Prints a link, alone on standard output, so that it can be piped into a message.
-async fn print_link(node: &Node, endpoint: &str, (note, no_mail): (&str, bool)) -> Result<(), Failure> {
+async fn print_link(node: &RemoteNode, endpoint: &str, (note, no_mail): (&str, bool)) -> Result<(), Failure> {
     let endpoint = format!("{endpoint}{}", if no_mail { "?mail=false" } else { "" });
     let made = node.ask(("POST", &endpoint), None).await?;
     if node.json {
@@ -181,19 +186,19 @@ async fn print_link(node: &Node, endpoint: &str, (note, no_mail): (&str, bool)) 
     show::line(made["link"].as_str().unwrap_or_default())
 }
 
-impl Command {
+impl UserCommand {
     /// Whether the command needs no node.
     pub(in crate::cli) fn alone(&self) -> Option<Result<(), Failure>> {
-        matches!(self, Command::Hash).then(hash)
+        matches!(self, UserCommand::Hash).then(hash)
     }
 
-    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let path = |name: &str| format!("/api/admin/users/{}", segment(name));
         let columns = [column("user", "username"), field("name"), field("email"), field("disabled"), field("groups")];
         match self {
-            Command::List => list(node, "/api/admin/users", "users", &columns).await,
-            Command::Show { name } => one(node, &path(&name)).await,
-            Command::Add { name, fields, group, no_password, wait } => {
+            UserCommand::List => list(node, "/api/admin/users", "users", &columns).await,
+            UserCommand::Show { name } => one(node, &path(&name)).await,
+            UserCommand::Add { name, fields, group, no_password, wait } => {
                 let mut body = new_user(&name, &fields, group)?;
                 if !no_password {
                     body["password"] = json!(&*ask_new_password(&format!("Password for {name}"))?);
@@ -201,14 +206,14 @@ impl Command {
                 let done = format!("added user {}", new_login_name(&name).unwrap_or(name));
                 change(node, ("POST", "/api/admin/users"), Some(&body), (&wait, &done)).await.map(drop)
             }
-            Command::Invite { name, fields, group, no_mail, wait } => {
+            UserCommand::Invite { name, fields, group, no_mail, wait } => {
                 let body = new_user(&name, &fields, group)?;
                 invite(node, &name, &body, (&wait, no_mail)).await
             }
-            Command::Reset { name, no_mail } => {
+            UserCommand::Reset { name, no_mail } => {
                 print_link(node, &format!("{}/reset", path(&name)), ("", no_mail)).await
             }
-            Command::Set { name, fields, password, wait } => {
+            UserCommand::Set { name, fields, password, wait } => {
                 let mut body = known_fields().change(node, &path(&name), &fields).await?;
                 let groups = body.as_object_mut().and_then(|body| body.remove("groups"));
                 if password {
@@ -223,27 +228,27 @@ impl Command {
                 let done = format!("changed user {name}");
                 change(node, ("PATCH", &path(&name)), Some(&body), (&wait, &done)).await.map(drop)
             }
-            Command::Disable { name, wait } => {
+            UserCommand::Disable { name, wait } => {
                 let endpoint = ("PUT", &*format!("{}/disabled", path(&name)));
                 change(node, endpoint, None, (&wait, &format!("disabled user {name}"))).await.map(drop)
             }
-            Command::Enable { name, wait } => {
+            UserCommand::Enable { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/disabled", path(&name)));
                 change(node, endpoint, None, (&wait, &format!("enabled user {name}"))).await.map(drop)
             }
-            Command::RevokeSessions { name, wait } => {
+            UserCommand::RevokeSessions { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/sessions", path(&name)));
                 change(node, endpoint, None, (&wait, &format!("ended all sessions of {name}"))).await.map(drop)
             }
-            Command::ResetFactors { name, wait } => {
+            UserCommand::ResetFactors { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/factors", path(&name)));
                 change(node, endpoint, None, (&wait, &format!("reset the factors of {name}"))).await.map(drop)
             }
-            Command::Delete { name, wait } => {
+            UserCommand::Delete { name, wait } => {
                 let done = format!("deleted user {name}");
                 change(node, ("DELETE", &path(&name)), None, (&wait, &done)).await.map(drop)
             }
-            Command::Hash => hash(),
+            UserCommand::Hash => hash(),
         }
     }
 }
@@ -263,12 +268,12 @@ pub(in crate::cli) enum SessionCommand {
         #[arg(long, value_name = "USER")]
         app_of: Option<String>,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitArgs,
     },
 }
 
 impl SessionCommand {
-    pub(super) async fn run(self, node: &Node) -> Result<(), Failure> {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let path = |name: &str| format!("/api/admin/users/{}", segment(name));
         match self {
             SessionCommand::List { user } => {

@@ -14,7 +14,7 @@ use symbolon_core::ask::Refusal;
 use symbolon_core::state::{Client, Scope, View};
 
 use super::access::rule_of;
-use super::{Admin, Page, change, done, merged, not_found, receipt_json};
+use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
 use crate::http::error::no_store;
 use crate::http::read::{Json, Named, Params, Wait};
 use crate::http::{ApiError, App};
@@ -43,7 +43,7 @@ fn render(view: &View, id: &str, client: &Client) -> Value {
     merged(profile, rule_of(view, id))
 }
 
-async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Page>) -> Response {
+async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>) -> Response {
     let view = app.handle.view();
     let clients = view.all::<Client>(&page.after).take(page.limit());
     let clients: Vec<Value> = clients.map(|(id, client)| render(&view, id, client)).collect();

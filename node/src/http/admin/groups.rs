@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{DeleteGroup, EditGroup};
 use symbolon_core::state::Group;
 
-use super::{Admin, Page, change, done, merged, not_found, receipt_json};
+use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
 use crate::http::read::{Json, Named, Params, Wait};
 use crate::http::{ApiError, App};
 
@@ -24,7 +24,7 @@ fn render(name: &str, group: &Group) -> Value {
     merged(json!({ "name": name }), serde_json::to_value(group).unwrap_or_default())
 }
 
-async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Page>) -> Response {
+async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>) -> Response {
     let view = app.handle.view();
     let groups: Vec<Value> =
         view.all::<Group>(&page.after).take(page.limit()).map(|(name, group)| render(name, group)).collect();

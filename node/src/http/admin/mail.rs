@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::Admin;
-use crate::http::mails::{About, Reader};
+use crate::http::mails::{About, Recipient};
 use crate::http::read::Json;
 use crate::http::{ApiError, App};
 use crate::mail_message::is_address;
@@ -24,12 +24,16 @@ pub(super) fn routes() -> Router<Arc<App>> {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Body {
+struct TestMailBody {
     to: String,
 }
 
 /// Sends a test mail while the caller waits, and tells what the server said.
-async fn test(State(app): State<Arc<App>>, _: Admin, Json(body): Json<Body>) -> Result<axum::Json<Value>, ApiError> {
+async fn test(
+    State(app): State<Arc<App>>,
+    _: Admin,
+    Json(body): Json<TestMailBody>,
+) -> Result<axum::Json<Value>, ApiError> {
     let to = body.to.trim();
     if !is_address(to) {
         return Err(ApiError::new(400, "invalid", format!("to: {to:?} is no address such as eva@example.org")));
@@ -38,7 +42,7 @@ async fn test(State(app): State<Arc<App>>, _: Admin, Json(body): Json<Body>) -> 
         let why = "this node has no mail server: set mail.server and mail.from in its configuration";
         return Err(ApiError::new(404, "no_mail_server", why));
     }
-    let reader = Reader { user: String::new(), email: to.to_owned() };
+    let reader = Recipient { user: String::new(), email: to.to_owned() };
     let sending = app.mailer.try_once(app.compose(reader, "", &About::Test));
     let failed = |problem: String| ApiError::new(502, "mail_refused", problem);
     match tokio::time::timeout(PATIENCE, sending).await {

@@ -103,7 +103,7 @@ impl Admin {
 /// Which members of a collection a list shows.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Page {
+struct Pagination {
     /// Only entries after this id.
     #[serde(default)]
     after: String,
@@ -111,7 +111,7 @@ struct Page {
     limit: Option<usize>,
 }
 
-impl Page {
+impl Pagination {
     fn limit(&self) -> usize {
         self.limit.unwrap_or(DEFAULT_PAGE).min(MAX_PAGE)
     }

@@ -18,7 +18,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::{ml_kem_from_spki_der, p256_from_spki_der};
 
 use super::{Admin, done};
-use crate::certificate::Wish;
+use crate::certificate::SignedCertificateRequest;
 use crate::http::read::{Json, Params, Wait};
 use crate::http::{ApiError, App, gossip, ops};
 
@@ -46,7 +46,7 @@ pub(in crate::http) struct Peer {
     inviter: Option<String>,
     /// The certificate that it would like to have.
     #[serde(default)]
-    pub(in crate::http) certificate: Option<Wish>,
+    pub(in crate::http) certificate: Option<SignedCertificateRequest>,
     /// It believes no answer that does not prove the secret of the replica link.
     #[serde(default)]
     pub(in crate::http) requires_secret: bool,

@@ -10,13 +10,13 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{PutPlain, RemovePlain};
 use symbolon_core::state::{Kind, PlainKind, View};
 
-use super::{Admin, Page, change, done, merged, not_found, receipt_json};
+use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
 use crate::http::read::{Json, Named, Params, Wait};
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Kind::plain().fold(Router::new(), |router, (kind, plain)| {
-        let list = move |State(app): State<Arc<App>>, _: Admin, Params(page): Params<Page>| async move {
+        let list = move |State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>| async move {
             list(&app.handle.view(), kind, plain, &page)
         };
         let show = move |State(app): State<Arc<App>>, _: Admin, Named(id): Named| async move {
@@ -35,7 +35,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
     })
 }
 
-fn list(view: &View, kind: &Kind, plain: &PlainKind, page: &Page) -> Response {
+fn list(view: &View, kind: &Kind, plain: &PlainKind, page: &Pagination) -> Response {
     let ids = view.ids(kind.collection, &page.after).take(page.limit());
     let members: Vec<Value> = ids.filter_map(|id| member(view, kind, plain, id)).collect();
     axum::Json(json!({ kind.name: members })).into_response()

@@ -17,7 +17,7 @@ use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{Profile, View};
 use zeroize::Zeroizing;
 
-use super::{Admin, Helper, Page, change, done, merged, not_found, receipt_json};
+use super::{Admin, Helper, Pagination, change, done, merged, not_found, receipt_json};
 use crate::http::error::no_store;
 use crate::http::read::{Json, Named, Params, Wait};
 use crate::http::{ApiError, App};
@@ -36,7 +36,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
 
 /// A user as callers send one: the fields of the profile, and others that are not part of it.
 #[derive(Deserialize)]
-struct Body {
+struct UserBody {
     #[serde(default)]
     groups: BTreeSet<String>,
     password: Option<Zeroizing<String>>,
@@ -47,7 +47,7 @@ struct Body {
     profile: Map<String, Value>,
 }
 
-impl Body {
+impl UserBody {
     fn password(&self) -> Result<Option<Password>, ApiError> {
         let invalid = |problem: String| Err(ApiError::new(400, "invalid", problem));
         match (&self.password, &self.password_hash) {
@@ -91,7 +91,7 @@ pub(super) fn meant(app: &App, typed: String) -> String {
     app.handle.view().find_user(&typed).map_or(typed, |name| name.to_string())
 }
 
-async fn list(State(app): State<Arc<App>>, _: Helper, Params(page): Params<Page>) -> Response {
+async fn list(State(app): State<Arc<App>>, _: Helper, Params(page): Params<Pagination>) -> Response {
     let view = app.handle.view();
     let names = view.all::<Profile>(&page.after).map(|(name, _)| name);
     let users: Vec<Value> = names.filter_map(|name| render(&view, name)).take(page.limit()).collect();
@@ -108,7 +108,7 @@ async fn add(
     State(app): State<Arc<App>>,
     admin: Admin,
     Params(wait): Params<Wait>,
-    Json(body): Json<Body>,
+    Json(body): Json<UserBody>,
 ) -> Result<Response, ApiError> {
     let missing = || ApiError::new(400, "invalid", "username: the login name is missing");
     let typed = body.username.clone().ok_or_else(missing)?;
@@ -124,7 +124,7 @@ async fn edit(
     admin: Admin,
     Named(name): Named,
     Params(wait): Params<Wait>,
-    Json(body): Json<Body>,
+    Json(body): Json<UserBody>,
 ) -> Result<Response, ApiError> {
     let id = meant(&app, name.clone());
     if body.username.as_ref().is_some_and(|other| *other != name && *other != id) || !body.groups.is_empty() {

@@ -18,10 +18,10 @@ use super::apps::is_loopback;
 use super::frame::{Frame, Here};
 use super::{Console, parameter};
 use crate::config::IssuerPlace;
-use crate::first_start::{Refused, meant};
+use crate::first_start::{SetupError, meant};
 use crate::http::App;
 use crate::http::people::render;
-use crate::http::query::issuer::{KIND, Named};
+use crate::http::query::issuer::{IssuerAnswer, KIND};
 use crate::recipes::quote::{Syntax, Within};
 use crate::texts::Words;
 
@@ -43,7 +43,7 @@ struct AddressPage<'a> {
     apps: usize,
     /// Providers that send people back to it.
     providers: String,
-    nodes: Vec<Node>,
+    nodes: Vec<NodeIssuer>,
     /// The address of this node, if no other machine reaches it there.
     only_here: Option<&'a str>,
     /// What was typed as the new address, and what is wrong with it.
@@ -53,12 +53,12 @@ struct AddressPage<'a> {
     new: Option<String>,
 }
 
-struct Node {
+struct NodeIssuer {
     name: String,
     /// The id of its part of the page.
     mark: String,
     /// `None` if the node did not tell.
-    named: Option<Named>,
+    named: Option<IssuerAnswer>,
 }
 
 impl AddressPage<'_> {
@@ -68,7 +68,7 @@ impl AddressPage<'_> {
     }
 }
 
-impl Node {
+impl NodeIssuer {
     /// The environment variable that names the address there.
     fn variable(&self) -> Option<&str> {
         self.named.as_ref()?.place.variable.as_deref()
@@ -105,7 +105,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     let (new, problem) = match meant(&typed, console.app.over_tls) {
         _ if typed.is_empty() => (None, None),
         Ok(new) if is_plain(&new) => (Some(new), None),
-        Err(Refused::Insecure) => (None, Some(text.setup.insecure())),
+        Err(SetupError::Insecure) => (None, Some(text.setup.insecure())),
         Ok(_) | Err(_) => (None, Some(text.setup.wrong_address())),
     };
     let providers = view.config.upstreams.iter().map(|one| if one.title.is_empty() { &one.name } else { &one.title });
@@ -134,7 +134,7 @@ fn host_of(issuer: &str) -> &str {
 }
 
 /// All nodes by name, with what each tells of its address.
-async fn nodes(app: &Arc<App>) -> Vec<Node> {
+async fn nodes(app: &Arc<App>) -> Vec<NodeIssuer> {
     let mut asked = JoinSet::new();
     for node in app.members.others() {
         let app = app.clone();
@@ -144,14 +144,17 @@ async fn nodes(app: &Arc<App>) -> Vec<Node> {
         });
     }
     let view = app.handle.view();
-    let mut told: BTreeMap<NodeId, Option<Named>> = BTreeMap::from([(view.identity.node, Some(Named::here(app)))]);
+    let mut told: BTreeMap<NodeId, Option<IssuerAnswer>> =
+        BTreeMap::from([(view.identity.node, Some(IssuerAnswer::here(app)))]);
     // The tasks do not panic, so all answers arrive here.
     while let Some(answer) = asked.join_next().await {
         told.extend(answer);
     }
     let name = |id: NodeId| view.nodes.get(&id).map_or_else(|| id.to_string(), |node| node.name.to_string());
-    let mut nodes: Vec<Node> =
-        told.into_iter().map(|(id, named)| Node { name: name(id), mark: format!("node-{id}"), named }).collect();
+    let mut nodes: Vec<NodeIssuer> = told
+        .into_iter()
+        .map(|(id, named)| NodeIssuer { name: name(id), mark: format!("node-{id}"), named })
+        .collect();
     nodes.sort_by(|one, other| one.name.cmp(&other.name));
     nodes
 }

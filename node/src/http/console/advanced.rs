@@ -49,7 +49,7 @@ struct AdvancedPage<'a> {
     scope: String,
     description: String,
     problem: String,
-    keys: Vec<Key>,
+    keys: Vec<SigningKeyRow>,
     /// The time that the lives of keys are drawn in.
     from: Wall,
     to: Wall,
@@ -62,7 +62,7 @@ struct Defined<'a> {
     apps: usize,
 }
 
-struct Key {
+struct SigningKeyRow {
     kid: Arc<str>,
     node: String,
     is_own: bool,
@@ -70,7 +70,7 @@ struct Key {
     stage: Stage,
     /// When it stops to sign, or to verify.
     until: Option<Wall>,
-    life: Vec<Part>,
+    life: Vec<KeyPhase>,
     /// Where now is.
     now: String,
 }
@@ -84,7 +84,7 @@ enum Stage {
 }
 
 /// A part of a key's life, in per cent of what is drawn.
-struct Part {
+struct KeyPhase {
     class: &'static str,
     from: String,
     width: String,
@@ -127,14 +127,15 @@ fn page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPage<'a> 
     let description = view.get::<Scope>(&scope).map(|known| known.description.clone()).unwrap_or_default();
     let (now, lifetime) = (console.app.now(), view.config.tokens.key_lifetime);
     let (from, to) = (now.before(lifetime / 3), now.after(lifetime + lifetime / 10));
-    let mut keys: Vec<Key> = view.token_keys.values().map(|key| render_key(view, key, (from, now, to))).collect();
+    let mut keys: Vec<SigningKeyRow> =
+        view.token_keys.values().map(|key| render_key(view, key, (from, now, to))).collect();
     keys.sort_by(|one, other| (&one.node, &one.until).cmp(&(&other.node, &other.until)));
     let frame = console.frame(Here::Advanced, query);
     let issuer = &view.config.issuer;
     AdvancedPage { frame, issuer, scopes, next, scope, description, problem: String::new(), keys, from, to }
 }
 
-fn render_key(view: &View, key: &TokenKey, (from, now, to): (Wall, Wall, Wall)) -> Key {
+fn render_key(view: &View, key: &TokenKey, (from, now, to): (Wall, Wall, Wall)) -> SigningKeyRow {
     let published = &key.published;
     let ends = published.published.after(view.config.tokens.key_lifetime);
     let (stage, until) = match published.stage {
@@ -145,7 +146,7 @@ fn render_key(view: &View, key: &TokenKey, (from, now, to): (Wall, Wall, Wall)) 
     };
     let place =
         |at: Wall| 100.0 * at.0.clamp(from.0, to.0).saturating_sub(from.0) as f64 / (to.0 - from.0).max(1) as f64;
-    let part = |class, begins: Wall, ends: Wall| Part {
+    let part = |class, begins: Wall, ends: Wall| KeyPhase {
         class,
         from: format!("{:.2}", place(begins)),
         width: format!("{:.2}", place(ends) - place(begins)),
@@ -156,7 +157,7 @@ fn render_key(view: &View, key: &TokenKey, (from, now, to): (Wall, Wall, Wall)) 
         Stage::Retiring => vec![part("tail", published.published, until.unwrap_or(now))],
         Stage::Withdrawn => Vec::new(),
     };
-    Key {
+    SigningKeyRow {
         kid: published.kid.clone(),
         node: name_or_id(view, key.owner).to_string(),
         is_own: key.owner == view.identity.node,
@@ -168,7 +169,7 @@ fn render_key(view: &View, key: &TokenKey, (from, now, to): (Wall, Wall, Wall)) 
     }
 }
 
-impl Key {
+impl SigningKeyRow {
     fn short(&self) -> &str {
         self.kid.get(..SHORT).unwrap_or(&self.kid)
     }

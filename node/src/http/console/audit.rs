@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::cluster::time_of_day;
 use super::frame::{Frame, Here};
-use super::line::{Line, Teller};
+use super::line::{AuditRow, Teller};
 use super::people::why::find_app;
 use super::zone::Zone;
 use super::{Console, parameter};
@@ -20,7 +20,7 @@ use crate::http::App;
 use crate::http::account::day;
 use crate::http::people::render;
 use crate::http::trail::MAX_LINES;
-use crate::http::trails::{self, Trails, Wanted};
+use crate::http::trails::{self, TrailRequest, Trails};
 use crate::texts::Words;
 
 /// Lines on one page, unless the address says more.
@@ -49,7 +49,7 @@ struct AuditPage {
 }
 
 impl AuditPage {
-    fn clock(&self, line: &Line) -> String {
+    fn clock(&self, line: &AuditRow) -> String {
         time_of_day(self.zone.shown(line.at))
     }
 }
@@ -57,7 +57,7 @@ impl AuditPage {
 struct Day {
     number: u64,
     title: Words<'static>,
-    lines: Vec<Line>,
+    lines: Vec<AuditRow>,
 }
 
 /// What somebody looks for.
@@ -71,21 +71,21 @@ pub(super) struct Sought {
     since: String,
     node: String,
     limit: usize,
-    pub(super) before: Option<Place>,
+    pub(super) before: Option<AuditCursor>,
 }
 
 /// A line in the trails of all nodes, each of which numbers its lines by itself: the time, and how many lines of the same time come before the next
 /// page.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct AuditCursor {
     pub(super) at_ms: i64,
     pub(super) seen: usize,
 }
 
-impl Place {
-    fn parse(text: &str) -> Option<Place> {
+impl AuditCursor {
+    fn parse(text: &str) -> Option<AuditCursor> {
         let (at_ms, seen) = text.split_once('.')?;
-        Some(Place { at_ms: at_ms.parse().ok()?, seen: seen.parse::<u16>().ok()?.into() })
+        Some(AuditCursor { at_ms: at_ms.parse().ok()?, seen: seen.parse::<u16>().ok()?.into() })
     }
 }
 
@@ -93,12 +93,12 @@ impl Sought {
     pub(super) fn read(query: &str) -> Sought {
         let word = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
         let limit = word("lines").parse().unwrap_or(LINES).clamp(1, MOST_LINES);
-        let before = Place::parse(&word("before"));
+        let before = AuditCursor::parse(&word("before"));
         Sought { subject: word("q"), who: word("who"), since: word("since"), node: word("node"), limit, before }
     }
 
     /// The same lines from a place on, as many at once as there can be.
-    pub(super) fn pages_from(self, before: Option<Place>) -> Sought {
+    pub(super) fn pages_from(self, before: Option<AuditCursor>) -> Sought {
         Sought { limit: MOST_LINES, before, ..self }
     }
 
@@ -111,7 +111,7 @@ impl Sought {
         }
     }
 
-    fn wanted(&self, console: &Console, zone: Zone) -> Wanted {
+    fn wanted(&self, console: &Console, zone: Zone) -> TrailRequest {
         let (view, some) = (console.view(), |text: &str| (!text.is_empty()).then(|| text.to_owned()));
         let user = |typed: &str| view.find_user(typed).map_or_else(|| typed.to_owned(), |user| user.to_string());
         // The trail has apps by their ids, and people by their login names. A group may be called as an app is.
@@ -128,7 +128,7 @@ impl Sought {
             (who, None) if who.contains(' ') => (some(who), None),
             (who, None) => (Some(format!("user {}", user(who))), Some(user(who))),
         };
-        Wanted {
+        TrailRequest {
             since_ms: zone.beginning_of(&self.since).map_or(0, |day| day.0 as i64),
             until_ms: self.before.map(|before| before.at_ms),
             actor,
@@ -136,7 +136,7 @@ impl Sought {
             also: some(&self.subject).filter(|typed| *typed != subject),
             subject: some(&subject),
             limit: self.asked(),
-            ..Wanted::default()
+            ..TrailRequest::default()
         }
     }
 
@@ -146,21 +146,21 @@ impl Sought {
     }
 
     /// Takes the lines away that were on the pages before. Where the next page begins, if these are as many as were wanted.
-    pub(super) fn turn(&self, lines: &mut Vec<Value>) -> Option<Place> {
+    pub(super) fn turn(&self, lines: &mut Vec<Value>) -> Option<AuditCursor> {
         let is_full = lines.len() >= self.asked();
         let last = lines.last().and_then(|line| line["at_ms"].as_i64()).filter(|_| is_full);
         let of_last = lines.iter().filter(|line| line["at_ms"].as_i64() == last).count();
-        let at = |line: &Value, before: Place| line["at_ms"].as_i64() == Some(before.at_ms);
+        let at = |line: &Value, before: AuditCursor| line["at_ms"].as_i64() == Some(before.at_ms);
         let seen = self
             .before
             .map_or(0, |before| lines.iter().take(before.seen).take_while(|line| at(line, before)).count());
         lines.drain(..seen);
-        last.map(|at_ms| Place { at_ms, seen: of_last })
+        last.map(|at_ms| AuditCursor { at_ms, seen: of_last })
     }
 
     /// The query of what was looked for, from a place on.
-    fn page(&self, before: Option<Place>) -> String {
-        let before = before.map(|Place { at_ms, seen }| format!("{at_ms}.{seen}")).unwrap_or_default();
+    fn page(&self, before: Option<AuditCursor>) -> String {
+        let before = before.map(|AuditCursor { at_ms, seen }| format!("{at_ms}.{seen}")).unwrap_or_default();
         let lines = if self.limit == LINES { String::new() } else { self.limit.to_string() };
         let pairs = [
             ("q", &self.subject),

@@ -12,7 +12,7 @@ use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use serde_json::{Value, json};
 
-use super::audit::{Place, Sought};
+use super::audit::{AuditCursor, Sought};
 use super::cluster::time_of_day;
 use super::line::Teller;
 use super::steps::Steps;
@@ -87,7 +87,7 @@ impl Steps for Export {
             Some(place) => {
                 // So many lines have one time that they fill a page: the others of that time are passed over.
                 let is_stuck = sought.before == Some(place);
-                let before = if is_stuck { Place { at_ms: place.at_ms - 1, seen: 0 } } else { place };
+                let before = if is_stuck { AuditCursor { at_ms: place.at_ms - 1, seen: 0 } } else { place };
                 self.sought = Some(sought.pages_from(Some(before)));
             }
             None => text += &self.end(),

@@ -5,19 +5,19 @@ use symbolon_core::state::OwnClaims;
 
 use crate::claim;
 use crate::http::ApiError;
-use crate::http::read::Filled;
+use crate::http::read::FormFields;
 
 /// The claims on a page, and the fields for a new one.
 #[derive(Default)]
 pub(super) struct ClaimList {
-    pub(super) lines: Vec<Line>,
+    pub(super) lines: Vec<ClaimRow>,
     /// What was filled in and could not be taken, unless it stands in a line.
-    pub(super) new: Line,
+    pub(super) new: ClaimRow,
 }
 
 /// A claim as apps hear it.
 #[derive(Default)]
-pub(super) struct Line {
+pub(super) struct ClaimRow {
     pub(super) name: String,
     /// The value as it is typed.
     pub(super) value: String,
@@ -29,34 +29,34 @@ pub(super) struct Line {
 impl ClaimList {
     pub(super) fn of<'a>(all: impl Iterator<Item = OwnClaims<'a>>) -> ClaimList {
         let lines = all.flat_map(|own| {
-            own.values.keys().map(move |name| Line {
+            own.values.keys().map(move |name| ClaimRow {
                 name: name.clone(),
                 value: claim::typed(&own.told(name).unwrap_or_default()),
                 group: own.group.map(str::to_owned),
                 problem: String::new(),
             })
         });
-        ClaimList { lines: lines.collect(), new: Line::default() }
+        ClaimList { lines: lines.collect(), new: ClaimRow::default() }
     }
 
     /// The same after a change that was refused: what was typed is still there, with what is wrong beside it.
-    pub(super) fn refused(mut self, form: &Filled, error: &ApiError) -> ClaimList {
+    pub(super) fn refused(mut self, form: &FormFields, error: &ApiError) -> ClaimList {
         let message = error.message.split_once(": ").filter(|(field, _)| field.starts_with("claim"));
         let problem = message.map_or(&*error.message, |(_, problem)| problem).to_owned();
         let (name, value) = typed(form);
         let own = self.lines.iter_mut().find(|line| line.name == name && line.group.is_none());
         let line = own.unwrap_or(&mut self.new);
-        *line = Line { name: name.to_owned(), value: value.to_owned(), group: None, problem };
+        *line = ClaimRow { name: name.to_owned(), value: value.to_owned(), group: None, problem };
         self
     }
 }
 
-fn typed(form: &Filled) -> (&str, &str) {
+fn typed(form: &FormFields) -> (&str, &str) {
     (form.get("claim").unwrap_or_default().trim(), form.get("value").unwrap_or_default())
 }
 
 /// The field of a person or a group that the form changes.
-pub(super) fn change(form: &Filled) -> Value {
+pub(super) fn change(form: &FormFields) -> Value {
     let (name, value) = typed(form);
     json!({ "claims": { name: claim::read(value) } })
 }

@@ -43,7 +43,7 @@ struct GroupPage<'a> {
     is_protected: bool,
     /// Whether its people administer the cluster.
     is_of_administrators: bool,
-    people: Vec<Line<'a>>,
+    people: Vec<GroupMemberRow<'a>>,
     is_first: bool,
     next: Option<String>,
     /// What it opens, and the roles that it gives.
@@ -53,7 +53,7 @@ struct GroupPage<'a> {
     /// What was typed to add somebody, why it did not work, and who may be meant.
     typed: &'a str,
     problem: String,
-    offered: Vec<Line<'a>>,
+    offered: Vec<GroupMemberRow<'a>>,
     wrong_description: String,
 }
 
@@ -64,15 +64,15 @@ impl GroupPage<'_> {
     }
 }
 
-struct Line<'a> {
+struct GroupMemberRow<'a> {
     page: String,
     name: &'a str,
     login_name: &'a str,
 }
 
-impl<'a> Line<'a> {
-    fn of(view: &'a View, login_name: &'a str) -> Line<'a> {
-        Line { page: page_of(login_name), name: called(view, login_name), login_name }
+impl<'a> GroupMemberRow<'a> {
+    fn of(view: &'a View, login_name: &'a str) -> GroupMemberRow<'a> {
+        GroupMemberRow { page: page_of(login_name), name: called(view, login_name), login_name }
     }
 }
 
@@ -107,7 +107,7 @@ fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Re
         description: group.description.as_deref().unwrap_or_default(),
         is_protected: group.protected == Some(true),
         is_of_administrators: *name == view.config.admin_group,
-        people: people.into_iter().map(|login_name| Line::of(view, login_name)).collect(),
+        people: people.into_iter().map(|login_name| GroupMemberRow::of(view, login_name)).collect(),
         is_first: after.is_empty(),
         next,
         apps: OfGroup::find(view, &console.app.text, name),
@@ -165,7 +165,7 @@ async fn change_people(console: Console, Named(name): Named, request: Request) -
         Meant::One(user) => user,
         Meant::OneOf(users) => {
             let (page, problem) = (page(&console, &view, &name, "")?, console.app.text.group.which(typed).plain());
-            let offered = users.iter().map(|user| Line::of(&view, user)).collect();
+            let offered = users.iter().map(|user| GroupMemberRow::of(&view, user)).collect();
             return Ok(again(&GroupPage { typed, problem, offered, ..page }));
         }
         Meant::Nobody => {

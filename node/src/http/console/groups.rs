@@ -30,7 +30,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
 #[template(path = "console/groups.html")]
 struct GroupsPage<'a> {
     frame: Frame,
-    groups: Vec<Line<'a>>,
+    groups: Vec<GroupRow<'a>>,
     /// The last group of a page after which there are more.
     next: Option<&'a str>,
     /// What was filled in, and what was wrong with it.
@@ -39,7 +39,7 @@ struct GroupsPage<'a> {
     problem: String,
 }
 
-struct Line<'a> {
+struct GroupRow<'a> {
     name: &'a str,
     description: &'a str,
     /// Whether its people administer the cluster.
@@ -56,10 +56,10 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
 fn page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {
     let after = parameter(query, "after").unwrap_or_default();
     let sizes = console.app.searches.group_sizes(&console.app, view);
-    let mut groups: Vec<Line<'_>> = view
+    let mut groups: Vec<GroupRow<'_>> = view
         .all::<Group>(&after)
         .take(PAGE + 1)
-        .map(|(name, group)| Line {
+        .map(|(name, group)| GroupRow {
             name,
             description: group.description.as_deref().unwrap_or_default(),
             is_of_administrators: **name == *view.config.admin_group,

@@ -10,7 +10,7 @@ use axum::response::Response;
 use axum::routing::get;
 use symbolon_core::state::{Barred, Client, View};
 
-use super::apps::{Found, further_clients, is_found, start_of};
+use super::apps::{SearchResults, further_clients, is_found, start_of};
 use super::frame::{Frame, Here};
 use super::{Reader, parameter};
 use crate::http::App;
@@ -28,7 +28,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
 #[template(path = "console/my-apps.html")]
 struct MyAppsPage<'a> {
     frame: Frame,
-    apps: Found<Tile<'a>>,
+    apps: SearchResults<Tile<'a>>,
     /// For somebody who has just accepted an invitation.
     welcome: Option<Words<'a>>,
 }
@@ -47,7 +47,7 @@ async fn show(reader: Reader, RawQuery(query): RawQuery) -> Response {
     let typed = parameter(&query, "q").unwrap_or_default();
     let number = parameter(&query, "page").and_then(|page| page.parse().ok()).unwrap_or(1);
     let apps = usable(&view, &reader.session.user, &typed);
-    let apps = Found::new(apps, typed, number, PAGE);
+    let apps = SearchResults::new(apps, typed, number, PAGE);
     let logos: Vec<String> = apps.shown.iter().filter_map(|app| app.logo.map(str::to_owned)).collect();
     let person = view.user(&reader.session.user).map(|user| user.profile);
     let name = person.and_then(|profile| profile.given_name.as_deref().or(profile.name.as_deref()));

@@ -19,9 +19,9 @@ pub(super) trait Steps: Sized + Send + 'static {
 }
 
 /// The piece that is being made.
-type Next<T> = Pin<Box<dyn Future<Output = Option<(Bytes, T)>> + Send>>;
+type NextChunk<T> = Pin<Box<dyn Future<Output = Option<(Bytes, T)>> + Send>>;
 
-struct Pieces<T>(Option<Next<T>>);
+struct Pieces<T>(Option<NextChunk<T>>);
 
 impl<T: Steps> HttpBody for Pieces<T> {
     type Data = Bytes;

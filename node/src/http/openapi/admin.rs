@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use symbolon_core::state::Kind;
 
-use super::operation::Caller::{Admin, Session};
+use super::operation::AllowedCaller::{Admin, Session};
 use super::operation::{Operation, delete, get, patch, post, put};
 use super::shape::{a, all, maybe, one_of, sent_name, text, told_name, whole};
 

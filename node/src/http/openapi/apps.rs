@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use symbolon_core::oauth::grants;
 
-use super::operation::Caller::{Client, Token, TokenOrAnybody};
+use super::operation::AllowedCaller::{Client, Token, TokenOrAnybody};
 use super::operation::{FORM, Operation, delete, get, post, put};
 use super::shape::{a, all, maybe, one_of};
 

@@ -12,7 +12,7 @@ pub(super) const FORM: &str = "application/x-www-form-urlencoded";
 
 /// Who may call.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Caller {
+pub(super) enum AllowedCaller {
     Anybody,
     /// A client, with its secret or another proof.
     Client,
@@ -31,7 +31,7 @@ pub(super) struct Operation {
     method: &'static str,
     pub(super) path: String,
     about: String,
-    caller: Caller,
+    caller: AllowedCaller,
     error: &'static str,
     parameters: Vec<Value>,
     /// The content type of what is sent, its schema in the notation of [`like`], and an example.
@@ -66,7 +66,7 @@ impl Operation {
             method,
             path: path.to_owned(),
             about: about.to_owned(),
-            caller: Caller::Anybody,
+            caller: AllowedCaller::Anybody,
             error: "Error",
             parameters: Vec::new(),
             takes: None,
@@ -83,15 +83,17 @@ impl Operation {
     }
 
     /// Who may call it, with the errors that others get.
-    pub(super) fn by(self, caller: Caller) -> Operation {
+    pub(super) fn by(self, caller: AllowedCaller) -> Operation {
         let changes = self.method != "get";
         let operation = Operation { caller, ..self };
         match caller {
-            Caller::Anybody => operation,
-            Caller::Client | Caller::Token | Caller::TokenOrAnybody => operation.fails(&[401, 503]),
-            Caller::Session if changes => operation.fails(&[401, 403, 503]),
-            Caller::Session => operation.fails(&[401, 503]),
-            Caller::Admin => operation.fails(&[401, 403, 503]),
+            AllowedCaller::Anybody => operation,
+            AllowedCaller::Client | AllowedCaller::Token | AllowedCaller::TokenOrAnybody => {
+                operation.fails(&[401, 503])
+            }
+            AllowedCaller::Session if changes => operation.fails(&[401, 403, 503]),
+            AllowedCaller::Session => operation.fails(&[401, 503]),
+            AllowedCaller::Admin => operation.fails(&[401, 403, 503]),
         }
     }
 
@@ -234,26 +236,28 @@ fn meaning(status: u16) -> &'static str {
 }
 
 /// Who may call, in words.
-fn who(caller: Caller) -> &'static str {
+fn who(caller: AllowedCaller) -> &'static str {
     match caller {
-        Caller::Anybody => "For everybody.",
-        Caller::Client => "For clients, which prove who they are. A public client sends its `client_id` alone.",
-        Caller::Token => "For whoever has the token.",
-        Caller::TokenOrAnybody => {
+        AllowedCaller::Anybody => "For everybody.",
+        AllowedCaller::Client => {
+            "For clients, which prove who they are. A public client sends its `client_id` alone."
+        }
+        AllowedCaller::Token => "For whoever has the token.",
+        AllowedCaller::TokenOrAnybody => {
             "For whoever has an access token with the scope `register_clients`, or for everybody."
         }
-        Caller::Session => "For people who are logged in.",
-        Caller::Admin => "For administrators who are logged in.",
+        AllowedCaller::Session => "For people who are logged in.",
+        AllowedCaller::Admin => "For administrators who are logged in.",
     }
 }
 
 /// The names stand in the document's `securitySchemes`.
-fn security(caller: Caller) -> Value {
+fn security(caller: AllowedCaller) -> Value {
     match caller {
-        Caller::Anybody => json!([]),
-        Caller::Client => json!([{ "client": [] }, {}]),
-        Caller::Token => json!([{ "token": [] }]),
-        Caller::TokenOrAnybody => json!([{ "token": [] }, {}]),
-        Caller::Session | Caller::Admin => json!([{ "session": [] }]),
+        AllowedCaller::Anybody => json!([]),
+        AllowedCaller::Client => json!([{ "client": [] }, {}]),
+        AllowedCaller::Token => json!([{ "token": [] }]),
+        AllowedCaller::TokenOrAnybody => json!([{ "token": [] }, {}]),
+        AllowedCaller::Session | AllowedCaller::Admin => json!([{ "session": [] }]),
     }
 }

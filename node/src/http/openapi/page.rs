@@ -21,22 +21,22 @@ struct ApiPage {
 struct Section {
     name: String,
     about: String,
-    operations: Vec<Entry>,
+    operations: Vec<OperationDoc>,
 }
 
-struct Entry {
+struct OperationDoc {
     method: String,
     path: String,
     about: String,
     who: String,
-    parameters: Vec<Field>,
+    parameters: Vec<FieldDoc>,
     /// The content type of what is sent, and its shape.
     takes: Vec<(String, Shape)>,
-    answers: Vec<Answer>,
+    answers: Vec<ResponseDoc>,
     curl: String,
 }
 
-struct Answer {
+struct ResponseDoc {
     status: String,
     about: String,
     content: Vec<(String, Shape)>,
@@ -46,10 +46,10 @@ struct Answer {
 #[derive(Default)]
 struct Shape {
     names: Vec<String>,
-    fields: Vec<Field>,
+    fields: Vec<FieldDoc>,
 }
 
-struct Field {
+struct FieldDoc {
     name: String,
     kind: String,
     about: String,
@@ -72,14 +72,14 @@ fn section(document: &Value, name: &str, about: String) -> Section {
     Section { name: name.to_owned(), about, operations }
 }
 
-fn entry(document: &Value, path: &str, method: &str, operation: &Value) -> Entry {
+fn entry(document: &Value, path: &str, method: &str, operation: &Value) -> OperationDoc {
     let parameters = operation["parameters"].as_array().into_iter().flatten();
-    let answers = members(&operation["responses"]).map(|(status, answer)| Answer {
+    let answers = members(&operation["responses"]).map(|(status, answer)| ResponseDoc {
         status: status.clone(),
         about: text(&answer["description"]),
         content: content(answer),
     });
-    Entry {
+    OperationDoc {
         method: method.to_uppercase(),
         path: path.to_owned(),
         about: text(&operation["summary"]),
@@ -116,8 +116,8 @@ fn shape(schema: &Value) -> Shape {
     whole
 }
 
-fn field(name: &str, schema: &Value, about: String, is_needed: bool) -> Field {
-    Field { name: name.to_owned(), kind: kind(schema), about, is_needed }
+fn field(name: &str, schema: &Value, about: String, is_needed: bool) -> FieldDoc {
+    FieldDoc { name: name.to_owned(), kind: kind(schema), about, is_needed }
 }
 
 /// What a value is, in few words.

@@ -6,15 +6,16 @@ use std::sync::Arc;
 use symbolon_core::query::Query;
 
 pub(super) use crate::certificate::QUERY_KIND as KIND;
-use crate::certificate::{Owner, Wanted};
+use crate::certificate::{CertificateOwner, CertificateRequest};
 use crate::http::App;
 
 /// Signs the certificate, if this node has the authority.
 pub(super) fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
-    let wanted: Wanted = serde_json::from_slice(&query.question).map_err(|e| format!("the question: {e}"))?;
+    let wanted: CertificateRequest =
+        serde_json::from_slice(&query.question).map_err(|e| format!("the question: {e}"))?;
     let view = app.handle.view();
     let record = view.nodes.get(&query.from).ok_or("this node does not know your record yet")?;
-    let owner = Owner { name: &record.name, address: &record.address, issuer: &view.config.issuer };
+    let owner = CertificateOwner { name: &record.name, address: &record.address, issuer: &view.config.issuer };
     let office = app.office.as_ref().ok_or("this node speaks no TLS")?;
     let issued = office.issue(&wanted, (&owner, &[]), app.now())?;
     tracing::info!(node = %query.from, name = %record.name, address = %record.address, "signed a certificate for a member");

@@ -10,18 +10,18 @@ pub(crate) const KIND: &str = "issuer";
 
 /// The issuer of one node. Paths are those of its machine.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(in crate::http) struct Named {
+pub(in crate::http) struct IssuerAnswer {
     pub(in crate::http) issuer: String,
     #[serde(flatten)]
     pub(in crate::http) place: IssuerPlace,
 }
 
-impl Named {
-    pub(in crate::http) fn here(app: &App) -> Named {
-        Named { issuer: app.handle.view().config.issuer.clone(), place: app.issuer_place.clone() }
+impl IssuerAnswer {
+    pub(in crate::http) fn here(app: &App) -> IssuerAnswer {
+        IssuerAnswer { issuer: app.handle.view().config.issuer.clone(), place: app.issuer_place.clone() }
     }
 }
 
 pub(super) fn answer(app: &App) -> Result<Vec<u8>, String> {
-    serde_json::to_vec(&Named::here(app)).map_err(|problem| problem.to_string())
+    serde_json::to_vec(&IssuerAnswer::here(app)).map_err(|problem| problem.to_string())
 }

@@ -28,10 +28,10 @@ pub(super) fn routes() -> Router<Arc<App>> {
 }
 
 /// What came of a question: the answer, or a sentence about why there is none. `None` if this build does not know its kind.
-type Answered = Option<Result<Vec<u8>, String>>;
+type QueryOutcome = Option<Result<Vec<u8>, String>>;
 
 /// All kinds of questions.
-async fn answer(app: &Arc<App>, query: &Query) -> Answered {
+async fn answer(app: &Arc<App>, query: &Query) -> QueryOutcome {
     match &*query.kind {
         trail::KIND => Some(trail::answer(app, query).await),
         certificate::KIND => Some(certificate::answer(app, query)),

@@ -6,14 +6,15 @@ use symbolon_core::query::{MAX_ANSWER_BYTES, Query};
 
 use crate::http::App;
 use crate::http::trail::MAX_LINES;
-use crate::http::trails::Wanted;
+use crate::http::trails::TrailRequest;
 
 /// The name of this kind of question.
 pub(crate) const KIND: &str = "trail";
 
 /// The latest lines, as many as fit.
 pub(super) async fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
-    let mut wanted: Wanted = serde_json::from_slice(&query.question).map_err(|e| format!("the question: {e}"))?;
+    let mut wanted: TrailRequest =
+        serde_json::from_slice(&query.question).map_err(|e| format!("the question: {e}"))?;
     wanted.limit = wanted.limit.min(MAX_LINES);
     let lines = app.lines(wanted.into()).await?;
     let mut answer = vec![b'['];

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use symbolon_node::config::options::{self, Kind, Opt};
-use symbolon_node::config::{self, Place};
+use symbolon_node::config::options::{self, Opt, OptionKind};
+use symbolon_node::config::{self, ProblemLocation};
 
 /// Each problem names a line that is there, and settings that were taken are complete.
 pub fn configuration(data: &[u8]) -> bool {
@@ -20,7 +20,7 @@ pub fn configuration(data: &[u8]) -> bool {
             assert!(!problems.is_empty());
             for problem in problems {
                 assert!(!problem.message.is_empty());
-                if let Place::File { line: Some(line), .. } = problem.place {
+                if let ProblemLocation::File { line: Some(line), .. } = problem.place {
                     assert!(line <= text.matches('\n').count() + 1, "line {line} of {text:?}");
                 }
             }
@@ -35,12 +35,14 @@ pub fn configurations() -> Vec<Vec<u8>> {
         let (section, key) = option.key.split_once('.').expect("a section and a key");
         let value = option.default.unwrap_or_default();
         match option.kind {
-            Kind::Flag | Kind::Number { .. } => format!("[{section}]\n{key} = {value}\n"),
-            Kind::List => {
+            OptionKind::Flag | OptionKind::Number { .. } => format!("[{section}]\n{key} = {value}\n"),
+            OptionKind::List => {
                 let items = value.split(',').map(str::trim).filter(|item| !item.is_empty());
                 format!("[{section}]\n{key} = {:?}\n", items.collect::<Vec<_>>())
             }
-            Kind::Text | Kind::Path | Kind::Choice(_) => format!("[{section}]\n{key} = \"{value}\"\n"),
+            OptionKind::Text | OptionKind::Path | OptionKind::Choice(_) => {
+                format!("[{section}]\n{key} = \"{value}\"\n")
+            }
         }
     };
     let upstream = "[[upstream]]\nname = \"work\"\nissuer = \"https://accounts.example.com\"\nclient_id = \"x\"\n\

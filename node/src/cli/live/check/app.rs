@@ -8,32 +8,37 @@ use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use super::{Place, reason};
+use super::{CheckedNode, reason};
 use crate::client::Client;
 
 /// An app with its id and secret.
-pub(super) struct App {
+pub(super) struct CheckApp {
     pub(super) client: Arc<Client>,
     pub(super) id: String,
     pub(super) secret: Zeroizing<String>,
 }
 
 /// What a node answered.
-pub(super) struct Reply {
+pub(super) struct JsonResponse {
     pub(super) status: u16,
     pub(super) body: Value,
 }
 
-impl Reply {
+impl JsonResponse {
     /// The body, if the status says success.
     pub(super) fn success(self) -> Result<Value, String> {
         if self.status == 200 { Ok(self.body) } else { Err(reason(self.status, &self.body)) }
     }
 }
 
-impl App {
+impl CheckApp {
     /// Sends a form with the app's id and secret.
-    pub(super) async fn post(&self, place: &Place, path: &str, fields: &[(&str, &str)]) -> Result<Reply, String> {
+    pub(super) async fn post(
+        &self,
+        place: &CheckedNode,
+        path: &str,
+        fields: &[(&str, &str)],
+    ) -> Result<JsonResponse, String> {
         let own = [("client_id", self.id.as_str()), ("client_secret", self.secret.as_str())];
         let form = serde_urlencoded::to_string([&own, fields].concat()).map_err(|e| e.to_string())?;
         let request = Request::post(path).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
@@ -41,20 +46,24 @@ impl App {
     }
 
     /// Asks with an access token.
-    pub(super) async fn get(&self, place: &Place, path: &str, token: &str) -> Result<Reply, String> {
+    pub(super) async fn get(&self, place: &CheckedNode, path: &str, token: &str) -> Result<JsonResponse, String> {
         let request = Request::get(path).header(AUTHORIZATION, format!("Bearer {token}"));
         self.send(place, request.body(Full::default()).map_err(|e| e.to_string())?).await
     }
 
     /// Whether a node calls a token active.
-    pub(super) async fn introspect(&self, place: &Place, token: &str) -> Result<bool, String> {
+    pub(super) async fn introspect(&self, place: &CheckedNode, token: &str) -> Result<bool, String> {
         let told = self.post(place, "/introspect", &[("token", token)]).await?.success()?;
         told["active"].as_bool().ok_or_else(|| "the answer does not say whether the token is active".to_owned())
     }
 
-    async fn send(&self, place: &Place, request: Request<Full<hyper::body::Bytes>>) -> Result<Reply, String> {
+    async fn send(
+        &self,
+        place: &CheckedNode,
+        request: Request<Full<hyper::body::Bytes>>,
+    ) -> Result<JsonResponse, String> {
         let response = self.client.exchange(&place.origin, request).await?;
         let body = serde_json::from_slice(response.body()).unwrap_or_default();
-        Ok(Reply { status: response.status().as_u16(), body })
+        Ok(JsonResponse { status: response.status().as_u16(), body })
     }
 }

@@ -11,7 +11,7 @@ use hyper::{Request, Response};
 use symbolon_core::login::session::{COOKIE as SESSION, COOKIE_OVER_TLS};
 use zeroize::Zeroizing;
 
-use super::Place;
+use super::CheckedNode;
 use crate::client::Client;
 
 /// Cookies that are kept.
@@ -25,7 +25,7 @@ pub(super) struct Browser {
 }
 
 /// What a node answered.
-pub(super) struct Page {
+pub(super) struct BrowserResponse {
     location: Option<String>,
     html: String,
 }
@@ -46,7 +46,7 @@ impl Browser {
     }
 
     /// Opens an address at a node.
-    pub(super) async fn open(&mut self, place: &Place, address: &str) -> Result<Page, String> {
+    pub(super) async fn open(&mut self, place: &CheckedNode, address: &str) -> Result<BrowserResponse, String> {
         let request = Request::get(self.path(address)?);
         self.send(place, request.body(Full::default())).await
     }
@@ -54,10 +54,10 @@ impl Browser {
     /// Sends a form with these fields filled in.
     pub(super) async fn submit(
         &mut self,
-        place: &Place,
+        place: &CheckedNode,
         form: &Form,
         typed: &[(&str, &str)],
-    ) -> Result<Page, String> {
+    ) -> Result<BrowserResponse, String> {
         let kept = form.fields.iter().filter(|(name, _)| typed.iter().all(|(typed, _)| typed != name));
         let kept = kept.map(|(name, value)| (name.as_str(), value.as_str()));
         let fields: Vec<(&str, &str)> = kept.chain(typed.iter().copied()).collect();
@@ -74,9 +74,9 @@ impl Browser {
 
     async fn send(
         &mut self,
-        place: &Place,
+        place: &CheckedNode,
         request: hyper::http::Result<Request<Full<Bytes>>>,
-    ) -> Result<Page, String> {
+    ) -> Result<BrowserResponse, String> {
         let mut request = request.map_err(|e| e.to_string())?;
         let cookies: Vec<String> = self.cookies.iter().map(|(name, value)| format!("{name}={}", **value)).collect();
         if !cookies.is_empty() {
@@ -87,7 +87,7 @@ impl Browser {
         self.keep_cookies(&response);
         let location = response.headers().get(LOCATION).and_then(|value| value.to_str().ok());
         let html = String::from_utf8_lossy(response.body()).into_owned();
-        Ok(Page { location: location.map(str::to_owned), html })
+        Ok(BrowserResponse { location: location.map(str::to_owned), html })
     }
 
     fn keep_cookies(&mut self, response: &Response<Bytes>) {
@@ -118,7 +118,7 @@ pub(super) fn error_in(address: &str) -> Option<String> {
     Some(parameters.get("error_description").map_or_else(|| error.clone(), |why| format!("{error}, {why}")))
 }
 
-impl Page {
+impl BrowserResponse {
     /// Where the browser goes on from here by itself: by a redirect, or as the page says.
     pub(super) fn next(&self) -> Result<String, String> {
         let refresh = || self.html.split_once("http-equiv=\"refresh\"")?.1.split_once("url=")?.1.split('"').next();

@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{Check, Place};
+use super::{Check, CheckedNode};
 use crate::cli::Failure;
 use crate::cli::live::reach;
-use crate::tls::{ENDS_SOON, Expected, Flaw, Judged};
+use crate::tls::{CertificateFlaw, ENDS_SOON, ExpectedCertificate, JudgedCertificate};
 
 /// The prefix in the names of alarms about certificates.
 const ALARMS: &str = "certificate_";
 
 /// A node's certificate, if it has one, and what is wrong with it.
-struct Seen {
-    judged: Option<Judged>,
+struct ServedCertificate {
+    judged: Option<JudgedCertificate>,
     flaws: BTreeMap<String, String>,
 }
 
@@ -51,7 +51,7 @@ pub(super) async fn judge(check: &Check) -> Result<(), Failure> {
 }
 
 /// The flaws that the node reports about its certificate, and those that every client sees.
-async fn look(check: &Check, place: &Place) -> Result<Seen, String> {
+async fn look(check: &Check, place: &CheckedNode) -> Result<ServedCertificate, String> {
     let others = &check.node.others;
     let told = others.ask(&place.origin, ("GET", "/readyz"), None, None).await?.body;
     let alarm = |alarm: &serde_json::Value| {
@@ -60,8 +60,9 @@ async fn look(check: &Check, place: &Place) -> Result<Seen, String> {
     };
     let told = told["alarms"].as_array().into_iter().flatten().filter_map(alarm);
     let shown = others.certificates(&place.origin).await?;
-    let judged = Judged::of(&shown, &Expected::default());
+    let judged = JudgedCertificate::of(&shown, &ExpectedCertificate::default());
     let seen = judged.as_ref().map_or_else(Vec::new, |judged| judged.flaws(reach::now()));
-    let flaws = seen.into_iter().map(|(name, detail): Flaw| (name.to_owned(), detail)).chain(told).collect();
-    Ok(Seen { judged, flaws })
+    let flaws =
+        seen.into_iter().map(|(name, detail): CertificateFlaw| (name.to_owned(), detail)).chain(told).collect();
+    Ok(ServedCertificate { judged, flaws })
 }

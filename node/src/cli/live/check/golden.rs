@@ -10,12 +10,12 @@ use symbolon_core::oauth::challenge;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::app::{App, Reply};
+use super::app::{CheckApp, JsonResponse};
 use super::browser::{Browser, error_in};
-use super::id_token::{self, Expected};
+use super::id_token::{self, ExpectedClaims};
 use super::report::failed;
-use super::things::{BACK, Kind, Things, random_text, with_things};
-use super::{Check, Place, certificate, span};
+use super::things::{BACK, CheckAppKind, Things, random_text, with_things};
+use super::{Check, CheckedNode, certificate, span};
 use crate::cli::Failure;
 use crate::cli::live::reach;
 
@@ -23,7 +23,7 @@ use crate::cli::live::reach;
 const POLL: Duration = Duration::from_millis(10);
 
 #[derive(clap::Args)]
-pub(in crate::cli) struct Args {
+pub(in crate::cli) struct GoldenArgs {
     /// How soon every node must refuse what was revoked or signed out at one of them.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = span::parse)]
     within: Duration,
@@ -33,7 +33,7 @@ pub(in crate::cli) struct Args {
 struct Golden<'a> {
     check: &'a Check,
     things: &'a Things,
-    app: App,
+    app: CheckApp,
     issuer: &'a str,
     within: Duration,
     /// How many steps were taken in turn.
@@ -47,11 +47,11 @@ struct Tokens {
     refresh: String,
 }
 
-impl Args {
+impl GoldenArgs {
     pub(super) async fn run(&self, check: &Check) -> Result<(), Failure> {
         let begin = Instant::now();
         let issuer = look_around(check).await?;
-        with_things(check, Kind::Person, async |things, interrupts| {
+        with_things(check, CheckAppKind::Person, async |things, interrupts| {
             let app = things.app(check);
             let golden = Golden { check, things, app, issuer: &issuer, within: self.within, turn: Cell::new(0) };
             tokio::select! {
@@ -91,7 +91,7 @@ async fn look_around(check: &Check) -> Result<String, Failure> {
     Ok(issuer.expect("there is a node"))
 }
 
-async fn is_ready(check: &Check, place: &Place) -> Result<(), String> {
+async fn is_ready(check: &Check, place: &CheckedNode) -> Result<(), String> {
     let answer = check.node.others.ask(&place.origin, ("GET", "/readyz"), None, None).await?;
     let reasons = answer.body["reasons"].as_array().into_iter().flatten();
     let reasons: Vec<&str> = reasons.filter_map(|reason| reason["name"].as_str()).collect();
@@ -109,14 +109,22 @@ impl Golden<'_> {
     }
 
     /// Takes a step at the node whose turn it is.
-    async fn step<T>(&self, what: &str, act: impl AsyncFnOnce(&Place) -> Result<T, String>) -> Result<T, Failure> {
+    async fn step<T>(
+        &self,
+        what: &str,
+        act: impl AsyncFnOnce(&CheckedNode) -> Result<T, String>,
+    ) -> Result<T, Failure> {
         let place = &self.check.places[self.turn.get() % self.check.places.len()];
         self.turn.set(self.turn.get() + 1);
         self.check.report.step(place, what, act(place)).await
     }
 
     /// Takes a step at every node.
-    async fn everywhere<T>(&self, what: &str, act: impl AsyncFn(&Place) -> Result<T, String>) -> Result<(), Failure> {
+    async fn everywhere<T>(
+        &self,
+        what: &str,
+        act: impl AsyncFn(&CheckedNode) -> Result<T, String>,
+    ) -> Result<(), Failure> {
         for place in &self.check.places {
             self.check.report.step(place, what, act(place)).await?;
         }
@@ -155,7 +163,7 @@ impl Golden<'_> {
         Ok(tokens)
     }
 
-    async fn redeem(&self, place: &Place, code: &str, verifier: &str) -> Result<Tokens, String> {
+    async fn redeem(&self, place: &CheckedNode, code: &str, verifier: &str) -> Result<Tokens, String> {
         let form = [
             ("grant_type", "authorization_code"),
             ("code", code),
@@ -178,7 +186,7 @@ impl Golden<'_> {
             let client = &self.check.node.others;
             let keys = client.ask(&place.origin, ("GET", "/jwks"), None, None).await?.success(&place.origin)?.body;
             let now_s = reach::now().seconds();
-            let expected = Expected { issuer: self.issuer, client: &self.app.id, nonce, now_s };
+            let expected = ExpectedClaims { issuer: self.issuer, client: &self.app.id, nonce, now_s };
             subject.set(id_token::subject(&tokens.id, &keys, &expected)?);
             Ok(())
         })
@@ -186,7 +194,7 @@ impl Golden<'_> {
         Ok(subject.into_inner())
     }
 
-    async fn is_the_person(&self, place: &Place, tokens: &Tokens, subject: &str) -> Result<(), String> {
+    async fn is_the_person(&self, place: &CheckedNode, tokens: &Tokens, subject: &str) -> Result<(), String> {
         let told = self.app.get(place, "/userinfo", &tokens.access).await?.success()?;
         match (&told["sub"], &told["preferred_username"]) {
             (Value::String(sub), Value::String(name)) if sub == subject && *name == self.things.name => Ok(()),
@@ -213,7 +221,7 @@ impl Golden<'_> {
         .await
     }
 
-    async fn ask_to_refresh(&self, place: &Place, tokens: &Tokens) -> Result<Reply, String> {
+    async fn ask_to_refresh(&self, place: &CheckedNode, tokens: &Tokens) -> Result<JsonResponse, String> {
         let form = [("grant_type", "refresh_token"), ("refresh_token", &tokens.refresh)];
         self.app.post(place, "/token", &form).await
     }
@@ -249,10 +257,10 @@ impl Golden<'_> {
     async fn until_refused(
         &self,
         what: &str,
-        refuses: impl AsyncFn(&Place) -> Result<bool, String>,
+        refuses: impl AsyncFn(&CheckedNode) -> Result<bool, String>,
     ) -> Result<(), Failure> {
         let begin = Instant::now();
-        let mut open: Vec<&Place> = self.check.places.iter().collect();
+        let mut open: Vec<&CheckedNode> = self.check.places.iter().collect();
         let mut outcome = Ok(());
         while !open.is_empty() {
             let mut still = Vec::new();

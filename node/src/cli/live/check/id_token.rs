@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::crypto;
 
 /// What the app expects of an ID token.
-pub(super) struct Expected<'a> {
+pub(super) struct ExpectedClaims<'a> {
     pub(super) issuer: &'a str,
     pub(super) client: &'a str,
     pub(super) nonce: &'a str,
@@ -15,7 +15,7 @@ pub(super) struct Expected<'a> {
 }
 
 /// The subject of a token that is signed by one of these keys, and says what is expected.
-pub(super) fn subject(token: &str, keys: &Value, expected: &Expected<'_>) -> Result<String, String> {
+pub(super) fn subject(token: &str, keys: &Value, expected: &ExpectedClaims<'_>) -> Result<String, String> {
     let malformed = || "the ID token is malformed".to_owned();
     let (signed, signature) = token.rsplit_once('.').ok_or_else(malformed)?;
     let (header, claims) = signed.split_once('.').ok_or_else(malformed)?;

@@ -8,11 +8,11 @@ use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
-use super::app::App;
+use super::app::CheckApp;
 use super::span;
-use super::tally::{Attempt, Limits, Problem, Tally, Told};
-use super::things::{Interrupts, Kind, with_things};
-use super::{Check, Place};
+use super::tally::{AnswerProblem, Attempt, Limits, RequestOutcome, Tally};
+use super::things::{CheckAppKind, Interrupts, with_things};
+use super::{Check, CheckedNode};
 use crate::cli::Failure;
 
 /// Numbers that wait for an answer at one time; while there are more, no further ones begin.
@@ -23,7 +23,7 @@ const MAX_ATTEMPTS: usize = 64;
 const PAUSE: Duration = Duration::from_millis(50);
 
 #[derive(clap::Args)]
-pub(in crate::cli) struct Args {
+pub(in crate::cli) struct InTurnArgs {
     /// How long to go on. Ctrl-C ends it sooner, and the report comes all the same.
     #[arg(long = "for", value_name = "TIME", default_value = "60s", value_parser = span::parse)]
     lasts: Duration,
@@ -38,32 +38,32 @@ pub(in crate::cli) struct Args {
     expect_failover: bool,
 }
 
-struct Caller {
-    app: App,
-    places: Vec<Place>,
+struct RoundRobinCaller {
+    app: CheckApp,
+    places: Vec<CheckedNode>,
     begin: Instant,
     /// How long a number waits for an answer.
     patience: Duration,
 }
 
 /// What is asked of a node.
-enum Wish<'a> {
+enum CheckRequest<'a> {
     Token,
     /// Whether this token is good.
     Judgement(&'a str),
 }
 
-impl Args {
+impl InTurnArgs {
     pub(super) async fn run(&self, check: &Check) -> Result<(), Failure> {
         if self.every >= self.longest_gap {
             return Err(Failure::Usage(
                 "--longest-gap must be longer than --every, the time between two answers".into(),
             ));
         }
-        with_things(check, Kind::Service, async |things, interrupts| {
+        with_things(check, CheckAppKind::Service, async |things, interrupts| {
             check.report.line("Asks for tokens. Ctrl-C ends that, and the report comes all the same.");
             let (app, places) = (things.app(check), check.places.clone());
-            let caller = Caller { app, places, begin: Instant::now(), patience: self.longest_gap };
+            let caller = RoundRobinCaller { app, places, begin: Instant::now(), patience: self.longest_gap };
             let tally = self.ask(check, Arc::new(caller), interrupts).await;
             let limits = Limits { longest_gap: self.longest_gap, expects_failure: self.expect_failover };
             check.report.sum("asked", json!(tally.asked));
@@ -80,7 +80,7 @@ impl Args {
     }
 
     /// Asks until the time is over.
-    async fn ask(&self, check: &Check, caller: Arc<Caller>, interrupts: &mut Interrupts) -> Tally {
+    async fn ask(&self, check: &Check, caller: Arc<RoundRobinCaller>, interrupts: &mut Interrupts) -> Tally {
         let mut tally = Tally::new(check.places.len());
         let mut open = JoinSet::new();
         let mut turns = interval(self.every);
@@ -104,24 +104,24 @@ impl Args {
     }
 }
 
-impl Caller {
+impl RoundRobinCaller {
     /// Gets a token from one node, and has another node introspect it.
-    async fn number(self: Arc<Caller>, number: u64) -> Told {
+    async fn number(self: Arc<RoundRobinCaller>, number: u64) -> RequestOutcome {
         let begin = Instant::now();
         let mut attempts = Vec::new();
         let mut is_answered = false;
-        if let Some(token) = self.in_turn(number, &Wish::Token, begin, &mut attempts).await {
-            let judged = self.in_turn(number + 1, &Wish::Judgement(&token), begin, &mut attempts).await;
+        if let Some(token) = self.in_turn(number, &CheckRequest::Token, begin, &mut attempts).await {
+            let judged = self.in_turn(number + 1, &CheckRequest::Judgement(&token), begin, &mut attempts).await;
             is_answered = judged.is_some();
         }
-        Told { number, at: self.begin.elapsed(), is_answered, attempts }
+        RequestOutcome { number, at: self.begin.elapsed(), is_answered, attempts }
     }
 
     /// Asks one node after the other until one answers, or the time is over.
     async fn in_turn(
         &self,
         first: u64,
-        wish: &Wish<'_>,
+        wish: &CheckRequest<'_>,
         begin: Instant,
         attempts: &mut Vec<Attempt>,
     ) -> Option<String> {
@@ -132,8 +132,9 @@ impl Caller {
             // A node that hangs must leave time for another one.
             let longest = (self.patience / 2).min(self.patience.saturating_sub(begin.elapsed()));
             let answer = timeout(longest, self.at(&self.places[place], wish)).await;
-            let answer = answer
-                .unwrap_or_else(|_| Err(Problem::Silent(format!("no answer within {} ms", longest.as_millis()))));
+            let answer = answer.unwrap_or_else(|_| {
+                Err(AnswerProblem::Silent(format!("no answer within {} ms", longest.as_millis())))
+            });
             let (answer, problem) = match answer {
                 Ok(answer) => (Some(answer), None),
                 Err(problem) => (None, Some(problem)),
@@ -151,18 +152,20 @@ impl Caller {
         None
     }
 
-    async fn at(&self, place: &Place, wish: &Wish<'_>) -> Result<String, Problem> {
+    async fn at(&self, place: &CheckedNode, wish: &CheckRequest<'_>) -> Result<String, AnswerProblem> {
         match wish {
-            Wish::Token => {
+            CheckRequest::Token => {
                 let answer = self.app.post(place, "/token", &[("grant_type", "client_credentials")]).await;
-                let answer = answer.and_then(|reply| reply.success()).map_err(Problem::Silent)?;
+                let answer = answer.and_then(|reply| reply.success()).map_err(AnswerProblem::Silent)?;
                 let token = answer["access_token"].as_str().map(str::to_owned);
-                token.ok_or_else(|| Problem::Silent("there is no access_token".to_owned()))
+                token.ok_or_else(|| AnswerProblem::Silent("there is no access_token".to_owned()))
             }
-            Wish::Judgement(token) => match self.app.introspect(place, token).await.map_err(Problem::Silent)? {
-                true => Ok(String::new()),
-                false => Err(Problem::Wrong),
-            },
+            CheckRequest::Judgement(token) => {
+                match self.app.introspect(place, token).await.map_err(AnswerProblem::Silent)? {
+                    true => Ok(String::new()),
+                    false => Err(AnswerProblem::Wrong),
+                }
+            }
         }
     }
 }

@@ -14,8 +14,8 @@ mod things;
 
 use serde_json::{Value, json};
 
-use self::report::Report;
-use super::reach::{Node, Reach};
+use self::report::CheckReport;
+use super::reach::{Reach, RemoteNode};
 use super::show;
 use crate::cli::Failure;
 use crate::dial::Target;
@@ -23,28 +23,28 @@ use crate::dial::Target;
 const EXIT_CODES: &str = "Exit codes: 0 passed, 1 failed, 2 wrong usage or configuration.";
 
 #[derive(clap::Subcommand)]
-pub(in crate::cli) enum Command {
+pub(in crate::cli) enum CheckCommand {
     /// Sign a test user in at a test app, each step at another node, and see that every node hears of the end.
     #[command(after_help = EXIT_CODES)]
     Golden {
         #[command(flatten)]
-        which: Which,
+        which: NodeSelection,
         #[command(flatten)]
-        args: golden::Args,
+        args: golden::GoldenArgs,
     },
     /// Ask the nodes in turn for tokens, and report each one that was missing, and the longest time without an answer.
     #[command(after_help = EXIT_CODES)]
     Loop {
         #[command(flatten)]
-        which: Which,
+        which: NodeSelection,
         #[command(flatten)]
-        args: in_turn::Args,
+        args: in_turn::InTurnArgs,
     },
 }
 
 /// Which nodes are checked: those that `--url` names, else all that the asked node knows.
 #[derive(clap::Args)]
-pub(in crate::cli) struct Which {
+pub(in crate::cli) struct NodeSelection {
     /// Leave out the node of this name; may be given again.
     #[arg(long, value_name = "NODE")]
     skip: Vec<String>,
@@ -53,39 +53,39 @@ pub(in crate::cli) struct Which {
 /// A check, and where it takes place.
 struct Check {
     /// The node that makes and removes what the check needs.
-    node: Node,
+    node: RemoteNode,
     /// The same node, as it is called in the report.
-    home: Place,
-    places: Vec<Place>,
-    report: Report,
+    home: CheckedNode,
+    places: Vec<CheckedNode>,
+    report: CheckReport,
 }
 
 /// A node that is checked.
 #[derive(Clone)]
-struct Place {
+struct CheckedNode {
     name: String,
     /// Its node id. An address that no node calls its own has none: a load balancer may answer there.
     id: Option<String>,
     origin: String,
 }
 
-impl Command {
+impl CheckCommand {
     pub(super) async fn run(self, reach: &Reach) -> Result<(), Failure> {
-        let (Command::Golden { which, .. } | Command::Loop { which, .. }) = &self;
+        let (CheckCommand::Golden { which, .. } | CheckCommand::Loop { which, .. }) = &self;
         let check = match which.find(reach).await {
             Ok(check) => check,
             Err(failure @ Failure::Usage(_)) => return Err(failure),
-            Err(failure) => return Report::new(reach.json, &[]).finish(Err(failure)),
+            Err(failure) => return CheckReport::new(reach.json, &[]).finish(Err(failure)),
         };
         let outcome = match self {
-            Command::Golden { args, .. } => args.run(&check).await,
-            Command::Loop { args, .. } => args.run(&check).await,
+            CheckCommand::Golden { args, .. } => args.run(&check).await,
+            CheckCommand::Loop { args, .. } => args.run(&check).await,
         };
         check.report.finish(outcome)
     }
 }
 
-impl Which {
+impl NodeSelection {
     async fn find(&self, reach: &Reach) -> Result<Check, Failure> {
         let node = reach.any_node()?;
         let known = known(&node).await?;
@@ -93,7 +93,7 @@ impl Which {
             if let Some(known) = known.iter().find(|place| place.origin == origin) {
                 return Ok(known.clone());
             }
-            Ok(Place { name: Target::parse(origin)?.authority, id: None, origin: origin.to_owned() })
+            Ok(CheckedNode { name: Target::parse(origin)?.authority, id: None, origin: origin.to_owned() })
         };
         let home = named(&node.origin).map_err(Failure::Usage)?;
         let places = match reach.url.is_empty() {
@@ -104,11 +104,11 @@ impl Which {
             }
         };
         let places = self.without_skipped(places)?;
-        let report = Report::new(node.json, &places);
+        let report = CheckReport::new(node.json, &places);
         Ok(Check { node, home, places, report })
     }
 
-    fn without_skipped(&self, mut places: Vec<Place>) -> Result<Vec<Place>, Failure> {
+    fn without_skipped(&self, mut places: Vec<CheckedNode>) -> Result<Vec<CheckedNode>, Failure> {
         if let Some(unknown) = self.skip.iter().find(|name| places.iter().all(|place| place.name != **name)) {
             let names: Vec<&str> = places.iter().map(|place| place.name.as_str()).collect();
             return Err(Failure::Usage(format!("--skip {unknown}: the nodes are {}", names.join(", "))));
@@ -119,7 +119,7 @@ impl Which {
 }
 
 /// The nodes that a node knows, itself among them, in the order of their names.
-async fn known(node: &Node) -> Result<Vec<Place>, Failure> {
+async fn known(node: &RemoteNode) -> Result<Vec<CheckedNode>, Failure> {
     let answer = node.ask(("GET", "/api/admin/nodes"), None).await?;
     let all = answer["nodes"].as_array().into_iter().flatten();
     let place = |one: &Value| {
@@ -127,9 +127,10 @@ async fn known(node: &Node) -> Result<Vec<Place>, Failure> {
         let address = one["address"].as_str().unwrap_or_default().trim_end_matches('/');
         let origin = if one["self"] == true { &node.origin } else { address };
         let id = one["node_id"].as_str().map(str::to_owned);
-        Place { name: show::words(name), id, origin: origin.to_owned() }
+        CheckedNode { name: show::words(name), id, origin: origin.to_owned() }
     };
-    let mut places: Vec<Place> = all.filter(|one| one["self"] == true || one["pinned"] == true).map(place).collect();
+    let mut places: Vec<CheckedNode> =
+        all.filter(|one| one["self"] == true || one["pinned"] == true).map(place).collect();
     places.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(places)
 }

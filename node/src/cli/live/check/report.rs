@@ -7,36 +7,36 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 
-use super::Place;
+use super::CheckedNode;
 use crate::cli::live::show;
 use crate::cli::{Failure, print};
 
 /// Stands for all nodes in a line.
 const EACH: &str = "each";
 
-pub(super) struct Report {
+pub(super) struct CheckReport {
     json: bool,
     /// Of the longest name.
     width: usize,
     /// How many nodes are checked.
     places: usize,
     /// A step that went well, and may go well at the next node, too.
-    open: RefCell<Option<Line>>,
+    open: RefCell<Option<PassedStep>>,
     steps: RefCell<Vec<Value>>,
     sums: RefCell<Map<String, Value>>,
 }
 
 /// One step at the nodes where it went well.
-struct Line {
+struct PassedStep {
     what: String,
     names: Vec<String>,
     longest: Duration,
 }
 
-impl Report {
-    pub(super) fn new(json: bool, places: &[Place]) -> Report {
+impl CheckReport {
+    pub(super) fn new(json: bool, places: &[CheckedNode]) -> CheckReport {
         let width = places.iter().map(|place| place.name.chars().count()).max().unwrap_or_default().max(EACH.len());
-        Report {
+        CheckReport {
             json,
             width,
             places: places.len(),
@@ -49,7 +49,7 @@ impl Report {
     /// Takes a step at a node. `what` goes on from the node's name: "is ready".
     pub(super) async fn step<T>(
         &self,
-        place: &Place,
+        place: &CheckedNode,
         what: &str,
         act: impl Future<Output = Result<T, String>>,
     ) -> Result<T, Failure> {
@@ -60,7 +60,7 @@ impl Report {
     }
 
     /// Tells of a step that a node took, or did not take because of a problem.
-    pub(super) fn tell(&self, place: &Place, what: &str, took: Duration, problem: Option<&str>) {
+    pub(super) fn tell(&self, place: &CheckedNode, what: &str, took: Duration, problem: Option<&str>) {
         let ms = took.as_millis();
         self.steps.borrow_mut().push(json!({ "node": place.name, "step": what, "ms": ms, "problem": problem }));
         if let Some(problem) = problem {
@@ -72,7 +72,7 @@ impl Report {
             self.flush();
         }
         let mut open = self.open.borrow_mut();
-        let new = || Line { what: what.to_owned(), names: Vec::new(), longest: Duration::ZERO };
+        let new = || PassedStep { what: what.to_owned(), names: Vec::new(), longest: Duration::ZERO };
         let open = open.get_or_insert_with(new);
         open.names.push(place.name.clone());
         open.longest = open.longest.max(took);
@@ -84,7 +84,7 @@ impl Report {
 
     /// Prints the step that went well last.
     fn flush(&self) {
-        let Some(Line { what, names, longest }) = self.open.take() else { return };
+        let Some(PassedStep { what, names, longest }) = self.open.take() else { return };
         let is_each = names.len() > 1 && names.len() == self.places;
         let who = if is_each { EACH.to_owned() } else { names.join(", ") };
         self.print(&self.words("ok", longest, &who, &what));
@@ -124,6 +124,6 @@ impl Report {
 }
 
 /// The sentence that says where a check ended.
-pub(super) fn failed(place: &Place, what: &str, problem: &str) -> Failure {
+pub(super) fn failed(place: &CheckedNode, what: &str, problem: &str) -> Failure {
     Failure::Failed(format!("the check failed at {}, in the step \"{what}\": {problem}", place.name))
 }

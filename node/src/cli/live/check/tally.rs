@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{Check, Place};
+use super::{Check, CheckedNode};
 
 /// Missing numbers and failures of nodes that are told one by one; further ones are only counted.
 const MAX_TOLD: usize = 1000;
 
 /// What came of a number.
-pub(super) struct Told {
+pub(super) struct RequestOutcome {
     pub(super) number: u64,
     /// When that was known, since the beginning.
     pub(super) at: Duration,
@@ -23,11 +23,11 @@ pub(super) struct Attempt {
     pub(super) place: usize,
     pub(super) began: Duration,
     pub(super) ended: Duration,
-    pub(super) problem: Option<Problem>,
+    pub(super) problem: Option<AnswerProblem>,
 }
 
 /// What is wrong with an answer.
-pub(super) enum Problem {
+pub(super) enum AnswerProblem {
     /// The node did not do what it was asked for, so another node was asked.
     Silent(String),
     /// The node called a good token inactive.
@@ -48,20 +48,20 @@ pub(super) struct Tally {
     missing_count: u64,
     last_answer: Duration,
     nodes: Vec<Health>,
-    past: Vec<Outage>,
+    past: Vec<NodeOutage>,
 }
 
 /// How a node does.
 #[derive(Default)]
 struct Health {
     last_success: Duration,
-    outage: Option<Outage>,
+    outage: Option<NodeOutage>,
     failures: u64,
     wrong: u64,
 }
 
 /// A time in which a node failed.
-struct Outage {
+struct NodeOutage {
     place: usize,
     from: Duration,
     /// When the last request began that failed.
@@ -86,7 +86,7 @@ impl Tally {
     }
 
     /// Takes in what came of a number.
-    pub(super) fn take(&mut self, told: &Told, check: &Check) {
+    pub(super) fn take(&mut self, told: &RequestOutcome, check: &Check) {
         self.longest_gap = self.longest_gap.max(told.at.saturating_sub(self.last_answer));
         if told.is_answered {
             self.last_answer = self.last_answer.max(told.at);
@@ -121,7 +121,7 @@ impl Tally {
     }
 
     /// When each node failed, for programs.
-    pub(super) fn failures(&self, places: &[Place]) -> Vec<Value> {
+    pub(super) fn failures(&self, places: &[CheckedNode]) -> Vec<Value> {
         let outages = self.past.iter().chain(self.nodes.iter().filter_map(|node| node.outage.as_ref()));
         let told = outages.map(|outage| {
             let ms = |time: Duration| time.as_millis();
@@ -142,7 +142,7 @@ impl Tally {
     }
 
     /// What is not good enough.
-    pub(super) fn problems(&self, places: &[Place], limits: &Limits) -> Vec<String> {
+    pub(super) fn problems(&self, places: &[CheckedNode], limits: &Limits) -> Vec<String> {
         let mut problems = Vec::new();
         if self.missing_count > 0 {
             problems.push(format!("{} of {} tokens are missing", self.missing_count, self.asked));
@@ -168,11 +168,11 @@ impl Tally {
 
 impl Health {
     /// Takes in what a node did. Returns news of the node, if it is any.
-    fn take(&mut self, attempt: &Attempt, past: &mut Vec<Outage>) -> Option<String> {
+    fn take(&mut self, attempt: &Attempt, past: &mut Vec<NodeOutage>) -> Option<String> {
         let Attempt { place, began, ended, problem } = attempt;
         let why = match problem {
-            Some(Problem::Silent(why)) => why,
-            Some(Problem::Wrong) => {
+            Some(AnswerProblem::Silent(why)) => why,
+            Some(AnswerProblem::Wrong) => {
                 self.wrong += 1;
                 return (self.wrong == 1).then(|| "calls a good token inactive".to_owned());
             }
@@ -196,7 +196,7 @@ impl Health {
             }
             None if *began < self.last_success => None,
             none => {
-                *none = Some(Outage { place: *place, from: *began, last: *began, to: None, why: why.clone() });
+                *none = Some(NodeOutage { place: *place, from: *began, last: *began, to: None, why: why.clone() });
                 Some(format!("fails: {why}"))
             }
         }

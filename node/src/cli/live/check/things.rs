@@ -7,8 +7,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::app::App;
-use super::{Check, Place};
+use super::app::CheckApp;
+use super::{Check, CheckedNode};
 use crate::cli::Failure;
 use crate::cli::live::all;
 use crate::cli::live::reach::segment;
@@ -24,7 +24,7 @@ const REMOVE: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(250);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum CheckAppKind {
     /// A person who signs in at an app.
     Person,
     /// A service that gets tokens for itself.
@@ -32,7 +32,7 @@ pub(super) enum Kind {
 }
 
 pub(super) struct Things {
-    kind: Kind,
+    kind: CheckAppKind,
     /// The name of the scope, the user and the client.
     pub(super) name: String,
     pub(super) password: Zeroizing<String>,
@@ -57,7 +57,7 @@ pub(super) struct Interrupts {
 /// Makes the test objects, runs `act` with them, and removes them, also after a failure or a signal.
 pub(super) async fn with_things(
     check: &Check,
-    kind: Kind,
+    kind: CheckAppKind,
     act: impl AsyncFnOnce(&Things, &mut Interrupts) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let mut interrupts = Interrupts::listen().map_err(|problem| Failure::Failed(format!("signals: {problem}")))?;
@@ -80,26 +80,26 @@ pub(super) async fn with_things(
     Err(Failure::Failed(first + &problem))
 }
 
-impl Kind {
+impl CheckAppKind {
     fn made(self) -> &'static str {
         match self {
-            Kind::Person => "takes up a test user, a scope and a client",
-            Kind::Service => "takes up a scope and a test client",
+            CheckAppKind::Person => "takes up a test user, a scope and a client",
+            CheckAppKind::Service => "takes up a scope and a test client",
         }
     }
 }
 
 impl Things {
-    fn new(kind: Kind) -> Things {
+    fn new(kind: CheckAppKind) -> Things {
         let random = crypto::production().bytes::<6>();
         let name = random.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let (password, client_secret) = (random_text(), Zeroizing::default());
         Things { kind, name: format!("check-{name}"), password, client_secret, begun: Vec::new() }
     }
 
-    pub(super) fn app(&self, check: &Check) -> App {
+    pub(super) fn app(&self, check: &Check) -> CheckApp {
         let id = self.begun.iter().find(|thing| thing.noun == "client").and_then(|thing| thing.id.clone());
-        App { client: check.node.others.clone(), id: id.unwrap_or_default(), secret: self.client_secret.clone() }
+        CheckApp { client: check.node.others.clone(), id: id.unwrap_or_default(), secret: self.client_secret.clone() }
     }
 
     async fn make(&mut self, check: &Check) -> Result<(), String> {
@@ -108,14 +108,14 @@ impl Things {
         let scope = json!({ "description": "Made by `symbolon check`, which removes it again." });
         change(check, ("PUT", &format!("/api/admin/scopes/{name}")), &scope).await?;
         let mut client = json!({ "client_name": name, "scope": name });
-        if self.kind == Kind::Person {
+        if self.kind == CheckAppKind::Person {
             self.begin("user", Some(name.clone()));
             let user = json!({ "username": name, "password": *self.password, "name": "Test of `symbolon check`" });
             change(check, ("POST", "/api/admin/users"), &user).await?;
             client["redirect_uris"] = json!([BACK]);
         }
         self.begin("client", None);
-        let others: Vec<&Place> =
+        let others: Vec<&CheckedNode> =
             check.places.iter().filter(|place| place.id.is_some() && place.origin != check.node.origin).collect();
         let path = format!("/api/admin/clients?wait={}&timeout_ms={}", others.len(), SPREAD.as_millis());
         let made = change(check, ("POST", &path), &client).await?;
@@ -125,10 +125,10 @@ impl Things {
         // A node that has the last change has all earlier ones, too.
         let held: Vec<&str> = made["held_by"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         // `symbolon check loop` goes on for a while, and reports a node that lacks the objects anyway.
-        if self.kind == Kind::Service || held.len() >= others.len() {
+        if self.kind == CheckAppKind::Service || held.len() >= others.len() {
             return Ok(());
         }
-        let lacks = |place: &&&Place| place.id.as_deref().is_none_or(|id| !held.contains(&id));
+        let lacks = |place: &&&CheckedNode| place.id.as_deref().is_none_or(|id| !held.contains(&id));
         let lacking: Vec<&str> = others.iter().filter(lacks).map(|place| place.name.as_str()).collect();
         Err(format!("{} had not heard of them after {} s", lacking.join(" and "), SPREAD.as_secs()))
     }

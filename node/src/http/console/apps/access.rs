@@ -24,7 +24,7 @@ use crate::http::console::line::url_safe;
 use crate::http::console::parameter;
 use crate::http::console::people::{Meant, meant};
 use crate::http::people::{again, go, render};
-use crate::http::read::{self, Filled, Named, Wait};
+use crate::http::read::{self, FormFields, Named, Wait};
 use crate::http::{ApiError, App};
 use crate::texts::{Texts, Words};
 
@@ -49,7 +49,7 @@ struct AccessPage<'a> {
     frame: Frame,
     segment: &'a str,
     name: &'a str,
-    said: Said,
+    said: AccessSummary,
     /// Whether the reader may use the app.
     reader: Result<(), Barred>,
     /// Groups that give a role in the app but are kept out of it, and those that it is for.
@@ -89,7 +89,7 @@ impl<'a> Denied<'a> {
 }
 
 /// For whom an app is.
-pub(super) struct Said {
+pub(super) struct AccessSummary {
     /// `all`, `groups` or `nobody`.
     who: &'static str,
     /// Groups, one a line.
@@ -111,8 +111,8 @@ impl AccessPage<'_> {
     }
 }
 
-impl Said {
-    pub(super) fn of(view: &View, id: &str) -> Said {
+impl AccessSummary {
+    pub(super) fn of(view: &View, id: &str) -> AccessSummary {
         let rule = rule_of(view, id);
         let groups: Option<Vec<&str>> =
             rule["for"].as_array().map(|groups| groups.iter().filter_map(Value::as_str).collect());
@@ -124,16 +124,16 @@ impl Said {
         let groups = groups.unwrap_or_default().join("\n");
         let unknown = rule["undefined_groups"].as_array().into_iter().flatten().filter_map(Value::as_str);
         let unknown = unknown.map(str::to_owned).collect();
-        Said { who, groups, needs_second_factor: !rule["second_factor"].is_null(), unknown }
+        AccessSummary { who, groups, needs_second_factor: !rule["second_factor"].is_null(), unknown }
     }
 
     /// What the form says. Whoever names the first groups means them, even if they leave the choice above as it was.
-    fn typed(form: &Filled, before: &Said) -> Said {
+    fn typed(form: &FormFields, before: &AccessSummary) -> AccessSummary {
         let groups = form.get("groups").unwrap_or_default().to_owned();
         let names_first = !names(&groups).is_empty() && before.names().is_empty();
         let chosen = ["all", "nobody"].into_iter().find(|who| form.get("who") == Some(who) && !names_first);
         let needs_second_factor = form.get("second_factor").is_some();
-        Said { who: chosen.unwrap_or("groups"), groups, needs_second_factor, unknown: Vec::new() }
+        AccessSummary { who: chosen.unwrap_or("groups"), groups, needs_second_factor, unknown: Vec::new() }
     }
 
     pub(super) fn is_for_nobody(&self) -> bool {
@@ -197,7 +197,7 @@ fn page<'a>(
         frame: console.frame(Here::Apps, query),
         segment,
         name: &client.name,
-        said: Said::of(view, id),
+        said: AccessSummary::of(view, id),
         reader: view.may_use(&console.session.user, id),
         closed_roles: closed_roles(view, id, client),
         offered: view.all::<Group>("").take(OFFERED).map(|(name, _)| &**name).collect(),
@@ -211,7 +211,7 @@ async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Re
     let form = read::form(request.into_body()).await?;
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
-    let said = Said::typed(&form, &Said::of(&view, &id));
+    let said = AccessSummary::typed(&form, &AccessSummary::of(&view, &id));
     let (segment, text) = (segment(&id), &console.app.text.app_access);
     let page = |problems| AccessPage { problems, ..page(&console, &view, (&id, client, &segment), "") };
     if said.who == "groups" && said.names().is_empty() {

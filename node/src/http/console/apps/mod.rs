@@ -55,7 +55,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
 }
 
 /// What somebody looked for, a page at a time.
-pub(super) struct Found<T> {
+pub(super) struct SearchResults<T> {
     pub(super) shown: Vec<T>,
     pub(super) total: usize,
     pub(super) typed: String,
@@ -66,12 +66,12 @@ pub(super) struct Found<T> {
     more: Vec<(&'static str, String)>,
 }
 
-impl<T> Found<T> {
-    pub(super) fn new(all: Vec<T>, typed: String, number: usize, size: usize) -> Found<T> {
+impl<T> SearchResults<T> {
+    pub(super) fn new(all: Vec<T>, typed: String, number: usize, size: usize) -> SearchResults<T> {
         let total = all.len();
         let number = number.clamp(1, total.div_ceil(size).max(1));
         let shown = all.into_iter().skip((number - 1) * size).take(size).collect();
-        Found { shown, total, typed, number, size, more: Vec::new() }
+        SearchResults { shown, total, typed, number, size, more: Vec::new() }
     }
 
     pub(super) fn pages(&self) -> usize {
@@ -125,7 +125,7 @@ pub(super) fn further_clients(view: &View) -> BTreeSet<String> {
 
 /// What an app is, for people.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum AppKind {
     Web,
     /// In a browser, on a phone or a desk: it keeps no secret.
     Public,
@@ -133,50 +133,50 @@ pub(super) enum Kind {
     Device,
 }
 
-impl Kind {
-    const ALL: [Kind; 4] = [Kind::Web, Kind::Public, Kind::Service, Kind::Device];
+impl AppKind {
+    const ALL: [AppKind; 4] = [AppKind::Web, AppKind::Public, AppKind::Service, AppKind::Device];
 
-    fn of(client: &Client) -> Kind {
+    fn of(client: &Client) -> AppKind {
         let may = |grant: &str| client.grants.contains(grant);
         match (may("authorization_code"), may(DEVICE_CODE), client.is_confidential()) {
-            (false, true, _) => Kind::Device,
-            (false, false, true) => Kind::Service,
-            (_, _, false) => Kind::Public,
-            (true, _, true) => Kind::Web,
+            (false, true, _) => AppKind::Device,
+            (false, false, true) => AppKind::Service,
+            (_, _, false) => AppKind::Public,
+            (true, _, true) => AppKind::Web,
         }
     }
 
     /// As it stands in addresses and forms.
     fn name(self) -> &'static str {
         match self {
-            Kind::Web => "web",
-            Kind::Public => "public",
-            Kind::Service => "service",
-            Kind::Device => "device",
+            AppKind::Web => "web",
+            AppKind::Public => "public",
+            AppKind::Service => "service",
+            AppKind::Device => "device",
         }
     }
 
-    fn parse(name: &str) -> Option<Kind> {
-        Kind::ALL.into_iter().find(|kind| kind.name() == name)
+    fn parse(name: &str) -> Option<AppKind> {
+        AppKind::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
     fn label(self, text: &Texts) -> Words<'_> {
         let text = &text.app_kinds;
         match self {
-            Kind::Web => text.web(),
-            Kind::Public => text.public(),
-            Kind::Service => text.service(),
-            Kind::Device => text.device(),
+            AppKind::Web => text.web(),
+            AppKind::Public => text.public(),
+            AppKind::Service => text.service(),
+            AppKind::Device => text.device(),
         }
     }
 
     fn help(self, text: &Texts) -> Words<'_> {
         let text = &text.app_kinds;
         match self {
-            Kind::Web => text.web_help(),
-            Kind::Public => text.public_help(),
-            Kind::Service => text.service_help(),
-            Kind::Device => text.device_help(),
+            AppKind::Web => text.web_help(),
+            AppKind::Public => text.public_help(),
+            AppKind::Service => text.service_help(),
+            AppKind::Device => text.device_help(),
         }
     }
 }
@@ -196,18 +196,18 @@ fn proof<'a>(client: &Client, text: &'a Texts) -> Words<'a> {
 #[template(path = "console/apps.html")]
 struct AppsPage<'a> {
     frame: Frame,
-    apps: Found<Line<'a>>,
-    kind: Option<Kind>,
+    apps: SearchResults<AppRow<'a>>,
+    kind: Option<AppKind>,
     /// Whether it is known who uses them.
     has_uses: bool,
 }
 
-struct Line<'a> {
+struct AppRow<'a> {
     id: &'a str,
     name: &'a str,
     /// Where people open it; else its id.
     place: String,
-    kind: Kind,
+    kind: AppKind,
     client: &'a Client,
     /// How many people use it.
     people: usize,
@@ -216,7 +216,7 @@ struct Line<'a> {
     is_out_of_use: bool,
 }
 
-impl Line<'_> {
+impl AppRow<'_> {
     fn segment(&self) -> String {
         segment(self.id).into_owned()
     }
@@ -235,7 +235,7 @@ impl Line<'_> {
 }
 
 impl AppsPage<'_> {
-    fn is_chosen(&self, kind: &Kind) -> bool {
+    fn is_chosen(&self, kind: &AppKind) -> bool {
         self.kind == Some(*kind)
     }
 }
@@ -244,14 +244,14 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let view = console.view();
     let typed = parameter(&query, "q").unwrap_or_default();
-    let kind = parameter(&query, "kind").and_then(|kind| Kind::parse(&kind));
+    let kind = parameter(&query, "kind").and_then(|kind| AppKind::parse(&kind));
     let number = parameter(&query, "page").and_then(|page| page.parse().ok()).unwrap_or(1);
     let mut found: Vec<(&Arc<str>, &Client)> = view
         .all::<Client>("")
-        .filter(|(id, client)| is_found(id, client, &typed) && kind.is_none_or(|kind| kind == Kind::of(client)))
+        .filter(|(id, client)| is_found(id, client, &typed) && kind.is_none_or(|kind| kind == AppKind::of(client)))
         .collect();
     found.sort_by_cached_key(|(_, client)| client.name.to_lowercase());
-    let mut apps = Found::new(found, typed, number, PAGE);
+    let mut apps = SearchResults::new(found, typed, number, PAGE);
     apps.more.extend(kind.map(|kind| ("kind", kind.name().to_owned())));
     console.app.uses.begun(&console.app).await;
     let uses = console.app.uses.with(&console.app, &view, |index| {
@@ -264,16 +264,16 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
         let (people, latest) = uses.next().unwrap_or_default();
         let start = start_of(client, &view.config.issuer);
         let place = start.map_or_else(|| id.to_string(), |start| place(&start).to_owned());
-        let is_out_of_use = access::Said::of(&view, id).is_for_nobody();
-        Line { id, name: &client.name, place, kind: Kind::of(client), client, people, latest, is_out_of_use }
+        let is_out_of_use = access::AccessSummary::of(&view, id).is_for_nobody();
+        AppRow { id, name: &client.name, place, kind: AppKind::of(client), client, people, latest, is_out_of_use }
     });
     render(&AppsPage { frame: console.frame(Here::Apps, &query), apps, kind, has_uses })
 }
 
-impl<T> Found<T> {
+impl<T> SearchResults<T> {
     /// The same page with another form of each thing, which only what is shown takes.
-    fn map<U>(self, form: impl FnMut(T) -> U) -> Found<U> {
-        let Found { shown, total, typed, number, size, more } = self;
-        Found { shown: shown.into_iter().map(form).collect(), total, typed, number, size, more }
+    fn map<U>(self, form: impl FnMut(T) -> U) -> SearchResults<U> {
+        let SearchResults { shown, total, typed, number, size, more } = self;
+        SearchResults { shown: shown.into_iter().map(form).collect(), total, typed, number, size, more }
     }
 }

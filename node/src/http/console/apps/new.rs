@@ -15,14 +15,14 @@ use symbolon_core::state::{Client, Group};
 use zeroize::Zeroizing;
 
 use super::access::names;
-use super::settings::{Occasion, Shown, common_values, saved, show};
-use super::{Console, Frame, Here, Kind};
+use super::settings::{Occasion, SettingsSource, common_values, saved, show};
+use super::{AppKind, Console, Frame, Here};
 use crate::http::console::parameter;
 use crate::http::console::people::{TYPED, fresh_with};
 use crate::http::people::{again, render};
-use crate::http::read::{self, Filled, Wait};
+use crate::http::read::{self, FormFields, Wait};
 use crate::http::{ApiError, App};
-use crate::recipes::wanted::{Wanted, leave_out_uncallable, of_suffix, origin, slug, with_defaults};
+use crate::recipes::wanted::{WantedApp, leave_out_uncallable, of_suffix, origin, slug, with_defaults};
 use crate::recipes::{Addresses, Recipe, Values, all_known, known};
 use crate::texts::{Texts, Words};
 
@@ -51,7 +51,7 @@ struct RecipePage<'a> {
     known_as: &'a str,
     /// What can be chosen besides.
     asked: Vec<Asked<'a>>,
-    typed: Typed<'a>,
+    typed: NewAppForm<'a>,
 }
 
 /// A value that can be chosen: the answer to a question of the recipe, or the group of a role.
@@ -66,12 +66,12 @@ struct Asked<'a> {
 #[template(path = "console/app-other.html")]
 struct OtherPage<'a> {
     frame: Frame,
-    typed: Typed<'a>,
+    typed: NewAppForm<'a>,
 }
 
 /// What was filled in, and what is wrong with it.
-pub(super) struct Typed<'a> {
-    pub(super) form: &'a Filled,
+pub(super) struct NewAppForm<'a> {
+    pub(super) form: &'a FormFields,
     pub(super) problems: Problems,
 }
 
@@ -108,7 +108,7 @@ impl Problems {
     }
 }
 
-impl Typed<'_> {
+impl NewAppForm<'_> {
     /// Whether the fields hold what was filled in before a new sign-in.
     fn is_unsaved(&self) -> bool {
         self.problems.is_empty() && !self.form.is_empty()
@@ -132,8 +132,9 @@ async fn choose(console: Console, RawQuery(query): RawQuery) -> Response {
         return sign_in;
     }
     // What was filled in before the administrator signed in anew.
-    let filled = parameter(&query, TYPED).and_then(|form| Filled::parse(form.as_bytes()).ok()).unwrap_or_default();
-    form(&console, &chosen, Typed { form: &filled, problems: Problems::default() })
+    let filled =
+        parameter(&query, TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok()).unwrap_or_default();
+    form(&console, &chosen, NewAppForm { form: &filled, problems: Problems::default() })
 }
 
 /// Recipes in whose title, name or purpose a word begins so, by title.
@@ -152,7 +153,7 @@ fn matching(text: &Texts, typed: &str) -> Vec<(&'static str, Recipe)> {
     found
 }
 
-fn form(console: &Console, chosen: &str, typed: Typed<'_>) -> Response {
+fn form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Response {
     let (frame, is_wrong) = (console.frame(Here::Apps, ""), !typed.problems.is_empty());
     match known(chosen) {
         Some(recipe) => {
@@ -187,7 +188,7 @@ fn answer(page: &impl Template, is_wrong: bool) -> Response {
 
 async fn connect(console: Console, request: Request) -> Result<Response, ApiError> {
     let body = read::body(request.into_body(), read::MAX_FORM_BYTES).await?;
-    let form_sent = Filled::parse(&body)?;
+    let form_sent = FormFields::parse(&body)?;
     let chosen = form_sent.get("recipe").filter(|name| known(name).is_some()).unwrap_or(OTHER).to_owned();
     if let Err(sign_in) = fresh_with(&console, &format!("/ui/apps/new?recipe={chosen}"), &body) {
         return Ok(sign_in);
@@ -196,19 +197,19 @@ async fn connect(console: Console, request: Request) -> Result<Response, ApiErro
         Some(recipe) => by_recipe(&console, (&chosen, recipe), &form_sent).await,
         None => of_kind(&console, &form_sent).await,
     };
-    Ok(connected.unwrap_or_else(|problems| form(&console, &chosen, Typed { form: &form_sent, problems })))
+    Ok(connected.unwrap_or_else(|problems| form(&console, &chosen, NewAppForm { form: &form_sent, problems })))
 }
 
 /// Registers an app as its recipe says, and makes the groups of its roles.
 async fn by_recipe(
     console: &Console,
     (name, recipe): (&str, &'static Recipe),
-    form: &Filled,
+    form: &FormFields,
 ) -> Result<Response, Problems> {
     let (addresses, chosen) = (addresses(console, recipe, form)?, choices(console, recipe, form)?);
     let title = form.get("name").unwrap_or(&recipe.title);
     let id = if title == recipe.title { name.to_owned() } else { slug(title) };
-    let wanted = Wanted { recipe, name: name.to_owned(), id, title, addresses, chosen, typed: rule(form) };
+    let wanted = WantedApp { recipe, name: name.to_owned(), id, title, addresses, chosen, typed: rule(form) };
     let mut values = common_values(&console.app, &wanted.addresses);
     values.extend(wanted.chosen.clone());
     let profiles = wanted.profiles(&values).map_err(|problem| Problems::of_error(&problem, &[]))?;
@@ -235,13 +236,13 @@ async fn by_recipe(
 }
 
 /// Who may use the app, as fields of its profile. Without a group it is everybody.
-fn rule(form: &Filled) -> Map<String, Value> {
+fn rule(form: &FormFields) -> Map<String, Value> {
     let groups = names(form.get("for").unwrap_or_default());
     Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
 }
 
 /// Makes the groups for which the app is, as far as they are not there. Gives the last receipt.
-async fn make_groups(console: &Console, form: &Filled, wait: &Wait) -> Result<Option<Receipt>, Problems> {
+async fn make_groups(console: &Console, form: &FormFields, wait: &Wait) -> Result<Option<Receipt>, Problems> {
     let mut last = None;
     for group in names(form.get("for").unwrap_or_default()) {
         if console.view().get::<Group>(group).is_none() {
@@ -260,16 +261,16 @@ async fn make_group(console: &Console, group: &str, fields: Value, wait: &Wait) 
 }
 
 /// Registers an app of which no recipe is known. It gets what most apps of its kind take.
-async fn of_kind(console: &Console, form: &Filled) -> Result<Response, Problems> {
+async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Problems> {
     let text = &console.app.text.new_app;
-    let kind = form.get("kind").and_then(Kind::parse).unwrap_or(Kind::Web);
+    let kind = form.get("kind").and_then(AppKind::parse).unwrap_or(AppKind::Web);
     let mut problems = Problems::default();
     let name = form.get("name").unwrap_or_default();
     if slug(name).is_empty() {
         problems.add("name", text.no_name().plain());
     }
     let back: Vec<&str> = form.get("redirect_uris").unwrap_or_default().split_whitespace().collect();
-    let comes_back = matches!(kind, Kind::Web | Kind::Public);
+    let comes_back = matches!(kind, AppKind::Web | AppKind::Public);
     if comes_back && back.is_empty() {
         problems.add("redirect_uris", text.no_way_back().plain());
     }
@@ -280,13 +281,13 @@ async fn of_kind(console: &Console, form: &Filled) -> Result<Response, Problems>
     if comes_back {
         profile.insert("redirect_uris".into(), json!(back));
     }
-    if matches!(kind, Kind::Public | Kind::Device) {
+    if matches!(kind, AppKind::Public | AppKind::Device) {
         profile.insert("token_endpoint_auth_method".into(), json!("none"));
     }
     match kind {
-        Kind::Service => drop(profile.insert("grant_types".into(), json!(["client_credentials"]))),
-        Kind::Device => drop(profile.insert("grant_types".into(), json!([super::DEVICE_CODE, "refresh_token"]))),
-        Kind::Web | Kind::Public => {}
+        AppKind::Service => drop(profile.insert("grant_types".into(), json!(["client_credentials"]))),
+        AppKind::Device => drop(profile.insert("grant_types".into(), json!([super::DEVICE_CODE, "refresh_token"]))),
+        AppKind::Web | AppKind::Public => {}
     }
     profile.extend(rule(form));
     let (id, wait) = (slug(name), Wait::chosen(form.get("wait")));
@@ -309,12 +310,12 @@ fn connected<'a>(
 ) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(id) else { return super::settings::none(console) };
-    let shown = Shown { id, client, values, occasion: Occasion::Connected, notes };
+    let shown = SettingsSource { id, client, values, occasion: Occasion::Connected, notes };
     show(console, &view, shown, &saved(&view, receipt))
 }
 
 /// Where people open the app.
-fn addresses(console: &Console, recipe: &Recipe, form: &Filled) -> Result<Vec<String>, Problems> {
+fn addresses(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Vec<String>, Problems> {
     let mut problems = Problems::default();
     let typed = form.get("address").unwrap_or_default().split_whitespace();
     let addresses: Result<Vec<String>, String> = typed.map(origin).collect();
@@ -328,7 +329,7 @@ fn addresses(console: &Console, recipe: &Recipe, form: &Filled) -> Result<Vec<St
 }
 
 /// The values of roles and questions.
-fn choices(console: &Console, recipe: &Recipe, form: &Filled) -> Result<Values, Problems> {
+fn choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Values, Problems> {
     let (mut chosen, mut problems) = (recipe.usual(), Problems::default());
     let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| &role.name);
     for name in roles.chain(recipe.ask.keys()) {

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use symbolon_core::state::{Client, View};
 
-use super::access::Said;
+use super::access::AccessSummary;
 use super::settings::recipe_of;
 use super::start::segment;
-use super::{Kind, further_clients};
+use super::{AppKind, further_clients};
 use crate::recipes::Role;
 use crate::texts::{Texts, Words};
 
@@ -54,10 +54,11 @@ impl<'a> Few<'a> {
 impl<'a> OfGroup<'a> {
     pub(in crate::http::console) fn find(view: &'a View, text: &Texts, group: &str) -> OfGroup<'a> {
         let (mut found, further) = (OfGroup::default(), further_clients(view));
-        let is_for_people = |id: &str, client: &Client| Kind::of(client) != Kind::Service && !further.contains(id);
+        let is_for_people =
+            |id: &str, client: &Client| AppKind::of(client) != AppKind::Service && !further.contains(id);
         let apps = view.all::<Client>("").filter(|(id, client)| is_for_people(id, client));
         for (id, client) in apps {
-            let said = Said::of(view, id);
+            let said = AccessSummary::of(view, id);
             let groups = said.for_groups();
             let roles = roles_of(client).filter(|(of, _)| *of == group);
             let app = NamedApp {
@@ -88,7 +89,7 @@ fn roles_of(client: &Client) -> impl Iterator<Item = (&str, &'static Role)> {
 
 /// The groups that give a role in an app which is for other groups alone, and these others. `None` if there are none.
 pub(super) fn closed_roles(view: &View, id: &str, client: &Client) -> Option<(String, String)> {
-    let said = Said::of(view, id);
+    let said = AccessSummary::of(view, id);
     let groups = said.for_groups().filter(|groups| !groups.is_empty())?;
     let closed: BTreeSet<&str> = roles_of(client).map(|(of, _)| of).filter(|of| !groups.contains(of)).collect();
     let closed: Vec<&str> = closed.into_iter().collect();

@@ -17,11 +17,11 @@ use super::new::Problems;
 use super::people::{self, Using};
 use super::settings::none;
 use super::start::{segment, start_of};
-use super::{Console, Frame, Here, Kind, access, proof};
+use super::{AppKind, Console, Frame, Here, access, proof};
 use crate::http::account::shown_day;
 use crate::http::console::parameter;
 use crate::http::people::{again, render};
-use crate::http::read::{self, Filled, Named, Wait};
+use crate::http::read::{self, FormFields, Named, Wait};
 use crate::http::{ApiError, App};
 use crate::texts::Words;
 
@@ -52,13 +52,13 @@ struct AppPage<'a> {
     id: &'a str,
     segment: &'a str,
     client: &'a Client,
-    kind: Kind,
+    kind: AppKind,
     /// Whether people come back to it after signing in.
     has_ways_back: bool,
     start: Option<String>,
     issuer: &'a str,
     default_minutes: String,
-    said: Said,
+    said: AppForm,
     /// Who may use it, in a few words.
     access: Words<'a>,
     /// Whether nobody may, and for which groups it was before.
@@ -78,7 +78,7 @@ struct ShownScope {
 }
 
 /// What the form says of the app.
-struct Said {
+struct AppForm {
     name: String,
     redirect_uris: String,
     post_logout_redirect_uris: String,
@@ -91,7 +91,7 @@ struct Said {
 impl AppPage<'_> {
     /// Whether people use it at all.
     fn is_for_people(&self) -> bool {
-        self.kind != Kind::Service
+        self.kind != AppKind::Service
     }
 
     /// Whether it keeps something of those who sign in.
@@ -116,9 +116,9 @@ impl AppPage<'_> {
     }
 }
 
-impl Said {
-    fn of(client: &Client) -> Said {
-        Said {
+impl AppForm {
+    fn of(client: &Client) -> AppForm {
+        AppForm {
             name: client.name.clone(),
             redirect_uris: client.redirect_uris.join("\n"),
             post_logout_redirect_uris: client.post_logout_redirect_uris.join("\n"),
@@ -128,12 +128,12 @@ impl Said {
         }
     }
 
-    fn typed(form: &Filled, client: &Client) -> Said {
+    fn typed(form: &FormFields, client: &Client) -> AppForm {
         let text = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
         // Scopes that the page does not list stay.
         let listed: BTreeSet<&str> = form.all("listed").collect();
         let unlisted = client.scopes.iter().filter(|scope| !listed.contains(scope.as_str())).cloned();
-        Said {
+        AppForm {
             name: text("name"),
             redirect_uris: text("redirect_uris"),
             post_logout_redirect_uris: text("post_logout_redirect_uris"),
@@ -144,7 +144,7 @@ impl Said {
     }
 
     /// The fields of the profile that differ from `before`. What somebody else changed meanwhile stays, where this form changes nothing.
-    fn changes(&self, before: &Said) -> Result<Value, NoNumber> {
+    fn changes(&self, before: &AppForm) -> Result<Value, NoNumber> {
         let lines = |text: &str| json!(text.split_whitespace().collect::<Vec<_>>());
         let mut changed = Map::new();
         if self.name != before.name {
@@ -203,7 +203,8 @@ fn page<'a>(
     (id, client, segment): (&'a str, &'a Client, &'a str),
     query: &str,
 ) -> AppPage<'a> {
-    let (said, access, frame) = (Said::of(client), access::Said::of(view, id), console.frame(Here::Apps, query));
+    let (said, access, frame) =
+        (AppForm::of(client), access::AccessSummary::of(view, id), console.frame(Here::Apps, query));
     let after = parameter(query, "after").unwrap_or_default();
     AppPage {
         using: Using::find(console, view, (id, client), (&frame, &after)),
@@ -213,7 +214,7 @@ fn page<'a>(
         id,
         segment,
         client,
-        kind: Kind::of(client),
+        kind: AppKind::of(client),
         has_ways_back: client.grants.contains("authorization_code"),
         start: start_of(client, &view.config.issuer),
         issuer: &view.config.issuer,
@@ -231,7 +232,7 @@ pub(super) fn refused(console: &Console, view: &View, app: (&str, &Client, &str)
 }
 
 /// Scopes that were made here, and those that the app has and nobody made.
-fn scopes(view: &View, said: &Said) -> Vec<ShownScope> {
+fn scopes(view: &View, said: &AppForm) -> Vec<ShownScope> {
     let made = view.all::<Scope>("").take(MAX_SCOPES);
     let made = made.map(|(name, scope)| (name.to_string(), scope.description.clone()));
     let mut all: BTreeMap<String, String> = made.collect();
@@ -245,8 +246,8 @@ async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Re
     let form = read::form(request.into_body()).await?;
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
-    let said = Said::typed(&form, client);
-    let changed = match said.changes(&Said::of(client)) {
+    let said = AppForm::typed(&form, client);
+    let changed = match said.changes(&AppForm::of(client)) {
         Ok(profile) => {
             let question = EditClient { id: id.clone(), profile };
             console.change(question, &Wait::chosen(form.get("wait"))).await.map_err(|error| error.message)

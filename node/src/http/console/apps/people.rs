@@ -43,7 +43,7 @@ impl Index for AppIndex {
 
 /// People who use an app, a page at a time.
 pub(super) struct Using {
-    pub(super) people: Vec<Person>,
+    pub(super) people: Vec<AppUserRow>,
     pub(super) count: usize,
     /// When somebody signed in there last.
     pub(super) latest: Option<Words<'static>>,
@@ -52,7 +52,7 @@ pub(super) struct Using {
     pub(super) next: Option<String>,
 }
 
-pub(super) struct Person {
+pub(super) struct AppUserRow {
     pub(super) login_name: String,
     pub(super) name: String,
     pub(super) page: String,
@@ -82,7 +82,7 @@ impl Using {
         let person = |user: &str| {
             let latest = clients.iter().filter_map(|client| Some(view.access_of(user, client, now)?.latest)).max()?;
             let (name, page) = (called(view, user).to_owned(), page_of(user));
-            Some(Person { login_name: user.to_owned(), name, page, latest: frame.time(latest) })
+            Some(AppUserRow { login_name: user.to_owned(), name, page, latest: frame.time(latest) })
         };
         let people = found.iter().filter_map(|user| person(user)).collect();
         Some(Using { people, count, latest: latest.map(|at| frame.time(at)), is_first: after.is_empty(), next })

@@ -11,7 +11,7 @@ use hyper::StatusCode;
 use symbolon_core::admin::{Created, RotateSecret};
 use symbolon_core::state::Client;
 
-use super::settings::{Occasion, Shown, none, saved, show, values_of};
+use super::settings::{Occasion, SettingsSource, none, saved, show, values_of};
 use super::start::segment;
 use super::{Console, Frame, Here};
 use crate::http::people::{not_now, render, tell};
@@ -73,6 +73,6 @@ async fn replace(console: Console, Named(id): Named, request: Request) -> Result
     let mut values = values_of(&console.app, &id, client);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
     let notes = vec![console.app.text.app_secret.former()];
-    let shown = Shown { id: &id, client, values, occasion: Occasion::NewSecret, notes };
+    let shown = SettingsSource { id: &id, client, values, occasion: Occasion::NewSecret, notes };
     Ok(show(&console, &view, shown, &saved(&view, &receipt)))
 }

@@ -24,7 +24,7 @@ use crate::http::people::{render, tell};
 use crate::http::read::Named;
 use crate::http::{App, authority};
 use crate::recipes::values::{self, NO_SECRET, general, left_out, random};
-use crate::recipes::{Filled, Filling, Recipe, Role, Values, known};
+use crate::recipes::{FilledSetting, Filling, Recipe, Role, Values, known};
 use crate::texts::{Texts, Words};
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -54,7 +54,7 @@ struct SettingsPage<'a> {
     /// Secrets that the settings leave out.
     beside: Vec<(&'a String, &'a String)>,
     /// The ways of giving them, of which one is enough, the usual one first.
-    ways: Vec<Way>,
+    ways: Vec<SetupMethod>,
     /// Why the app cannot sign anybody in with these settings.
     obstacle: Option<Words<'a>>,
     notes: Vec<Words<'a>>,
@@ -65,21 +65,21 @@ struct SettingsPage<'a> {
 }
 
 /// One way of giving the settings.
-struct Way {
+struct SetupMethod {
     name: String,
-    settings: Vec<Setting>,
+    settings: Vec<SettingRow>,
 }
 
 /// One setting with its place on the page.
-struct Setting {
+struct SettingRow {
     id: String,
     place: Words<'static>,
-    filled: Filled,
+    filled: FilledSetting,
 }
 
 impl SettingsPage<'_> {
     /// How a further way is introduced.
-    fn or_as(&self, way: &Way) -> Words<'_> {
+    fn or_as(&self, way: &SetupMethod) -> Words<'_> {
         let text = &self.frame.text.app_settings;
         match &*way.name {
             "env" => text.or_as_variables(),
@@ -90,19 +90,19 @@ impl SettingsPage<'_> {
     }
 }
 
-impl Way {
-    fn new(number: usize, name: &str, settings: Vec<Filled>) -> Way {
+impl SetupMethod {
+    fn new(number: usize, name: &str, settings: Vec<FilledSetting>) -> SetupMethod {
         let numbered = settings.into_iter().enumerate();
-        let setting = |(at, filled): (usize, Filled)| {
+        let setting = |(at, filled): (usize, FilledSetting)| {
             let (id, place) = (format!("setting-{number}-{at}"), Words::with_code(&filled.place));
-            Setting { id, place, filled }
+            SettingRow { id, place, filled }
         };
         let settings = numbered.map(setting).collect();
-        Way { name: name.to_owned(), settings }
+        SetupMethod { name: name.to_owned(), settings }
     }
 }
 
-pub(super) struct Shown<'a> {
+pub(super) struct SettingsSource<'a> {
     pub(super) id: &'a str,
     pub(super) client: &'a Client,
     /// With the ids and secrets of the app.
@@ -148,7 +148,7 @@ async fn again(console: Console, Named(id): Named, RawQuery(query): RawQuery) ->
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return none(&console) };
     let values = values_of(&console.app, &id, client);
-    let shown = Shown { id: &id, client, values, occasion: Occasion::Again, notes: Vec::new() };
+    let shown = SettingsSource { id: &id, client, values, occasion: Occasion::Again, notes: Vec::new() };
     show(&console, &view, shown, &query.unwrap_or_default())
 }
 
@@ -164,8 +164,8 @@ pub(super) fn saved(view: &View, receipt: &Receipt) -> String {
     format!("done=saved&lacks={}", lacking(view, receipt))
 }
 
-pub(super) fn show(console: &Console, view: &View, shown: Shown<'_>, query: &str) -> Response {
-    let Shown { id, client, mut values, occasion, mut notes } = shown;
+pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, query: &str) -> Response {
+    let SettingsSource { id, client, mut values, occasion, mut notes } = shown;
     let app = &console.app;
     let authority = app.office.as_ref().filter(|_| app.callers.proxies.is_empty()).and_then(|one| one.of_authority());
     let authority = authority.and_then(|path| values::authority_in(&path));
@@ -174,7 +174,7 @@ pub(super) fn show(console: &Console, view: &View, shown: Shown<'_>, query: &str
     let draw = (occasion == Occasion::Connected).then_some(random as fn() -> String);
     let filling = Filling { values: values.clone(), way: None, draw, has_private_ca };
     let ways = recipe_of(client).and_then(|recipe| ways(&recipe.in_words_of(&app.text), &filling).ok());
-    let ways = ways.unwrap_or_else(|| vec![Way::new(0, "", vec![as_registered(&app.text, &values, client)])]);
+    let ways = ways.unwrap_or_else(|| vec![SetupMethod::new(0, "", vec![as_registered(&app.text, &values, client)])]);
     notes.extend(notes_of(&app.text, (id, client), &values, &view.config.issuer));
     notes.extend(lacks(console, client));
     notes
@@ -182,7 +182,7 @@ pub(super) fn show(console: &Console, view: &View, shown: Shown<'_>, query: &str
     let issuer = view.config.issuer.as_str();
     let is_far = is_loopback(issuer) && values.get("address").is_some_and(|address| !is_loopback(address));
     let obstacle = is_far.then(|| app.text.app_settings.loopback(issuer, app.site().at(address::PAGE)));
-    let usual: Vec<Filled> = ways[0].settings.iter().map(|setting| setting.filled.clone()).collect();
+    let usual: Vec<FilledSetting> = ways[0].settings.iter().map(|setting| setting.filled.clone()).collect();
     let beside = left_out(&values, &usual);
     let app_page = format!("/ui/apps/{}", segment(id));
     let has_secret = client.auth_method.has_secret();
@@ -197,7 +197,7 @@ pub(super) fn show(console: &Console, view: &View, shown: Shown<'_>, query: &str
         ways,
         obstacle,
         notes,
-        access: access::Said::of(view, id).in_words(&app.text),
+        access: access::AccessSummary::of(view, id).in_words(&app.text),
         start: start_of(client, &view.config.issuer),
         since: app.now(),
     };
@@ -233,7 +233,7 @@ pub(super) fn lacks(console: &Console, client: &Client) -> Vec<Words<'static>> {
 }
 
 /// The settings of an app without a recipe.
-fn as_registered(text: &Texts, values: &Values, client: &Client) -> Filled {
+fn as_registered(text: &Texts, values: &Values, client: &Client) -> FilledSetting {
     let profile: Value = json!(client);
     let mut filled = general(values, &profile);
     let labels = filled.fields.iter_mut().map(|(label, _)| label);
@@ -242,12 +242,12 @@ fn as_registered(text: &Texts, values: &Values, client: &Client) -> Filled {
 }
 
 /// All ways of giving the settings: first the one that the command prints, then each other.
-fn ways(recipe: &Recipe, filling: &Filling) -> Result<Vec<Way>, String> {
+fn ways(recipe: &Recipe, filling: &Filling) -> Result<Vec<SetupMethod>, String> {
     let usual = recipe.usual_way().unwrap_or_default();
-    let mut ways = vec![Way::new(0, usual, recipe.settings(filling)?)];
+    let mut ways = vec![SetupMethod::new(0, usual, recipe.settings(filling)?)];
     for name in recipe.ways().into_iter().filter(|name| *name != usual) {
         let filling = Filling { way: Some(name.to_owned()), ..filling.clone() };
-        ways.push(Way::new(ways.len(), name, recipe.settings(&filling)?));
+        ways.push(SetupMethod::new(ways.len(), name, recipe.settings(&filling)?));
     }
     Ok(ways)
 }

@@ -24,7 +24,7 @@ use crate::http::console::parameter;
 use crate::http::console::people::why;
 use crate::http::people::{go, render};
 use crate::http::read::{self, Named, Wait};
-use crate::http::trails::{self, Wanted};
+use crate::http::trails::{self, TrailRequest};
 use crate::http::{ApiError, App};
 use crate::texts::Words;
 
@@ -51,15 +51,15 @@ struct TrialPage<'a> {
     since_when: Words<'static>,
     /// When somebody signed in last.
     worked: Option<Words<'static>>,
-    failed: Option<Failed<'a>>,
+    failed: Option<FailedTrial<'a>>,
     /// What somebody with an unknown client id tried after that.
-    stray: Option<Failed<'a>>,
+    stray: Option<FailedTrial<'a>>,
     /// Why the app may refuse whoever tries it here.
     lacks: Vec<Words<'static>>,
 }
 
 /// The last try, if it failed.
-struct Failed<'a> {
+struct FailedTrial<'a> {
     at: Words<'static>,
     trouble: Trouble<'a>,
     /// The reason in the words of the protocol; `None` where it has none.
@@ -113,11 +113,16 @@ async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> 
 }
 
 /// A refusal in plain words. `None` if it would not be refused any more.
-async fn explain<'a>(console: &'a Console, app: (&str, &Client), line: &Value, frame: &Frame) -> Option<Failed<'a>> {
+async fn explain<'a>(
+    console: &'a Console,
+    app: (&str, &Client),
+    line: &Value,
+    frame: &Frame,
+) -> Option<FailedTrial<'a>> {
     let (at, told) = (frame.time(moment(line)), line["refused"].as_str().unwrap_or_default());
     if let Some(user) = barred(console, line) {
         let may_now = matches!(why::ask(console, user, app.0).await, Ok(None));
-        return (!may_now).then(|| Failed {
+        return (!may_now).then(|| FailedTrial {
             at,
             trouble: Trouble::barred(console, app, user),
             exact: None,
@@ -126,7 +131,7 @@ async fn explain<'a>(console: &'a Console, app: (&str, &Client), line: &Value, f
     }
     let cause = Cause::of(told);
     let exact = Some(Refusal::of(&console.app.text, told));
-    (!cause.is_mended(app.1)).then(|| Failed { at, trouble: cause.explain(console, app), exact, is_own: true })
+    (!cause.is_mended(app.1)).then(|| FailedTrial { at, trouble: cause.explain(console, app), exact, is_own: true })
 }
 
 /// The user who was refused for who they are.
@@ -136,7 +141,12 @@ fn barred<'a>(console: &Console, line: &'a Value) -> Option<&'a str> {
 }
 
 /// Somebody who named a client id that no app has: perhaps this app, of which nothing was heard.
-async fn stranger<'a>(console: &'a Console, app: (&str, &Client), since: Wall, frame: &Frame) -> Option<Failed<'a>> {
+async fn stranger<'a>(
+    console: &'a Console,
+    app: (&str, &Client),
+    since: Wall,
+    frame: &Frame,
+) -> Option<FailedTrial<'a>> {
     let (view, lines) = (console.view(), lines(console, None, since).await);
     let line = lines.iter().find(|line| {
         let is_known = line["subject"].as_str().is_some_and(|id| view.get::<Client>(id).is_some());
@@ -145,13 +155,13 @@ async fn stranger<'a>(console: &'a Console, app: (&str, &Client), since: Wall, f
     let (named, told) = (line["subject"].as_str().unwrap_or_default(), line["refused"].as_str().unwrap_or_default());
     let trouble = Trouble::unknown_id(console, app, named);
     let exact = Some(Refusal::of(&console.app.text, told));
-    Some(Failed { at: frame.time(moment(line)), trouble, exact, is_own: false })
+    Some(FailedTrial { at: frame.time(moment(line)), trouble, exact, is_own: false })
 }
 
 /// What any node tells of sign-ins at this app, or at all apps, the latest first.
 async fn lines(console: &Console, id: Option<&str>, since: Wall) -> Vec<Value> {
     let since_ms = i64::try_from(since.0).unwrap_or(i64::MAX);
-    let wanted = Wanted { since_ms, subject: id.map(str::to_owned), limit: LINES, ..Wanted::default() };
+    let wanted = TrailRequest { since_ms, subject: id.map(str::to_owned), limit: LINES, ..TrailRequest::default() };
     let mut lines = trails::all(&console.app, wanted).await.lines;
     lines.retain(|line| line["action"].as_str().is_some_and(|action| STEPS.contains(&action)));
     lines

@@ -15,13 +15,13 @@ const MAX_ADDRESS_CHARS: usize = 300;
 /// What went wrong, and what to do.
 pub(super) struct Trouble<'a> {
     pub(super) says: Vec<Words<'a>>,
-    pub(super) mends: Vec<Mend<'a>>,
+    pub(super) mends: Vec<AppRemedy<'a>>,
     /// Whether somebody should look twice before they press the first button.
     pub(super) is_doubtful: bool,
 }
 
 /// A button that mends it, or leads to where it is mended.
-pub(super) struct Mend<'a> {
+pub(super) struct AppRemedy<'a> {
     pub(super) label: Words<'a>,
     pub(super) address: String,
     /// The field of a form; without one the button leads to a page.
@@ -87,14 +87,14 @@ impl Cause {
     pub(super) fn explain<'a>(&self, console: &'a Console, (id, client): (&str, &Client)) -> Trouble<'a> {
         let (texts, site, app) = (&console.app.text, console.app.site(), client.name.as_str());
         let (text, own) = (&texts.app_trouble, format!("/ui/apps/{}", segment(id)));
-        let settings = || Mend::page(texts.app_trial.settings(), site.at(&format!("{own}/settings")));
+        let settings = || AppRemedy::page(texts.app_trial.settings(), site.at(&format!("{own}/settings")));
         let form = |label, field, value: &str| {
             let field = Some((field, value.to_owned()));
-            Mend { label, address: site.at(&format!("{own}/trial")), field }
+            AppRemedy { label, address: site.at(&format!("{own}/trial")), field }
         };
         let (says, mends) = match self {
             Cause::Unproven if client.auth_method.has_secret() => {
-                let new = Mend::page(texts.app_secret.go(), site.at(&format!("{own}/secret")));
+                let new = AppRemedy::page(texts.app_secret.go(), site.at(&format!("{own}/secret")));
                 (vec![text.secret(app)], vec![new, settings()])
             }
             Cause::Unproven if !client.is_confidential() => (vec![text.no_secret(app)], vec![settings()]),
@@ -105,7 +105,7 @@ impl Cause {
                 (says.chain(far).collect(), vec![form(text.allow(), "address", address)])
             }
             Cause::Address(None) => {
-                let page = Mend::page(texts.one_app.ways_back(), site.at(&own));
+                let page = AppRemedy::page(texts.one_app.ways_back(), site.at(&own));
                 (vec![text.some_address(app)], vec![page])
             }
             Cause::NoAddress => (vec![text.no_address(app)], vec![settings()]),
@@ -127,9 +127,9 @@ impl Cause {
     }
 }
 
-impl<'a> Mend<'a> {
-    pub(super) fn page(label: Words<'a>, address: String) -> Mend<'a> {
-        Mend { label, address, field: None }
+impl<'a> AppRemedy<'a> {
+    pub(super) fn page(label: Words<'a>, address: String) -> AppRemedy<'a> {
+        AppRemedy { label, address, field: None }
     }
 }
 
@@ -137,7 +137,7 @@ impl<'a> Trouble<'a> {
     /// Somebody may not use the app. A page says why, and what would let them in.
     pub(super) fn barred(console: &'a Console, (id, client): (&str, &Client), user: &str) -> Trouble<'a> {
         let (text, page) = (&console.app.text, format!("/ui/people/{}/why?app={}", url_safe(user), url_safe(id)));
-        let mends = vec![Mend::page(text.person.see_why(), console.app.site().at(&page))];
+        let mends = vec![AppRemedy::page(text.person.see_why(), console.app.site().at(&page))];
         Trouble { says: vec![text.app_trial.barred(user, &client.name)], mends, is_doubtful: false }
     }
 
@@ -149,7 +149,7 @@ impl<'a> Trouble<'a> {
             "" => text.app_trouble.no_id(&client.name, id),
             named => text.app_trouble.other_id(named, &client.name, id),
         };
-        let mends = vec![Mend::page(text.app_trial.settings(), settings)];
+        let mends = vec![AppRemedy::page(text.app_trial.settings(), settings)];
         Trouble { says: vec![says], mends, is_doubtful: false }
     }
 }

@@ -13,7 +13,7 @@ use symbolon_core::time::Wall;
 use super::SAID;
 use super::history::{Headline, Heard, History, SHOWN_MS, Sample, Span};
 use crate::http::console::held::Held;
-use crate::http::console::line::Line;
+use crate::http::console::line::AuditRow;
 use crate::texts::{Texts, Words};
 
 /// Of more nodes no picture is drawn: the table names them all.
@@ -56,12 +56,12 @@ impl fmt::Display for Shade {
 #[template(path = "console/cluster/mesh.html")]
 struct Mesh {
     label: String,
-    links: Vec<Link>,
+    links: Vec<DrawnLink>,
     nodes: Vec<Dot>,
 }
 
 /// A link of this node; others are not known here.
-struct Link {
+struct DrawnLink {
     kind: &'static str,
     from: (String, String),
     to: (String, String),
@@ -80,11 +80,11 @@ struct Dot {
 #[template(path = "console/cluster/trace.html")]
 struct Trace<'a> {
     around: &'a Around,
-    rows: Vec<Row>,
+    rows: Vec<NodeRow>,
 }
 
 /// A node in words.
-pub(super) struct Row {
+pub(super) struct NodeRow {
     pub(super) name: Arc<str>,
     pub(super) is_self: bool,
     pub(super) state: Shade,
@@ -119,7 +119,7 @@ impl Stripe {
 #[template(path = "console/cluster/changes.html")]
 struct Changes<'a> {
     around: &'a Around,
-    changes: Vec<(Held, Line)>,
+    changes: Vec<(Held, AuditRow)>,
     has_peers: bool,
 }
 
@@ -152,7 +152,7 @@ pub(super) struct Scene<'a> {
     pub(super) history: &'a History,
     pub(super) sample: &'a Sample,
     /// Lines about the latest changes.
-    pub(super) changes: Vec<Line>,
+    pub(super) changes: Vec<AuditRow>,
     pub(super) flaws: &'a [String],
 }
 
@@ -239,7 +239,7 @@ impl Scene<'_> {
         let at = |place: &(f64, f64)| (short(MIDDLE.0 + RADIUS * place.0), short(MIDDLE.1 + RADIUS * place.1));
         let own = nodes.iter().position(|node| node.peer.is_none()).unwrap_or_default();
         let others = nodes.iter().zip(&places).filter(|(node, _)| node.peer.is_some());
-        let link = |(node, place): (&Heard, &(f64, f64))| Link {
+        let link = |(node, place): (&Heard, &(f64, f64))| DrawnLink {
             kind: if node.is_away { "cut" } else { "ok" },
             from: at(&places[own]),
             to: at(place),
@@ -256,7 +256,7 @@ impl Scene<'_> {
         Trace { around: self.around, rows: self.sample.nodes.iter().map(|node| self.row(node)).collect() }
     }
 
-    pub(super) fn row(&self, node: &Heard) -> Row {
+    pub(super) fn row(&self, node: &Heard) -> NodeRow {
         let (text, now) = (&self.around.text, self.sample.now.wall);
         let last = node.peer.as_ref().and_then(|peer| peer.last_exchange);
         let said = match last.filter(|_| node.is_away) {
@@ -264,7 +264,7 @@ impl Scene<'_> {
             None if node.is_away => text.cluster.never_heard(),
             None => text.cluster.answers(),
         };
-        Row {
+        NodeRow {
             name: node.name.clone(),
             is_self: node.peer.is_none(),
             state: self.shade(node),
@@ -297,7 +297,7 @@ impl Scene<'_> {
         spans.iter().zip(ends).enumerate().map(stripe).collect()
     }
 
-    fn latest(&self, lines: Vec<Line>) -> Changes<'_> {
+    fn latest(&self, lines: Vec<AuditRow>) -> Changes<'_> {
         let nodes = &self.sample.nodes;
         let held = |written: Wall| {
             let dots: Vec<bool> = nodes.iter().map(|node| self.history.has(node, written)).collect();

@@ -9,7 +9,7 @@ use symbolon_core::time::Tick;
 
 use super::lock;
 use crate::http::App;
-use crate::http::trails::{self, Wanted};
+use crate::http::trails::{self, TrailRequest};
 
 /// Changes on the page.
 const SHOWN: usize = 5;
@@ -66,8 +66,8 @@ pub(super) async fn read(app: &Arc<App>) {
     keep(app, trails.map(|trails| trails.lines).unwrap_or_default(), (state, now));
 }
 
-fn wanted() -> Wanted {
-    Wanted { limit: READ, ..Wanted::default() }
+fn wanted() -> TrailRequest {
+    TrailRequest { limit: READ, ..TrailRequest::default() }
 }
 
 fn keep(app: &App, lines: Vec<Value>, of: (Digest, Tick)) {

@@ -13,7 +13,7 @@ use symbolon_core::config::INVITATION_TTL;
 use symbolon_core::time::Wall;
 
 use super::clock;
-use super::draw::Row;
+use super::draw::NodeRow;
 use super::history::Heard;
 use crate::http::console::apps::is_loopback;
 use crate::http::console::frame::{Frame, Here};
@@ -47,7 +47,7 @@ struct NodesPage {
 struct Counted {
     id: String,
     address: Arc<str>,
-    row: Row,
+    row: NodeRow,
     /// What was sent to it, and came from it.
     traffic: String,
     refused: u64,

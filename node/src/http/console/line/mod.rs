@@ -40,7 +40,7 @@ const ERRORS: [&str; 21] = [
 ];
 
 /// One line.
-pub(super) struct Line {
+pub(super) struct AuditRow {
     pub(super) at: Wall,
     /// The time of its day, in the zone of the reader.
     pub(super) clock: Words<'static>,
@@ -89,7 +89,7 @@ pub(super) struct Teller<'a> {
 }
 
 impl Teller<'_> {
-    pub(super) fn tell(&self, line: &Value) -> Line {
+    pub(super) fn tell(&self, line: &Value) -> AuditRow {
         let word = |name: &str| line[name].as_str().unwrap_or_default();
         let at = Wall(line["at_ms"].as_u64().unwrap_or_default());
         let (refused, deed) = (line["refused"].as_str(), Deed::of(line));
@@ -98,7 +98,7 @@ impl Teller<'_> {
             Some(who) => (who, Some(actor)),
             None => (actor, None),
         };
-        Line {
+        AuditRow {
             at,
             clock: clock(self.text, at),
             who,

@@ -9,10 +9,10 @@ use symbolon_core::state::{Profile, View};
 
 use super::super::frame::{Frame, Here};
 use super::super::{Console, parameter};
-use super::{Problem, TYPED, below, called, fresh_with, nobody, page_of};
+use super::{FormProblem, TYPED, below, called, fresh_with, nobody, page_of};
 use crate::http::ApiError;
 use crate::http::people::{MAX_BYTES, again, render};
-use crate::http::read::{self, Filled, Named, Wait};
+use crate::http::read::{self, FormFields, Named, Wait};
 
 /// The texts that the page has, by their names in the profile.
 const FIELDS: [&str; 6] = ["name", "given_name", "family_name", "email", "phone_number", "locale"];
@@ -23,32 +23,32 @@ struct EditPage<'a> {
     frame: Frame,
     name: &'a str,
     page: String,
-    typed: Typed,
+    typed: PersonForm,
     /// Whether the fields hold what was filled in before a new sign-in.
     is_unsaved: bool,
-    problem: Problem,
+    problem: FormProblem,
 }
 
 /// What stands in the fields.
-struct Typed {
+struct PersonForm {
     texts: [String; FIELDS.len()],
     /// Whether the address is known to be theirs.
     is_confirmed: bool,
 }
 
-impl Typed {
-    fn of(profile: &Profile) -> Typed {
+impl PersonForm {
+    fn of(profile: &Profile) -> PersonForm {
         let Profile { name, given_name, family_name, email, phone_number, locale, .. } = profile;
         let texts = [name, given_name, family_name, email, phone_number, locale];
-        Typed {
+        PersonForm {
             texts: texts.map(|text| text.clone().unwrap_or_default()),
             is_confirmed: profile.email_verified == Some(true),
         }
     }
 
-    fn read(form: &Filled) -> Typed {
+    fn read(form: &FormFields) -> PersonForm {
         let texts = FIELDS.map(|field| form.get(field).unwrap_or_default().trim().to_owned());
-        Typed { texts, is_confirmed: form.get("email_verified").is_some() }
+        PersonForm { texts, is_confirmed: form.get("email_verified").is_some() }
     }
 
     fn get(&self, field: &str) -> &str {
@@ -57,16 +57,16 @@ impl Typed {
     }
 
     /// Whether somebody with this address can get a new password by mail who could not before.
-    fn opens_an_address(&self, before: &Typed) -> bool {
+    fn opens_an_address(&self, before: &PersonForm) -> bool {
         self.is_confirmed && self.changes_address(before)
     }
 
-    fn changes_address(&self, before: &Typed) -> bool {
+    fn changes_address(&self, before: &PersonForm) -> bool {
         self.is_confirmed != before.is_confirmed || self.get("email") != before.get("email")
     }
 
     /// The fields of the profile that the page has.
-    fn profile(&self, before: &Typed) -> Value {
+    fn profile(&self, before: &PersonForm) -> Value {
         let texts = FIELDS.iter().zip(&self.texts);
         let mut fields: Map<String, Value> = texts
             .map(|(name, text)| ((*name).to_owned(), json!(Some(text).filter(|text| !text.is_empty()))))
@@ -86,13 +86,18 @@ pub(super) async fn ask(
 ) -> Result<Response, Response> {
     let view = console.view();
     let person = view.user(&name).ok_or_else(|| nobody(&name))?;
-    let typed = parameter(&query.unwrap_or_default(), TYPED).and_then(|form| Filled::parse(form.as_bytes()).ok());
+    let typed = parameter(&query.unwrap_or_default(), TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok());
     let is_unsaved = typed.is_some();
-    let typed = typed.map_or_else(|| Typed::of(person.profile), |form| Typed::read(&form));
-    Ok(render(&EditPage { is_unsaved, ..page(&console, &view, &name, (typed, Problem::default())) }))
+    let typed = typed.map_or_else(|| PersonForm::of(person.profile), |form| PersonForm::read(&form));
+    Ok(render(&EditPage { is_unsaved, ..page(&console, &view, &name, (typed, FormProblem::default())) }))
 }
 
-fn page<'a>(console: &Console, view: &'a View, name: &'a str, (typed, problem): (Typed, Problem)) -> EditPage<'a> {
+fn page<'a>(
+    console: &Console,
+    view: &'a View,
+    name: &'a str,
+    (typed, problem): (PersonForm, FormProblem),
+) -> EditPage<'a> {
     let frame = console.frame(Here::People, "");
     EditPage { frame, name: called(view, name), page: below(name), typed, is_unsaved: false, problem }
 }
@@ -101,9 +106,10 @@ fn page<'a>(console: &Console, view: &'a View, name: &'a str, (typed, problem): 
 pub(super) async fn save(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
     let body = read::body(request.into_body(), MAX_BYTES).await;
     let body = body.map_err(|unread| ApiError::from(unread).into_response())?;
-    let form = Filled::parse(&body).map_err(IntoResponse::into_response)?;
-    let typed = Typed::read(&form);
-    let before = console.view().user(&name).map(|person| Typed::of(person.profile)).ok_or_else(|| nobody(&name))?;
+    let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
+    let typed = PersonForm::read(&form);
+    let before =
+        console.view().user(&name).map(|person| PersonForm::of(person.profile)).ok_or_else(|| nobody(&name))?;
     if typed.opens_an_address(&before) {
         fresh_with(&console, &format!("{}/edit", below(&name)), &body)?;
     }
@@ -111,7 +117,7 @@ pub(super) async fn save(console: Console, Named(name): Named, request: Request)
     Ok(match console.change(question, &Wait::chosen(form.get("wait"))).await {
         Ok(((), receipt)) => console.done(&page_of(&name), "saved", &receipt),
         Err(error) => {
-            let problem = Problem::of(&error, &FIELDS);
+            let problem = FormProblem::of(&error, &FIELDS);
             again(&page(&console, &console.view(), &name, (typed, problem)))
         }
     })

@@ -13,10 +13,10 @@ use symbolon_core::state::{Group, View};
 use super::super::frame::{Frame, Here};
 use super::super::{Console, parameter};
 use super::list::PROPOSED_GROUPS;
-use super::{Problem, TYPED, fresh_with, link};
+use super::{FormProblem, TYPED, fresh_with, link};
 use crate::http::ApiError;
 use crate::http::people::{MAX_BYTES, again, render};
-use crate::http::read::{self, Filled, Wait};
+use crate::http::read::{self, FormFields, Wait};
 
 /// The page with the form.
 const PAGE: &str = "/ui/people/new";
@@ -25,11 +25,11 @@ const PAGE: &str = "/ui/people/new";
 #[template(path = "console/people/new.html")]
 struct NewPage<'a> {
     frame: Frame,
-    typed: Typed,
+    typed: InvitationForm,
     groups: Vec<Choice<'a>>,
     /// Whether the link goes out by mail.
     has_mail: bool,
-    problem: Problem,
+    problem: FormProblem,
 }
 
 struct Choice<'a> {
@@ -39,18 +39,18 @@ struct Choice<'a> {
 
 /// What was filled in.
 #[derive(Default)]
-struct Typed {
+struct InvitationForm {
     name: String,
     email: String,
     username: String,
     groups: BTreeSet<String>,
 }
 
-impl Typed {
-    fn read(form: &Filled) -> Typed {
+impl InvitationForm {
+    fn read(form: &FormFields) -> InvitationForm {
         let field = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
         let groups = form.all("group").map(|group| group.trim().to_owned()).collect();
-        Typed { name: field("name"), email: field("email"), username: field("username"), groups }
+        InvitationForm { name: field("name"), email: field("email"), username: field("username"), groups }
     }
 
     /// The login name. Left empty, it is what stands before the @ of the address, or the name with dots for blanks.
@@ -71,14 +71,14 @@ impl Typed {
 pub(super) async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
     let query = query.unwrap_or_default();
     console.must_be_fresh()?;
-    let typed = parameter(&query, TYPED).and_then(|form| Filled::parse(form.as_bytes()).ok());
-    let mut typed = typed.map(|form| Typed::read(&form)).unwrap_or_default();
+    let typed = parameter(&query, TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok());
+    let mut typed = typed.map(|form| InvitationForm::read(&form)).unwrap_or_default();
     // Somebody else may have written the address, and nobody shall become an administrator by it.
     typed.groups.remove(&console.view().config.admin_group);
-    Ok(render(&page(&console, &console.view(), typed, Problem::default())))
+    Ok(render(&page(&console, &console.view(), typed, FormProblem::default())))
 }
 
-fn page<'a>(console: &Console, view: &'a View, typed: Typed, problem: Problem) -> NewPage<'a> {
+fn page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewPage<'a> {
     let choice = |name: &'a str| Choice { name, is_chosen: typed.groups.contains(name) };
     let groups = view.all::<Group>("").take(PROPOSED_GROUPS).map(|(name, _)| choice(name)).collect();
     let has_mail = console.app.mailer.is_there();
@@ -88,12 +88,12 @@ fn page<'a>(console: &Console, view: &'a View, typed: Typed, problem: Problem) -
 pub(super) async fn invite(console: Console, request: Request) -> Result<Response, Response> {
     let body =
         read::body(request.into_body(), MAX_BYTES).await.map_err(|unread| ApiError::from(unread).into_response())?;
-    let form = Filled::parse(&body).map_err(IntoResponse::into_response)?;
+    let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
     fresh_with(&console, PAGE, &body)?;
-    let typed = Typed::read(&form);
+    let typed = InvitationForm::read(&form);
     let refuse = |typed, problem| Ok(again(&page(&console, &console.view(), typed, problem)));
     let Some(name) = typed.login_name(&console.view()) else {
-        return refuse(typed, Problem::new("username", console.app.text.invite.no_user_name().plain()));
+        return refuse(typed, FormProblem::new("username", console.app.text.invite.no_user_name().plain()));
     };
     let some = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
     let profile = json!({ "name": some(&typed.name), "email": some(&typed.email) });
@@ -103,10 +103,10 @@ pub(super) async fn invite(console: Console, request: Request) -> Result<Respons
             let name = new_login_name(&name).unwrap_or(name);
             Ok(link::welcome(&console, &name, &receipt).await)
         }
-        Err(error) if error.error == "exists" => refuse(typed, Problem::new("username", error.message)),
+        Err(error) if error.error == "exists" => refuse(typed, FormProblem::new("username", error.message)),
         Err(error) if error.message.starts_with("user: ") => {
-            refuse(typed, Problem::new("username", error.message["user: ".len()..].to_owned()))
+            refuse(typed, FormProblem::new("username", error.message["user: ".len()..].to_owned()))
         }
-        Err(error) => refuse(typed, Problem::of(&error, &["name", "email"])),
+        Err(error) => refuse(typed, FormProblem::of(&error, &["name", "email"])),
     }
 }

@@ -20,7 +20,7 @@ use crate::texts::Words;
 /// A link that lets somebody in. It is a secret.
 #[derive(Template)]
 #[template(path = "console/people/link.html")]
-struct LinkPage<'a> {
+struct NewLinkPage<'a> {
     frame: Frame,
     name: &'a str,
     user: &'a str,
@@ -108,7 +108,7 @@ fn show(
 ) -> Response {
     let (view, frame) = (console.view(), console.frame(Here::People, ""));
     let lacks = receipt.map(|receipt| held::lacking(&view, receipt));
-    render(&LinkPage {
+    render(&NewLinkPage {
         name: called(&view, user),
         user,
         page: page_of(user),

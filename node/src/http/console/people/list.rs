@@ -29,8 +29,8 @@ pub(super) const PROPOSED_GROUPS: usize = 200;
 #[template(path = "console/people/list.html")]
 struct ListPage<'a> {
     frame: Frame,
-    wanted: &'a Wanted,
-    people: Vec<Line<'a>>,
+    wanted: &'a PeopleFilter,
+    people: Vec<PersonRow<'a>>,
     /// Whether it is still being found out who is signed in.
     is_looking: bool,
     groups: Vec<&'a str>,
@@ -51,14 +51,14 @@ impl ListPage<'_> {
 
 /// Whom the list shows.
 #[derive(Default)]
-struct Wanted {
+struct PeopleFilter {
     typed: String,
     group: String,
     state: String,
     after: String,
 }
 
-struct Line<'a> {
+struct PersonRow<'a> {
     page: String,
     name: &'a str,
     login_name: &'a str,
@@ -69,12 +69,12 @@ struct Line<'a> {
     last_sign_in: Option<Words<'a>>,
 }
 
-impl Wanted {
+impl PeopleFilter {
     /// Helpers hear nothing of who is signed in.
-    fn read(query: &str, is_admin: bool) -> Wanted {
+    fn read(query: &str, is_admin: bool) -> PeopleFilter {
         let value = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
         let state = Some(value("state")).filter(|state| is_admin || state != SIGNED_IN).unwrap_or_default();
-        Wanted { typed: value("q"), group: value("group"), state, after: value("after") }
+        PeopleFilter { typed: value("q"), group: value("group"), state, after: value("after") }
     }
 
     fn is_everybody(&self) -> bool {
@@ -132,7 +132,7 @@ fn is_in_one(parts: &[Part], user: &str) -> bool {
 }
 
 /// Groups with a word that begins as somebody typed. Helpers read no list of groups.
-fn called_groups<'a>(console: &Console, view: &'a View, wanted: &Wanted) -> Vec<(&'a str, String)> {
+fn called_groups<'a>(console: &Console, view: &'a View, wanted: &PeopleFilter) -> Vec<(&'a str, String)> {
     let typed = form(&wanted.typed);
     if typed.is_empty() || !wanted.group.is_empty() || !console.is_admin() {
         return Vec::new();
@@ -151,7 +151,7 @@ fn is_disabled(view: &View, name: &str) -> bool {
 
 pub(super) async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
-    let (view, wanted) = (console.view(), Wanted::read(&query, console.is_admin()));
+    let (view, wanted) = (console.view(), PeopleFilter::read(&query, console.is_admin()));
     let parts = |after: &str| console.app.searches.parts(&console.app, &view, (&wanted.typed, &wanted.group), after);
     let found: Option<Vec<Arc<str>>> = match wanted.is_in(SIGNED_IN) {
         // Whoever came since the index was made stands at its end.
@@ -172,11 +172,11 @@ pub(super) async fn list(console: Console, RawQuery(query): RawQuery) -> Respons
     render(&ListPage { frame, wanted: &wanted, people, is_looking, groups, called_groups, next, in_directory })
 }
 
-fn line<'a>(console: &'a Console, view: &'a View, login_name: &'a str) -> Line<'a> {
+fn line<'a>(console: &'a Console, view: &'a View, login_name: &'a str) -> PersonRow<'a> {
     let mut groups: Vec<&str> = view.groups_of(login_name).collect();
     let more_groups = groups.len().saturating_sub(NAMED_GROUPS);
     groups.truncate(NAMED_GROUPS);
-    Line {
+    PersonRow {
         page: page_of(login_name),
         name: called(view, login_name),
         login_name,

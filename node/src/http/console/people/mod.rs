@@ -128,21 +128,21 @@ pub(super) const TYPED: &str = "typed";
 
 /// What is wrong with a form, and at which field.
 #[derive(Default)]
-struct Problem {
+struct FormProblem {
     field: String,
     text: String,
 }
 
-impl Problem {
-    fn new(field: &str, text: String) -> Problem {
-        Problem { field: field.to_owned(), text }
+impl FormProblem {
+    fn new(field: &str, text: String) -> FormProblem {
+        FormProblem { field: field.to_owned(), text }
     }
 
     /// Errors begin with the name of the field, if one is to blame.
-    fn of(error: &ApiError, fields: &[&str]) -> Problem {
+    fn of(error: &ApiError, fields: &[&str]) -> FormProblem {
         match error.message.split_once(": ") {
-            Some((field, text)) if fields.contains(&field) => Problem::new(field, text.to_owned()),
-            _ => Problem::new("", error.message.clone()),
+            Some((field, text)) if fields.contains(&field) => FormProblem::new(field, text.to_owned()),
+            _ => FormProblem::new("", error.message.clone()),
         }
     }
 

@@ -40,28 +40,28 @@ struct WhyPage<'a> {
     /// The app that was asked about, if there is none of this name.
     unknown_app: Option<Words<'a>>,
     reasons: Vec<Words<'a>>,
-    mends: Vec<Mend<'a>>,
+    mends: Vec<AccessRemedy<'a>>,
     apps: Vec<(&'a str, &'a str)>,
 }
 
 /// Yes or no, why, and what would change it.
-struct Verdict<'a> {
+struct AccessVerdict<'a> {
     headline: Words<'a>,
     reasons: Vec<Words<'a>>,
-    mends: Vec<Mend<'a>>,
+    mends: Vec<AccessRemedy<'a>>,
 }
 
 /// A button that would let them in.
-struct Mend<'a> {
+struct AccessRemedy<'a> {
     label: Words<'a>,
     address: String,
     /// The field of a form; without one the button leads to a page.
     field: Option<(&'static str, String)>,
 }
 
-impl<'a> Mend<'a> {
-    fn page(label: Words<'a>, address: String) -> Mend<'a> {
-        Mend { label, address, field: None }
+impl<'a> AccessRemedy<'a> {
+    fn page(label: Words<'a>, address: String) -> AccessRemedy<'a> {
+        AccessRemedy { label, address, field: None }
     }
 }
 
@@ -95,7 +95,7 @@ pub(super) async fn show(
     let typed = typed.filter(|typed| !typed.is_empty() && console.is_admin());
     let app = typed.as_deref().and_then(|typed| find_app(&view, typed));
     let is_here = view.user(&name).is_some();
-    let Verdict { headline, reasons, mends } = match is_here {
+    let AccessVerdict { headline, reasons, mends } = match is_here {
         true => of_user(&console, &view, &name, app).await?,
         false => of_newcomer(&console, &view, &name, app).await?,
     };
@@ -118,7 +118,7 @@ async fn of_user<'a>(
     view: &View,
     name: &str,
     app: Option<(&str, &str)>,
-) -> Result<Verdict<'a>, Response> {
+) -> Result<AccessVerdict<'a>, Response> {
     let (text, shown) = (&console.app.text.why, called(view, name));
     let (headline, (reason, mends)) = match (against(console, view, name).await, app) {
         (Some((reason, mut mends)), Some((id, app))) => {
@@ -129,7 +129,7 @@ async fn of_user<'a>(
                 reasons.push(further);
                 mends.extend(more);
             }
-            return Ok(Verdict { headline: text.no_to_app(shown, app), reasons, mends });
+            return Ok(AccessVerdict { headline: text.no_to_app(shown, app), reasons, mends });
         }
         (Some(against), None) => (text.no(shown), against),
         (None, Some((id, app))) => match ask(console, name, id).await? {
@@ -138,7 +138,7 @@ async fn of_user<'a>(
         },
         (None, None) => (text.yes(shown), (text.nothing_known(), new_link(console, view, name))),
     };
-    Ok(Verdict { headline, reasons: vec![reason], mends })
+    Ok(AccessVerdict { headline, reasons: vec![reason], mends })
 }
 
 /// Whether the directory can be asked about somebody of this name, who has no account here.
@@ -157,7 +157,7 @@ async fn of_newcomer<'a>(
     view: &View,
     name: &str,
     app: Option<(&str, &str)>,
-) -> Result<Verdict<'a>, Response> {
+) -> Result<AccessVerdict<'a>, Response> {
     // Whether the directory knows them is the same at every app.
     let any = || view.all::<Client>("").next().map(|(id, client)| (&**id, client.name.as_str()));
     let asked = app.or_else(any).filter(|_| can_ask_directory(console, view, name));
@@ -171,7 +171,7 @@ async fn of_newcomer<'a>(
         (None, Some((_, app))) => (text.yes_app(name, app), (text.newcomer(), Vec::new())),
         (Some(_) | None, None) => (text.yes(name), (text.newcomer(), Vec::new())),
     };
-    Ok(Verdict { headline, reasons: vec![reason], mends })
+    Ok(AccessVerdict { headline, reasons: vec![reason], mends })
 }
 
 /// Asks what `symbolon why` asks: why somebody may not use an app. `None` if they may.
@@ -190,14 +190,14 @@ pub(in crate::http::console) async fn ask(
 }
 
 /// The button for a new link, unless somebody else has to mend it.
-fn new_link<'a>(console: &'a Console, view: &View, name: &str) -> Vec<Mend<'a>> {
+fn new_link<'a>(console: &'a Console, view: &View, name: &str) -> Vec<AccessRemedy<'a>> {
     let may = view.may_let_in(&console.session.user, name) && !is_in_directory(view, name);
     let address = || console.app.site().at(&format!("{}/link", below(name)));
-    may.then(|| Mend::page(console.app.text.why.new_link(), address())).into_iter().collect()
+    may.then(|| AccessRemedy::page(console.app.text.why.new_link(), address())).into_iter().collect()
 }
 
 /// What keeps somebody out of every app, if this node or the directory knows of something.
-async fn against<'a>(console: &'a Console, view: &View, name: &str) -> Option<(Words<'a>, Vec<Mend<'a>>)> {
+async fn against<'a>(console: &'a Console, view: &View, name: &str) -> Option<(Words<'a>, Vec<AccessRemedy<'a>>)> {
     let known = against_here(console, view, name);
     let is_disabled = view.user(name).is_some_and(|user| user.is_disabled);
     match !is_disabled && has_ended(console, view, name).await {
@@ -222,14 +222,14 @@ pub(super) async fn locked_out<'a>(console: &'a Console, view: &View, name: &str
     if could { Some(against(console, view, name).await?.0) } else { None }
 }
 
-fn against_here<'a>(console: &'a Console, view: &View, name: &str) -> Option<(Words<'a>, Vec<Mend<'a>>)> {
+fn against_here<'a>(console: &'a Console, view: &View, name: &str) -> Option<(Words<'a>, Vec<AccessRemedy<'a>>)> {
     let text = &console.app.text.why;
     if view.user(name).is_some_and(|user| user.is_disabled) {
         if !console.is_admin() {
             return Some((console.app.text.helping.disabled(), Vec::new()));
         }
         let address = console.app.site().at(&format!("{}/enable", below(name)));
-        let enable = Mend::page(console.app.text.person_questions.enable_now(), address);
+        let enable = AccessRemedy::page(console.app.text.person_questions.enable_now(), address);
         return Some((text.disabled(), vec![enable]));
     }
     if ways_in(console, view, name).is_empty() {
@@ -249,9 +249,9 @@ fn explain<'a>(
     view: &View,
     (name, id): (&str, &str),
     barred: Barred,
-) -> (Words<'a>, Vec<Mend<'a>>) {
+) -> (Words<'a>, Vec<AccessRemedy<'a>>) {
     let (text, site) = (&console.app.text.why, console.app.site());
-    let change_app = || Mend::page(text.change_app(), site.at(&format!("/ui/apps/{}", in_address(id))));
+    let change_app = || AccessRemedy::page(text.change_app(), site.at(&format!("/ui/apps/{}", in_address(id))));
     match barred {
         Barred::Unknown => (text.unknown(), Vec::new()),
         Barred::Disabled => (text.disabled(), Vec::new()),
@@ -263,12 +263,12 @@ fn explain<'a>(
                 false => text.kept_out_by(by, shown_moment(&console.app.text, since)),
             };
             let (address, field) = (site.at(&page_of(name)), Some(("app", id.to_owned())));
-            (reason, vec![Mend { label: text.let_in(), address, field }])
+            (reason, vec![AccessRemedy { label: text.let_in(), address, field }])
         }
         Barred::Unreadable => (text.unreadable(), Vec::new()),
         Barred::InNoGroup(groups) if groups.is_empty() => (text.for_nobody(), vec![change_app()]),
         Barred::InNoGroup(groups) => {
-            let join = |group: &String| Mend {
+            let join = |group: &String| AccessRemedy {
                 label: text.add_to(group),
                 address: site.at(&format!("{}/groups", below(name))),
                 field: Some(("join", group.clone())),
