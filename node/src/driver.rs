@@ -71,7 +71,8 @@ impl Driver {
     /// A driver over a booted replica and its open store.
     pub fn new(
         replica: Replica,
-        (store, reports): (Box<dyn Store>, mpsc::UnboundedReceiver<Report>),
+        store: Box<dyn Store>,
+        reports: mpsc::UnboundedReceiver<Report>,
         ports: Ports,
         shared: Arc<Shared>,
         scrub_interval: Duration,

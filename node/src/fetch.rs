@@ -104,7 +104,7 @@ impl Fetcher {
         }
         let method = if form.is_some() { "POST" } else { "GET" };
         let secret = authorization.as_deref().map(String::as_str);
-        let text = match self.exchange((method, &address), secret, form.map(|form| form.to_string())).await {
+        let text = match self.exchange(method, &address, secret, form.map(|form| form.to_string())).await {
             Ok((head, body)) if head.status == StatusCode::OK => {
                 let text: Option<Arc<str>> = str::from_utf8(&body).ok().map(Arc::from);
                 if let Some(text) = text.clone().filter(|_| is_document) {
@@ -160,13 +160,14 @@ impl Fetcher {
         address: &str,
         form: Option<String>,
     ) -> Result<(StatusCode, Bytes), String> {
-        let (head, body) = self.exchange((method, address), None, form).await?;
+        let (head, body) = self.exchange(method, address, None, form).await?;
         Ok((head.status, body))
     }
 
     async fn exchange(
         &self,
-        (method, address): (&str, &str),
+        method: &str,
+        address: &str,
         authorization: Option<&str>,
         form: Option<String>,
     ) -> Result<(Parts, Bytes), String> {

@@ -326,7 +326,7 @@ impl Welcome {
         let (told, signature) = told(answer).ok_or(UNREAD)?;
         let signature = signature.try_into().map_err(|_| UNREAD)?;
         let welcome = Welcome::of(told, settings)?;
-        welcome.is_by_inviter(invitation, keys.node(), (told, &signature))?;
+        welcome.is_by_inviter(invitation, keys.node(), told, &signature)?;
         welcome.check(keys)?;
         Ok(welcome)
     }
@@ -361,7 +361,8 @@ impl Welcome {
         &self,
         invitation: &Invitation,
         newcomer: NodeId,
-        (told, signature): (&str, &Signature),
+        told: &str,
+        signature: &Signature,
     ) -> Result<(), &'static str> {
         let key = &self.file.key;
         let inviter = self.peers.iter().find(|peer| fingerprint(key, &peer.gossip_key) == invitation.fingerprint);

@@ -121,7 +121,8 @@ impl CertificateFiles {
     pub fn issue(
         &self,
         wanted: &CertificateRequest,
-        (owner, further): (&CertificateOwner<'_>, &[String]),
+        owner: &CertificateOwner<'_>,
+        further: &[String],
         now: Wall,
     ) -> Result<Issued, String> {
         let authority = self.authority().map_err(|_| "this node has no authority that signed its own certificate")?;

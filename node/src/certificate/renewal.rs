@@ -113,7 +113,7 @@ impl Due {
         let wanted = office.wanted(expected.authority).ok_or("members sign only for keys of P-256")?;
         let owner =
             CertificateOwner { name: &settings.node_name, address: &settings.address, issuer: &settings.issuer };
-        if !is_first && let Ok(issued) = office.issue(&wanted, (&owner, former.hosts()), members.now()) {
+        if !is_first && let Ok(issued) = office.issue(&wanted, &owner, former.hosts(), members.now()) {
             return take(&issued).map(|()| "the authority on this node".to_owned());
         }
         let question = serde_json::to_vec(&wanted).map_err(|e| e.to_string())?;

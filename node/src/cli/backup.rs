@@ -76,7 +76,7 @@ pub(super) fn run(args: &BackupArgs, reach: &live::Reach) -> Result<(), Failure>
         .into_iter()
         .filter(|part| part.path.is_file())
         .partition(|part| seal.is_some() || !part.is_private);
-    write(&work, &manifest, (&taken, seal.as_ref()), &keys).map_err(|problem| work.explained(problem))?;
+    write(&work, &manifest, &taken, seal.as_ref(), &keys).map_err(|problem| work.explained(problem))?;
     check(&work, &taken, seal.as_ref(), &settings)?;
     let length = work.finish(&args.file)?;
     tell(args, &manifest, &left, length, reach.json())
@@ -198,7 +198,8 @@ fn remove_at_signals(files: [PathBuf; 2]) -> io::Result<()> {
 fn write(
     work: &Work,
     manifest: &Manifest,
-    (taken, seal): (&[NodeFile], Option<&Seal>),
+    taken: &[NodeFile],
+    seal: Option<&Seal>,
     keys: &IdentityKeys,
 ) -> io::Result<()> {
     let file = OpenOptions::new().write(true).truncate(true).open(&work.file)?;

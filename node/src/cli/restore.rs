@@ -59,7 +59,7 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure
     let peers = plan.stage(&backup, seal.as_ref(), &mut staged)?;
     let stopped = held.map_or_else(|| Stopped::take(&database).map_err(running), Ok)?;
     let kept = plan.put_back(&stopped, &mut staged, &backup.manifest)?;
-    tell(&plan, &backup.manifest, (&kept, &staged.strangers), peers)
+    tell(&plan, &backup.manifest, &kept, &staged.strangers, peers)
 }
 
 /// Where the configuration lies from now on.
@@ -285,7 +285,8 @@ fn parent(path: &Path) -> &Path {
 fn tell(
     plan: &Plan,
     manifest: &Manifest,
-    (kept, strangers): (&[PathBuf], &BTreeSet<String>),
+    kept: &[PathBuf],
+    strangers: &BTreeSet<String>,
     peers: usize,
 ) -> Result<(), Failure> {
     let Manifest { name, node, .. } = manifest;

@@ -70,7 +70,7 @@ pub(super) fn run(args: ServeArgs) -> Result<(), Failure> {
     let Some(vacant) = vacant else {
         let settings = settings()?;
         let process = Process::begin(&settings)?;
-        return process.serve(config, settings, None, (args.accept_clock, invitation.as_deref()));
+        return process.serve(config, settings, None, args.accept_clock, invitation.as_deref());
     };
     let mut process = Process::begin(&vacant.settings)?;
     let invitation = match invitation {
@@ -85,7 +85,7 @@ pub(super) fn run(args: ServeArgs) -> Result<(), Failure> {
         },
     };
     let settings = settings()?;
-    process.serve(config, settings, listeners, (args.accept_clock, invitation.as_deref()))
+    process.serve(config, settings, listeners, args.accept_clock, invitation.as_deref())
 }
 
 /// The settings of the node in this process. Only the environment of this process counts.
@@ -190,7 +190,8 @@ impl Process {
         config: PathBuf,
         mut settings: Settings,
         listeners: Option<Listeners>,
-        (accept_clock, invitation): (bool, Option<&str>),
+        accept_clock: bool,
+        invitation: Option<&str>,
     ) -> Result<(), Failure> {
         let Process { runtime, log_level, signals, manager, socket } = self;
         settings.socket = socket;

@@ -157,7 +157,7 @@ impl FoundGroups {
 
 /// The names of all groups below `base` that a filter fits.
 async fn search(session: &mut LdapSession, base: &str, filter: &str) -> Result<Vec<String>, String> {
-    let found = session.search((base, filter), &["1.1"], MAX_GROUPS).await?.ok_or_else(too_many)?;
+    let found = session.search(base, filter, &["1.1"], MAX_GROUPS).await?.ok_or_else(too_many)?;
     Ok(found.into_iter().map(|group| group.dn).collect())
 }
 

@@ -26,7 +26,7 @@ pub(super) async fn read(
     settings: &config::DirectorySettings,
 ) -> Result<BTreeSet<String>, String> {
     let wanted: Vec<&str> = settings.nodes_attributes.iter().map(String::as_str).collect();
-    let found = session.search((&settings.nodes, &settings.nodes_filter), &wanted, MAX_ENTRIES).await?;
+    let found = session.search(&settings.nodes, &settings.nodes_filter, &wanted, MAX_ENTRIES).await?;
     let found = found.ok_or_else(|| format!("more than {MAX_ENTRIES} entries name nodes"))?;
     let names = found.iter().flat_map(|entry| wanted.iter().flat_map(|attribute| values(entry, attribute)));
     let names = names.map(|name| name.trim().trim_end_matches('.').to_ascii_lowercase());
@@ -51,7 +51,8 @@ pub fn begin(file: &Path) -> io::Result<Hosts> {
 pub async fn keep_asking(
     directory: Arc<dyn Directory>,
     handle: Handle,
-    (file, interval): (PathBuf, Duration),
+    file: PathBuf,
+    interval: Duration,
     mut stop: watch::Receiver<bool>,
 ) {
     let mut known = handle.view().config.directory_hosts.clone().unwrap_or_default();

@@ -84,7 +84,7 @@ impl ports::Directory for Ldap {
             let asked = async {
                 let _place = places.acquire_owned().await.expect("the semaphore is never closed");
                 let now = SystemClock::default().now().wall;
-                servers.ask(|session| people::attest(session, &settings, (&inquiry, now))).await
+                servers.ask(|session| people::attest(session, &settings, &inquiry, now)).await
             };
             let attested = within(settings.timeout, asked).await.unwrap_or_else(|problem| {
                 tracing::warn!(problem, "the directory cannot be asked about somebody");

@@ -17,7 +17,8 @@ use crate::config;
 pub(super) async fn attest(
     mut session: LdapSession,
     settings: &config::DirectorySettings,
-    (inquiry, now): (&Inquiry, Wall),
+    inquiry: &Inquiry,
+    now: Wall,
 ) -> Result<Attested, String> {
     let settings = &completed(settings, session.kind);
     let found = match inquiry {
@@ -76,7 +77,7 @@ async fn find(
     let username = username.trim();
     let names = |attribute: &String| (attribute.clone(), ldap_escape(username).into_owned());
     let filter = filter(settings, settings.login.iter().map(names));
-    let Some(mut found) = session.search((&settings.people, &filter), &wanted(settings), 1).await? else {
+    let Some(mut found) = session.search(&settings.people, &filter, &wanted(settings), 1).await? else {
         tracing::warn!(username, "several people in the directory have this name, so none of them is let in");
         return Ok(None);
     };
@@ -101,7 +102,7 @@ async fn find_again(
     let is_binary = known.len().is_multiple_of(2) && known.bytes().all(|byte| byte.is_ascii_hexdigit());
     let values = [Some(ldap_escape(known).into_owned()), is_binary.then_some(bytes)];
     let filter = filter(settings, values.into_iter().flatten().map(|value| (settings.id.clone(), value)));
-    let found = session.search((&settings.people, &filter), &wanted(settings), 1).await?;
+    let found = session.search(&settings.people, &filter, &wanted(settings), 1).await?;
     let found = found.and_then(|mut found| found.pop());
     Ok(found.filter(|person| subject(person, &settings.id).is_ok_and(|subject| subject == known)))
 }

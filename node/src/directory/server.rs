@@ -140,7 +140,8 @@ impl LdapSession {
     /// All entries below `base` that a filter fits. `None` if there are more than `most`.
     pub(super) async fn search(
         &mut self,
-        (base, filter): (&str, &str),
+        base: &str,
+        filter: &str,
         attributes: &[&str],
         most: usize,
     ) -> Result<Option<Vec<SearchEntry>>, String> {

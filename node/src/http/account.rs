@@ -246,7 +246,7 @@ impl Person {
             since: shown_moment(text, *authenticated),
             until: shown_moment(text, *expires),
             sessions: self.sessions(&view, now),
-            apps: apps(text, &view, (user, now)),
+            apps: apps(text, &view, user, now),
             passkeys: view.passkeys(user).iter().map(shown).collect(),
             password_changed: credential.map(|credential| shown_day(text, credential.changed)),
             has_directory_password: credential.is_some_and(Credential::is_in_directory),
@@ -297,7 +297,7 @@ pub(super) fn accounts<'a>(text: &'a Texts, view: &View, user: &str) -> Vec<Show
 }
 
 /// The apps that have access to an account, each with its scopes in words.
-pub(super) fn apps<'a>(text: &'a Texts, view: &View, (user, now): (&str, Wall)) -> Vec<ShownApp<'a>> {
+pub(super) fn apps<'a>(text: &'a Texts, view: &View, user: &str, now: Wall) -> Vec<ShownApp<'a>> {
     let may = |scope: &String| {
         let description = view.get::<Scope>(scope).map(|scope| scope.description.as_str()).unwrap_or_default();
         words_of(text, scope, description).0

@@ -107,7 +107,7 @@ fn certificate(app: &App, newcomer: &PeerInfo, wish: &SignedCertificateRequest) 
     }
     let (host, view) = (bare_host(&newcomer.address), app.handle.view());
     let owner = CertificateOwner { name: &host, address: &newcomer.address, issuer: &view.config.issuer };
-    match app.office.as_ref()?.issue(&wish.wanted, (&owner, &[]), app.now()) {
+    match app.office.as_ref()?.issue(&wish.wanted, &owner, &[], app.now()) {
         Ok(issued) => {
             tracing::info!(node = %newcomer.node, address = newcomer.address, "signed a certificate for the new member");
             Some(issued)

@@ -95,14 +95,14 @@ impl App {
         let locale = locale.unwrap_or_default().replace('_', "-");
         let site = Site::new(self, self.branding.languages.choose(&locale, accepted));
         let name = name.map(|name| short(&name)).filter(|name| !name.is_empty()).unwrap_or_else(|| short(&user));
-        let said = self.say(&site, (&name, &short(&user)), about);
+        let said = self.say(&site, &name, &short(&user), about);
         let text = said.plain(&view.config.issuer);
         let (subject, html) = (said.subject.plain(), said.render().expect("a string takes all text"));
         let (place, date, id) = (site.name.clone(), self.now(), *self.crypto.bytes::<16>());
         Message { to: email, place, subject, text, html, date, id }
     }
 
-    fn say<'a>(&self, site: &'a Site, (name, user): (&str, &str), about: &About<'a>) -> MailContent<'a> {
+    fn say<'a>(&self, site: &'a Site, name: &str, user: &str, about: &About<'a>) -> MailContent<'a> {
         let (text, place) = (&site.text.mail, &site.name);
         let until = |way: &WayIn<'_>| text.until(moment(&site.text, way.until));
         let (subject, lead, way, notes) = match about {

@@ -165,7 +165,8 @@ impl Responder {
         handle: Handle,
         ports: Ports,
         signer: Arc<dyn SigningKey>,
-        (links, members): (Option<Arc<Links>>, Arc<Members>),
+        links: Option<Arc<Links>>,
+        members: Arc<Members>,
         front: Front,
     ) -> Responder {
         let Front { meters, branding, callers, tls, office, issuer_place, stop } = front;

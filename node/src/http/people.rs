@@ -165,7 +165,7 @@ async fn show(app: Pages, peer: ConnectInfo<SocketAddr>, RawQuery(query): RawQue
         None => Ok(String::new()),
     };
     let username = username.unwrap_or_default();
-    let mut response = page(&app, peer, query, (&username, None)).await;
+    let mut response = page(&app, peer, query, &username, None).await;
     let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
     if let Some(forget) = visitor.forget_ticket().await {
         response.headers_mut().append(SET_COOKIE, forget);
@@ -187,14 +187,15 @@ pub(super) async fn begin_anew(app: &Pages, peer: ConnectInfo<SocketAddr>, query
     if own_page(query) == Some(link::PAGE) {
         return go(&first_step(app, query));
     }
-    page(app, peer, query, ("", Some(app.text.sign_in.too_late()))).await
+    page(app, peer, query, "", Some(app.text.sign_in.too_late())).await
 }
 
 pub(super) async fn page(
     app: &Pages,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     query: &str,
-    (username, problem): (&str, Option<Words<'_>>),
+    username: &str,
+    problem: Option<Words<'_>>,
 ) -> Response {
     let form = |client: Option<&oauth::App>, request: &str, username: &str| {
         let site = app.site();
@@ -236,7 +237,7 @@ async fn sign_in(
     let app = app.for_request(query);
     let text = &app.text.sign_in;
     if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
-        return Ok(page(&app, peer, query, ("", Some(text.wrong()))).await);
+        return Ok(page(&app, peer, query, "", Some(text.wrong())).await);
     }
     if keeps_no_session(&app, &headers) {
         return Ok(elsewhere(&app, query));
@@ -245,20 +246,20 @@ async fn sign_in(
     let entry = match visitor.log_in(username, password).await {
         Ok(Ok(entry)) => entry,
         Ok(Err(LoginFault::BadCredentials)) => {
-            return Ok(page(&app, peer, query, (username, Some(text.wrong()))).await);
+            return Ok(page(&app, peer, query, username, Some(text.wrong())).await);
         }
         Ok(Err(LoginFault::MustChange)) => {
-            return Ok(page(&app, peer, query, (username, Some(app.text.upstreams.must_change()))).await);
+            return Ok(page(&app, peer, query, username, Some(app.text.upstreams.must_change())).await);
         }
         Ok(Err(LoginFault::Ended)) => {
-            return Ok(page(&app, peer, query, (username, Some(app.text.upstreams.ended()))).await);
+            return Ok(page(&app, peer, query, username, Some(app.text.upstreams.ended())).await);
         }
         Ok(Err(fault @ LoginFault::DirectorySilent)) => {
             return Ok(wait(&app, text.no_directory(), &fault.to_string()));
         }
         Ok(Err(fault)) => return Ok(not_now(&app, &fault.to_string())),
         Err(error) if error.status == 429 => {
-            return Ok(page(&app, peer, query, (username, Some(text.too_many()))).await);
+            return Ok(page(&app, peer, query, username, Some(text.too_many())).await);
         }
         Err(error) => return Ok(not_now(&app, &error.message)),
     };

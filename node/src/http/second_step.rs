@@ -61,7 +61,7 @@ async fn ask_for_code(
     headers: HeaderMap,
 ) -> Response {
     let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
-    page(&app, visitor, &query.unwrap_or_default(), (false, None)).await
+    page(&app, visitor, &query.unwrap_or_default(), false, None).await
 }
 
 async fn ask_for_recovery_code(
@@ -71,7 +71,7 @@ async fn ask_for_recovery_code(
     headers: HeaderMap,
 ) -> Response {
     let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
-    page(&app, visitor, &query.unwrap_or_default(), (true, None)).await
+    page(&app, visitor, &query.unwrap_or_default(), true, None).await
 }
 
 /// The page for the second step. Without a valid ticket, people are sent back to the first one.
@@ -79,7 +79,8 @@ async fn page(
     app: &Pages,
     visitor: Visitor<'_>,
     query: &str,
-    (recovers, problem): (bool, Option<Words<'_>>),
+    recovers: bool,
+    problem: Option<Words<'_>>,
 ) -> Response {
     let ticket = visitor.own_cookie(TICKET).unwrap_or_default();
     match visitor.read_ticket(ticket).await {
@@ -124,9 +125,9 @@ async fn take_code(
         }
         Ok(Ok(SignInStep::Half(_)) | Err(LoginFault::TooLate)) => begin_anew(&app, peer, query).await,
         Ok(Err(LoginFault::NotReady)) => not_now(&app, &LoginFault::NotReady.to_string()),
-        Ok(Err(_)) => page(&app, visitor, query, (recovers, Some(wrong))).await,
+        Ok(Err(_)) => page(&app, visitor, query, recovers, Some(wrong)).await,
         Err(error) if error.status == 429 => {
-            page(&app, visitor, query, (recovers, Some(app.text.sign_in.too_many()))).await
+            page(&app, visitor, query, recovers, Some(app.text.sign_in.too_many())).await
         }
         Err(error) => not_now(&app, &error.message),
     })

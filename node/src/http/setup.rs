@@ -128,7 +128,8 @@ impl<'a> SetupRequest<'a> {
     fn page<'b>(
         &'b self,
         token: &'b str,
-        (address, name): (&'b str, &'b str),
+        address: &'b str,
+        name: &'b str,
         problem: Option<Words<'b>>,
     ) -> SetupPage<'b> {
         let chosen = self.desk.chosen_address();
@@ -158,7 +159,7 @@ fn token_in(address: &Uri) -> &str {
 async fn show(State(desk): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
     let (caller, token) = (SetupRequest::of(&desk, &headers, &address), token_in(&address));
     match desk.admits(token) {
-        true => render(&caller.page(token, (&caller.address(), ADMINISTRATOR), None)),
+        true => render(&caller.page(token, &caller.address(), ADMINISTRATOR, None)),
         false => caller.is_over(),
     }
 }
@@ -176,14 +177,15 @@ async fn fill_in(
     }
     let form = read::form(request.into_body()).await?;
     let field = |name: &str| form.get(name).unwrap_or_default();
-    let (typed, text) = ((field("address"), field("name")), &caller.text.setup);
-    let asked_anew = |problem: Words<'_>| Ok(again(&caller.page(token, typed, Some(problem))));
+    let (issuer, name) = (field("address"), field("name"));
+    let text = &caller.text.setup;
+    let asked_anew = |problem: Words<'_>| Ok(again(&caller.page(token, issuer, name, Some(problem))));
     let password = Zeroizing::new(field("password").to_owned());
     // Browsers without scripts ask for the password twice. In all others people can make it visible.
     if form.get("again").is_some_and(|again| again != *password) {
         return asked_anew(text.differ());
     }
-    let answers = SetupForm { address: typed.0.to_owned(), name: typed.1.to_owned(), password };
+    let answers = SetupForm { address: issuer.to_owned(), name: name.to_owned(), password };
     match desk.make(answers).await {
         Ok(()) => {
             tracing::info!(by = %peer.ip(), "the page was filled in, and there is a node");

@@ -81,8 +81,8 @@ async fn come_back(
     let request = request.as_deref();
     let app = app.clone().for_request(request.unwrap_or_default());
     let response = match who {
-        Ok(who) if ties.is_empty() => sign_in((&app, visitor), peer, request.unwrap_or_default(), who).await,
-        Ok(who) => finish_tie(&app, peer, &headers, (&ties, who)).await,
+        Ok(who) if ties.is_empty() => sign_in(&app, visitor, peer, request.unwrap_or_default(), who).await,
+        Ok(who) => finish_tie(&app, peer, &headers, &ties, who).await,
         Err(fault) => {
             if ties.is_empty() {
                 app.meters.sign_in(SignInMethod::Provider, cause(fault));
@@ -97,7 +97,8 @@ async fn come_back(
 
 /// Signs in the person for whom the provider vouches.
 async fn sign_in(
-    (app, visitor): (&Pages, Visitor<'_>),
+    app: &Pages,
+    visitor: Visitor<'_>,
     peer: ConnectInfo<SocketAddr>,
     request: &str,
     who: Vouched,
@@ -199,7 +200,8 @@ async fn finish_tie(
     app: &Pages,
     peer: ConnectInfo<SocketAddr>,
     headers: &HeaderMap,
-    (ties, who): (&[u8], Vouched),
+    ties: &[u8],
+    who: Vouched,
 ) -> Response {
     let session = match open(app, headers, peer.ip().to_string()).await {
         Ok(session) if session.sid == ties => session,
@@ -222,7 +224,7 @@ async fn failed(app: &Pages, peer: ConnectInfo<SocketAddr>, request: Option<&str
     match request {
         _ if fault == UpstreamFault::NotReady => not_now(app, &fault.to_string()),
         Some(request) if fault != UpstreamFault::Damaged => {
-            page(app, peer, request, ("", Some(words_of(&app.text, fault)))).await
+            page(app, peer, request, "", Some(words_of(&app.text, fault))).await
         }
         _ => cannot(app, fault),
     }

@@ -192,7 +192,7 @@ impl Link {
                     Ok(turn) => {
                         self.open().answering += 1;
                         let (link, handle) = (self.clone(), handle.clone());
-                        tokio::spawn(async move { link.answer(number, frame, (&handle, turn)).await });
+                        tokio::spawn(async move { link.answer(number, frame, &handle, turn).await });
                     }
                     // The question is refused at once instead of waiting, since answers to this side's own questions may follow it.
                     Err(_) => self.say(with_head(REFUSAL, number, Reject::Busy.name().as_bytes())),
@@ -210,7 +210,7 @@ impl Link {
     }
 
     /// Lets the replica answer a frame.
-    async fn answer(&self, number: u32, frame: Vec<u8>, (handle, turn): (&Handle, OwnedSemaphorePermit)) {
+    async fn answer(&self, number: u32, frame: Vec<u8>, handle: &Handle, turn: OwnedSemaphorePermit) {
         let outcome = tokio::time::timeout(handle.patience(), handle.frame(frame)).await;
         let outcome = outcome.unwrap_or(Err(Unanswered::Busy));
         // The permit is returned before the answer is sent, since the next question may follow the answer at once.

@@ -269,8 +269,15 @@ impl Node {
             tokio::spawn(certificate::keep_warning(serving, clock, node.stop.subscribe()));
         }
         if let Some(directory) = directory {
-            let kept = (settings.hosts_file(), settings.directory.nodes_interval);
-            tokio::spawn(directory::keep_asking(directory, node.handle.clone(), kept, node.stop.subscribe()));
+            let file = settings.hosts_file();
+            let interval = settings.directory.nodes_interval;
+            tokio::spawn(directory::keep_asking(
+                directory,
+                node.handle.clone(),
+                file,
+                interval,
+                node.stop.subscribe(),
+            ));
         }
         Ok(node.recorded(recording))
     }
@@ -310,8 +317,7 @@ impl Node {
             issuer_place,
             stop: stop.subscribe(),
         };
-        let responder =
-            Responder::new(handle.clone(), ports.clone(), signer, (links.clone(), members.clone()), front);
+        let responder = Responder::new(handle.clone(), ports.clone(), signer, links.clone(), members.clone(), front);
 
         let mail = ports.mail.clone();
         let for_clients = for_clients.map(|(listener, tls)| Server {
@@ -544,7 +550,10 @@ impl Supervisor {
     ) -> Result<(), NodeError> {
         let (mut kept, mut missed) = (Vec::new(), 0);
         loop {
-            match self.live((incarnation, kept, missed), &mut inputs, &mut stop).await {
+            let Incarnation { replica, first, store, reports } = incarnation;
+            let driver =
+                Driver::new(replica, store, reports, self.ports.clone(), self.shared.clone(), self.scrub_interval);
+            match driver.after_fault(kept, missed).run(first, &mut inputs, &mut stop).await {
                 End::Stopped => return Ok(()),
                 End::Superseded => return Err(NodeError::Superseded),
                 End::Unsound => {
@@ -568,17 +577,5 @@ impl Supervisor {
             };
             missed = inputs.len();
         }
-    }
-
-    async fn live(
-        &self,
-        (incarnation, kept, missed): (Incarnation, Vec<Input>, usize),
-        inputs: &mut mpsc::Receiver<Input>,
-        stop: &mut watch::Receiver<bool>,
-    ) -> End {
-        let Incarnation { replica, first, store, reports } = incarnation;
-        let driver =
-            Driver::new(replica, (store, reports), self.ports.clone(), self.shared.clone(), self.scrub_interval);
-        driver.after_fault(kept, missed).run(first, inputs, stop).await
     }
 }

@@ -51,7 +51,7 @@ impl Storage for SqliteStorage {
             Err(source) => StoreError::Io { path: self.peers.clone(), source },
         })?;
         let (connection, recovered) = load(connection).map_err(|source| classify(&self.path, source))?;
-        let writer = StoreWriter::start(connection, (self.path.clone(), self.peers.clone()), lock, reports)
+        let writer = StoreWriter::start(connection, self.path.clone(), self.peers.clone(), lock, reports)
             .map_err(|source| StoreError::Io { path: self.path.clone(), source })?;
         Ok((Box::new(writer), recovered))
     }

@@ -38,7 +38,8 @@ enum Order {
 impl StoreWriter {
     pub(super) fn start(
         connection: Connection,
-        (path, peers): (PathBuf, PathBuf),
+        path: PathBuf,
+        peers: PathBuf,
         lock: File,
         reports: mpsc::UnboundedSender<Report>,
     ) -> std::io::Result<StoreWriter> {

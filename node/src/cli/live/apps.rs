@@ -92,7 +92,7 @@ impl Add {
         let id = typed.remove("client_id").and_then(|id| id.as_str().map(str::to_owned));
         let id = id.unwrap_or_else(|| slug(&self.name));
         let Some(recipe) = &recipe else {
-            return self.without_recipe(node, reach, (id, typed), addresses).await;
+            return self.without_recipe(node, reach, id, typed, addresses).await;
         };
         check_addresses(recipe, &self.name, &addresses)?;
         recipe.check_way(self.way.as_deref()).map_err(Failure::Usage)?;
@@ -126,7 +126,7 @@ impl Add {
         let filling = Filling { values, way: self.way.clone(), draw: Some(random), has_private_ca: false };
         print_settings(node, reach, wanted.recipe, filling).await?;
         if !node.json {
-            notes(node, reach, wanted.recipe, (&wanted.id, &wanted.chosen)).await?;
+            notes(node, reach, wanted.recipe, &wanted.id, &wanted.chosen).await?;
             if !wanted.typed.contains_key(FOR) {
                 let id = &wanted.id;
                 show::line(&format!("* Everybody may use it. To change that: symbolon app set {id} for=GROUP"))?;
@@ -140,7 +140,8 @@ impl Add {
         &self,
         node: &RemoteNode,
         reach: &Reach,
-        (id, mut profile): (String, Map<String, Value>),
+        id: String,
+        mut profile: Map<String, Value>,
         addresses: Vec<String>,
     ) -> Result<(), Failure> {
         let has_path = |address: &&String| address.splitn(4, '/').nth(3).is_some_and(|path| !path.is_empty());
@@ -214,9 +215,9 @@ async fn further(node: &RemoteNode, id: &str) -> Result<Vec<String>, Failure> {
 async fn delete(node: &RemoteNode, id: &str, wait: &WaitArgs) -> Result<(), Failure> {
     let path = |id: &str| format!("/api/admin/clients/{}", segment(id));
     for further in further(node, id).await? {
-        change(node, ("DELETE", &path(&further)), None, (wait, &format!("deleted {further}"))).await?;
+        change(node, ("DELETE", &path(&further)), None, wait, &format!("deleted {further}")).await?;
     }
-    change(node, ("DELETE", &path(id)), None, (wait, &format!("deleted {id}"))).await.map(drop)
+    change(node, ("DELETE", &path(id)), None, wait, &format!("deleted {id}")).await.map(drop)
 }
 
 async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<String>) -> Result<(), Failure> {

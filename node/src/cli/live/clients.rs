@@ -127,7 +127,7 @@ impl ClientCommand {
             profile.entry("id_token_claims").or_insert(json!(true));
         }
         let done = format!("registered client {name}");
-        secret(node, ("POST", "/api/admin/clients"), Some(&Value::Object(profile)), (&wait, &done)).await
+        secret(node, ("POST", "/api/admin/clients"), Some(&Value::Object(profile)), &wait, &done).await
     }
 }
 
@@ -194,13 +194,13 @@ impl RegisteredClientCommand {
             RegisteredClientCommand::Deny { id, user, wait } => {
                 let (id, done) = (id_of(node, &id).await?, format!("{user} may not use {id}"));
                 let endpoint = ("PUT", &*format!("{}/denied/{}", path(&id), segment(&user)));
-                change(node, endpoint, None, (&wait, &done)).await.map(drop)
+                change(node, endpoint, None, &wait, &done).await.map(drop)
             }
             RegisteredClientCommand::Allow { id, user, wait } => {
                 let id = id_of(node, &id).await?;
                 let endpoint = ("DELETE", &*format!("{}/denied/{}", path(&id), segment(&user)));
                 let done = format!("{user} is not shut out of {id}");
-                change(node, endpoint, None, (&wait, &done)).await?;
+                change(node, endpoint, None, &wait, &done).await?;
                 let verdict = verdict(node, &id, &user).await?;
                 if verdict["may_use"] == false && !node.json {
                     show::line(verdict["because"].as_str().unwrap_or_default())?;
@@ -216,18 +216,18 @@ impl RegisteredClientCommand {
                     return Err(Failure::Usage(right.into()));
                 }
                 let done = format!("changed client {id}");
-                let answer = change(node, ("PATCH", &path(&id)), Some(&body), (&wait, &done)).await?;
+                let answer = change(node, ("PATCH", &path(&id)), Some(&body), &wait, &done).await?;
                 warn(&answer);
                 Ok(())
             }
             RegisteredClientCommand::Secret { id, wait } => {
                 let id = id_of(node, &id).await?;
                 let endpoint = ("POST", &*format!("{}/secret", path(&id)));
-                secret(node, endpoint, None, (&wait, "made another secret")).await
+                secret(node, endpoint, None, &wait, "made another secret").await
             }
             RegisteredClientCommand::Delete { id, wait } => {
                 let done = format!("deleted client {id}");
-                change(node, ("DELETE", &path(&id)), None, (&wait, &done)).await.map(drop)
+                change(node, ("DELETE", &path(&id)), None, &wait, &done).await.map(drop)
             }
         }
     }
@@ -263,7 +263,8 @@ async fn secret(
     node: &RemoteNode,
     endpoint: (&str, &str),
     body: Option<&Value>,
-    (wait, done): (&WaitArgs, &str),
+    wait: &WaitArgs,
+    done: &str,
 ) -> Result<(), Failure> {
     let (answer, came) = made(node, endpoint, body, wait).await?;
     match node.json {

@@ -134,12 +134,12 @@ impl Fields {
                 (_, Some(name)) => (name, How::Take),
                 (None, None) => (name, How::Put),
             };
-            self.take(&mut all, (name, how, value))?;
+            self.take(&mut all, name, how, value)?;
         }
         Ok(all)
     }
 
-    fn take(&self, all: &mut FieldArguments, (typed, how, value): (&str, How, &str)) -> Result<(), Failure> {
+    fn take(&self, all: &mut FieldArguments, typed: &str, how: How, value: &str) -> Result<(), Failure> {
         let (outer, inner) = match self.find(typed) {
             Some(_) => (typed, None),
             None => typed.split_once('.').map_or((typed, None), |(outer, inner)| (outer, Some(inner))),

@@ -81,24 +81,24 @@ impl GroupCommand {
                 check_free(node, &path(&name), &format!("group {name}")).await?;
                 let body = known_fields().new_one(&fields)?.into();
                 let done = format!("added group {name}");
-                change(node, ("PUT", &path(&name)), Some(&body), (&wait, &done)).await.map(drop)
+                change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await.map(drop)
             }
             GroupCommand::Set { name, fields, wait } => {
                 let body = known_fields().change(node, &path(&name), &fields).await?;
                 let done = format!("set group {name}");
-                change(node, ("PUT", &path(&name)), Some(&body), (&wait, &done)).await.map(drop)
+                change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await.map(drop)
             }
             GroupCommand::Join { name, user, wait } => {
                 let done = format!("{user} belongs to {name}");
-                change(node, ("PUT", &member(&name, &user)), None, (&wait, &done)).await.map(drop)
+                change(node, ("PUT", &member(&name, &user)), None, &wait, &done).await.map(drop)
             }
             GroupCommand::Leave { name, user, wait } => {
                 let done = format!("{user} does not belong to {name}");
-                change(node, ("DELETE", &member(&name, &user)), None, (&wait, &done)).await.map(drop)
+                change(node, ("DELETE", &member(&name, &user)), None, &wait, &done).await.map(drop)
             }
             GroupCommand::Delete { name, wait } => {
                 let done = format!("deleted group {name}");
-                change(node, ("DELETE", &path(&name)), None, (&wait, &done)).await.map(drop)
+                change(node, ("DELETE", &path(&name)), None, &wait, &done).await.map(drop)
             }
         }
     }

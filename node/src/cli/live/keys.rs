@@ -41,12 +41,12 @@ impl KeyCommand {
                 if node.json { show::json(key) } else { show::fields(key) }
             }
             KeyCommand::Rotate(wait) => {
-                let said = (&wait, "another signing key is published");
-                change(node, ("POST", "/api/admin/keys/rotate"), None, said).await.map(drop)
+                let done = "another signing key is published";
+                change(node, ("POST", "/api/admin/keys/rotate"), None, &wait, done).await.map(drop)
             }
             KeyCommand::Withdraw { kid, wait } => {
                 let path = format!("/api/admin/keys/{}", segment(&kid));
-                change(node, ("DELETE", &path), None, (&wait, "withdrew the key")).await.map(drop)
+                change(node, ("DELETE", &path), None, &wait, "withdrew the key").await.map(drop)
             }
         }
     }

@@ -108,7 +108,7 @@ impl NodeCommand {
                 let anew = known.members.first().map(|member| says(&*key, Word::Anew, member));
                 let all = known.members.iter().map(|member| says(&*key, Word::In, member)).collect::<Vec<_>>();
                 let said = all.into_iter().chain(anew).collect::<Result<_, _>>()?;
-                tell(node, said, (&wait, "signed all members in anew")).await
+                tell(node, said, &wait, "signed all members in anew").await
             }
         }
     }
@@ -200,7 +200,7 @@ async fn expel(
     let said = staying.map(|member| says(&*key, Word::In, member));
     let said = said.chain(leaving.iter().map(|member| says(&*key, Word::Out, member))).collect::<Result<_, _>>()?;
     let out: Vec<String> = leaving.iter().map(|member| described(member)).collect();
-    tell(node, said, (&wait, &format!("put out {}", out.join(", ")))).await?;
+    tell(node, said, &wait, &format!("put out {}", out.join(", "))).await?;
     if !compromised {
         return advise(node, &leaving);
     }
@@ -228,7 +228,7 @@ fn advise(node: &RemoteNode, out: &[&Value]) -> Result<(), Failure> {
 async fn start_over(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
     let wait = WaitArgs::default();
     let done = "ended all sessions, and replaced the keys that sealed them";
-    let ended = change(node, ("DELETE", "/api/admin/sessions"), None, (&wait, done)).await?;
+    let ended = change(node, ("DELETE", "/api/admin/sessions"), None, &wait, done).await?;
     let administrators = ended["administrators"].as_array().into_iter().flatten().filter_map(Value::as_str);
     for name in administrators {
         let password = URL_SAFE_NO_PAD.encode(&crypto::production().bytes::<18>()[..]);
@@ -261,13 +261,13 @@ fn described(member: &Value) -> String {
 
 /// Sends statements of the cluster key to a node, in several requests. Only the last one waits for other nodes, which receive the earlier
 /// statements before it.
-async fn tell(node: &RemoteNode, said: Vec<String>, (wait, done): (&WaitArgs, &str)) -> Result<(), Failure> {
+async fn tell(node: &RemoteNode, said: Vec<String>, wait: &WaitArgs, done: &str) -> Result<(), Failure> {
     let path = "/api/admin/members/statements";
     let (first, last) = said.split_at(said.len().saturating_sub(1) / AT_ONCE * AT_ONCE);
     for some in first.chunks(AT_ONCE) {
         node.ask(("POST", path), Some(&json!({ "statements": some }))).await?;
     }
-    change(node, ("POST", path), Some(&json!({ "statements": last })), (wait, done)).await.map(drop)
+    change(node, ("POST", path), Some(&json!({ "statements": last })), wait, done).await.map(drop)
 }
 
 impl Membership {

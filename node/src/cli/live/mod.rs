@@ -181,7 +181,8 @@ async fn change(
     node: &RemoteNode,
     endpoint: (&str, &str),
     body: Option<&Value>,
-    (wait, done): (&WaitArgs, &str),
+    wait: &WaitArgs,
+    done: &str,
 ) -> Result<Value, Failure> {
     let (answer, came) = made(node, endpoint, body, wait).await?;
     match node.json {

@@ -88,12 +88,12 @@ impl CollectionCommand {
                 check_free(node, &path(&name), &format!("{} {name}", plain.noun)).await?;
                 let body = fields.new_one(&typed)?.into();
                 let done = format!("added {} {name}", plain.noun);
-                change(node, ("PUT", &path(&name)), Some(&body), (&wait, &done)).await.map(drop)
+                change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await.map(drop)
             }
             What::Set(name, typed, wait) => {
                 let body = fields.change(node, &path(&name), &typed).await?;
                 let done = format!("set {} {name}", plain.noun);
-                change(node, ("PUT", &path(&name)), Some(&body), (&wait, &done)).await?;
+                change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await?;
                 if plain.noun == OF_CLIENTS {
                     let client = format!("/api/admin/clients/{}", segment(&name));
                     if node.ask(("GET", &client), None).await.is_err() {
@@ -104,7 +104,7 @@ impl CollectionCommand {
             }
             What::Delete(name, wait) => {
                 let done = format!("deleted {} {name}", plain.noun);
-                change(node, ("DELETE", &path(&name)), None, (&wait, &done)).await.map(drop)
+                change(node, ("DELETE", &path(&name)), None, &wait, &done).await.map(drop)
             }
         }
     }

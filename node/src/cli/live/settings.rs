@@ -84,7 +84,8 @@ pub(super) async fn notes(
     node: &RemoteNode,
     reach: &Reach,
     recipe: &Recipe,
-    (id, chosen): (&str, &Values),
+    id: &str,
+    chosen: &Values,
 ) -> Result<(), Failure> {
     let mut notes = recipe.notes(chosen);
     for role in &recipe.role {

@@ -128,7 +128,7 @@ async fn set_groups(node: &RemoteNode, path: &str, groups: &Value, wait: &WaitAr
     let old = known.iter().filter(|group| !groups.contains(group)).map(|group| ("DELETE", group, "out of"));
     for (method, group, way) in new.chain(old) {
         let endpoint = format!("{path}/groups/{}", segment(group));
-        change(node, (method, &endpoint), None, (wait, &format!("took the user {way} {group}"))).await?;
+        change(node, (method, &endpoint), None, wait, &format!("took the user {way} {group}")).await?;
     }
     Ok(())
 }
@@ -143,12 +143,7 @@ fn new_user(name: &str, fields: &[String], groups: Vec<String>) -> Result<Value,
 }
 
 /// Adds a user, unless they are there, and prints a link for them.
-async fn invite(
-    node: &RemoteNode,
-    name: &str,
-    body: &Value,
-    (wait, no_mail): (&WaitArgs, bool),
-) -> Result<(), Failure> {
+async fn invite(node: &RemoteNode, name: &str, body: &Value, wait: &WaitArgs, no_mail: bool) -> Result<(), Failure> {
     if body.get("password").or(body.get("password_hash")).is_some() {
         let right = "who is invited chooses a password: leave it out, or use `symbolon user add`";
         return Err(Failure::Usage(right.to_owned()));
@@ -160,17 +155,17 @@ async fn invite(
     let (endpoint, known) = (format!("{path}/invitation"), node.answer(("GET", &path), None).await?);
     if known.status != 404 {
         known.success(&node.origin).map_err(Failure::Failed)?;
-        return print_link(node, &endpoint, ("They were added before, and stay as they are. ", no_mail)).await;
+        return print_link(node, &endpoint, "They were added before, and stay as they are. ", no_mail).await;
     }
     let (answer, came) = made(node, ("POST", "/api/admin/users"), Some(body), wait).await?;
     let user = answer["username"].as_str().unwrap_or(name);
     eprintln!("added user {user}{}", holders(node, &answer).await);
-    print_link(node, &endpoint, ("", no_mail)).await?;
+    print_link(node, &endpoint, "", no_mail).await?;
     came
 }
 
 /// Prints a link, alone on standard output, so that it can be piped into a message.
-async fn print_link(node: &RemoteNode, endpoint: &str, (note, no_mail): (&str, bool)) -> Result<(), Failure> {
+async fn print_link(node: &RemoteNode, endpoint: &str, note: &str, no_mail: bool) -> Result<(), Failure> {
     let endpoint = format!("{endpoint}{}", if no_mail { "?mail=false" } else { "" });
     let made = node.ask(("POST", &endpoint), None).await?;
     if node.json {
@@ -204,14 +199,14 @@ impl UserCommand {
                     body["password"] = json!(&*ask_new_password(&format!("Password for {name}"))?);
                 }
                 let done = format!("added user {}", new_login_name(&name).unwrap_or(name));
-                change(node, ("POST", "/api/admin/users"), Some(&body), (&wait, &done)).await.map(drop)
+                change(node, ("POST", "/api/admin/users"), Some(&body), &wait, &done).await.map(drop)
             }
             UserCommand::Invite { name, fields, group, no_mail, wait } => {
                 let body = new_user(&name, &fields, group)?;
-                invite(node, &name, &body, (&wait, no_mail)).await
+                invite(node, &name, &body, &wait, no_mail).await
             }
             UserCommand::Reset { name, no_mail } => {
-                print_link(node, &format!("{}/reset", path(&name)), ("", no_mail)).await
+                print_link(node, &format!("{}/reset", path(&name)), "", no_mail).await
             }
             UserCommand::Set { name, fields, password, wait } => {
                 let mut body = known_fields().change(node, &path(&name), &fields).await?;
@@ -226,27 +221,27 @@ impl UserCommand {
                     }
                 }
                 let done = format!("changed user {name}");
-                change(node, ("PATCH", &path(&name)), Some(&body), (&wait, &done)).await.map(drop)
+                change(node, ("PATCH", &path(&name)), Some(&body), &wait, &done).await.map(drop)
             }
             UserCommand::Disable { name, wait } => {
                 let endpoint = ("PUT", &*format!("{}/disabled", path(&name)));
-                change(node, endpoint, None, (&wait, &format!("disabled user {name}"))).await.map(drop)
+                change(node, endpoint, None, &wait, &format!("disabled user {name}")).await.map(drop)
             }
             UserCommand::Enable { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/disabled", path(&name)));
-                change(node, endpoint, None, (&wait, &format!("enabled user {name}"))).await.map(drop)
+                change(node, endpoint, None, &wait, &format!("enabled user {name}")).await.map(drop)
             }
             UserCommand::RevokeSessions { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/sessions", path(&name)));
-                change(node, endpoint, None, (&wait, &format!("ended all sessions of {name}"))).await.map(drop)
+                change(node, endpoint, None, &wait, &format!("ended all sessions of {name}")).await.map(drop)
             }
             UserCommand::ResetFactors { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/factors", path(&name)));
-                change(node, endpoint, None, (&wait, &format!("reset the factors of {name}"))).await.map(drop)
+                change(node, endpoint, None, &wait, &format!("reset the factors of {name}")).await.map(drop)
             }
             UserCommand::Delete { name, wait } => {
                 let done = format!("deleted user {name}");
-                change(node, ("DELETE", &path(&name)), None, (&wait, &done)).await.map(drop)
+                change(node, ("DELETE", &path(&name)), None, &wait, &done).await.map(drop)
             }
             UserCommand::Hash => hash(),
         }
@@ -282,12 +277,12 @@ impl SessionCommand {
             }
             SessionCommand::End { id, app_of: None, wait } => {
                 let endpoint = ("DELETE", &*format!("/api/admin/sessions/{}", segment(&id)));
-                change(node, endpoint, None, (&wait, "ended the session")).await.map(drop)
+                change(node, endpoint, None, &wait, "ended the session").await.map(drop)
             }
             SessionCommand::End { id, app_of: Some(user), wait } => {
                 let endpoint = ("DELETE", &*format!("{}/apps/{}", path(&user), segment(&id)));
                 let done = format!("{id} has no access to {user} any more");
-                change(node, endpoint, None, (&wait, &done)).await.map(drop)
+                change(node, endpoint, None, &wait, &done).await.map(drop)
             }
         }
     }

@@ -46,25 +46,26 @@ pub(in crate::http) fn rule_of(view: &View, client: &str) -> Value {
 async fn deny(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(names): Named<(String, String)>,
+    Named((client, user)): Named<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    set(&app, admin, names, true, wait).await
+    set(&app, admin, client, user, true, wait).await
 }
 
 async fn pardon(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Named(names): Named<(String, String)>,
+    Named((client, user)): Named<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    set(&app, admin, names, false, wait).await
+    set(&app, admin, client, user, false, wait).await
 }
 
 async fn set(
     app: &Arc<App>,
     admin: Admin,
-    (client, user): (String, String),
+    client: String,
+    user: String,
     denied: bool,
     wait: Wait,
 ) -> Result<Response, ApiError> {

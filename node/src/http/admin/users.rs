@@ -186,7 +186,7 @@ async fn invite(
     Named(name): Named,
     Params(by_mail): Params<ByMail>,
 ) -> Result<Response, ApiError> {
-    make_link(&app, admin, &name, (Purpose::Invitation, &by_mail)).await
+    make_link(&app, admin, &name, Purpose::Invitation, &by_mail).await
 }
 
 async fn reset(
@@ -195,17 +195,18 @@ async fn reset(
     Named(name): Named,
     Params(by_mail): Params<ByMail>,
 ) -> Result<Response, ApiError> {
-    make_link(&app, admin, &name, (Purpose::Reset, &by_mail)).await
+    make_link(&app, admin, &name, Purpose::Reset, &by_mail).await
 }
 
 async fn make_link(
     app: &App,
     admin: Admin,
     name: &str,
-    (purpose, by_mail): (Purpose, &ByMail),
+    purpose: Purpose,
+    by_mail: &ByMail,
 ) -> Result<Response, ApiError> {
     let user = meant(app, name.to_owned());
-    let (link, mailed_to) = link_for(app, admin, &user, (purpose, by_mail.mail != Some(false))).await?;
+    let (link, mailed_to) = link_for(app, admin, &user, purpose, by_mail.mail != Some(false)).await?;
     let expires = link.expires.seconds();
     let told = json!({ "username": user, "link": *link.address, "expires": expires, "mailed_to": mailed_to });
     let mut response = (StatusCode::CREATED, axum::Json(told)).into_response();
@@ -219,7 +220,8 @@ pub(in crate::http) async fn link_for(
     app: &App,
     admin: Admin,
     user: &str,
-    (purpose, by_mail): (Purpose, bool),
+    purpose: Purpose,
+    by_mail: bool,
 ) -> Result<(Link, Option<String>), ApiError> {
     let actor = admin.0.clone();
     let question = || MakeLink { user: user.to_owned(), purpose, maker: actor.clone() };

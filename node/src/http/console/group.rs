@@ -94,7 +94,7 @@ fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Re
     let (frame, after) = (console.frame(Here::Groups, query), parameter(query, "after").unwrap_or_default());
     let base = frame.at(&page_of_group(name));
     let mut people: Vec<&str> =
-        console.app.searches.members(&console.app, view, (name, &after)).take(PAGE + 1).collect();
+        console.app.searches.members(&console.app, view, name, &after).take(PAGE + 1).collect();
     let has_more = people.len() > PAGE;
     people.truncate(PAGE);
     let next = people.last().filter(|_| has_more).map(|last| format!("{base}?after={}", in_address(last)));

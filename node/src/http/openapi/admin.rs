@@ -10,7 +10,7 @@ use super::shape::{a, all, maybe, one_of, sent_name, text, told_name, whole};
 pub(super) fn operations() -> Vec<Operation> {
     let plain = Kind::plain().flat_map(|(kind, plain)| {
         let names = (sent_name(plain.noun), told_name(plain.noun));
-        collection(kind.name, "{id}", (&plain.noun.replace('-', " "), &names.0, &names.1), (plain.sample)(1))
+        collection(kind.name, "{id}", &plain.noun.replace('-', " "), &names.0, &names.1, (plain.sample)(1))
     });
     let parts = [sessions(), clients(), users(), groups(), plain.collect(), keys(), nodes(), mail()];
     parts.into_iter().flatten().collect()
@@ -57,7 +57,7 @@ fn sessions() -> Vec<Operation> {
 }
 
 /// The operations that all collections have. `noun` is one member in words; `sent` and `told` name the schemas of requests and answers.
-fn collection(name: &str, id: &str, (noun, sent, told): (&str, &str, &str), example: Value) -> Vec<Operation> {
+fn collection(name: &str, id: &str, noun: &str, sent: &str, told: &str, example: Value) -> Vec<Operation> {
     let (all_of, one) = (format!("/api/admin/{name}"), format!("/api/admin/{name}/{id}"));
     // A new client needs a secret, so only POST makes one.
     let (about, missing): (_, &[u16]) = match name {
@@ -92,7 +92,7 @@ fn mail() -> Vec<Operation> {
 
 fn clients() -> Vec<Operation> {
     let profile = json!({ "client_name": "notes", "redirect_uris": ["https://notes.example.org/back"] });
-    let mut operations = collection("clients", "{id}", ("client", "ClientProfile", "Client"), profile.clone());
+    let mut operations = collection("clients", "{id}", "client", "ClientProfile", "Client", profile.clone());
     let secret = json!({ "client_id": "a UUID", "client_secret": maybe(&json!("")) });
     operations.push(
         post(
@@ -190,7 +190,7 @@ fn users() -> Vec<Operation> {
 }
 
 fn groups() -> Vec<Operation> {
-    collection("groups", "{name}", ("group", "GroupProfile", "Group"), json!({ "claims": { "role": ["writer"] } }))
+    collection("groups", "{name}", "group", "GroupProfile", "Group", json!({ "claims": { "role": ["writer"] } }))
 }
 
 fn keys() -> Vec<Operation> {

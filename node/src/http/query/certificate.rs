@@ -17,7 +17,7 @@ pub(super) fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
     let record = view.nodes.get(&query.from).ok_or("this node does not know your record yet")?;
     let owner = CertificateOwner { name: &record.name, address: &record.address, issuer: &view.config.issuer };
     let office = app.office.as_ref().ok_or("this node speaks no TLS")?;
-    let issued = office.issue(&wanted, (&owner, &[]), app.now())?;
+    let issued = office.issue(&wanted, &owner, &[], app.now())?;
     tracing::info!(node = %query.from, name = %record.name, address = %record.address, "signed a certificate for a member");
     serde_json::to_vec(&issued).map_err(|e| e.to_string())
 }

@@ -184,13 +184,14 @@ pub(super) fn names(typed: &str) -> Vec<&str> {
 async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return none(&console) };
-    render(&page(&console, &view, (&id, client, &segment(&id)), &query.unwrap_or_default()))
+    render(&page(&console, &view, (&id, client), &segment(&id), &query.unwrap_or_default()))
 }
 
 fn page<'a>(
     console: &Console,
     view: &'a View,
-    (id, client, segment): (&'a str, &'a Client, &'a str),
+    (id, client): (&'a str, &'a Client),
+    segment: &'a str,
     query: &str,
 ) -> AccessPage<'a> {
     AccessPage {
@@ -213,13 +214,13 @@ async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Re
     let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
     let said = AccessSummary::typed(&form, &AccessSummary::of(&view, &id));
     let (segment, text) = (segment(&id), &console.app.text.app_access);
-    let page = |problems| AccessPage { problems, ..page(&console, &view, (&id, client, &segment), "") };
+    let page = |problems| AccessPage { problems, ..page(&console, &view, (&id, client), &segment, "") };
     if said.who == "groups" && said.names().is_empty() {
         let problems = Problems::one("groups", text.no_groups());
         return Ok(again(&AccessPage { said, ..page(problems) }));
     }
     let wait = Wait::chosen(form.get("wait"));
-    Ok(match set_rule(&console, &view, (&id, client), (&said.rule(), wait)).await {
+    Ok(match set_rule(&console, &view, (&id, client), &said.rule(), wait).await {
         Ok(receipt) => console.done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
         Err(error) => {
             let problems = Problems::of_error(&error.message, &FIELDS);
@@ -233,7 +234,8 @@ async fn set_rule(
     console: &Console,
     view: &View,
     (id, client): (&str, &Client),
-    (rule, wait): (&Value, Wait),
+    rule: &Value,
+    wait: Wait,
 ) -> Result<Receipt, ApiError> {
     let mut last = Receipt::default();
     for id in further(view, id, client).into_iter().chain([id.to_owned()]) {
@@ -259,9 +261,9 @@ async fn set_use(console: Console, Named(id): Named, request: Request) -> Result
         Some("nobody") => (json!([]), "out-of-use"),
         _ => return Ok(go(&console.app.site().at(&format!("/ui/apps/{segment}/access")))),
     };
-    Ok(match set_rule(&console, &view, (&id, client), (&json!({ "for": groups }), Wait::default())).await {
+    Ok(match set_rule(&console, &view, (&id, client), &json!({ "for": groups }), Wait::default()).await {
         Ok(receipt) => console.done(&format!("/ui/apps/{segment}"), done, &receipt),
-        Err(error) => one::refused(&console, &view, (&id, client, &segment), &error.message),
+        Err(error) => one::refused(&console, &view, (&id, client), &segment, &error.message),
     })
 }
 
@@ -280,7 +282,7 @@ async fn set(console: Console, id: String, request: Request, denied: bool) -> Re
     let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
     let typed = form.get("user").unwrap_or_default().trim();
     let refused = |segment: &str, problem: &dyn ToString| {
-        let page = page(&console, &view, (&id, client, segment), "");
+        let page = page(&console, &view, (&id, client), segment, "");
         again(&AccessPage { user: typed.to_owned(), problems: Problems::one("user", problem.to_string()), ..page })
     };
     let user = match if denied { meant(&console, &view, typed) } else { Meant::One(typed.to_owned()) } {

@@ -194,7 +194,7 @@ async fn connect(console: Console, request: Request) -> Result<Response, ApiErro
         return Ok(sign_in);
     }
     let connected = match known(&chosen) {
-        Some(recipe) => by_recipe(&console, (&chosen, recipe), &form_sent).await,
+        Some(recipe) => by_recipe(&console, &chosen, recipe, &form_sent).await,
         None => of_kind(&console, &form_sent).await,
     };
     Ok(connected.unwrap_or_else(|problems| form(&console, &chosen, NewAppForm { form: &form_sent, problems })))
@@ -203,7 +203,8 @@ async fn connect(console: Console, request: Request) -> Result<Response, ApiErro
 /// Registers an app as its recipe says, and makes the groups of its roles.
 async fn by_recipe(
     console: &Console,
-    (name, recipe): (&str, &'static Recipe),
+    name: &str,
+    recipe: &'static Recipe,
     form: &FormFields,
 ) -> Result<Response, Problems> {
     let (addresses, chosen) = (addresses(console, recipe, form)?, choices(console, recipe, form)?);
@@ -232,7 +233,7 @@ async fn by_recipe(
         last = make_group(console, group, fields, &wait).await?.unwrap_or(last);
     }
     last = make_groups(console, form, &wait).await?.unwrap_or(last);
-    Ok(connected(console, (&wanted.id, values), &last, notes))
+    Ok(connected(console, &wanted.id, values, &last, notes))
 }
 
 /// Who may use the app, as fields of its profile. Without a group it is everybody.
@@ -298,13 +299,14 @@ async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Probl
     let receipt = make_groups(console, form, &wait).await?.unwrap_or(receipt);
     values.insert("id".into(), id.clone());
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
-    Ok(connected(console, (&id, values), &receipt, Vec::new()))
+    Ok(connected(console, &id, values, &receipt, Vec::new()))
 }
 
 /// The page with the settings of an app that is there now.
 fn connected<'a>(
     console: &'a Console,
-    (id, values): (&str, Values),
+    id: &str,
+    values: Values,
     receipt: &Receipt,
     notes: Vec<Words<'a>>,
 ) -> Response {

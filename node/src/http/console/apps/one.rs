@@ -194,20 +194,21 @@ async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> 
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return none(&console) };
     console.app.uses.begun(&console.app).await;
-    render(&page(&console, &view, (&id, client, &segment(&id)), &query.unwrap_or_default()))
+    render(&page(&console, &view, (&id, client), &segment(&id), &query.unwrap_or_default()))
 }
 
 fn page<'a>(
     console: &'a Console,
     view: &'a View,
-    (id, client, segment): (&'a str, &'a Client, &'a str),
+    (id, client): (&'a str, &'a Client),
+    segment: &'a str,
     query: &str,
 ) -> AppPage<'a> {
     let (said, access, frame) =
         (AppForm::of(client), access::AccessSummary::of(view, id), console.frame(Here::Apps, query));
     let after = parameter(query, "after").unwrap_or_default();
     AppPage {
-        using: Using::find(console, view, (id, client), (&frame, &after)),
+        using: Using::find(console, view, (id, client), &frame, &after),
         is_out_of_use: access.is_for_nobody(),
         former_groups: access::former_groups(view, id).join(", "),
         frame,
@@ -227,8 +228,14 @@ fn page<'a>(
 }
 
 /// The page of an app about which something was refused.
-pub(super) fn refused(console: &Console, view: &View, app: (&str, &Client, &str), problem: &str) -> Response {
-    again(&AppPage { problems: Problems::of_error(problem, &[]), ..page(console, view, app, "") })
+pub(super) fn refused(
+    console: &Console,
+    view: &View,
+    app: (&str, &Client),
+    segment: &str,
+    problem: &str,
+) -> Response {
+    again(&AppPage { problems: Problems::of_error(problem, &[]), ..page(console, view, app, segment, "") })
 }
 
 /// Scopes that were made here, and those that the app has and nobody made.
@@ -258,7 +265,7 @@ async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Re
         Ok((_, receipt)) => console.done(&format!("/ui/apps/{}", segment(&id)), "saved", &receipt),
         Err(message) => {
             let segment = segment(&id);
-            let page = page(&console, &view, (&id, client, &segment), "");
+            let page = page(&console, &view, (&id, client), &segment, "");
             let (scopes, problems) = (scopes(&view, &said), Problems::of_error(&message, &FIELDS));
             again(&AppPage { said, scopes, problems, ..page })
         }

@@ -66,7 +66,8 @@ impl Using {
         console: &Console,
         view: &View,
         (id, client): (&str, &Client),
-        (frame, after): (&Frame, &str),
+        frame: &Frame,
+        after: &str,
     ) -> Option<Using> {
         let (now, further) = (console.app.now(), further(view, id, client));
         let clients: Vec<&str> = further.iter().map(String::as_str).chain([id]).collect();

@@ -188,6 +188,6 @@ async fn mend(console: Console, Named(id): Named, request: Request) -> Result<Re
     };
     Ok(match console.change(EditClient { id: id.clone(), profile }, &Wait::default()).await {
         Ok((_, receipt)) => console.done(&page, "allowed", &receipt),
-        Err(error) => one::refused(&console, &view, (&id, client, &segment), &error.message),
+        Err(error) => one::refused(&console, &view, (&id, client), &segment, &error.message),
     })
 }

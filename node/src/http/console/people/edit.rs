@@ -89,14 +89,15 @@ pub(super) async fn ask(
     let typed = parameter(&query.unwrap_or_default(), TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok());
     let is_unsaved = typed.is_some();
     let typed = typed.map_or_else(|| PersonForm::of(person.profile), |form| PersonForm::read(&form));
-    Ok(render(&EditPage { is_unsaved, ..page(&console, &view, &name, (typed, FormProblem::default())) }))
+    Ok(render(&EditPage { is_unsaved, ..page(&console, &view, &name, typed, FormProblem::default()) }))
 }
 
 fn page<'a>(
     console: &Console,
     view: &'a View,
     name: &'a str,
-    (typed, problem): (PersonForm, FormProblem),
+    typed: PersonForm,
+    problem: FormProblem,
 ) -> EditPage<'a> {
     let frame = console.frame(Here::People, "");
     EditPage { frame, name: called(view, name), page: below(name), typed, is_unsaved: false, problem }
@@ -118,7 +119,7 @@ pub(super) async fn save(console: Console, Named(name): Named, request: Request)
         Ok(((), receipt)) => console.done(&page_of(&name), "saved", &receipt),
         Err(error) => {
             let problem = FormProblem::of(&error, &FIELDS);
-            again(&page(&console, &console.view(), &name, (typed, problem)))
+            again(&page(&console, &console.view(), &name, typed, problem))
         }
     })
 }

@@ -33,7 +33,8 @@ impl Searches {
         &self,
         app: &Arc<App>,
         view: &View,
-        (typed, group): (&str, &str),
+        typed: &str,
+        group: &str,
         after: &str,
     ) -> Vec<Part> {
         let parts = self.0.with(app, view, |index| index.worth_reading(typed, group, after));
@@ -45,9 +46,10 @@ impl Searches {
         &self,
         app: &Arc<App>,
         view: &'a View,
-        (group, after): (&'a str, &str),
+        group: &'a str,
+        after: &str,
     ) -> impl Iterator<Item = &'a str> + use<'a> {
-        self.parts(app, view, ("", group), after).into_iter().flat_map(move |part| view.members_of(group, &part))
+        self.parts(app, view, "", group, after).into_iter().flat_map(move |part| view.members_of(group, &part))
     }
 
     /// How many people are in each group.

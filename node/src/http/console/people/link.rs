@@ -44,7 +44,7 @@ pub(super) async fn make(console: Console, Named(name): Named) -> Result<Respons
     console.must_be_fresh()?;
     let is_new = ways_in(&console, &console.view(), &name).is_empty();
     let purpose = if is_new { Purpose::Invitation } else { Purpose::Reset };
-    match link_for(&console.app, Admin::of(&console.session), &name, (purpose, true)).await {
+    match link_for(&console.app, Admin::of(&console.session), &name, purpose, true).await {
         Ok(made) => Ok(show(&console, &name, &made, None)),
         Err(error) if error.status == 400 => {
             judge(&console, &name)?;
@@ -57,7 +57,7 @@ pub(super) async fn make(console: Console, Named(name): Named) -> Result<Respons
 
 /// Makes a link for somebody who was added just now.
 pub(super) async fn welcome(console: &Console, user: &str, receipt: &Receipt) -> Response {
-    match link_for(&console.app, Admin::of(&console.session), user, (Purpose::Invitation, true)).await {
+    match link_for(&console.app, Admin::of(&console.session), user, Purpose::Invitation, true).await {
         Ok(made) => show(console, user, &made, Some(receipt)),
         // The person is there, and their page has the button that makes another link.
         Err(error) => {

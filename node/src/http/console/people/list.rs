@@ -152,7 +152,7 @@ fn is_disabled(view: &View, name: &str) -> bool {
 pub(super) async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let (view, wanted) = (console.view(), PeopleFilter::read(&query, console.is_admin()));
-    let parts = |after: &str| console.app.searches.parts(&console.app, &view, (&wanted.typed, &wanted.group), after);
+    let parts = |after: &str| console.app.searches.parts(&console.app, &view, &wanted.typed, &wanted.group, after);
     let found: Option<Vec<Arc<str>>> = match wanted.is_in(SIGNED_IN) {
         // Whoever came since the index was made stands at its end.
         true => wanted.find_signed_in(&console, &view, &parts("")).await,

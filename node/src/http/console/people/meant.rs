@@ -26,7 +26,7 @@ pub(in crate::http::console) fn meant(console: &Console, view: &View, typed: &st
     if wanted.is_empty() {
         return Meant::Nobody;
     }
-    let parts = console.app.searches.parts(&console.app, view, (typed, ""), "");
+    let parts = console.app.searches.parts(&console.app, view, typed, "", "");
     let called = || parts.iter().flat_map(|part| view.users_called(typed, part));
     let is_called_just_so = |user: &&str| {
         let profile = view.user(user).map(|user| user.profile);

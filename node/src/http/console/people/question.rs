@@ -88,11 +88,11 @@ impl Act {
 /// Whether nobody but this person administers the cluster.
 fn is_last_administrator(console: &Console, view: &View, name: &str) -> bool {
     let may = |name: &&str| view.user(name).is_some_and(|user| !user.is_disabled);
-    let all = console.app.searches.members(&console.app, view, (&view.config.admin_group, ""));
+    let all = console.app.searches.members(&console.app, view, &view.config.admin_group, "");
     view.is_admin(name) && all.filter(may).all(|other| other == name)
 }
 
-fn page(console: &Console, (user, act): (&str, Act), problem: String) -> Result<impl Template, Response> {
+fn page(console: &Console, user: &str, act: Act, problem: String) -> Result<impl Template, Response> {
     let view = console.view();
     if view.user(user).is_none() {
         return Err(nobody(user));
@@ -119,7 +119,7 @@ fn page(console: &Console, (user, act): (&str, Act), problem: String) -> Result<
 pub(super) async fn ask(console: Console, Named((name, act)): Named<(String, String)>) -> Result<Response, Response> {
     let Some(act) = Act::read(&act) else { return Err(nobody(&name)) };
     act.judge(&console)?;
-    Ok(render(&page(&console, (&name, act), String::new())?))
+    Ok(render(&page(&console, &name, act, String::new())?))
 }
 
 pub(super) async fn carry_out(
@@ -147,6 +147,6 @@ pub(super) async fn carry_out(
     Ok(match done {
         Ok(((), receipt)) if act == Act::Delete => console.done("/ui/people", "deleted", &receipt),
         Ok(((), receipt)) => console.done(&page_of(&name), "saved", &receipt),
-        Err(error) => again(&page(&console, (&name, act), error.message)?),
+        Err(error) => again(&page(&console, &name, act, error.message)?),
     })
 }

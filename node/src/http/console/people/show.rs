@@ -89,7 +89,7 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
         changed: view.written(Profile::COLLECTION, login_name).map(|at| frame.time(at)),
         sessions: listed.iter().map(|session| shown_session(text, session, &console.session)).collect(),
         all_apps: why::apps(view),
-        apps: apps(text, view, (login_name, console.app.now())),
+        apps: apps(text, view, login_name, console.app.now()),
         other_groups: others.take(PROPOSED_GROUPS).collect(),
         groups,
         claims: ClaimList::of(view.own_claims(login_name)),

@@ -125,7 +125,7 @@ async fn of_user<'a>(
             let mut reasons = vec![reason];
             // Whoever gets in again shall not stand before the next closed door.
             if let Some(barred) = ask(console, name, id).await?.filter(|barred| *barred != Barred::Disabled) {
-                let (further, more) = explain(console, view, (name, id), barred);
+                let (further, more) = explain(console, view, name, id, barred);
                 reasons.push(further);
                 mends.extend(more);
             }
@@ -134,7 +134,7 @@ async fn of_user<'a>(
         (Some(against), None) => (text.no(shown), against),
         (None, Some((id, app))) => match ask(console, name, id).await? {
             None => (text.yes_app(shown, app), (text.may_use(), Vec::new())),
-            Some(barred) => (text.no_to_app(shown, app), explain(console, view, (name, id), barred)),
+            Some(barred) => (text.no_to_app(shown, app), explain(console, view, name, id, barred)),
         },
         (None, None) => (text.yes(shown), (text.nothing_known(), new_link(console, view, name))),
     };
@@ -163,7 +163,7 @@ async fn of_newcomer<'a>(
     let asked = app.or_else(any).filter(|_| can_ask_directory(console, view, name));
     let Some((id, _)) = asked else { return Err(nobody(name)) };
     let text = &console.app.text.why;
-    let explained = |barred| explain(console, view, (name, id), barred);
+    let explained = |barred| explain(console, view, name, id, barred);
     let (headline, (reason, mends)) = match (ask(console, name, id).await?, app) {
         (Some(barred @ (Barred::Unknown | Barred::Ended)), _) => (text.no(name), explained(barred)),
         (Some(Barred::DirectorySilent), _) => (text.title(name), explained(Barred::DirectorySilent)),
@@ -247,7 +247,8 @@ fn against_here<'a>(console: &'a Console, view: &View, name: &str) -> Option<(Wo
 fn explain<'a>(
     console: &'a Console,
     view: &View,
-    (name, id): (&str, &str),
+    name: &str,
+    id: &str,
     barred: Barred,
 ) -> (Words<'a>, Vec<AccessRemedy<'a>>) {
     let (text, site) = (&console.app.text.why, console.app.site());
