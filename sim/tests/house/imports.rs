@@ -1,7 +1,8 @@
-//! Checks the imports between modules: the layers of the core, the modules of the node that must not know each other,
-//! and the crates that may be used in one place only.
+//! Checks the imports between modules: the layers of each crate, and the crates that may be used in one place only.
 //!
-//! The table below is the picture of ARCHITECTURE.md in rows. Nothing else decides which imports are allowed.
+//! The tables below are the pictures of ARCHITECTURE.md in rows. Nothing else decides which imports are allowed.
+
+use std::collections::BTreeSet;
 
 use crate::source::{self, Source};
 use crate::{Finding, lines, uphold};
@@ -49,8 +50,41 @@ const CORE: &[(&str, &[&str])] = &[
     ("mutants", &[]),
 ];
 
-/// Modules of the node that never name each other, because both talk to the driver.
-const NODE_APART: &[(&str, &str)] = &[("http", "store"), ("store", "http")];
+/// The modules of a crate, the top layer first. A module imports only from layers further down, never from its own.
+type Layers = &'static [&'static [&'static str]];
+
+/// The directory of each layered crate, with its layers.
+const LAYERED: &[(&str, Layers)] = &[("node/src/", NODE)];
+
+const NODE: Layers = &[
+    &["cli"],
+    &["join", "node"],
+    &["driver", "http", "store"],
+    &["backup", "first_start", "recording", "systemd"],
+    &["branding", "certificate", "new_node"],
+    &["blocking_pool", "link", "listeners", "members", "own_command"],
+    &["directory", "fetch", "kubernetes", "mail", "net", "recipes", "server"],
+    &["client", "handle", "texts"],
+    &["clock", "dial", "telemetry", "tls"],
+    &["authority", "ports"],
+    &["config"],
+    &["cluster_file"],
+    &["identity", "pem"],
+    &["crypto", "secret_text"],
+    &[
+        "callers",
+        "claim",
+        "connection_limits",
+        "dn",
+        "jws",
+        "mail_message",
+        "password",
+        "shutdown",
+        "verified",
+        "web_origin",
+        "write_timeout",
+    ],
+];
 
 /// The parts of the replica. Each gets what it needs as arguments.
 const PARTS: &str = "core/src/replica/parts/";
@@ -62,22 +96,38 @@ const ENGINE: &str = "sim/engine/";
 const WHOLE: &str = "sim/src/worlds/whole";
 
 fn core_layers(sources: &[Source]) -> Vec<Finding> {
+    forbidden_imports(sources, "core/src/", |room| {
+        CORE.iter().find(|(name, _)| *name == room).map(|(_, allowed)| allowed.to_vec())
+    })
+}
+
+fn crate_layers(sources: &[Source], directory: &str, layers: Layers) -> Vec<Finding> {
+    forbidden_imports(sources, directory, |room| {
+        layers.iter().position(|layer| layer.contains(&room)).map(|at| layers[at + 1..].concat())
+    })
+}
+
+/// `may_import` gives the modules that a module in `directory` may import, or `None` for a name that is in no layer.
+fn forbidden_imports(
+    sources: &[Source],
+    directory: &str,
+    may_import: impl Fn(&str) -> Option<Vec<&'static str>>,
+) -> Vec<Finding> {
     let mut findings = Vec::new();
     for source in sources.iter().filter(|source| source.is_rust()) {
-        let Some(module) = module_of(source, "core/src/") else { continue };
+        let Some(module) = module_of(source, directory) else { continue };
         let Some(room) = module.first() else { continue };
-        let Some((_, allowed)) = CORE.iter().find(|(name, _)| name == room) else {
-            let right =
-                "add it to CORE in sim/tests/house/imports.rs, above all that it imports, and to ARCHITECTURE.md";
+        let Some(allowed) = may_import(room) else {
+            let right = "add it to sim/tests/house/imports.rs, above all that it imports, and to ARCHITECTURE.md";
             findings.push(Finding::new(&source.path, 1, format!("the module `{room}` is in no layer"), right));
             continue;
         };
-        let right = match allowed {
-            [] => format!("`{room}` imports nothing of the core"),
-            some => format!("`{room}` may import {} and nothing else of the core", some.join(", ")),
+        let right = match &*allowed {
+            [] => format!("`{room}` imports nothing of its crate"),
+            some => format!("`{room}` may import {} and nothing else of its crate", some.join(", ")),
         };
         for (line, named) in rooms_named(source, &module) {
-            let known = CORE.iter().any(|(name, _)| *name == named.room);
+            let known = may_import(&named.room).is_some();
             let wrong = match known {
                 true => format!("`{room}` imports `{}`", named.room),
                 false => format!("`crate::{}` is not the path of a module", named.room),
@@ -86,20 +136,6 @@ fn core_layers(sources: &[Source]) -> Vec<Finding> {
             let finding = Finding::new(&source.path, line, wrong, &right);
             if !harmless && !findings.contains(&finding) {
                 findings.push(finding);
-            }
-        }
-    }
-    findings
-}
-
-fn node_walls(sources: &[Source]) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for source in sources.iter().filter(|source| source.is_rust()) {
-        let Some(module) = module_of(source, "node/src/") else { continue };
-        for (room, other) in NODE_APART.iter().filter(|(room, _)| module.first().is_some_and(|first| first == room)) {
-            for (line, _) in rooms_named(source, &module).iter().filter(|(_, named)| named.room == *other) {
-                let right = format!("`{room}` and `{other}` both talk to the driver");
-                findings.push(Finding::new(&source.path, *line, format!("`{room}` names `{other}`"), right));
             }
         }
     }
@@ -193,8 +229,35 @@ fn core_imports_go_down_only() {
 }
 
 #[test]
-fn http_and_store_never_name_each_other() {
-    uphold("imports::http_and_store_never_name_each_other", &node_walls(source::project()));
+fn layers_import_downwards_only() {
+    let findings = LAYERED.iter().flat_map(|(directory, layers)| crate_layers(source::project(), directory, layers));
+    uphold("imports::layers_import_downwards_only", &findings.collect::<Vec<_>>());
+}
+
+#[test]
+fn each_module_of_a_layer_exists_and_is_named_once() {
+    for (directory, layers) in LAYERED {
+        let modules = source::project().iter().filter_map(|source| module_of(source, directory)?.into_iter().next());
+        let mut unnamed: BTreeSet<String> = modules.collect();
+        for room in layers.concat() {
+            assert!(unnamed.remove(room), "`{room}` is in two layers, or is no module in {directory}");
+        }
+    }
+}
+
+#[test]
+fn an_import_from_the_same_or_a_higher_layer_is_found() {
+    let layers: Layers = &[&["top"], &["left", "right"], &["bottom"]];
+    let text = "use crate::top;\nuse crate::left;\nuse crate::right;\nuse crate::bottom;\n";
+    let planted = [
+        ("x/top.rs", vec![]),
+        ("x/left/inner.rs", vec![1, 3]),
+        ("x/bottom.rs", vec![1, 2, 3]),
+        ("x/unplaced.rs", vec![1]),
+    ];
+    for (path, expected) in planted {
+        assert_eq!(lines(&crate_layers(&[Source::new(path, text)], "x/", layers)), expected, "{path}");
+    }
 }
 
 #[test]
@@ -258,9 +321,9 @@ fn a_part_that_sees_the_replica_is_found() {
 #[test]
 fn an_import_between_http_and_store_is_found() {
     let http =
-        Source::new("node/src/http/token.rs", "use http::Request;\nuse crate::driver;\nuse crate::store::Rows;\n");
+        Source::new("node/src/http/token.rs", "use http::Request;\nuse crate::handle;\nuse crate::store::Rows;\n");
     let store = Source::new("node/src/store/mod.rs", "use super::http::render;\n");
-    assert_eq!(lines(&node_walls(&[http, store])), [3, 1]);
+    assert_eq!(lines(&crate_layers(&[http, store], "node/src/", NODE)), [3, 1]);
 }
 
 #[test]
