@@ -7,10 +7,8 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{ConnectInfo, RawQuery, Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::StatusCode;
@@ -38,13 +36,14 @@ use super::error::no_store;
 use super::pages::{Pages, Site};
 use super::people::{MAX_BYTES, first_step, go, go_on, leave, not_now, render};
 use super::read::{self, Json, soon};
+use super::routing::{Routes, get, post};
 use super::session::{SameOrigin, Signed, open, session_cookie, session_id};
 use super::{ApiError, App};
 use crate::password::MAX_PASSWORD_BYTES;
 use crate::texts::{Texts, Words};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/account", get(show))
         .route("/ui/account/sign-out", post(sign_out_everywhere))
         .route("/ui/account/sessions/end", post(end_session))

@@ -2,20 +2,19 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 
+use super::routing::{Routes, get};
 use super::{ApiError, App};
 use crate::recipes::values::authority_in;
 
 /// Where anybody can download it, below the issuer.
 pub(super) const PATH: &str = "/ca.pem";
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ca.pem", get(download))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ca.pem", get(download))
 }
 
 async fn download(State(app): State<Arc<App>>) -> Response {

@@ -2,19 +2,18 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 
+use super::routing::{Routes, get};
 use super::{ApiError, App};
 
 /// An operator who tries another logo sees it soon.
 const CACHED: &str = "public, max-age=300";
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/assets/logo", get(logo)).route("/ui/assets/accent.css", get(accent))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/assets/logo", get(logo)).route("/ui/assets/accent.css", get(accent))
 }
 
 async fn logo(State(app): State<Arc<App>>) -> Response {

@@ -1,25 +1,23 @@
 //! The page on which a person allows an app what it asks for.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{ConnectInfo, RawQuery, Request};
 use axum::response::Response;
-use axum::routing::get;
 use hyper::HeaderMap;
 use symbolon_core::ask::Actor;
 use symbolon_core::oauth::{Allow, Asking, Authorization, Authorize};
 
 use super::pages::{Pages, Site};
 use super::people::{back, go, go_on, in_a_moment, letter_of, not_now, render, with_logo};
+use super::routing::{Routes, get};
 use super::session::{SameOrigin, cookie_of};
-use super::{ApiError, App, read};
+use super::{ApiError, read};
 use crate::texts::{Texts, Words};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/consent", get(show).post(answer))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/consent", get(show).post(answer))
 }
 
 #[derive(Template)]

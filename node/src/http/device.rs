@@ -5,10 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::response::Response;
-use axum::routing::{get, post};
 use hyper::HeaderMap;
 use sha2::{Digest, Sha256};
 use symbolon_core::ask::Actor;
@@ -22,6 +20,7 @@ use super::consent::{place_of, words_of};
 use super::limit::Limiter;
 use super::pages::{Pages, Site};
 use super::people::{after_form, again, letter_of, not_now, render, sign_in_for};
+use super::routing::{Routes, get, post};
 use super::session::{SameOrigin, open};
 use super::{ApiError, App, public, read};
 use crate::callers::network;
@@ -40,8 +39,8 @@ const GUESSES_FROM_ADDRESS: u64 = 50;
 const GUESS_REFILL_MS: u64 = 60_000;
 const GUESS_FROM_ADDRESS_REFILL_MS: u64 = 10_000;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/device_authorization", post(begin))
         .route(PAGE, get(ask_for_code))
         .route("/ui/device/confirm", post(confirm))

@@ -5,10 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{ConnectInfo, RawQuery, Request};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::StatusCode;
 use symbolon_core::ask::{Actor, Question};
 use symbolon_core::login::{ForgotPassword, Forgotten};
@@ -17,6 +15,7 @@ use super::limit::Limiter;
 use super::mails::{About, Recipient};
 use super::pages::{Pages, Site};
 use super::people::{after_form, again, go, or_account, render};
+use super::routing::{Routes, get};
 use super::session::{MAX_USERNAME_BYTES, SameOrigin};
 use super::{ApiError, App, read};
 use crate::callers::network;
@@ -30,8 +29,8 @@ const MAIL_REFILL_MS: u64 = 20 * 60 * 1000;
 const ASKED_FROM_ADDRESS: u64 = 20;
 const ASKED_FROM_ADDRESS_REFILL_MS: u64 = 60 * 1000;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/forgot-password", get(show).post(ask))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/forgot-password", get(show).post(ask))
 }
 
 /// Limits the mails to people who forgot their password.

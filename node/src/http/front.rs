@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CACHE_CONTROL, CONTENT_TYPE};
 use hyper::{Method, Request, Uri};
 use serde_json::json;
@@ -13,6 +11,7 @@ use serde_json::json;
 use super::pages::Pages;
 use super::people::go;
 use super::read::Params;
+use super::routing::{Routes, get};
 use super::{ApiError, App, setup};
 use crate::first_start::link;
 
@@ -21,8 +20,8 @@ const ISSUER: &str = "http://openid.net/specs/connect/1.0/issuer";
 /// Documents after whose well-known address the path of the issuer may follow (RFC 8414, section 3.1).
 const METADATA: [&str; 2] = ["oauth-authorization-server", "openid-configuration"];
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/.well-known/change-password", get(to_password))
         .route("/.well-known/webfinger", get(webfinger))
         .route(link::PATH, get(setup::done).post(setup::done))

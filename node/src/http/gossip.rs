@@ -3,10 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
@@ -19,6 +17,7 @@ use symbolon_core::fault::Reject;
 use symbolon_core::gossip::{PeerStats, Stats};
 use symbolon_core::state::{NodeRecord, View};
 
+use super::routing::{Routes, get, post};
 use super::uploads::busy;
 use super::{ApiError, App, read, session};
 use crate::callers::network;
@@ -30,13 +29,13 @@ pub(super) const KEM_INFO_BURST: u64 = 20;
 /// After this many milliseconds it may ask once more.
 const KEM_INFO_REFILL_MS: u64 = 100;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/api/gossip/kem-info", get(kem_info)).route("/api/gossip/stats", get(stats))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/gossip/kem-info", get(kem_info)).route("/api/gossip/stats", get(stats))
 }
 
 /// The endpoints that take frames.
-pub(super) fn frames() -> Router<Arc<App>> {
-    Router::new().route("/api/gossip/sync", post(sync)).route("/api/gossip/wrapping-key", get(wrapping_key))
+pub(super) fn frames() -> Routes {
+    Routes::new().route("/api/gossip/sync", post(sync)).route("/api/gossip/wrapping-key", get(wrapping_key))
 }
 
 async fn sync(

@@ -3,9 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{ConnectInfo, State};
-use axum::routing::post;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::HeaderMap;
@@ -17,6 +15,7 @@ use symbolon_core::link::Place;
 
 use super::admin::Peer;
 use super::read::Json;
+use super::routing::{Routes, post};
 use super::{ApiError, App, gossip, secret};
 use crate::callers::network;
 use crate::certificate::{CertificateOwner, Issued, SignedCertificateRequest, wishing};
@@ -28,8 +27,8 @@ use crate::tls::bare_host;
 pub(super) const BURST: u64 = 50;
 pub(super) const REFILL_MS: u64 = 1000;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/api/gossip/join", post(join))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/gossip/join", post(join))
 }
 
 /// A new node, the public key of its invitation, and two signatures over the node: by that key, and by the node's own.

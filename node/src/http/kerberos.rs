@@ -3,10 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{ConnectInfo, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use hyper::HeaderMap;
@@ -18,14 +16,15 @@ use symbolon_core::ask::{Actor, Question};
 
 use super::admin::Peer;
 use super::read::Json;
+use super::routing::{Routes, post};
 use super::{ApiError, App, join};
 use crate::callers::network;
 use crate::ports::Accepted;
 
 const SCHEME: &str = "Negotiate";
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/api/gossip/register-kem", post(register))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/gossip/register-kem", post(register))
 }
 
 /// The newcomer, as its `kem-info` shows it, and its signature over that.

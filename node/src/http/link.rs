@@ -2,13 +2,10 @@
 //! of them twice. The hidden value of the link moves into a cookie, so that the page's address does not have it.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{ConnectInfo, Request};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use hyper::StatusCode;
 use hyper::header::{HeaderMap, SET_COOKIE};
 use serde_json::json;
@@ -24,6 +21,7 @@ use super::error::no_store;
 use super::pages::{Pages, Site};
 use super::people::{again, go, in_a_moment, not_now, render, stop};
 use super::read::{self, Json, Named, soon};
+use super::routing::{Routes, get, post};
 use super::session::{SameOrigin, open};
 use super::sign_in::{SignInStep, Visitor};
 use super::{ApiError, second_step};
@@ -39,8 +37,8 @@ const LINK_MAX_AGE_S: u64 = 3600;
 /// Characters of a hidden value that a cookie can hold.
 const MAX_LINK_CHARS: usize = 3800;
 
-pub(super) fn routes() -> Router<Arc<super::App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/link", get(show).post(set_password))
         .route("/ui/link/{value}", get(take))
         .route("/ui/link/passkey", post(ask_for_passkey))

@@ -32,6 +32,7 @@ mod public;
 mod query;
 mod read;
 mod register;
+mod routing;
 mod second_step;
 mod secret;
 mod session;
@@ -63,6 +64,7 @@ use symbolon_core::crypto::{Crypto, SigningKey};
 use symbolon_core::time::Wall;
 use tokio::sync::watch;
 
+use self::routing::Routes;
 use crate::branding::Branding;
 use crate::callers::Callers;
 use crate::certificate::CertificateFiles;
@@ -240,8 +242,8 @@ impl server::Respond for Responder {
 }
 
 /// Everything that callers reach.
-fn routes(app: &Arc<App>) -> Router<Arc<App>> {
-    Router::new()
+fn routes(app: &Arc<App>) -> Routes {
+    Routes::new()
         .merge(public::routes(app))
         .merge(register::routes())
         .merge(session::routes())
@@ -256,7 +258,11 @@ fn routes(app: &Arc<App>) -> Router<Arc<App>> {
         .merge(ways_in::routes())
         .merge(password_login::routes())
         .merge(device::routes())
-        .merge(admin::routes().merge(trail::routes()).layer(from_fn_with_state(app.clone(), operator::admit)))
+        .merge(
+            admin::routes()
+                .merge(trail::routes())
+                .wrap(|routes| routes.layer(from_fn_with_state(app.clone(), operator::admit))),
+        )
         .merge(gossip::routes())
         .merge(
             gossip::frames()
@@ -264,7 +270,7 @@ fn routes(app: &Arc<App>) -> Router<Arc<App>> {
                 .merge(query::routes())
                 .merge(kerberos::routes())
                 .merge(pod::routes())
-                .layer(from_fn_with_state(app.clone(), secret::admit)),
+                .wrap(|routes| routes.layer(from_fn_with_state(app.clone(), secret::admit))),
         )
         .merge(front::routes().merge(console::routes()))
         .merge(ops::routes())
@@ -272,8 +278,9 @@ fn routes(app: &Arc<App>) -> Router<Arc<App>> {
 }
 
 /// These routes, with an answer for all other paths and methods.
-fn complete(routes: Router<Arc<App>>, app: &Arc<App>) -> Router {
+fn complete(routes: Routes, app: &Arc<App>) -> Router {
     routes
+        .into_router()
         .fallback(|| async { ApiError::new(404, "not_found", "there is nothing at this path") })
         .method_not_allowed_fallback(|| async {
             ApiError::new(405, "method_not_allowed", "this path takes other methods, see the Allow header")

@@ -3,10 +3,8 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::StatusCode;
 use hyper::header::CONTENT_TYPE;
 use serde_json::{Value, json};
@@ -14,6 +12,7 @@ use symbolon_core::state::{TABLE, View};
 use symbolon_core::time::Tick;
 
 use super::App;
+use super::routing::{Routes, get};
 use crate::telemetry::Present;
 use crate::tls::JudgedCertificate;
 
@@ -22,8 +21,8 @@ const COUNTS_TTL_MS: u64 = 1000;
 /// The metrics wait this long for the gossip counters of the replica, and leave them out if they take longer.
 const REPORT_PATIENCE: Duration = Duration::from_secs(2);
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/livez", get(|| async { axum::Json(json!({ "alive": true })) }))
         .route("/readyz", get(ready))
         .route("/metrics", get(metrics))

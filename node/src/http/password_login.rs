@@ -5,10 +5,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{ConnectInfo, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
 use hyper::HeaderMap;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -18,14 +16,15 @@ use zeroize::Zeroizing;
 
 use super::error::no_store;
 use super::read::{self, Json};
+use super::routing::{Routes, post};
 use super::session::{MAX_USERNAME_BYTES, SameOrigin};
 use super::sign_in::{SignInStep, Visitor};
 use super::{ApiError, App};
 use crate::password::MAX_PASSWORD_BYTES;
 use crate::telemetry;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/api/login", post(login)).route("/api/refresh", post(refresh))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/login", post(login)).route("/api/refresh", post(refresh))
 }
 
 #[derive(Deserialize)]

@@ -3,14 +3,11 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{ConnectInfo, Path, RawQuery, Request};
 use axum::response::{Html, IntoResponse, Response};
-use axum::routing::get;
 use hyper::StatusCode;
 use hyper::header::{
     ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, LOCATION,
@@ -29,17 +26,18 @@ use super::error::ErrorContent;
 use super::origin::{FOREIGN, keeps_no_session};
 use super::pages::{Pages, Site};
 use super::read::FormFields;
+use super::routing::{Routes, get};
 use super::session::{MAX_USERNAME_BYTES, SameOrigin, cookie_of, session_cookie};
 use super::sign_in::{Cookies, SignInStep, Visitor};
-use super::{ApiError, App, barred, link, read, second_step, session};
+use super::{ApiError, barred, link, read, second_step, session};
 use crate::password::MAX_PASSWORD_BYTES;
 use crate::texts::Words;
 
 /// Bytes of a request, as an app sends it.
 pub(super) const MAX_BYTES: usize = 16 << 10;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/authorize", get(authorize).post(authorize_by_form))
         .route("/ui/sign-in", get(show).post(sign_in))
         .route("/ui/sign-out", get(ask_to_sign_out).post(sign_out))

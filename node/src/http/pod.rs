@@ -3,10 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{ConnectInfo, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
 use hyper::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use serde_json::json;
@@ -15,11 +13,12 @@ use symbolon_core::ask::{Actor, Question};
 use zeroize::Zeroizing;
 
 use super::read::Json;
+use super::routing::{Routes, post};
 use super::{ApiError, App, join};
 use crate::callers::network;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/api/gossip/pod", post(invite))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/gossip/pod", post(invite))
 }
 
 #[derive(Deserialize)]

@@ -3,12 +3,10 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use hyper::HeaderMap;
 use hyper::header::{
     ACCEPT, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS, AUTHORIZATION,
@@ -28,6 +26,7 @@ use symbolon_core::time::Wall;
 
 use super::error::{OAuthFailure, no_store};
 use super::read::{self, Params};
+use super::routing::{Routes, get, post};
 use super::{App, device};
 use crate::telemetry;
 
@@ -36,8 +35,8 @@ const DPOP: &str = "dpop";
 const SIGNED_INTROSPECTION: &str = "application/token-introspection+jwt";
 const FORM: &str = "application/x-www-form-urlencoded";
 
-pub(super) fn routes(app: &Arc<App>) -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes(app: &Arc<App>) -> Routes {
+    Routes::new()
         .route("/token", post(issue).options(preflight))
         .route("/revoke", post(revoke).options(preflight))
         .route("/userinfo", get(userinfo).post(userinfo).options(preflight))
@@ -47,7 +46,7 @@ pub(super) fn routes(app: &Arc<App>) -> Router<Arc<App>> {
         .route("/.well-known/openid-configuration", get(discovery).options(preflight))
         .route("/.well-known/oauth-authorization-server", get(discovery).options(preflight))
         .route("/par", post(push).options(preflight))
-        .layer(from_fn_with_state(app.clone(), for_apps))
+        .wrap(|routes| routes.layer(from_fn_with_state(app.clone(), for_apps)))
         .route("/introspect", post(introspect))
 }
 

@@ -3,11 +3,9 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{ConnectInfo, Path, Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use hyper::header::AUTHORIZATION;
 use hyper::{HeaderMap, Method, StatusCode};
 use serde_json::Value;
@@ -17,6 +15,7 @@ use symbolon_core::oauth::OAuthError;
 use zeroize::Zeroizing;
 
 use super::public::{fail, render};
+use super::routing::{Routes, get, post};
 use super::{App, read};
 use crate::callers::network;
 
@@ -27,8 +26,8 @@ pub(super) const BURST: u64 = 200;
 /// One more is allowed after this time.
 const REFILL_MS: u64 = 5000;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/register", post(register)).route("/register/{id}", get(manage).put(manage).delete(manage))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/register", post(register)).route("/register/{id}", get(manage).put(manage).delete(manage))
 }
 
 async fn register(

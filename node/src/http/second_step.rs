@@ -5,10 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{ConnectInfo, RawQuery, Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use hyper::header::{CACHE_CONTROL, HeaderMap, HeaderValue, SET_COOKIE};
 use serde::Deserialize;
 use serde_json::json;
@@ -20,13 +18,14 @@ use zeroize::Zeroizing;
 use super::pages::{Pages, Site};
 use super::people::{again, begin_anew, first_step, go, letter_of, next, not_now, render, signed_in};
 use super::read::{self, FormFields, Json};
+use super::routing::{Routes, get, post};
 use super::session::SameOrigin;
 use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
 use super::{ApiError, App};
 use crate::texts::Words;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/sign-in/second", get(ask_for_code).post(take_code))
         .route("/ui/sign-in/recovery", get(ask_for_recovery_code))
         .route("/ui/sign-in/passkey", post(ask_for_passkey))

@@ -4,10 +4,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{ConnectInfo, FromRequestParts, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use hyper::header::{CACHE_CONTROL, COOKIE, HeaderValue, SET_COOKIE};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, StatusCode};
@@ -22,6 +20,7 @@ use zeroize::Zeroizing;
 
 pub(super) use super::origin::SameOrigin;
 use super::read::{self, Json};
+use super::routing::{Routes, get, post};
 use super::sign_in::{SignInStep, Visitor};
 use super::{ApiError, App};
 use crate::password::MAX_PASSWORD_BYTES;
@@ -29,8 +28,8 @@ use crate::password::MAX_PASSWORD_BYTES;
 /// Bytes of a login name that is looked up.
 pub(super) const MAX_USERNAME_BYTES: usize = 256;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/auth/login", post(login))
         .route("/api/auth/logout", post(logout))
         .route("/api/auth/session", get(show))

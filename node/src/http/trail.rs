@@ -3,10 +3,8 @@
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use symbolon_core::ask::{Actor, Question, Receipt, Unavailable};
@@ -18,6 +16,7 @@ use symbolon_core::wire::audit::Line;
 use super::admin::Admin;
 use super::limit::Limiter;
 use super::read::Params;
+use super::routing::{Routes, get};
 use super::trails::{self, TrailRequest};
 use super::{ApiError, App};
 use crate::ports::Past;
@@ -31,8 +30,8 @@ const HOUR_MS: u64 = 3_600_000;
 /// The most lines in one answer.
 pub(super) const MAX_LINES: usize = 1000;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/api/admin/audit", get(list))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/admin/audit", get(list))
 }
 
 /// Limits the lines that anybody can cause.

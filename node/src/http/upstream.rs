@@ -1,13 +1,10 @@
 //! Signing in at another OpenID provider: the redirect there, the way back, and a link between an account there and a user here.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{ConnectInfo, Path, RawQuery};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::header::{HeaderValue, SET_COOKIE};
 use hyper::{HeaderMap, StatusCode};
 use symbolon_core::ask::{Actor, Question};
@@ -18,6 +15,7 @@ use symbolon_core::oauth::{ComeBack, Form, LeaveFor, Left, Returned};
 
 use super::pages::{Pages, Site};
 use super::people::{go, go_on, not_now, own_page, page, render, sign_in_for, signed_in};
+use super::routing::{Routes, get};
 use super::session::{Signed, open};
 use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
 use super::{ApiError, App};
@@ -28,8 +26,8 @@ use crate::texts::{Texts, Words};
 const JOURNEY: &str = "symbolon_journey";
 const JOURNEY_MAX_AGE_S: u64 = 3600;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/upstream/{name}", get(leave))
         .route("/ui/upstream/{name}/back", get(come_back))
         .route("/ui/upstream/{name}/tie", get(ask_to_tie).post(tie))

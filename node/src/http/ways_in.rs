@@ -2,25 +2,22 @@
 //! one.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::ConnectInfo;
 use axum::response::Response;
-use axum::routing::get;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::header::HeaderMap;
 
-use super::App;
 use super::account::{Person, ShownAccount, accounts, shown_day};
 use super::pages::{Pages, Site};
 use super::people::{go, render};
+use super::routing::{Routes, get};
 use crate::texts::Words;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/account/ways-in", get(show))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/account/ways-in", get(show))
 }
 
 #[derive(Template)]

@@ -3,10 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, put};
 use serde_json::{Value, json};
 use symbolon_core::admin::{SetDenial, Verdict, Why};
 use symbolon_core::state::{AppRule, Barred, Group, View};
@@ -14,10 +12,11 @@ use symbolon_core::state::{AppRule, Barred, Group, View};
 use super::users::meant;
 use super::{Admin, done};
 use crate::http::read::{Named, Params, Wait};
+use crate::http::routing::{Routes, get, put};
 use crate::http::{ApiError, App};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/admin/clients/{id}/access/{user}", get(why))
         .route("/api/admin/clients/{id}/denied/{user}", put(deny).delete(pardon))
 }

@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use hyper::StatusCode;
 use hyper::header::{HeaderValue, LOCATION};
 use serde_json::{Value, json};
@@ -17,13 +15,14 @@ use super::access::rule_of;
 use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
 use crate::http::error::no_store;
 use crate::http::read::{Json, Named, Params, Wait};
+use crate::http::routing::{Routes, get, post};
 use crate::http::{ApiError, App};
 
 /// Scopes that need no definition here.
 const STANDARD_SCOPES: [&str; 7] = ["openid", "profile", "email", "address", "phone", "offline_access", "groups"];
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/admin/clients", get(list).post(create))
         .route("/api/admin/clients/{id}", get(show).put(edit).patch(edit).delete(delete))
         .route("/api/admin/clients/{id}/secret", post(rotate))

@@ -2,20 +2,19 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use serde_json::{Value, json};
 use symbolon_core::admin::{DeleteGroup, EditGroup};
 use symbolon_core::state::Group;
 
 use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
 use crate::http::read::{Json, Named, Params, Wait};
+use crate::http::routing::{Routes, get};
 use crate::http::{ApiError, App};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/admin/groups", get(list))
         .route("/api/admin/groups/{name}", get(show).put(edit).patch(edit).delete(delete))
 }

@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get, post};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::StatusCode;
@@ -17,10 +15,11 @@ use zeroize::Zeroizing;
 
 use super::{Admin, change, done, receipt_json};
 use crate::http::read::{self, Json, Named, Params, Wait};
+use crate::http::routing::{Routes, delete, get, post};
 use crate::http::{ApiError, App};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/admin/keys", get(list))
         .route("/api/admin/keys/rotate", post(rotate))
         .route("/api/admin/keys/cluster", get(wrapping).put(set_wrapping))

@@ -3,23 +3,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use axum::extract::State;
-use axum::routing::post;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::Admin;
 use crate::http::mails::{About, Recipient};
 use crate::http::read::Json;
+use crate::http::routing::{Routes, post};
 use crate::http::{ApiError, App};
 use crate::mail_message::is_address;
 
 /// A test waits this long for the mail server. The command that asks for it waits a little longer, and mails to people have more time.
 const PATIENCE: Duration = Duration::from_secs(8);
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/api/admin/mail/test", post(test))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/admin/mail/test", post(test))
 }
 
 #[derive(Deserialize)]

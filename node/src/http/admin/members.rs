@@ -3,10 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::StatusCode;
@@ -21,10 +19,11 @@ use symbolon_core::state::{Statement, Word};
 
 use super::{Admin, change, done};
 use crate::http::read::{Json, Params, Wait};
+use crate::http::routing::{Routes, get, post};
 use crate::http::{ApiError, App, join};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/admin/members", get(list))
         .route("/api/admin/members/found", post(found))
         .route("/api/admin/members/invite", post(invite))

@@ -18,7 +18,6 @@ pub(super) use users::link_for;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::FromRequestParts;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
@@ -32,13 +31,14 @@ use super::operator::Operator;
 use super::read::Wait;
 use super::session::Signed;
 use super::{ApiError, App};
+use crate::http::routing::Routes;
 
 /// The most entries in one page of a list.
 const MAX_PAGE: usize = 1000;
 const DEFAULT_PAGE: usize = 100;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .merge(clients::routes())
         .merge(access::routes())
         .merge(plain::routes())

@@ -4,10 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
@@ -20,13 +18,14 @@ use symbolon_core::crypto::{ml_kem_from_spki_der, p256_from_spki_der};
 use super::{Admin, done};
 use crate::certificate::SignedCertificateRequest;
 use crate::http::read::{Json, Params, Wait};
+use crate::http::routing::{Routes, get, post};
 use crate::http::{ApiError, App, gossip, ops};
 
 /// The status waits this long for the gossip counters of the replica, and leaves them out if they take longer.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/admin/nodes", get(list))
         .route("/api/admin/status", get(status))
         .route("/api/admin/nodes/seed", post(seed))

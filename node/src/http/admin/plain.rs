@@ -2,20 +2,19 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use serde_json::{Value, json};
 use symbolon_core::admin::{PutPlain, RemovePlain};
 use symbolon_core::state::{Kind, PlainKind, View};
 
 use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
 use crate::http::read::{Json, Named, Params, Wait};
+use crate::http::routing::{Routes, get};
 use crate::http::{ApiError, App};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Kind::plain().fold(Router::new(), |router, (kind, plain)| {
+pub(super) fn routes() -> Routes {
+    Kind::plain().fold(Routes::new(), |router, (kind, plain)| {
         let list = move |State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>| async move {
             list(&app.handle.view(), kind, plain, &page)
         };

@@ -3,10 +3,8 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get};
 use serde_json::{Value, json};
 use symbolon_core::admin::{EndEverything, EndListedSession, EndSession, EndSessions};
 use symbolon_core::oauth::TakeBack;
@@ -15,11 +13,12 @@ use symbolon_core::state::{ListedApp, ListedSession};
 use super::users::meant;
 use super::{Admin, change, done, merged, not_found, receipt_alone, receipt_json};
 use crate::http::read::{Named, Params, Wait};
+use crate::http::routing::{Routes, delete, get};
 use crate::http::session::session_id;
 use crate::http::{ApiError, App, browsers};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/admin/sessions", delete(end_everything))
         .route("/api/admin/sessions/{sid}", delete(end_one))
         .route("/api/admin/users/{user}/sessions", get(list).delete(end_all))

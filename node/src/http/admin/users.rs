@@ -3,10 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get, post, put};
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -20,11 +18,12 @@ use zeroize::Zeroizing;
 use super::{Admin, Helper, Pagination, change, done, merged, not_found, receipt_json};
 use crate::http::error::no_store;
 use crate::http::read::{Json, Named, Params, Wait};
+use crate::http::routing::{Routes, delete, get, post, put};
 use crate::http::{ApiError, App};
 use crate::password::{MAX_PASSWORD_BYTES, check_form};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/admin/users", get(list).post(add))
         .route("/api/admin/users/{name}", get(show).put(edit).patch(edit).delete(remove))
         .route("/api/admin/users/{name}/disabled", put(disable).delete(enable))

@@ -6,10 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::RawQuery;
 use axum::response::Response;
-use axum::routing::get;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::Client;
 use tokio::task::JoinSet;
@@ -22,6 +20,7 @@ use crate::first_start::{SetupError, meant};
 use crate::http::App;
 use crate::http::people::render;
 use crate::http::query::issuer::{IssuerAnswer, KIND};
+use crate::http::routing::{Routes, get};
 use crate::recipes::quote::{Syntax, Within};
 use crate::texts::Words;
 
@@ -29,8 +28,8 @@ pub(super) const PAGE: &str = "/ui/advanced/address";
 /// Nodes that take longer are shown without their setting.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route(PAGE, get(show))
+pub(super) fn routes() -> Routes {
+    Routes::new().route(PAGE, get(show))
 }
 
 #[derive(Template)]

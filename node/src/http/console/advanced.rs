@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{Path, RawQuery, Request};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use hyper::StatusCode;
 use serde_json::json;
 use symbolon_core::admin::{PutPlain, RemovePlain, RotateSigningKey, WithdrawSigningKey};
@@ -17,10 +15,11 @@ use symbolon_core::time::Wall;
 
 use super::frame::{Frame, Here};
 use super::{Console, parameter};
+use crate::http::ApiError;
 use crate::http::node_name::name_or_id;
 use crate::http::people::{again, render, stop};
 use crate::http::read::{self, Wait};
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get, post};
 use crate::texts::Words;
 
 const PAGE: &str = "/ui/advanced";
@@ -29,8 +28,8 @@ const SCOPES: usize = 100;
 /// Letters of a key's id that tell it from others.
 const SHORT: usize = 8;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route(PAGE, get(show))
         .route("/ui/advanced/scopes", post(define))
         .route("/ui/advanced/scopes/{id}/delete", get(ask_to_delete).post(delete))

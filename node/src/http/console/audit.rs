@@ -1,12 +1,8 @@
 //! The audit log of all nodes, as `symbolon audit` tells it. What is looked for stands in the address.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Router;
 use axum::extract::RawQuery;
 use axum::response::Response;
-use axum::routing::get;
 use hyper::HeaderMap;
 use serde_json::Value;
 
@@ -16,9 +12,9 @@ use super::line::{AuditRow, Teller};
 use super::people::why::find_app;
 use super::zone::Zone;
 use super::{Console, parameter};
-use crate::http::App;
 use crate::http::account::day;
 use crate::http::people::render;
+use crate::http::routing::{Routes, get};
 use crate::http::trail::MAX_LINES;
 use crate::http::trails::{self, TrailRequest, Trails};
 use crate::texts::Words;
@@ -28,8 +24,8 @@ const LINES: usize = 100;
 /// More would not fit into the answer of one node.
 const MOST_LINES: usize = 200;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/audit", get(list))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/audit", get(list))
 }
 
 #[derive(Template)]

@@ -1,12 +1,9 @@
 //! The audit log as a file: all lines that the page would show, with the same filter, page after page while it is downloaded.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::RawQuery;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::HeaderMap;
 use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
@@ -18,7 +15,7 @@ use super::line::Teller;
 use super::steps::Steps;
 use super::zone::Zone;
 use super::{Console, parameter};
-use crate::http::App;
+use crate::http::routing::{Routes, get};
 
 /// With it, spreadsheets read the file as UTF-8.
 const MARK: &str = "\u{feff}";
@@ -28,8 +25,8 @@ const FORMULA: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋',
 /// In these languages spreadsheets have commas between cells. In others they have semicolons, since numbers have commas.
 const WITH_COMMA: [&str; 7] = ["en", "he", "hi", "ja", "ko", "th", "zh"];
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/audit/export", get(export))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/audit/export", get(export))
 }
 
 /// How lines are written.

@@ -1,12 +1,8 @@
 //! One group: what it is for, who is in it, and who joins or leaves.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Router;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use serde_json::json;
 use symbolon_core::admin::{DeleteGroup, EditGroup, SetMembership};
 use symbolon_core::state::{Group, OwnClaims, View};
@@ -17,15 +13,16 @@ use super::frame::{Frame, Here};
 use super::people::{Meant, called, in_address, meant, page_of, question_of};
 use super::question::QuestionPage;
 use super::{Console, parameter};
+use crate::http::ApiError;
 use crate::http::people::{again, go, render};
 use crate::http::read::{self, Named, Wait};
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get};
 
 /// People on one page.
 const PAGE: usize = 50;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/groups/{name}", get(show).post(describe))
         .route("/ui/groups/{name}/people", get(show).post(change_people))
         .route("/ui/groups/{name}/claims", get(show).post(change_claim))

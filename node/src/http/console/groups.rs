@@ -1,12 +1,8 @@
 //! Groups: who shares what, and how many they are.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Router;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use serde_json::json;
 use symbolon_core::admin::EditGroup;
 use symbolon_core::ask::Refusal;
@@ -15,15 +11,16 @@ use symbolon_core::state::{Group, View};
 use super::frame::{Frame, Here};
 use super::line::url_safe;
 use super::{Console, parameter};
+use crate::http::ApiError;
 use crate::http::people::{again, render};
 use crate::http::read::{self, Wait};
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get};
 
 /// Groups on one page.
 const PAGE: usize = 50;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/groups", get(list).post(create))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/groups", get(list).post(create))
 }
 
 #[derive(Template)]

@@ -27,7 +27,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use arc_swap::Guard;
-use axum::Router;
 use axum::extract::{ConnectInfo, FromRequestParts, MatchedPath};
 use axum::response::{IntoResponse, Response};
 use hyper::http::request::Parts;
@@ -46,9 +45,10 @@ use super::pages::Pages;
 use super::people::{go, not_now, sign_in_for, stop};
 use super::read::Wait;
 use super::session::{SameOrigin, open};
+use crate::http::routing::Routes;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .merge(home::routes())
         .merge(cluster::routes())
         .merge(audit::routes())

@@ -4,24 +4,22 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::RawQuery;
 use axum::response::Response;
-use axum::routing::get;
 use symbolon_core::state::{Barred, Client, View};
 
 use super::apps::{SearchResults, further_clients, is_found, start_of};
 use super::frame::{Frame, Here};
 use super::{Reader, parameter};
-use crate::http::App;
 use crate::http::people::{letter_of, render, with_logos};
+use crate::http::routing::{Routes, get};
 use crate::texts::Words;
 
 /// Apps on one page. Each logo adds its host to a header of the answer.
 const PAGE: usize = 60;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/my-apps", get(show))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/my-apps", get(show))
 }
 
 #[derive(Template)]

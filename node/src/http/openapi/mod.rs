@@ -10,16 +10,15 @@ mod shape;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
-use axum::routing::get;
 use serde_json::{Value, json};
 use symbolon_core::login::session::cookie_name;
 
 use super::App;
+use crate::http::routing::{Routes, get};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/api/openapi.json", get(show)).route("/api/docs", get(page::show))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/openapi.json", get(show)).route("/api/docs", get(page::show))
 }
 
 async fn show(State(app): State<Arc<App>>) -> axum::Json<Value> {

@@ -13,18 +13,17 @@ pub(super) mod trail;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use symbolon_core::query::Query;
 
 use super::{ApiError, App, read};
+use crate::http::routing::{Routes, post};
 use crate::net::FRAME_TYPE;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/api/gossip/query", post(take))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/gossip/query", post(take))
 }
 
 /// What came of a question: the answer, or a sentence about why there is none. `None` if this build does not know its kind.

@@ -1,12 +1,8 @@
 //! Who may use an app: everybody, some groups or nobody, with a second factor or without; and who is kept out of it.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Router;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
-use axum::routing::{get, post};
 use serde_json::{Value, json};
 use symbolon_core::admin::{EditClient, SetDenial};
 use symbolon_core::ask::{Actor, Receipt};
@@ -19,13 +15,14 @@ use super::one;
 use super::settings::none;
 use super::start::segment;
 use super::{Console, Frame, Here};
+use crate::http::ApiError;
 use crate::http::admin::rule_of;
 use crate::http::console::line::url_safe;
 use crate::http::console::parameter;
 use crate::http::console::people::{Meant, meant};
 use crate::http::people::{again, go, render};
 use crate::http::read::{self, FormFields, Named, Wait};
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get, post};
 use crate::texts::{Texts, Words};
 
 /// Groups that the browser offers while somebody types.
@@ -35,8 +32,8 @@ const SHOWN: usize = 50;
 /// The fields of the form, by the fields of the rule and of a denial.
 const FIELDS: [(&str, &str); 2] = [("for", "groups"), ("user", "user")];
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/apps/{id}/access", get(show).post(edit))
         .route("/ui/apps/{id}/use", get(show_app).post(set_use))
         .route("/ui/apps/{id}/access/denied", post(deny))

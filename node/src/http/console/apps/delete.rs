@@ -1,25 +1,22 @@
 //! Deletes an app, with the further clients that its recipe registered.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Router;
 use axum::extract::Request;
 use axum::response::Response;
-use axum::routing::get;
 use symbolon_core::admin::DeleteClient;
 use symbolon_core::state::{Client, View};
 
 use super::settings::{none, recipe_of};
 use super::start::segment;
 use super::{Console, Frame, Here};
+use crate::http::ApiError;
 use crate::http::people::{again, render};
 use crate::http::read::{self, Named, Wait};
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get};
 use crate::recipes::wanted::of_suffix;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/apps/{id}/delete", get(ask).post(delete))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/apps/{id}/delete", get(ask).post(delete))
 }
 
 #[derive(Template)]

@@ -16,19 +16,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::RawQuery;
 use axum::response::Response;
-use axum::routing::get;
 use symbolon_core::state::{Client, View};
 use symbolon_core::time::Wall;
 
 use self::start::{place, segment};
 use super::frame::{Frame, Here};
 use super::{Console, parameter};
-use crate::http::App;
 use crate::http::account::shown_day;
 use crate::http::people::render;
+use crate::http::routing::{Routes, get};
 use crate::recipes::known;
 use crate::recipes::wanted::of_suffix;
 use crate::texts::{Texts, Words};
@@ -42,8 +40,8 @@ const PAGE: usize = 50;
 /// How somebody signs in on a device without a browser (RFC 8628).
 const DEVICE_CODE: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/apps", get(list))
         .merge(new::routes())
         .merge(one::routes())

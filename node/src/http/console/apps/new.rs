@@ -1,13 +1,10 @@
 //! Connects an app: by a recipe, which knows what the app needs, or as one of a few kinds. It registers what `symbolon app add` registers.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
-use axum::routing::get;
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::{CreateGiven, Created, EditGroup, Given, new_client};
 use symbolon_core::ask::{Receipt, Refusal};
@@ -17,11 +14,12 @@ use zeroize::Zeroizing;
 use super::access::names;
 use super::settings::{Occasion, SettingsSource, common_values, saved, show};
 use super::{AppKind, Console, Frame, Here};
+use crate::http::ApiError;
 use crate::http::console::parameter;
 use crate::http::console::people::{TYPED, fresh_with};
 use crate::http::people::{again, render};
 use crate::http::read::{self, FormFields, Wait};
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get};
 use crate::recipes::wanted::{WantedApp, leave_out_uncallable, of_suffix, origin, slug, with_defaults};
 use crate::recipes::{Addresses, Recipe, Values, all_known, known};
 use crate::texts::{Texts, Words};
@@ -29,8 +27,8 @@ use crate::texts::{Texts, Words};
 /// Stands in the address for an app without a recipe.
 const OTHER: &str = "none";
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/apps/new", get(choose).post(connect))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/apps/new", get(choose).post(connect))
 }
 
 /// The apps that can be connected by name.

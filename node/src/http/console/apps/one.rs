@@ -1,14 +1,11 @@
 //! One app: what is known of it, and what can be changed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
-use axum::routing::get;
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::EditClient;
 use symbolon_core::state::{Client, Scope, View};
@@ -18,11 +15,12 @@ use super::people::{self, Using};
 use super::settings::none;
 use super::start::{segment, start_of};
 use super::{AppKind, Console, Frame, Here, access, proof};
+use crate::http::ApiError;
 use crate::http::account::shown_day;
 use crate::http::console::parameter;
 use crate::http::people::{again, render};
 use crate::http::read::{self, FormFields, Named, Wait};
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get};
 use crate::texts::Words;
 
 /// Scopes that every app may ask for.
@@ -39,8 +37,8 @@ const FIELDS: [(&str, &str); 6] = [
     ("scope", "scope"),
 ];
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/apps/{id}", get(show).post(edit))
         .route("/ui/apps/{id}/people", get(show).post(people::end))
 }

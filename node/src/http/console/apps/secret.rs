@@ -1,12 +1,8 @@
 //! Another secret for an app. The page that shows it has the app's settings with it, and answers a form alone.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Router;
 use axum::extract::Request;
 use axum::response::Response;
-use axum::routing::get;
 use hyper::StatusCode;
 use symbolon_core::admin::{Created, RotateSecret};
 use symbolon_core::state::Client;
@@ -14,12 +10,13 @@ use symbolon_core::state::Client;
 use super::settings::{Occasion, SettingsSource, none, saved, show, values_of};
 use super::start::segment;
 use super::{Console, Frame, Here};
+use crate::http::ApiError;
 use crate::http::people::{not_now, render, tell};
 use crate::http::read::{self, Named, Wait};
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/apps/{id}/secret", get(ask).post(replace))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/apps/{id}/secret", get(ask).post(replace))
 }
 
 #[derive(Template)]

@@ -1,12 +1,8 @@
 //! The settings that go into an app, filled in as `symbolon app settings` prints them.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Router;
 use axum::extract::RawQuery;
 use axum::response::Response;
-use axum::routing::get;
 use hyper::StatusCode;
 use serde_json::{Value, json};
 use symbolon_core::ask::Receipt;
@@ -22,13 +18,14 @@ use crate::http::console::held::lacking;
 use crate::http::console::line::url_safe;
 use crate::http::people::{render, tell};
 use crate::http::read::Named;
+use crate::http::routing::{Routes, get};
 use crate::http::{App, authority};
 use crate::recipes::values::{self, NO_SECRET, general, left_out, random};
 use crate::recipes::{FilledSetting, Filling, Recipe, Role, Values, known};
 use crate::texts::{Texts, Words};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/apps/{id}/settings", get(again))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/apps/{id}/settings", get(again))
 }
 
 /// Why somebody sees the settings.

@@ -1,12 +1,8 @@
 //! Whether somebody has signed in at an app, and why not: by what the audit trail says of it. What an app lacks for it, one button allows.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Router;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
-use axum::routing::get;
 use serde_json::{Value, json};
 use symbolon_core::admin::EditClient;
 use symbolon_core::ask::Question;
@@ -19,13 +15,14 @@ use super::settings::{lacks, none};
 use super::start::{segment, start_of};
 use super::trouble::{Cause, Trouble};
 use super::{Console, Frame, Here};
+use crate::http::ApiError;
 use crate::http::console::line::{Refusal, barred_in_words};
 use crate::http::console::parameter;
 use crate::http::console::people::why;
 use crate::http::people::{go, render};
 use crate::http::read::{self, Named, Wait};
+use crate::http::routing::{Routes, get};
 use crate::http::trails::{self, TrailRequest};
-use crate::http::{ApiError, App};
 use crate::texts::Words;
 
 /// Lines that are looked through.
@@ -35,8 +32,8 @@ const HOUR_MS: u64 = 3_600_000;
 /// What an app and its people ask while somebody signs in.
 const STEPS: [&str; 4] = [Authorize::NAME, PushRequest::NAME, AuthorizeDevice::NAME, IssueToken::NAME];
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/apps/{id}/trial", get(show).post(mend))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/apps/{id}/trial", get(show).post(mend))
 }
 
 #[derive(Template)]

@@ -1,13 +1,10 @@
 //! `/ui/events`: what changed on the overview, for as long as somebody watches. It ends with their session, and with the node.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::HeaderMap;
 use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, COOKIE, HeaderName};
@@ -15,10 +12,10 @@ use symbolon_core::time::Tick;
 use tokio::sync::watch;
 
 use super::event;
-use crate::http::App;
 use crate::http::console::Console;
 use crate::http::console::steps::Steps;
 use crate::http::pages::Pages;
+use crate::http::routing::{Routes, get};
 use crate::http::session::open;
 use crate::shutdown::stopped;
 
@@ -27,8 +24,8 @@ const JUDGED_EVERY_MS: u64 = 1_000;
 /// Proxies of this family keep answers back until they are complete, unless they are told.
 const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/events", get(events))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/events", get(events))
 }
 
 /// Who may not watch hears that it is over, and the page loads anew: it leads to where one signs in.

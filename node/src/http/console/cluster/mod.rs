@@ -12,7 +12,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use axum::Router;
 use hyper::body::Bytes;
 use symbolon_core::time::Tick;
 use tokio::sync::watch;
@@ -23,6 +22,7 @@ use self::history::{History, Sample};
 use self::latest::Latest;
 use super::line::Teller;
 use crate::http::pages::Site;
+use crate::http::routing::Routes;
 use crate::http::{App, ops};
 use crate::texts::Texts;
 
@@ -39,8 +39,8 @@ const SAID: &str = "say";
 /// The replica says within this time what it counted, or the last look counts.
 const PATIENCE: Duration = Duration::from_millis(300);
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().merge(overview::routes()).merge(nodes::routes()).merge(events::routes())
+pub(super) fn routes() -> Routes {
+    Routes::new().merge(overview::routes()).merge(nodes::routes()).merge(events::routes())
 }
 
 /// What was seen of the cluster.

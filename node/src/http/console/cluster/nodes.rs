@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{Path, RawQuery};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::StatusCode;
 use symbolon_core::admin::{Invite, open_invitations};
 use symbolon_core::config::INVITATION_TTL;
@@ -18,15 +16,16 @@ use super::history::Heard;
 use crate::http::console::apps::is_loopback;
 use crate::http::console::frame::{Frame, Here};
 use crate::http::console::{Console, parameter};
+use crate::http::join;
 use crate::http::node_name::name_or_id;
 use crate::http::people::{again, render, stop};
 use crate::http::read::Wait;
-use crate::http::{App, join};
+use crate::http::routing::{Routes, get};
 use crate::own_command::Installed;
 use crate::texts::{Texts, Words};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/nodes", get(list))
         .route("/ui/nodes/invite", get(ask).post(invite))
         .route("/ui/nodes/{id}/expel", get(expel))

@@ -4,10 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::RawQuery;
 use axum::response::Response;
-use axum::routing::get;
 use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::state::{Client, KeyStage, Member, NodeRecord, Profile, PublishedKey, View};
 use symbolon_core::time::Wall;
@@ -17,6 +15,7 @@ use crate::http::console::Console;
 use crate::http::console::frame::{Frame, Here};
 use crate::http::node_name::name_or_id;
 use crate::http::people::render;
+use crate::http::routing::{Routes, get};
 use crate::http::{App, ops};
 use crate::texts::{Texts, Words};
 
@@ -29,8 +28,8 @@ const MAX_COMING: usize = 5;
 /// Apps and people are counted so far: a page must not take longer where there are more.
 const COUNTED: usize = 1000;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/overview", get(show))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/overview", get(show))
 }
 
 #[derive(Template)]

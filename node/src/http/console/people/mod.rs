@@ -11,26 +11,23 @@ mod question;
 mod show;
 pub(super) mod why;
 
-use std::sync::Arc;
-
 use askama::filters::urlencode_strict;
-use axum::Router;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::Method;
 use symbolon_core::config::Upstream;
 use symbolon_core::state::{Credential, View};
 
 use super::{Console, Reader};
+use crate::http::ApiError;
 use crate::http::people::sign_in_for;
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get};
 use crate::texts::Words;
 
 pub(in crate::http) use self::index::Searches;
 pub(super) use self::meant::{Meant, meant};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/people", get(list::list))
         .route("/ui/people/new", get(invite::ask).post(invite::invite))
         .route("/ui/people/{name}", get(show::show))
