@@ -10,7 +10,6 @@ mod read;
 mod sentence;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 pub use self::languages::{Languages, MAX_WISHES};
@@ -76,16 +75,23 @@ macro_rules! texts {
         }
 
         $(
-            pub(crate) struct $Section {
-                $($key: Sentence,)+
-            }
+            /// The sentences of a section, in the order of its keys. A field for each would take long to compile.
+            pub(crate) struct $Section(Vec<Sentence>);
 
-            #[allow(clippy::new_ret_no_self, clippy::wrong_self_convention, reason = "methods are called like the keys")]
-            impl $Section {
-                $(pub(crate) fn $key(&self $(, $($value: impl Value),+)?) -> Words<'_> {
-                    self.$key.fill(&[$($(&$value),+)?])
-                })+
-            }
+            // The block gives each section a `Position` of its own.
+            const _: () = {
+                #[allow(non_camel_case_types, reason = "variants are called like the keys")]
+                enum Position {
+                    $($key,)+
+                }
+
+                #[allow(clippy::new_ret_no_self, clippy::wrong_self_convention, reason = "methods are called like the keys")]
+                impl $Section {
+                    $(pub(crate) fn $key(&self $(, $($value: impl Value),+)?) -> Words<'_> {
+                        self.0[Position::$key as usize].fill(&[$($(&$value),+)?])
+                    })+
+                }
+            };
         )+
 
         /// Each key, and what is filled in there.
@@ -95,14 +101,14 @@ macro_rules! texts {
 
         impl Texts {
             fn made(language: &str, messages: Messages, sentence: impl Fn(&str, &[&str]) -> Sentence) -> Texts {
-                let names: BTreeMap<&str, &[&str]> = KEYS.iter().copied().collect();
-                let sentence = |key: &str| sentence(key, names[key]);
+                let section = |prefix: &str| {
+                    let keys = KEYS.iter().filter(|(key, _)| key.starts_with(prefix));
+                    keys.map(|(key, values)| sentence(key, values)).collect()
+                };
                 Texts {
                     language: language.to_owned(),
                     messages,
-                    $($section: $Section {
-                        $($key: sentence(concat!(stringify!($section), ".", stringify!($key))),)+
-                    },)+
+                    $($section: $Section(section(concat!(stringify!($section), "."))),)+
                 }
             }
         }
