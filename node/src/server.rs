@@ -25,6 +25,7 @@ use tower::Service;
 use crate::callers::Callers;
 use crate::connection_limits::{ConnectionLimits, ConnectionSlot};
 use crate::dial::Stream;
+use crate::ports::Pending;
 use crate::shutdown::stopped;
 use crate::tls::{ClientChain, ServerTls};
 use crate::write_timeout::WriteTimeout;
@@ -79,26 +80,26 @@ impl<L: Listen> Listen for Arc<L> {
     }
 }
 
-/// Answers requests. Cheap to clone.
-pub trait Respond: Clone + Send + Sync + 'static {
-    fn answer(self, request: Request<Incoming>) -> impl Future<Output = Response<Body>> + Send;
+/// Answers requests.
+pub trait Respond: Send + Sync {
+    fn answer(self: Arc<Self>, request: Request<Incoming>) -> Pending<Response<Body>>;
 }
 
 /// A server that is ready to run.
-pub struct Server<L, A> {
+pub struct Server<L> {
     /// Accepts connections.
     pub listener: L,
     /// The TLS configuration of new connections, or `None` for plain HTTP.
     pub tls: Option<Arc<ArcSwap<ServerTls>>>,
     /// Answers requests.
-    pub responder: A,
+    pub responder: Arc<dyn Respond>,
     /// The most connections at one time. If all are taken, an idle one is closed for a new caller.
     pub max_connections: usize,
     /// The load balancers and proxies that may name the callers behind them.
     pub callers: Arc<Callers>,
 }
 
-impl<L: Listen, A: Respond> Server<L, A> {
+impl<L: Listen> Server<L> {
     /// Serves until `stop` becomes true, then gives open requests up to [`DRAIN`] to finish.
     pub async fn run(self, mut stop: watch::Receiver<bool>) {
         let limits = ConnectionLimits::new(self.max_connections);
@@ -125,8 +126,14 @@ impl<L: Listen, A: Respond> Server<L, A> {
                 tracing::debug!(%peer, "a connection was closed at once: its network holds half of all, and dawdles");
                 continue;
             };
-            let (tls, responder, callers) = (self.tls.clone(), self.responder.clone(), self.callers.clone());
-            tokio::spawn(admit(stream, peer, callers, slot, (tls, responder, stop.clone())));
+            let inbound = Inbound {
+                peer,
+                callers: self.callers.clone(),
+                tls: self.tls.clone(),
+                responder: self.responder.clone(),
+                stop: stop.clone(),
+            };
+            inbound.spawn(Box::new(stream), slot);
         }
         drop(self.listener);
         if tokio::time::timeout(DRAIN, limits.empty()).await.is_err() {
@@ -153,104 +160,99 @@ pub fn affordable(connections: usize, spare: usize) -> usize {
     connections.min(room)
 }
 
-/// Finds out who the caller is, and serves the connection until it ends, or a new caller needs its slot.
-async fn admit(
-    mut stream: impl Stream + 'static,
+/// One connection of a caller. Its stream is boxed, so that TLS and HTTP are compiled once for all kinds of streams.
+struct Inbound {
+    /// The other end of the connection, which may be a load balancer.
     peer: SocketAddr,
     callers: Arc<Callers>,
-    mut slot: ConnectionSlot,
-    (tls, responder, mut stop): (Option<Arc<ArcSwap<ServerTls>>>, impl Respond, watch::Receiver<bool>),
-) {
-    let found = tokio::select! {
-        found = tokio::time::timeout(HANDSHAKE_TIMEOUT, callers.find(&mut stream, peer)) => found,
-        () = slot.is_needed() => return,
-    };
-    let caller = match found.unwrap_or(Err("the header did not come in time")) {
-        Ok(caller) => caller,
-        Err(problem) => return tracing::warn!(%peer, problem, "a balancer does not say for whom it speaks"),
-    };
-    if caller.ip() != peer.ip() && !slot.belongs_to(caller.ip()) {
-        return tracing::debug!(%caller, "a connection was closed at once: its network holds half of all, and dawdles");
-    }
-    let slot = Arc::new(slot);
-    tokio::select! {
-        () = connection(stream, ConnectionSource { caller, peer, callers }, tls, responder, &mut stop, slot.clone()) => {}
-        () = slot.is_needed() => tracing::debug!(%caller, "an idle connection was closed for a newcomer"),
-    }
-}
-
-/// Where a connection comes from.
-struct ConnectionSource {
-    /// The caller, as far as the connection tells.
-    caller: SocketAddr,
-    /// The other end of the connection.
-    peer: SocketAddr,
-    callers: Arc<Callers>,
-}
-
-async fn connection(
-    stream: impl Stream + 'static,
-    from: ConnectionSource,
     tls: Option<Arc<ArcSwap<ServerTls>>>,
-    responder: impl Respond,
-    stop: &mut watch::Receiver<bool>,
-    slot: Arc<ConnectionSlot>,
-) {
-    let Some(tls) = tls else { return serve(stream, (from, None), responder, stop, slot).await };
-    let peer = from.caller;
-    let handshake = TlsAcceptor::from(tls.load().config.clone()).accept(stream);
-    match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
-        Ok(Ok(stream)) => {
-            let shown = ClientChain::on(stream.get_ref().1, &tls);
-            serve(stream, (from, shown), responder, stop, slot).await
-        }
-        Ok(Err(problem)) => tracing::debug!(%peer, %problem, "TLS handshake failed"),
-        Err(_) => tracing::debug!(%peer, "TLS handshake timed out"),
-    }
+    responder: Arc<dyn Respond>,
+    stop: watch::Receiver<bool>,
 }
 
-/// Serves one connection of this caller until it ends. Once `stop` is true, the current request is the last.
-async fn serve(
-    stream: impl Stream + 'static,
-    (ConnectionSource { caller, peer, callers }, shown): (ConnectionSource, Option<ClientChain>),
-    responder: impl Respond,
-    stop: &mut watch::Receiver<bool>,
-    slot: Arc<ConnectionSlot>,
-) {
-    let stream = WriteTimeout::new(stream, WRITE_TIMEOUT).telling(slot.is_stuck());
-    let patience = if callers.keep_connections(peer.ip()) { PROXY_HEAD_TIMEOUT } else { HEAD_TIMEOUT };
-    let service = service_fn(move |mut request: Request<Incoming>| {
-        let caller = callers.behind(caller, request.headers());
-        request.extensions_mut().insert(ConnectInfo(caller));
-        if let Some(certificate) = shown.as_ref().and_then(ClientChain::certificate) {
-            request.extensions_mut().insert(certificate);
+impl Inbound {
+    fn spawn(self, stream: Box<dyn Stream>, slot: ConnectionSlot) {
+        tokio::spawn(self.admit(stream, slot));
+    }
+
+    /// Finds out who the caller is, and serves the connection until it ends, or a new caller needs its slot.
+    async fn admit(self, mut stream: Box<dyn Stream>, mut slot: ConnectionSlot) {
+        let peer = self.peer;
+        let found = tokio::select! {
+            found = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.callers.find(&mut stream, peer)) => found,
+            () = slot.is_needed() => return,
+        };
+        let caller = match found.unwrap_or(Err("the header did not come in time")) {
+            Ok(caller) => caller,
+            Err(problem) => return tracing::warn!(%peer, problem, "a balancer does not say for whom it speaks"),
+        };
+        if caller.ip() != peer.ip() && !slot.belongs_to(caller.ip()) {
+            return tracing::debug!(%caller, "a connection was closed at once: its network holds half of all, and dawdles");
         }
-        let (responder, slot) = (responder.clone(), slot.clone());
-        async move {
-            slot.begin_answer();
-            let answer = responder.answer(request).await;
-            slot.end_answer();
-            Ok::<_, Infallible>(answer)
+        let slot = Arc::new(slot);
+        tokio::select! {
+            () = self.shake_hands(stream, caller, slot.clone()) => {}
+            () = slot.is_needed() => tracing::debug!(%caller, "an idle connection was closed for a newcomer"),
         }
-    });
-    let connection = http1::Builder::new()
-        .timer(TokioTimer::new())
-        .auto_date_header(false)
-        .header_read_timeout(patience)
-        .max_headers(MAX_HEADERS)
-        .max_buf_size(MAX_BUFFER_BYTES)
-        .serve_connection(TokioIo::new(stream), service);
-    let mut connection = std::pin::pin!(connection);
-    let outcome = tokio::select! {
-        biased;
-        outcome = connection.as_mut() => outcome,
-        () = stopped(stop) => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
+    }
+
+    async fn shake_hands(self, stream: Box<dyn Stream>, caller: SocketAddr, slot: Arc<ConnectionSlot>) {
+        let Some(tls) = &self.tls else { return self.serve(stream, caller, None, slot).await };
+        let handshake = TlsAcceptor::from(tls.load().config.clone()).accept(stream);
+        match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
+            Ok(Ok(stream)) => {
+                let chain = ClientChain::on(stream.get_ref().1, tls);
+                self.serve(Box::new(stream), caller, chain, slot).await
+            }
+            Ok(Err(problem)) => tracing::debug!(peer = %caller, %problem, "TLS handshake failed"),
+            Err(_) => tracing::debug!(peer = %caller, "TLS handshake timed out"),
         }
-    };
-    if let Err(problem) = outcome {
-        tracing::debug!(%caller, %problem, "a connection ended early");
+    }
+
+    /// Serves the connection until it ends. Once `stop` is true, the current request is the last.
+    async fn serve(
+        self,
+        stream: Box<dyn Stream>,
+        caller: SocketAddr,
+        chain: Option<ClientChain>,
+        slot: Arc<ConnectionSlot>,
+    ) {
+        let Inbound { peer, callers, responder, mut stop, .. } = self;
+        let stream = WriteTimeout::new(stream, WRITE_TIMEOUT).telling(slot.is_stuck());
+        let patience = if callers.keep_connections(peer.ip()) { PROXY_HEAD_TIMEOUT } else { HEAD_TIMEOUT };
+        let service = service_fn(move |mut request: Request<Incoming>| {
+            let caller = callers.behind(caller, request.headers());
+            request.extensions_mut().insert(ConnectInfo(caller));
+            if let Some(certificate) = chain.as_ref().and_then(ClientChain::certificate) {
+                request.extensions_mut().insert(certificate);
+            }
+            let (responder, slot) = (responder.clone(), slot.clone());
+            async move {
+                slot.begin_answer();
+                let answer = responder.answer(request).await;
+                slot.end_answer();
+                Ok::<_, Infallible>(answer)
+            }
+        });
+        let connection = http1::Builder::new()
+            .timer(TokioTimer::new())
+            .auto_date_header(false)
+            .header_read_timeout(patience)
+            .max_headers(MAX_HEADERS)
+            .max_buf_size(MAX_BUFFER_BYTES)
+            .serve_connection(TokioIo::new(stream), service);
+        let mut connection = std::pin::pin!(connection);
+        let outcome = tokio::select! {
+            biased;
+            outcome = connection.as_mut() => outcome,
+            () = stopped(&mut stop) => {
+                connection.as_mut().graceful_shutdown();
+                connection.await
+            }
+        };
+        if let Err(problem) = outcome {
+            tracing::debug!(%caller, %problem, "a connection ended early");
+        }
     }
 }
 

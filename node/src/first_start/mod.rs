@@ -150,7 +150,7 @@ impl Vacant {
     ///
     /// # Errors
     /// Messages: the directory cannot be written, the address is taken, or the configuration does not fit.
-    pub(crate) async fn open<A: Respond>(
+    pub(crate) async fn open<A: Respond + 'static>(
         self,
         page: fn(Arc<SetupState>) -> A,
         health: fn(Arc<SetupState>) -> A,
@@ -188,9 +188,9 @@ impl Vacant {
         let here = Some(here(&self.settings, port)).filter(|here| is_known && !link.starts_with(here));
         let made = watch::Sender::new(false);
         let desk = Arc::new(SetupState::new(self, waiting, languages, made.clone()));
-        let (responder, tls) = (page(desk.clone()), tls.map(|tls| Arc::new(ArcSwap::new(tls))));
+        let (responder, tls) = (Arc::new(page(desk.clone())), tls.map(|tls| Arc::new(ArcSwap::new(tls))));
         if let Some(listener) = listeners.health.clone() {
-            let responder = health(desk);
+            let responder = Arc::new(health(desk));
             let server = Server {
                 listener,
                 tls: None,

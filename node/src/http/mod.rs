@@ -73,7 +73,7 @@ use crate::handle::Handle;
 use crate::link::Links;
 use crate::mail::Mailer;
 use crate::members::Members;
-use crate::ports::{Clock, Kerberos, Pods, Ports, Storage};
+use crate::ports::{Clock, Kerberos, Pending, Pods, Ports, Storage};
 use crate::server;
 use crate::telemetry::{Meters, Route};
 use crate::tls::ServerTls;
@@ -218,26 +218,28 @@ impl Responder {
 }
 
 impl server::Respond for Responder {
-    async fn answer(self, mut request: Request<Incoming>) -> Response<Body> {
-        front::lead(&self.app, &mut request);
-        let route = Route::of(request.uri().path());
-        let began = self.app.clock.micros();
-        let reader = error::is_for_people(request.headers())
-            .then(|| pages::Pages::new(&self.app, request.headers(), request.uri()));
-        let mut response = match names_one_host(&request) {
-            true => unless_it_panics(server::route(self.router, request)).await,
-            false => ApiError::new(400, "invalid", "name the host, once").into_response(),
-        };
-        if let Some(told) = response.extensions_mut().remove::<error::ErrorContent>() {
-            origin::note(&self.app, &told);
-            if let Some(reader) = reader {
-                response = people::instead_of(&response, &told, &reader);
+    fn answer(self: Arc<Self>, mut request: Request<Incoming>) -> Pending<Response<Body>> {
+        Box::pin(async move {
+            front::lead(&self.app, &mut request);
+            let route = Route::of(request.uri().path());
+            let began = self.app.clock.micros();
+            let reader = error::is_for_people(request.headers())
+                .then(|| pages::Pages::new(&self.app, request.headers(), request.uri()));
+            let mut response = match names_one_host(&request) {
+                true => unless_it_panics(server::route(self.router.clone(), request)).await,
+                false => ApiError::new(400, "invalid", "name the host, once").into_response(),
+            };
+            if let Some(told) = response.extensions_mut().remove::<error::ErrorContent>() {
+                origin::note(&self.app, &told);
+                if let Some(reader) = reader {
+                    response = people::instead_of(&response, &told, &reader);
+                }
             }
-        }
-        response.headers_mut().insert(DATE, date(self.app.now()));
-        let micros = self.app.clock.micros().saturating_sub(began);
-        self.app.meters.request(route, response.status().as_u16(), micros);
-        response
+            response.headers_mut().insert(DATE, date(self.app.now()));
+            let micros = self.app.clock.micros().saturating_sub(began);
+            self.app.meters.request(route, response.status().as_u16(), micros);
+            response
+        })
     }
 }
 

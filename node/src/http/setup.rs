@@ -21,6 +21,7 @@ use super::people::{again, asset, go, render, tell};
 use super::{ApiError, date, error, names_one_host, read, unless_it_panics};
 use crate::first_start::{SetupError, SetupForm, SetupState, link};
 use crate::password::MAX_PASSWORD_BYTES;
+use crate::ports::Pending;
 use crate::server;
 use crate::texts::{Texts, Words};
 use crate::web_origin::origin_of;
@@ -45,8 +46,7 @@ struct SetupPage<'a> {
     problem: Option<Words<'a>>,
 }
 
-/// Answers for a server that is not set up yet. Cheap to clone.
-#[derive(Clone)]
+/// Answers for a server that is not set up yet.
 pub(crate) struct SetupResponder {
     router: Router,
     desk: Arc<SetupState>,
@@ -70,13 +70,15 @@ fn for_health_checks() -> Router<Arc<SetupState>> {
 }
 
 impl server::Respond for SetupResponder {
-    async fn answer(self, request: hyper::Request<Incoming>) -> Response<Body> {
-        let mut response = match names_one_host(&request) {
-            true => unless_it_panics(server::route(self.router, request)).await,
-            false => ApiError::new(400, "invalid", "name the host, once").into_response(),
-        };
-        response.headers_mut().insert(DATE, date(self.desk.now()));
-        response
+    fn answer(self: Arc<Self>, request: hyper::Request<Incoming>) -> Pending<Response<Body>> {
+        Box::pin(async move {
+            let mut response = match names_one_host(&request) {
+                true => unless_it_panics(server::route(self.router.clone(), request)).await,
+                false => ApiError::new(400, "invalid", "name the host, once").into_response(),
+            };
+            response.headers_mut().insert(DATE, date(self.desk.now()));
+            response
+        })
     }
 }
 

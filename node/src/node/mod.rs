@@ -323,7 +323,7 @@ impl Node {
         let for_clients = for_clients.map(|(listener, tls)| Server {
             listener: Arc::new(listener),
             tls: Some(Arc::new(ArcSwap::new(tls))),
-            responder: responder.clone(),
+            responder: Arc::new(responder.clone()),
             max_connections,
             callers: callers.clone(),
         });
@@ -331,19 +331,17 @@ impl Node {
         let for_health_checks = for_health_checks.map(|listener| Server {
             listener,
             tls: None,
-            responder: responder.for_health_checks(),
+            responder: Arc::new(responder.for_health_checks()),
             max_connections: HEALTH_CONNECTIONS,
             callers: Arc::default(),
         });
         let further = for_clients.into_iter().chain(for_health_checks).collect();
-        let server = Server { listener, tls: tls.clone(), responder, max_connections, callers };
-        let linking: Pending<()> = match link {
-            Some(port) => Box::pin(port.run(handle.clone(), meters.clone(), stop.subscribe())),
-            None => Box::pin(std::future::ready(())),
-        };
-        let supervisor = Supervisor { ports, keys, shared, scrub_interval };
-        let running =
-            tokio::spawn(supervisor.run(incarnation, inputs, (server, further, linking), meters, stop.clone()));
+        let server =
+            Server { listener, tls: tls.clone(), responder: Arc::new(responder.clone()), max_connections, callers };
+        let linking = keep_links(link, &handle, &meters, stop.subscribe());
+        let supervisor = Supervisor { ports, keys, shared, scrub_interval, meters, stop: stop.clone() };
+        let services = Services { server: Box::pin(server.run(stop.subscribe())), further, linking, responder };
+        let running = supervisor.spawn(incarnation, inputs, services);
         Ok(Node { address, handle, tls, tls_for_clients, net, members, mail, links, stop, running, recording: None })
     }
 
@@ -431,6 +429,14 @@ async fn link(settings: &Settings, ports: &mut Ports, keys: &IdentityKeys) -> Re
     Ok(Port { sessions, links, crypto: ports.crypto.clone() })
 }
 
+/// Keeps the replica links open until the node stops. It resolves at once if the node has none.
+fn keep_links(link: Option<Port>, handle: &Handle, meters: &Arc<Meters>, stop: watch::Receiver<bool>) -> Pending<()> {
+    match link {
+        Some(port) => Box::pin(port.run(handle.clone(), meters.clone(), stop)),
+        None => Box::pin(std::future::ready(())),
+    }
+}
+
 /// The identity as bytes, since every boot takes the parsed keys away.
 struct Keys(zeroize::Zeroizing<[u8; 128]>);
 
@@ -476,12 +482,25 @@ async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incar
     }
 }
 
+/// The work of a node beside its driver.
+struct Services {
+    /// Serves `http.listen` until the node stops.
+    server: Pending<()>,
+    /// The servers for clients with certificates and for health checks.
+    further: Vec<Server<Arc<TcpListener>>>,
+    /// Keeps the replica links open until the node stops.
+    linking: Pending<()>,
+    responder: Responder,
+}
+
 /// Keeps a node going: drives its replica, and boots it anew when the disk failed.
 struct Supervisor {
     ports: Ports,
     keys: Keys,
     shared: Arc<Shared>,
     scrub_interval: Duration,
+    meters: Arc<Meters>,
+    stop: watch::Sender<bool>,
 }
 
 /// Answers those who ask while there is no replica: by the loss of their question they hear that there is none. It does not end.
@@ -495,23 +514,30 @@ async fn turn_away(inputs: &mut mpsc::Receiver<Input>, kept: &mut Vec<Input>) {
 }
 
 impl Supervisor {
+    /// Runs the node on a task of its own. This function is not generic, so the driver is compiled only in this crate.
+    fn spawn(
+        self,
+        incarnation: Incarnation,
+        inputs: mpsc::Receiver<Input>,
+        services: Services,
+    ) -> JoinHandle<Result<(), NodeError>> {
+        tokio::spawn(self.run(incarnation, inputs, services))
+    }
+
     async fn run(
         self,
         incarnation: Incarnation,
         inputs: mpsc::Receiver<Input>,
-        (server, further, linking): (
-            Server<impl Listen, Responder>,
-            Vec<Server<Arc<TcpListener>, Responder>>,
-            Pending<()>,
-        ),
-        meters: Arc<Meters>,
-        stop: watch::Sender<bool>,
+        services: Services,
     ) -> Result<(), NodeError> {
+        let Services { server, further, linking, responder } = services;
+        let meters = self.meters.clone();
+        let stop = self.stop.clone();
         // The driver outlives the server, so that open requests still get their answers.
         let (driver_stop, driver_stopped) = watch::channel(false);
-        let notifying = server.responder.clone().keep_notifying_apps();
+        let notifying = responder.keep_notifying_apps();
         let further: JoinSet<()> = further.into_iter().map(|server| server.run(stop.subscribe())).collect();
-        let serving = async { drop(tokio::join!(server.run(stop.subscribe()), further.join_all(), linking)) };
+        let serving = async { drop(tokio::join!(server, further.join_all(), linking)) };
         let shared = self.shared.clone();
         let upkeep = async {
             loop {
