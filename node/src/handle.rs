@@ -190,19 +190,29 @@ impl Handle {
         question: Q,
         concern: Option<WriteConcern>,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
+        let (answer, receipt) = self.ask_any(actor, Box::new(question), concern).await?;
+        Ok((ask::typed::<Q>(answer), receipt))
+    }
+
+    /// The part of [`Handle::ask`] that is compiled once for all questions.
+    pub(crate) async fn ask_any(
+        &self,
+        actor: Actor,
+        question: Box<dyn AnyQuestion>,
+        concern: Option<WriteConcern>,
+    ) -> Result<(AnyAnswer, Receipt), Unavailable> {
         // The question is refused at once, so that the caller turns to another node. An answer after the next boot could contradict what the caller
         // did there.
         if self.shared.is_down() {
             return Err(down("the node lost its store"));
         }
         let (answer, answered) = oneshot::channel();
-        let question = Box::new(question);
         let (answer, receipt) = match self.inputs.try_send(Input::Ask { actor, question, concern, answer }) {
             Ok(()) => answered.await.map_err(|_| down("the node lost its store or is stopping"))?,
             Err(mpsc::error::TrySendError::Full(_)) => return Err(Unavailable::Busy),
             Err(mpsc::error::TrySendError::Closed(_)) => return Err(down("the node is stopping")),
         };
-        Ok((ask::typed::<Q>(answer?), receipt))
+        Ok((answer?, receipt))
     }
 
     /// The statistics of gossip; `None` while the node is overloaded or stopping.

@@ -59,7 +59,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
 use hyper::header::{DATE, HOST, HeaderValue};
 use hyper::{Request, Version};
-use symbolon_core::ask::{self, Actor, Question, Receipt, Unavailable, WriteConcern};
+use symbolon_core::ask::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::crypto::{Crypto, SigningKey};
 use symbolon_core::time::Wall;
 use tokio::sync::watch;
@@ -375,8 +375,19 @@ impl App {
         question: Q,
         concern: Option<WriteConcern>,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
+        let (answer, receipt) = self.ask_any(actor, Box::new(question), concern).await?;
+        Ok((ask::typed::<Q>(answer), receipt))
+    }
+
+    /// The part of [`App::ask_replica`] that is compiled once for all questions.
+    async fn ask_any(
+        &self,
+        actor: Actor,
+        question: Box<dyn AnyQuestion>,
+        concern: Option<WriteConcern>,
+    ) -> Result<(AnyAnswer, Receipt), Unavailable> {
         let patience = ASK_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
-        let answer = tokio::time::timeout(patience, self.handle.ask(actor, question, concern)).await;
+        let answer = tokio::time::timeout(patience, self.handle.ask_any(actor, question, concern)).await;
         answer.unwrap_or_else(|_| Err(Unavailable::Down("the disk did not answer in time".into())))
     }
 }

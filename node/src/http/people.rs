@@ -571,7 +571,12 @@ fn logo_origin(address: &str) -> Option<String> {
 
 /// A page whose forms may go to these places.
 fn render_with(page: &impl Template, forms_to: &str) -> Response {
-    let Ok(html) = page.render() else {
+    page_response(page.render(), forms_to)
+}
+
+/// The part of [`render_with`] that is compiled once for all pages.
+fn page_response(html: askama::Result<String>, forms_to: &str) -> Response {
+    let Ok(html) = html else {
         return ApiError::new(500, "internal", "the page could not be made").into_response();
     };
     let policy = format!(

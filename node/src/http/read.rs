@@ -117,20 +117,26 @@ impl<T: DeserializeOwned, S: Sync> FromRequest<S> for Json<T> {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _state: &S) -> Result<Json<T>, ApiError> {
-        if !is_type(request.headers(), "application/json") {
-            return Err(ApiError::new(415, "unsupported_media_type", "send application/json"));
-        }
-        let bytes = body(request.into_body(), MAX_JSON_BYTES).await?;
+        let bytes = json_object(request).await?;
         let invalid = |problem: String| ApiError::new(400, "invalid", problem);
-        // Serde would read an array into a struct, by position.
-        if bytes.trim_ascii_start().first() != Some(&b'{') {
-            return Err(invalid("send a JSON object".to_owned()));
-        }
         let mut text = serde_json::Deserializer::from_slice(&bytes);
         let value = serde_path_to_error::deserialize(&mut text).map_err(|e| invalid(e.to_string()))?;
         text.end().map_err(|e| invalid(e.to_string()))?;
         Ok(Json(value))
     }
+}
+
+/// Reads a body that is declared as JSON and begins like an object.
+async fn json_object(request: Request) -> Result<Bytes, ApiError> {
+    if !is_type(request.headers(), "application/json") {
+        return Err(ApiError::new(415, "unsupported_media_type", "send application/json"));
+    }
+    let bytes = body(request.into_body(), MAX_JSON_BYTES).await?;
+    // Serde would read an array into a struct, by position.
+    if bytes.trim_ascii_start().first() != Some(&b'{') {
+        return Err(ApiError::new(400, "invalid", "send a JSON object"));
+    }
+    Ok(bytes)
 }
 
 /// The name in the path, or several.
