@@ -14,9 +14,9 @@ use symbolon_core::replica::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::handle::{Answered, Input, Shared};
+use crate::handle::{Input, ReplicaAnswer, Shared};
 use crate::ports::{NetFault, Outgoing, Payload, Ports, Report, Store};
-use crate::server::stopped;
+use crate::shutdown::stopped;
 
 /// Inputs that are taken at once, so that their writes share a transaction.
 const BATCH: usize = 64;
@@ -63,7 +63,7 @@ pub struct Driver {
 
 enum Waiter {
     Peer(oneshot::Sender<Result<Vec<u8>, Reject>>),
-    Caller(oneshot::Sender<Answered>),
+    Caller(oneshot::Sender<ReplicaAnswer>),
     Report(oneshot::Sender<Box<Stats>>),
 }
 
@@ -71,7 +71,8 @@ impl Driver {
     /// A driver over a booted replica and its open store.
     pub fn new(
         replica: Replica,
-        (store, reports): (Box<dyn Store>, mpsc::UnboundedReceiver<Report>),
+        store: Box<dyn Store>,
+        reports: mpsc::UnboundedReceiver<Report>,
         ports: Ports,
         shared: Arc<Shared>,
         scrub_interval: Duration,
@@ -275,7 +276,7 @@ impl Driver {
     }
 }
 
-fn tell(waiter: Option<Waiter>, answered: Answered) {
+fn tell(waiter: Option<Waiter>, answered: ReplicaAnswer) {
     if let Some(Waiter::Caller(to)) = waiter {
         to.send(answered).ok();
     }

@@ -41,14 +41,14 @@ const AT_ONCE: usize = 16;
 pub struct Fetcher {
     dialler: Dialler,
     places: Semaphore,
-    known: Mutex<BTreeMap<String, Kept>>,
+    known: Mutex<BTreeMap<String, CachedDocument>>,
     /// Documents of upstream providers, and until when their headers allow to keep them.
     allowed: Mutex<BTreeMap<String, (Arc<str>, Instant)>>,
 }
 
 /// A document, and when it was read.
 #[derive(Clone)]
-struct Kept {
+struct CachedDocument {
     text: Option<Arc<str>>,
     read: Instant,
 }
@@ -90,7 +90,7 @@ impl Fetcher {
         if known.len() >= MAX_DOCUMENTS {
             known.retain(|_, kept| kept.read.elapsed() < LATELY);
         }
-        known.insert(address.clone(), Kept { text: text.clone(), read: Instant::now() });
+        known.insert(address.clone(), CachedDocument { text: text.clone(), read: Instant::now() });
         Worked::Fetched { address, text, is_fresh: true }
     }
 
@@ -104,7 +104,7 @@ impl Fetcher {
         }
         let method = if form.is_some() { "POST" } else { "GET" };
         let secret = authorization.as_deref().map(String::as_str);
-        let text = match self.exchange((method, &address), secret, form.map(|form| form.to_string())).await {
+        let text = match self.exchange(method, &address, secret, form.map(|form| form.to_string())).await {
             Ok((head, body)) if head.status == StatusCode::OK => {
                 let text: Option<Arc<str>> = str::from_utf8(&body).ok().map(Arc::from);
                 if let Some(text) = text.clone().filter(|_| is_document) {
@@ -160,13 +160,14 @@ impl Fetcher {
         address: &str,
         form: Option<String>,
     ) -> Result<(StatusCode, Bytes), String> {
-        let (head, body) = self.exchange((method, address), None, form).await?;
+        let (head, body) = self.exchange(method, address, None, form).await?;
         Ok((head.status, body))
     }
 
     async fn exchange(
         &self,
-        (method, address): (&str, &str),
+        method: &str,
+        address: &str,
         authorization: Option<&str>,
         form: Option<String>,
     ) -> Result<(Parts, Bytes), String> {

@@ -16,7 +16,7 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{self, Line};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::telemetry::Facts;
+use crate::telemetry::{Facts, Load};
 
 /// Questions and frames that wait for the driver; beyond it callers hear "busy" and peers 429.
 pub const QUEUE: usize = 1024;
@@ -25,7 +25,7 @@ pub const QUEUE: usize = 1024;
 const MAX_NOTED: Duration = Duration::from_secs(1);
 
 /// The answer of the replica, whose type the question knows, and the peers that hold its changes.
-pub type Answered = (Result<AnyAnswer, Unavailable>, Receipt);
+pub type ReplicaAnswer = (Result<AnyAnswer, Unavailable>, Receipt);
 
 /// Something for the driver.
 pub enum Input {
@@ -42,7 +42,7 @@ pub enum Input {
         /// How many peers must hold the change before the question is answered.
         concern: Option<WriteConcern>,
         /// Where the answer goes.
-        answer: oneshot::Sender<Answered>,
+        answer: oneshot::Sender<ReplicaAnswer>,
     },
     /// A request for the statistics of gossip.
     Report {
@@ -100,17 +100,6 @@ pub struct Shared {
 pub struct Handle {
     shared: Arc<Shared>,
     inputs: mpsc::Sender<Input>,
-}
-
-/// How busy the driver is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Load {
-    /// Inputs in the queue.
-    pub queued: usize,
-    /// Callers and peers that wait for an answer.
-    pub calls: usize,
-    /// Writes on their way to the disk.
-    pub writes: u64,
 }
 
 impl Shared {
@@ -201,19 +190,29 @@ impl Handle {
         question: Q,
         concern: Option<WriteConcern>,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
+        let (answer, receipt) = self.ask_any(actor, Box::new(question), concern).await?;
+        Ok((ask::typed::<Q>(answer), receipt))
+    }
+
+    /// The part of [`Handle::ask`] that is compiled once for all questions.
+    pub(crate) async fn ask_any(
+        &self,
+        actor: Actor,
+        question: Box<dyn AnyQuestion>,
+        concern: Option<WriteConcern>,
+    ) -> Result<(AnyAnswer, Receipt), Unavailable> {
         // The question is refused at once, so that the caller turns to another node. An answer after the next boot could contradict what the caller
         // did there.
         if self.shared.is_down() {
             return Err(down("the node lost its store"));
         }
         let (answer, answered) = oneshot::channel();
-        let question = Box::new(question);
         let (answer, receipt) = match self.inputs.try_send(Input::Ask { actor, question, concern, answer }) {
             Ok(()) => answered.await.map_err(|_| down("the node lost its store or is stopping"))?,
             Err(mpsc::error::TrySendError::Full(_)) => return Err(Unavailable::Busy),
             Err(mpsc::error::TrySendError::Closed(_)) => return Err(down("the node is stopping")),
         };
-        Ok((ask::typed::<Q>(answer?), receipt))
+        Ok((answer?, receipt))
     }
 
     /// The statistics of gossip; `None` while the node is overloaded or stopping.

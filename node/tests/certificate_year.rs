@@ -1,26 +1,26 @@
 //! A year with a moved clock: where a member has the authority, certificates are renewed by themselves, and callers never see one that is wrong. Where
 //! nobody has it, the node tells in time that its certificate ends.
 
-mod common;
-
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use common::{Gate, PATIENCE, World, at, free_address, settings, symbolon};
 use rustls_pki_types::{CertificateDer, ServerName};
 use serde_json::Value;
 use symbolon_core::time::{Now, Wall};
-use symbolon_node::certificate::{Expected, Judged, LIFE};
+use symbolon_node::certificate::VALIDITY;
 use symbolon_node::client::{Client, Trust};
 use symbolon_node::clock::SystemClock;
 use symbolon_node::members::Silence;
 use symbolon_node::ports::Clock;
+use symbolon_node::tls::{ExpectedCertificate, JudgedCertificate};
 use symbolon_node::{join, tls};
 use tempfile::TempDir;
 use tokio_rustls::TlsConnector;
+
+use crate::common::{Gate, PATIENCE, World, at, free_address, settings, symbolon};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const OFTEN: Duration = Duration::from_millis(20);
@@ -87,8 +87,8 @@ async fn seen(world: &World) -> Vec<CertificateDer<'static>> {
     client.certificates(&world.settings.address).await.expect("it listens")
 }
 
-async fn judged(world: &World) -> Judged {
-    Judged::of(&seen(world).await, &Expected::of(&world.settings)).expect("a certificate")
+async fn judged(world: &World) -> JudgedCertificate {
+    JudgedCertificate::of(&seen(world).await, &ExpectedCertificate::of(&world.settings)).expect("a certificate")
 }
 
 /// Whether a caller who trusts this authority trusts the node.
@@ -139,7 +139,7 @@ async fn a_member_with_the_authority_keeps_the_others_in_certificates() {
     let mut reloader = second.node.reloader(second.settings.clone());
     let mut renewals = 0;
     for day in (0..600).step_by(20) {
-        if judged(&second).await.ends().distance(clock.wall()) < LIFE / 3 {
+        if judged(&second).await.ends().distance(clock.wall()) < VALIDITY / 3 {
             let renewed = tokio::time::timeout(PATIENCE, reloader.renewed(OFTEN)).await;
             renewed.expect("a member signs").expect("it is right");
             renewals += 1;

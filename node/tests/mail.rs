@@ -1,21 +1,22 @@
 //! Mail to people: it goes over TLS or stays on this machine, is tried again, and repeats what people typed as text.
 
-mod common;
-
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::smtp::{ACCOUNT, Arrived, Manners, PLAIN, Smtp, Tls};
-use common::solo::Solo;
-use common::{World, at, directory, settings, symbolon};
 use serde_json::json;
 use symbolon_core::time::Wall;
 use symbolon_node::config::parse;
-use symbolon_node::mail::{self, MAX_WAITING, Mailer, Message, Server, Unsent};
+use symbolon_node::mail::{self, MAX_WAITING, Mailer, SmtpRelay};
+use symbolon_node::mail_message::Message;
+use symbolon_node::ports::Unsent;
 use symbolon_node::telemetry::Meters;
+
+use crate::common::smtp::{ACCOUNT, Arrived, Manners, PLAIN, Smtp, Tls};
+use crate::common::solo::Solo;
+use crate::common::{self, World, at, directory, settings, symbolon};
 
 const WITH_PASSWORD: Manners = Manners { tls: Tls::FromTheStart, asks_password: true, ..PLAIN };
 
@@ -28,7 +29,7 @@ fn message(to: &str) -> Message {
 fn mailer(node: &Path, server: &Smtp, more: &[(&str, &str)]) -> (Mailer, Arc<Meters>) {
     let (url, meters) = (server.url(), Arc::new(Meters::default()));
     let environment = [&[("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", ACCOUNT.0)], more].concat();
-    let server = Server::of(&settings(node, &environment)).expect("its files can be used");
+    let server = SmtpRelay::of(&settings(node, &environment)).expect("its files can be used");
     (Mailer::new(Arc::new(mail::Smtp::new(server)), meters.clone()), meters)
 }
 

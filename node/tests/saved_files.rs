@@ -1,16 +1,15 @@
 //! Secrets, certificates and settings as people, editors and containers save them: each gives what its clean form gives, or names its mend.
 
-mod common;
-
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use common::{at, directory, symbolon};
 use symbolon_node::authority::{Authority, Validity, new_key};
 use symbolon_node::{config, secret_text, tls};
+
+use crate::common::{at, directory, symbolon};
 
 const SECRET: &str = "correct horse 5#ö";
 
@@ -64,7 +63,7 @@ fn a_secret_may_have_the_modes_that_containers_give_it() {
     symlink("..data/secret", mounted.join("secret")).expect("our directory");
     fs::set_permissions(mounted.join("..data/secret"), Permissions::from_mode(0o644)).expect("our file");
     assert!(secret_text::read(&mounted.join("secret"), 100).is_ok());
-    assert!(matches!(secret_text::read(&mounted.join("secret"), 10), Err(secret_text::Flaw::Long(10))));
+    assert!(matches!(secret_text::read(&mounted.join("secret"), 10), Err(secret_text::SecretFileError::Long(10))));
 }
 
 /// An authority, what it signed, and the key of that.

@@ -9,15 +9,15 @@ use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use zeroize::Zeroizing;
 
-use super::place::{self, Place};
+use super::place::{self, ServeTarget};
 use super::{Failure, identity, init, print, variable};
 use crate::config::Settings;
-use crate::doors::Doors;
-use crate::first_start::{self, CONFIG, Home, Open, Vacant};
+use crate::first_start::{self, CONFIG, NodeDirectory, SetupServer, Vacant};
 use crate::handle::Handle;
+use crate::http::SetupResponder;
 use crate::join;
-use crate::node::{Node, cluster, knows_its_peers, production, users};
-use crate::reload::Reloader;
+use crate::listeners::Listeners;
+use crate::node::{Node, Reloader, cluster, knows_its_peers, production, users};
 use crate::server::DRAIN;
 use crate::systemd::{self, Manager};
 use crate::telemetry::{self, LogLevel};
@@ -36,7 +36,7 @@ const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(60);
 const STACK_BYTES: usize = 1 << 20;
 
 #[derive(clap::Args)]
-pub(super) struct Args {
+pub(super) struct ServeArgs {
     /// The configuration file of a node that is there.
     #[arg(long, short)]
     config: Option<PathBuf>,
@@ -55,14 +55,14 @@ pub(super) struct Args {
     join: Option<String>,
 }
 
-pub(super) fn run(args: Args) -> Result<(), Failure> {
+pub(super) fn run(args: ServeArgs) -> Result<(), Failure> {
     let invitation = args.join.or_else(|| variable(INVITATION));
     let (config, vacant) = match place::of_server(args.config, args.dir)? {
-        Place::File(config) => (config, None),
-        Place::Home(dir) => {
+        ServeTarget::File(config) => (config, None),
+        ServeTarget::Home(dir) => {
             match first_start::look_at(&dir, environment(&dir, args.listen)?).map_err(Failure::Usage)? {
-                Home::Node => (dir.join(CONFIG), None),
-                Home::Vacant(vacant) => (dir.join(CONFIG), Some(vacant)),
+                NodeDirectory::Node => (dir.join(CONFIG), None),
+                NodeDirectory::Vacant(vacant) => (dir.join(CONFIG), Some(vacant)),
             }
         }
     };
@@ -70,22 +70,22 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     let Some(vacant) = vacant else {
         let settings = settings()?;
         let process = Process::begin(&settings)?;
-        return process.serve(config, settings, None, (args.accept_clock, invitation.as_deref()));
+        return process.serve(config, settings, None, args.accept_clock, invitation.as_deref());
     };
     let mut process = Process::begin(&vacant.settings)?;
     let invitation = match invitation {
         Some(invitation) => prepare_to_join(&vacant, &invitation)?.then_some(invitation),
         None => None,
     };
-    let doors = match invitation {
+    let listeners = match invitation {
         Some(_) => None,
         None => match process.set_up(*vacant, &config)? {
-            Some(doors) => Some(doors),
+            Some(listeners) => Some(listeners),
             None => return Ok(()),
         },
     };
     let settings = settings()?;
-    process.serve(config, settings, doors, (args.accept_clock, invitation.as_deref()))
+    process.serve(config, settings, listeners, args.accept_clock, invitation.as_deref())
 }
 
 /// The settings of the node in this process. Only the environment of this process counts.
@@ -165,18 +165,18 @@ impl Process {
     }
 
     /// Serves the page of a first start. Returns the sockets, on which the node is served next, or `None` if the process has to end.
-    fn set_up(&mut self, mut vacant: Vacant, config: &Path) -> Result<Option<Doors>, Failure> {
+    fn set_up(&mut self, mut vacant: Vacant, config: &Path) -> Result<Option<Listeners>, Failure> {
         let Process { runtime, manager, socket, signals, .. } = self;
         let signals = signals.insert(Signals::begin(runtime)?);
         vacant.settings.socket.clone_from(socket);
         runtime.block_on(async {
-            let open = vacant.open().await.map_err(Failure::Failed)?;
+            let open = vacant.open(SetupResponder::new, SetupResponder::for_health_checks).await.map_err(Failure::Failed)?;
             announce(&open, config.parent().unwrap_or(config))?;
             manager.waiting();
             let mut made = std::pin::pin!(open.made());
             loop {
                 tokio::select! {
-                    doors = &mut made => return Ok(Some(doors)),
+                    listeners = &mut made => return Ok(Some(listeners)),
                     _ = signals.terminate.recv() => return Ok(None),
                     _ = signals.interrupt.recv() => return Ok(None),
                     _ = signals.hangup.recv() => tracing::info!("SIGHUP: there is no node yet, and nothing to reload"),
@@ -189,8 +189,9 @@ impl Process {
         self,
         config: PathBuf,
         mut settings: Settings,
-        doors: Option<Doors>,
-        (accept_clock, invitation): (bool, Option<&str>),
+        listeners: Option<Listeners>,
+        accept_clock: bool,
+        invitation: Option<&str>,
     ) -> Result<(), Failure> {
         let Process { runtime, log_level, signals, manager, socket } = self;
         settings.socket = socket;
@@ -201,14 +202,14 @@ impl Process {
         }
         let signals = signals.map_or_else(|| Signals::begin(&runtime), Ok)?;
         let is_invited_late = has_served && invitation.is_some_and(|invitation| !join::is_for_pods(invitation));
-        let start = Start { accept_clock, is_invited_late, doors };
+        let start = StartOptions { accept_clock, is_invited_late, listeners };
         let source = Source { config, log_level, manager };
         runtime.block_on(serve(source, settings, start, signals)).map_err(|e| Failure::Failed(e.to_string()))
     }
 }
 
 /// Says where the page is. The log says it too, for whoever sees nothing else.
-fn announce(open: &Open, dir: &Path) -> Result<(), Failure> {
+fn announce(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
     let (dir, link, another) = (dir.display(), &*open.link, place::command_for_link(dir));
     let elsewhere = match &open.here {
         Some(here) => format!("If that address does not lead here yet, write {here} in its place.\n"),
@@ -290,21 +291,21 @@ fn tell_of_late_invitation(node: &Node, settings: &Settings) {
 }
 
 /// What the command says about this start.
-struct Start {
+struct StartOptions {
     accept_clock: bool,
     /// There is an invitation, and the node has served before.
     is_invited_late: bool,
     /// The sockets of the setup page, if there was one.
-    doors: Option<Doors>,
+    listeners: Option<Listeners>,
 }
 
 async fn serve(
     source: Source,
     settings: Settings,
-    start: Start,
+    start: StartOptions,
     Signals { terminate, interrupt, hangup }: Signals,
 ) -> Result<(), Box<dyn std::error::Error>> {
-    let node = Node::start_at(start.doors, &settings, production(&settings)?).await?;
+    let node = Node::start_at(start.listeners, &settings, production(&settings)?).await?;
     let id = node.handle.view().identity.node;
     tracing::info!(%id, name = settings.node_name, address = %node.address, tls = !settings.plain, "listening");
     if start.is_invited_late {

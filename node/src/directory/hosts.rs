@@ -10,20 +10,23 @@ use std::time::Duration;
 use symbolon_core::config::{Config, Hosts};
 use tokio::sync::watch;
 
-use super::server::{Session, values};
+use super::server::{LdapSession, values};
 use crate::config;
 use crate::handle::Handle;
 use crate::identity::write_new;
 use crate::ports::Directory;
-use crate::server::stopped;
+use crate::shutdown::stopped;
 
 /// Entries of the directory that name nodes. Each segment of a topology names two.
 const MAX_ENTRIES: usize = 4096;
 
 /// Reads the names of all hosts.
-pub(super) async fn read(mut session: Session, settings: &config::Directory) -> Result<BTreeSet<String>, String> {
+pub(super) async fn read(
+    mut session: LdapSession,
+    settings: &config::DirectorySettings,
+) -> Result<BTreeSet<String>, String> {
     let wanted: Vec<&str> = settings.nodes_attributes.iter().map(String::as_str).collect();
-    let found = session.search((&settings.nodes, &settings.nodes_filter), &wanted, MAX_ENTRIES).await?;
+    let found = session.search(&settings.nodes, &settings.nodes_filter, &wanted, MAX_ENTRIES).await?;
     let found = found.ok_or_else(|| format!("more than {MAX_ENTRIES} entries name nodes"))?;
     let names = found.iter().flat_map(|entry| wanted.iter().flat_map(|attribute| values(entry, attribute)));
     let names = names.map(|name| name.trim().trim_end_matches('.').to_ascii_lowercase());
@@ -48,7 +51,8 @@ pub fn begin(file: &Path) -> io::Result<Hosts> {
 pub async fn keep_asking(
     directory: Arc<dyn Directory>,
     handle: Handle,
-    (file, interval): (PathBuf, Duration),
+    file: PathBuf,
+    interval: Duration,
     mut stop: watch::Receiver<bool>,
 ) {
     let mut known = handle.view().config.directory_hosts.clone().unwrap_or_default();

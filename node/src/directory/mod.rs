@@ -1,13 +1,12 @@
 //! The directory of an organisation, asked over LDAP: it verifies passwords, and gives the attributes of people. Beside it, Kerberos proves which
 //! host is speaking. This module decides nothing; the core judges each answer.
 
-mod dn;
+mod account_status;
 mod groups;
 mod hosts;
 pub mod kerberos;
 mod people;
 mod server;
-mod standing;
 mod verdict;
 
 use std::collections::BTreeSet;
@@ -25,7 +24,6 @@ use crate::ports::{self, Clock, Pending};
 use crate::secret_text;
 use crate::tls::TlsError;
 
-pub use dn::Dn;
 pub use hosts::{begin, keep_asking};
 use server::Servers;
 
@@ -46,7 +44,7 @@ pub enum DirectoryError {
 /// A directory that is asked over LDAP. Each question has a connection of its own.
 pub struct Ldap {
     servers: Arc<Servers>,
-    settings: Arc<config::Directory>,
+    settings: Arc<config::DirectorySettings>,
     places: Arc<Semaphore>,
     inside: Arc<AtomicUsize>,
 }
@@ -56,7 +54,7 @@ impl Ldap {
     ///
     /// # Errors
     /// A file cannot be used.
-    pub fn of(settings: &config::Directory) -> Result<Option<Arc<dyn ports::Directory>>, DirectoryError> {
+    pub fn of(settings: &config::DirectorySettings) -> Result<Option<Arc<dyn ports::Directory>>, DirectoryError> {
         if settings.urls.is_empty() {
             return Ok(None);
         }
@@ -76,7 +74,7 @@ impl Ldap {
 impl ports::Directory for Ldap {
     fn attest(&self, inquiry: Inquiry) -> Pending<Option<Attested>> {
         let before = self.inside.fetch_add(1, Ordering::Relaxed);
-        let inside = Inside(self.inside.clone());
+        let inside = InquiryGuard(self.inside.clone());
         if before >= self.settings.connections.saturating_mul(1 + WAITING_PER_PLACE) {
             return Box::pin(std::future::ready(None));
         }
@@ -86,7 +84,7 @@ impl ports::Directory for Ldap {
             let asked = async {
                 let _place = places.acquire_owned().await.expect("the semaphore is never closed");
                 let now = SystemClock::default().now().wall;
-                servers.ask(|session| people::attest(session, &settings, (&inquiry, now))).await
+                servers.ask(|session| people::attest(session, &settings, &inquiry, now)).await
             };
             let attested = within(settings.timeout, asked).await.unwrap_or_else(|problem| {
                 tracing::warn!(problem, "the directory cannot be asked about somebody");
@@ -111,9 +109,9 @@ async fn within<T>(timeout: Duration, asked: impl Future<Output = Result<T, Stri
 }
 
 /// Counts a question from its arrival until it was answered or given up.
-struct Inside(Arc<AtomicUsize>);
+struct InquiryGuard(Arc<AtomicUsize>);
 
-impl Drop for Inside {
+impl Drop for InquiryGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }

@@ -15,17 +15,17 @@ use symbolon_core::time::Wall;
 use tokio::sync::watch;
 use zeroize::Zeroizing;
 
-pub(crate) use self::desk::{Answers, Desk, Refused, meant};
-use self::link::{LinkKey, Waiting};
+pub(crate) use self::desk::{SetupError, SetupForm, SetupState, meant};
+use self::link::{LinkKey, SetupLock};
+use crate::branding::Branding;
 use crate::clock::SystemClock;
 use crate::config::options::Given;
 use crate::config::{self, Problem, Settings};
-use crate::doors::Doors;
-use crate::http::Reception;
+use crate::listeners::{HEALTH_CONNECTIONS, Listeners};
 use crate::new_node::{Basics, CLUSTER, in_the_way};
-use crate::node::{self, WATCHERS};
 use crate::ports::Clock as _;
-use crate::server::{Server, affordable};
+use crate::server::{Respond, Server, affordable};
+use crate::shutdown::stopped;
 use crate::{crypto, tls};
 
 /// The configuration of a node in its directory.
@@ -39,7 +39,7 @@ const MAY_BE_THERE: [&str; 3] = ["tls", link::FILE, files::DONE];
 pub type Environment = Vec<(String, String)>;
 
 /// What lies in the directory of a node.
-pub enum Home {
+pub enum NodeDirectory {
     /// A node, perhaps one that lost files.
     Node,
     /// Nothing yet.
@@ -61,7 +61,7 @@ pub struct Vacant {
 ///
 /// # Errors
 /// Messages: what is wrong with the configuration, or what is in the way.
-pub fn look_at(dir: &Path, environment: Environment) -> Result<Home, String> {
+pub fn look_at(dir: &Path, environment: Environment) -> Result<NodeDirectory, String> {
     files::install(dir, &environment)?;
     let path = dir.join(CONFIG);
     let has_config = path.exists();
@@ -80,7 +80,7 @@ pub fn look_at(dir: &Path, environment: Environment) -> Result<Home, String> {
     let trace = traces.into_iter().find(|trace| trace.exists());
     let stranger = || in_the_way(dir, &MAY_BE_THERE);
     match (has_config, trace.or_else(|| if has_config { None } else { stranger() })) {
-        (true, Some(_)) => return Ok(Home::Node),
+        (true, Some(_)) => return Ok(NodeDirectory::Node),
         (false, Some(found)) => {
             return Err(format!(
                 "{} has no {CONFIG}, and there is {}: put the configuration of that node back, or name an empty directory for a new one",
@@ -98,7 +98,7 @@ pub fn look_at(dir: &Path, environment: Environment) -> Result<Home, String> {
     if settings.issuer == NOWHERE {
         settings.issuer = settings.address.clone();
     }
-    Ok(Home::Vacant(Box::new(Vacant { dir, environment, settings, has_config, crypto })))
+    Ok(NodeDirectory::Vacant(Box::new(Vacant { dir, environment, settings, has_config, crypto })))
 }
 
 /// Problems of a configuration, one a line.
@@ -145,11 +145,16 @@ impl Vacant {
         here(&self.settings, port)
     }
 
-    /// Begins to serve the page. Only one process can do so in a directory.
+    /// Begins to serve `page` to callers, and `health` on the port for health checks. Only one process can do so in a
+    /// directory.
     ///
     /// # Errors
     /// Messages: the directory cannot be written, the address is taken, or the configuration does not fit.
-    pub async fn open(self) -> Result<Open, String> {
+    pub(crate) async fn open<A: Respond + 'static>(
+        self,
+        page: fn(Arc<SetupState>) -> A,
+        health: fn(Arc<SetupState>) -> A,
+    ) -> Result<SetupServer, String> {
         let users = self.settings.users_file.clone();
         let config = self.dir.join(CONFIG);
         match users {
@@ -168,13 +173,13 @@ impl Vacant {
             Some(_) => {}
         }
         std::fs::create_dir_all(&self.dir).map_err(|problem| format!("{}: {problem}", self.dir.display()))?;
-        let doors = Doors::open(&self.settings).await.map_err(|e| e.to_string())?;
-        let port = doors.callers.local_addr().map_or(self.settings.listen.port(), |address| address.port());
-        let waiting = Waiting::begin(&self.dir, self.origin(port), &self.crypto)?;
+        let listeners = Listeners::open(&self.settings).await.map_err(|e| e.to_string())?;
+        let port = listeners.callers.local_addr().map_or(self.settings.listen.port(), |address| address.port());
+        let waiting = SetupLock::begin(&self.dir, self.origin(port), &self.crypto)?;
         let is_for_development = self.make_certificate()?;
         let Settings { tls_cert, tls_key, plain, callers, connections, .. } = &self.settings;
         let tls = (!plain).then(|| tls::server(tls_cert, tls_key)).transpose().map_err(|e| e.to_string())?;
-        let languages = node::look(&self.settings).map_err(|e| e.to_string())?.languages;
+        let languages = Branding::read(&self.settings).map_err(|e| e.to_string())?.languages;
         let (callers, max_connections) = (Arc::new(callers.clone()), affordable(*connections, 0));
         let warns = is_for_development && !plain && !self.gives("cluster.issuer");
         let is_known = self.gives("http.address") || self.gives("cluster.issuer");
@@ -182,18 +187,23 @@ impl Vacant {
         let link = waiting.key.link(now());
         let here = Some(here(&self.settings, port)).filter(|here| is_known && !link.starts_with(here));
         let made = watch::Sender::new(false);
-        let desk = Arc::new(Desk::new(self, waiting, languages, made.clone()));
-        let (responder, tls) = (Reception::new(desk), tls.map(|tls| Arc::new(ArcSwap::new(tls))));
-        if let Some(listener) = doors.watchers.clone() {
-            let responder = responder.for_watchers();
-            let server =
-                Server { listener, tls: None, responder, max_connections: WATCHERS, callers: Arc::default() };
+        let desk = Arc::new(SetupState::new(self, waiting, languages, made.clone()));
+        let (responder, tls) = (Arc::new(page(desk.clone())), tls.map(|tls| Arc::new(ArcSwap::new(tls))));
+        if let Some(listener) = listeners.health.clone() {
+            let responder = Arc::new(health(desk));
+            let server = Server {
+                listener,
+                tls: None,
+                responder,
+                max_connections: HEALTH_CONNECTIONS,
+                callers: Arc::default(),
+            };
             tokio::spawn(server.run(made.subscribe()));
         }
-        let server = Server { listener: doors.callers.clone(), tls, responder, max_connections, callers };
+        let server = Server { listener: listeners.callers.clone(), tls, responder, max_connections, callers };
         // The server stops when the node is made, after it has answered the open requests.
         tokio::spawn(server.run(made.subscribe()));
-        Ok(Open { link, here, is_anywhere, warns, doors, made })
+        Ok(SetupServer { link, here, is_anywhere, warns, listeners, made })
     }
 
     /// Makes a node that joins the cluster of this name and issuer when it is served.
@@ -203,14 +213,14 @@ impl Vacant {
     pub fn join(&self, cluster: &str, issuer: &str, invitation: &str) -> Result<(), String> {
         std::fs::create_dir_all(&self.dir).map_err(|problem| format!("{}: {problem}", self.dir.display()))?;
         // The lock keeps other processes from making a node in this directory meanwhile.
-        let _waiting = Waiting::begin(&self.dir, self.origin(self.settings.listen.port()), &self.crypto)?;
+        let _waiting = SetupLock::begin(&self.dir, self.origin(self.settings.listen.port()), &self.crypto)?;
         self.make_certificate()?;
-        self.make(files::Origin::Invited { cluster, invitation }, issuer)
+        self.make(files::UserSource::Invited { cluster, invitation }, issuer)
     }
 }
 
 /// A page that is served.
-pub struct Open {
+pub struct SetupServer {
     pub link: Zeroizing<String>,
     /// The origin of this process on its own machine, if the link leads to a public address that the operator chose.
     pub here: Option<String>,
@@ -218,16 +228,16 @@ pub struct Open {
     pub is_anywhere: bool,
     /// Whether browsers warn about the certificate of the page.
     pub warns: bool,
-    doors: Doors,
+    listeners: Listeners,
     made: watch::Sender<bool>,
 }
 
-impl Open {
+impl SetupServer {
     /// Waits until the node is made. Returns the sockets, on which the node is served next.
-    pub async fn made(self) -> Doors {
+    pub async fn made(self) -> Listeners {
         let mut made = self.made.subscribe();
-        crate::server::stopped(&mut made).await;
-        self.doors
+        stopped(&mut made).await;
+        self.listeners
     }
 }
 

@@ -7,10 +7,8 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{ConnectInfo, RawQuery, Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::StatusCode;
@@ -32,19 +30,20 @@ use symbolon_core::state::{Credential, ListedApp, ListedSession, Passkey, Scope,
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
-use super::browsers::{self, Place};
+use super::browsers::{self, SignInSource};
 use super::consent::{place_of, words_of};
 use super::error::no_store;
 use super::pages::{Pages, Site};
 use super::people::{MAX_BYTES, first_step, go, go_on, leave, not_now, render};
 use super::read::{self, Json, soon};
+use super::routing::{Routes, get, post};
 use super::session::{SameOrigin, Signed, open, session_cookie, session_id};
 use super::{ApiError, App};
 use crate::password::MAX_PASSWORD_BYTES;
 use crate::texts::{Texts, Words};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/account", get(show))
         .route("/ui/account/sign-out", post(sign_out_everywhere))
         .route("/ui/account/sessions/end", post(end_session))
@@ -130,7 +129,7 @@ struct ShownPasskey<'a> {
 #[template(path = "authenticator.html")]
 struct AuthenticatorPage<'a> {
     site: Site,
-    start: Option<Start>,
+    start: Option<AuthenticatorSecret>,
     hidden: &'a str,
     /// The authorization request of an app that requires a second factor, with which the person goes on afterwards. Empty if no app sent them.
     request: &'a str,
@@ -138,7 +137,7 @@ struct AuthenticatorPage<'a> {
 }
 
 /// The secret of a new authenticator app, in three forms.
-struct Start {
+struct AuthenticatorSecret {
     picture: String,
     secret: String,
     /// The `otpauth:` address, for an app on the same device.
@@ -165,7 +164,7 @@ pub(super) struct Person {
     pub(super) app: Pages,
     pub(super) session: Session,
     /// The browser and the network address of the request.
-    place: Place,
+    place: SignInSource,
 }
 
 /// The answer to a request that cannot be served, such as a redirect to the sign-in page.
@@ -246,7 +245,7 @@ impl Person {
             since: shown_moment(text, *authenticated),
             until: shown_moment(text, *expires),
             sessions: self.sessions(&view, now),
-            apps: apps(text, &view, (user, now)),
+            apps: apps(text, &view, user, now),
             passkeys: view.passkeys(user).iter().map(shown).collect(),
             password_changed: credential.map(|credential| shown_day(text, credential.changed)),
             has_directory_password: credential.is_some_and(Credential::is_in_directory),
@@ -297,7 +296,7 @@ pub(super) fn accounts<'a>(text: &'a Texts, view: &View, user: &str) -> Vec<Show
 }
 
 /// The apps that have access to an account, each with its scopes in words.
-pub(super) fn apps<'a>(text: &'a Texts, view: &View, (user, now): (&str, Wall)) -> Vec<ShownApp<'a>> {
+pub(super) fn apps<'a>(text: &'a Texts, view: &View, user: &str, now: Wall) -> Vec<ShownApp<'a>> {
     let may = |scope: &String| {
         let description = view.get::<Scope>(scope).map(|scope| scope.description.as_str()).unwrap_or_default();
         words_of(text, scope, description).0
@@ -496,7 +495,7 @@ async fn set_up_app(
     // The declaration of XML has no place within a page.
     let picture = picture.split_once("?>").map_or(picture.as_str(), |(_, picture)| picture).to_owned();
     let secret: Vec<&str> = (0..started.secret.len()).step_by(4).map(|at| &started.secret[at..at + 4]).collect();
-    let start = Some(Start { picture, secret: secret.join(" "), address: started.address.clone() });
+    let start = Some(AuthenticatorSecret { picture, secret: secret.join(" "), address: started.address.clone() });
     Ok(render(&AuthenticatorPage { site: app.site(), start, hidden: &started.hidden, request, problem: None }))
 }
 
@@ -581,9 +580,9 @@ async fn ask_for_new_passkey(State(app): State<Arc<App>>, Signed(session): Signe
 
 /// A passkey that a browser made, and what its owner calls it.
 #[derive(Deserialize)]
-struct MadePasskey {
-    name: String,
-    credential: Answer,
+pub(super) struct MadePasskey {
+    pub(super) name: String,
+    pub(super) credential: Answer,
 }
 
 async fn add_passkey(

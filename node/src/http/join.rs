@@ -3,9 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{ConnectInfo, State};
-use axum::routing::post;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::HeaderMap;
@@ -16,19 +14,21 @@ use symbolon_core::ask::{Actor, Question};
 use symbolon_core::link::Place;
 
 use super::admin::Peer;
-use super::limit::network;
 use super::read::Json;
+use super::routing::{Routes, post};
 use super::{ApiError, App, gossip, secret};
-use crate::certificate::{Issued, Owner, Wish, bare_host, wishing};
+use crate::callers::network;
+use crate::certificate::{CertificateOwner, Issued, SignedCertificateRequest, wishing};
 use crate::link::Links;
 use crate::net::SECRET_HEADER;
+use crate::tls::bare_host;
 
 /// Requests that an address may make at once, and the milliseconds after which it may make one more.
 pub(super) const BURST: u64 = 50;
 pub(super) const REFILL_MS: u64 = 1000;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/api/gossip/join", post(join))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/gossip/join", post(join))
 }
 
 /// A new node, the public key of its invitation, and two signatures over the node: by that key, and by the node's own.
@@ -98,15 +98,15 @@ pub(super) fn written(app: &App, invitation: &Invitation) -> String {
 }
 
 /// Signs the certificate that a new node asks for, if this node has an authority. It is for the hosts of the node's address and of the issuer alone.
-fn certificate(app: &App, newcomer: &PeerInfo, wish: &Wish) -> Option<Issued> {
+fn certificate(app: &App, newcomer: &PeerInfo, wish: &SignedCertificateRequest) -> Option<Issued> {
     let signature = URL_SAFE_NO_PAD.decode(&wish.signature).ok()?.try_into().ok()?;
     let key = app.crypto.ecdsa.verifying_key(&newcomer.gossip_key)?;
     if !key.verify(&wishing(&admin::joining(newcomer), &wish.wanted), &signature) {
         return None;
     }
     let (host, view) = (bare_host(&newcomer.address), app.handle.view());
-    let owner = Owner { name: &host, address: &newcomer.address, issuer: &view.config.issuer };
-    match app.office.as_ref()?.issue(&wish.wanted, (&owner, &[]), app.now()) {
+    let owner = CertificateOwner { name: &host, address: &newcomer.address, issuer: &view.config.issuer };
+    match app.office.as_ref()?.issue(&wish.wanted, &owner, &[], app.now()) {
         Ok(issued) => {
             tracing::info!(node = %newcomer.node, address = newcomer.address, "signed a certificate for the new member");
             Some(issued)
@@ -119,7 +119,7 @@ fn certificate(app: &App, newcomer: &PeerInfo, wish: &Wish) -> Option<Issued> {
 }
 
 /// The answer to a new node: the cluster, its members, and perhaps a certificate. It is text, since it will be signed.
-pub(super) fn welcome(app: &App, introduced: &PeerInfo, wish: Option<&Wish>) -> String {
+pub(super) fn welcome(app: &App, introduced: &PeerInfo, wish: Option<&SignedCertificateRequest>) -> String {
     let newcomer = introduced.node;
     let view = app.handle.view();
     let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);

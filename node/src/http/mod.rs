@@ -3,7 +3,9 @@
 mod account;
 mod admin;
 mod authority;
+mod backchannel_logout;
 mod barred;
+mod branding;
 mod browsers;
 mod consent;
 mod console;
@@ -14,10 +16,8 @@ mod front;
 mod gossip;
 mod join;
 mod kerberos;
-mod lanes;
 mod limit;
 mod link;
-mod look;
 mod mails;
 mod node_name;
 mod openapi;
@@ -29,15 +29,16 @@ mod password_login;
 mod people;
 mod pod;
 mod public;
-pub(crate) mod query;
+mod query;
 mod read;
 mod register;
+mod routing;
 mod second_step;
 mod secret;
 mod session;
 mod setup;
 mod sign_in;
-mod tell;
+mod signing_queue;
 mod trail;
 mod trails;
 mod uploads;
@@ -58,29 +59,29 @@ use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
 use hyper::header::{DATE, HOST, HeaderValue};
 use hyper::{Request, Version};
-use symbolon_core::ask::{self, Actor, Question, Receipt, Unavailable, WriteConcern};
+use symbolon_core::ask::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::crypto::{Crypto, SigningKey};
 use symbolon_core::time::Wall;
 use tokio::sync::watch;
 
-pub(crate) use self::limit::network;
+use self::routing::Routes;
+use crate::branding::Branding;
 use crate::callers::Callers;
-use crate::certificate::Office;
+use crate::certificate::CertificateFiles;
 use crate::config::IssuerPlace;
 use crate::handle::Handle;
 use crate::link::Links;
-use crate::look::Look;
 use crate::mail::Mailer;
 use crate::members::Members;
-use crate::ports::{Clock, Kerberos, Pods, Ports, Storage};
+use crate::ports::{Clock, Kerberos, Pending, Pods, Ports, Storage};
 use crate::server;
 use crate::telemetry::{Meters, Route};
 use crate::tls::ServerTls;
+use crate::web_origin::origin_of;
 
 pub use error::ApiError;
 pub(crate) use operator::JUST_BEGUN;
-pub(crate) use origin::of_issuer as origin_of;
-pub(crate) use setup::Reception;
+pub(crate) use setup::SetupResponder;
 
 /// A request waits this long for the replica, beyond the time that its write concern allows.
 const ASK_TIMEOUT: Duration = Duration::from_secs(15);
@@ -105,14 +106,14 @@ struct App {
     callers: Arc<Callers>,
     devices: device::Devices,
     proofs: operator::Proofs,
-    refusals: trail::Refusals,
+    refusals: trail::RefusalLimits,
     uploads: uploads::Uploads,
-    signing_lanes: lanes::SigningLanes,
+    signing_queue: signing_queue::SigningQueue,
     counts: ops::Counts,
     /// The replica links: they know whether peers have to prove a secret.
     links: Option<Arc<Links>>,
     /// The branding of the pages: name, logo, colour and languages.
-    look: Look,
+    branding: Branding,
     /// The TLS configuration, with the certificate that callers see; `None` without TLS.
     tls: Option<Arc<ArcSwap<ServerTls>>>,
     /// Asks the other members questions.
@@ -120,7 +121,7 @@ struct App {
     /// Where this node has its issuer from.
     issuer_place: IssuerPlace,
     /// Signs certificates for other members, if the key of an authority lies beside the certificate of this node.
-    office: Option<Office>,
+    office: Option<CertificateFiles>,
     /// Whether this node speaks TLS itself. Its cookies then have the prefix `__Host-`, which ties them to this host.
     over_tls: bool,
     /// The origin of the issuer, which is that of all our pages.
@@ -140,13 +141,13 @@ pub struct Front {
     /// Counters and histograms.
     pub meters: Arc<Meters>,
     /// The branding of the pages.
-    pub look: Look,
+    pub branding: Branding,
     /// The balancers and proxies that tell the addresses of callers.
     pub callers: Arc<Callers>,
     /// The TLS configuration; `None` without TLS.
     pub tls: Option<Arc<ArcSwap<ServerTls>>>,
     /// The files of its certificate.
-    pub office: Option<Office>,
+    pub office: Option<CertificateFiles>,
     /// Where its issuer is set.
     pub issuer_place: IssuerPlace,
     /// Turns true when the node stops. Event streams end then.
@@ -166,10 +167,11 @@ impl Responder {
         handle: Handle,
         ports: Ports,
         signer: Arc<dyn SigningKey>,
-        (links, members): (Option<Arc<Links>>, Arc<Members>),
+        links: Option<Arc<Links>>,
+        members: Arc<Members>,
         front: Front,
     ) -> Responder {
-        let Front { meters, look, callers, tls, office, issuer_place, stop } = front;
+        let Front { meters, branding, callers, tls, office, issuer_place, stop } = front;
         let config = handle.view().config.clone();
         let app = Arc::new(App {
             crypto: ports.crypto,
@@ -188,18 +190,18 @@ impl Responder {
             callers,
             devices: device::Devices::default(),
             proofs: operator::Proofs::default(),
-            refusals: trail::Refusals::default(),
+            refusals: trail::RefusalLimits::default(),
             uploads: uploads::Uploads::default(),
-            signing_lanes: lanes::SigningLanes::of_this_machine(),
+            signing_queue: signing_queue::SigningQueue::of_this_machine(),
             counts: ops::Counts::default(),
             links,
-            look,
+            branding,
             tls,
             members,
             issuer_place,
             office,
             over_tls: config.address.starts_with("https://"),
-            origin: origin::of_issuer(&config.issuer),
+            origin: origin_of(&config.issuer),
             watch: console::Watch::new(stop),
             searches: console::Searches::default(),
             uses: console::Uses::default(),
@@ -210,45 +212,47 @@ impl Responder {
     }
 
     /// The same node on a port for monitoring alone: `/livez`, `/readyz` and `/metrics`.
-    pub fn for_watchers(&self) -> Responder {
+    pub fn for_health_checks(&self) -> Responder {
         Responder { app: self.app.clone(), router: complete(ops::routes(), &self.app) }
     }
 }
 
-impl server::Answer for Responder {
-    async fn answer(self, mut request: Request<Incoming>) -> Response<Body> {
-        front::lead(&self.app, &mut request);
-        let route = Route::of(request.uri().path());
-        let began = self.app.clock.micros();
-        let reader = error::is_for_people(request.headers())
-            .then(|| pages::Pages::new(&self.app, request.headers(), request.uri()));
-        let mut response = match names_one_host(&request) {
-            true => unless_it_panics(server::route(self.router, request)).await,
-            false => ApiError::new(400, "invalid", "name the host, once").into_response(),
-        };
-        if let Some(told) = response.extensions_mut().remove::<error::Told>() {
-            origin::note(&self.app, &told);
-            if let Some(reader) = reader {
-                response = people::instead_of(&response, &told, &reader);
+impl server::Respond for Responder {
+    fn answer(self: Arc<Self>, mut request: Request<Incoming>) -> Pending<Response<Body>> {
+        Box::pin(async move {
+            front::lead(&self.app, &mut request);
+            let route = Route::of(request.uri().path());
+            let began = self.app.clock.micros();
+            let reader = error::is_for_people(request.headers())
+                .then(|| pages::Pages::new(&self.app, request.headers(), request.uri()));
+            let mut response = match names_one_host(&request) {
+                true => unless_it_panics(server::route(self.router.clone(), request)).await,
+                false => ApiError::new(400, "invalid", "name the host, once").into_response(),
+            };
+            if let Some(told) = response.extensions_mut().remove::<error::ErrorContent>() {
+                origin::note(&self.app, &told);
+                if let Some(reader) = reader {
+                    response = people::instead_of(&response, &told, &reader);
+                }
             }
-        }
-        response.headers_mut().insert(DATE, date(self.app.now()));
-        let micros = self.app.clock.micros().saturating_sub(began);
-        self.app.meters.request(route, response.status().as_u16(), micros);
-        response
+            response.headers_mut().insert(DATE, date(self.app.now()));
+            let micros = self.app.clock.micros().saturating_sub(began);
+            self.app.meters.request(route, response.status().as_u16(), micros);
+            response
+        })
     }
 }
 
 /// Everything that callers reach.
-fn routes(app: &Arc<App>) -> Router<Arc<App>> {
-    Router::new()
+fn routes(app: &Arc<App>) -> Routes {
+    Routes::new()
         .merge(public::routes(app))
         .merge(register::routes())
         .merge(session::routes())
         .merge(people::routes())
         .merge(forgot::routes())
         .merge(upstream::routes())
-        .merge(look::routes())
+        .merge(branding::routes())
         .merge(authority::routes())
         .merge(second_step::routes())
         .merge(account::routes())
@@ -256,7 +260,11 @@ fn routes(app: &Arc<App>) -> Router<Arc<App>> {
         .merge(ways_in::routes())
         .merge(password_login::routes())
         .merge(device::routes())
-        .merge(admin::routes().merge(trail::routes()).layer(from_fn_with_state(app.clone(), operator::admit)))
+        .merge(
+            admin::routes()
+                .merge(trail::routes())
+                .wrap(|routes| routes.layer(from_fn_with_state(app.clone(), operator::admit))),
+        )
         .merge(gossip::routes())
         .merge(
             gossip::frames()
@@ -264,7 +272,7 @@ fn routes(app: &Arc<App>) -> Router<Arc<App>> {
                 .merge(query::routes())
                 .merge(kerberos::routes())
                 .merge(pod::routes())
-                .layer(from_fn_with_state(app.clone(), secret::admit)),
+                .wrap(|routes| routes.layer(from_fn_with_state(app.clone(), secret::admit))),
         )
         .merge(front::routes().merge(console::routes()))
         .merge(ops::routes())
@@ -272,8 +280,9 @@ fn routes(app: &Arc<App>) -> Router<Arc<App>> {
 }
 
 /// These routes, with an answer for all other paths and methods.
-fn complete(routes: Router<Arc<App>>, app: &Arc<App>) -> Router {
+fn complete(routes: Routes, app: &Arc<App>) -> Router {
     routes
+        .into_router()
         .fallback(|| async { ApiError::new(404, "not_found", "there is nothing at this path") })
         .method_not_allowed_fallback(|| async {
             ApiError::new(405, "method_not_allowed", "this path takes other methods, see the Allow header")
@@ -366,8 +375,19 @@ impl App {
         question: Q,
         concern: Option<WriteConcern>,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
+        let (answer, receipt) = self.ask_any(actor, Box::new(question), concern).await?;
+        Ok((ask::typed::<Q>(answer), receipt))
+    }
+
+    /// The part of [`App::ask_replica`] that is compiled once for all questions.
+    async fn ask_any(
+        &self,
+        actor: Actor,
+        question: Box<dyn AnyQuestion>,
+        concern: Option<WriteConcern>,
+    ) -> Result<(AnyAnswer, Receipt), Unavailable> {
         let patience = ASK_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
-        let answer = tokio::time::timeout(patience, self.handle.ask(actor, question, concern)).await;
+        let answer = tokio::time::timeout(patience, self.handle.ask_any(actor, question, concern)).await;
         answer.unwrap_or_else(|_| Err(Unavailable::Down("the disk did not answer in time".into())))
     }
 }

@@ -9,8 +9,9 @@ use hyper::HeaderMap;
 use hyper::header::{HOST, HeaderName, ORIGIN};
 use hyper::http::request::Parts;
 
-use super::error::Told;
+use super::error::ErrorContent;
 use super::{ApiError, App};
+use crate::web_origin::without_usual_port;
 
 /// The name of the refusal.
 pub(super) const FOREIGN: &str = "foreign_origin";
@@ -31,14 +32,6 @@ impl FromRequestParts<Arc<App>> for SameOrigin {
             false => Err(foreign(app, &parts.headers)),
         }
     }
-}
-
-/// The origin of an issuer, as browsers write it (RFC 6454, section 6.1).
-pub(crate) fn of_issuer(issuer: &str) -> String {
-    let issuer = issuer.to_ascii_lowercase();
-    let (scheme, rest) = issuer.split_once("://").unwrap_or(("http", &issuer));
-    let place = rest.split('/').next().unwrap_or_default();
-    format!("{scheme}://{}", without_usual_port(scheme, place))
 }
 
 /// Accepts the origin of the issuer, whatever `Host` says, since many proxies put a name of their own there. Accepts the origin of `Host` as well,
@@ -70,12 +63,6 @@ fn is_at(origin: &str, host: &str) -> bool {
     !host.is_empty() && without_usual_port(scheme, place).eq_ignore_ascii_case(without_usual_port(scheme, host))
 }
 
-/// Browsers leave out the default port of a scheme, and some proxies and programs write it.
-fn without_usual_port<'a>(scheme: &str, place: &'a str) -> &'a str {
-    let usual = if scheme == "https" { ":443" } else { ":80" };
-    place.strip_suffix(usual).unwrap_or(place)
-}
-
 /// The refusal, which also names what a proxy has to change.
 fn foreign(app: &App, headers: &HeaderMap) -> ApiError {
     let shown = [HOST, ORIGIN, SEC_FETCH_SITE].map(|name| {
@@ -92,7 +79,7 @@ fn foreign(app: &App, headers: &HeaderMap) -> ApiError {
 }
 
 /// Logs that a form of another origin was refused. A proxy may be the cause, and only its operators can mend it.
-pub(super) fn note(app: &App, told: &Told) {
+pub(super) fn note(app: &App, told: &ErrorContent) {
     if told.error == FOREIGN && app.foreign_forms.allows((), LINE_REFILL_MS, app.clock.now().tick) {
         tracing::warn!(why = told.message, "a form was refused");
     }

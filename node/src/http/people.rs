@@ -3,14 +3,11 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{ConnectInfo, Path, RawQuery, Request};
 use axum::response::{Html, IntoResponse, Response};
-use axum::routing::get;
 use hyper::StatusCode;
 use hyper::header::{
     ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, LOCATION,
@@ -25,21 +22,22 @@ use symbolon_core::oauth::{
 };
 use zeroize::Zeroizing;
 
-use super::error::Told;
+use super::error::ErrorContent;
 use super::origin::{FOREIGN, keeps_no_session};
 use super::pages::{Pages, Site};
-use super::read::Filled;
+use super::read::FormFields;
+use super::routing::{Routes, get};
 use super::session::{MAX_USERNAME_BYTES, SameOrigin, cookie_of, session_cookie};
-use super::sign_in::{Cookies, Entry, Visitor};
-use super::{ApiError, App, barred, link, read, second_step, session};
+use super::sign_in::{Cookies, SignInStep, Visitor};
+use super::{ApiError, barred, link, read, second_step, session};
 use crate::password::MAX_PASSWORD_BYTES;
 use crate::texts::Words;
 
 /// Bytes of a request, as an app sends it.
 pub(super) const MAX_BYTES: usize = 16 << 10;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/authorize", get(authorize).post(authorize_by_form))
         .route("/ui/sign-in", get(show).post(sign_in))
         .route("/ui/sign-out", get(ask_to_sign_out).post(sign_out))
@@ -165,7 +163,7 @@ async fn show(app: Pages, peer: ConnectInfo<SocketAddr>, RawQuery(query): RawQue
         None => Ok(String::new()),
     };
     let username = username.unwrap_or_default();
-    let mut response = page(&app, peer, query, (&username, None)).await;
+    let mut response = page(&app, peer, query, &username, None).await;
     let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
     if let Some(forget) = visitor.forget_ticket().await {
         response.headers_mut().append(SET_COOKIE, forget);
@@ -187,14 +185,15 @@ pub(super) async fn begin_anew(app: &Pages, peer: ConnectInfo<SocketAddr>, query
     if own_page(query) == Some(link::PAGE) {
         return go(&first_step(app, query));
     }
-    page(app, peer, query, ("", Some(app.text.sign_in.too_late()))).await
+    page(app, peer, query, "", Some(app.text.sign_in.too_late())).await
 }
 
 pub(super) async fn page(
     app: &Pages,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     query: &str,
-    (username, problem): (&str, Option<Words<'_>>),
+    username: &str,
+    problem: Option<Words<'_>>,
 ) -> Response {
     let form = |client: Option<&oauth::App>, request: &str, username: &str| {
         let site = app.site();
@@ -236,7 +235,7 @@ async fn sign_in(
     let app = app.for_request(query);
     let text = &app.text.sign_in;
     if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
-        return Ok(page(&app, peer, query, ("", Some(text.wrong()))).await);
+        return Ok(page(&app, peer, query, "", Some(text.wrong())).await);
     }
     if keeps_no_session(&app, &headers) {
         return Ok(elsewhere(&app, query));
@@ -245,33 +244,33 @@ async fn sign_in(
     let entry = match visitor.log_in(username, password).await {
         Ok(Ok(entry)) => entry,
         Ok(Err(LoginFault::BadCredentials)) => {
-            return Ok(page(&app, peer, query, (username, Some(text.wrong()))).await);
+            return Ok(page(&app, peer, query, username, Some(text.wrong())).await);
         }
         Ok(Err(LoginFault::MustChange)) => {
-            return Ok(page(&app, peer, query, (username, Some(app.text.upstreams.must_change()))).await);
+            return Ok(page(&app, peer, query, username, Some(app.text.upstreams.must_change())).await);
         }
         Ok(Err(LoginFault::Ended)) => {
-            return Ok(page(&app, peer, query, (username, Some(app.text.upstreams.ended()))).await);
+            return Ok(page(&app, peer, query, username, Some(app.text.upstreams.ended())).await);
         }
         Ok(Err(fault @ LoginFault::DirectorySilent)) => {
             return Ok(wait(&app, text.no_directory(), &fault.to_string()));
         }
         Ok(Err(fault)) => return Ok(not_now(&app, &fault.to_string())),
         Err(error) if error.status == 429 => {
-            return Ok(page(&app, peer, query, (username, Some(text.too_many()))).await);
+            return Ok(page(&app, peer, query, username, Some(text.too_many())).await);
         }
         Err(error) => return Ok(not_now(&app, &error.message)),
     };
     // Pages of ours give power over the account and the cluster. For them the second factor is always asked for, also in a trusted browser.
     let entry = match entry {
-        Entry::Half(ticket) if own_page(query).is_none() => {
-            visitor.trust(ticket.clone()).await?.unwrap_or(Entry::Half(ticket))
+        SignInStep::Half(ticket) if own_page(query).is_none() => {
+            visitor.trust(ticket.clone()).await?.unwrap_or(SignInStep::Half(ticket))
         }
         entry => entry,
     };
     Ok(match entry {
-        Entry::In(session, cookies) => signed_in(&app, query, session, cookies).await,
-        Entry::Half(ticket) => second_step::begin(&app, query, &ticket),
+        SignInStep::In(session, cookies) => signed_in(&app, query, session, cookies).await,
+        SignInStep::Half(ticket) => second_step::begin(&app, query, &ticket),
     })
 }
 
@@ -356,7 +355,7 @@ async fn sign_out(
         let query = String::from_utf8(body.to_vec()).unwrap_or_default();
         return Ok(go(&format!("{}/ui/sign-out?{query}", app.site().root)));
     }
-    let query = Filled::parse(&body)?.get("request").unwrap_or_default().to_owned();
+    let query = FormFields::parse(&body)?.get("request").unwrap_or_default().to_owned();
     let app = app.for_request(&query);
     Ok(match leaving(&app, peer, &query, &headers).await {
         // `form-action` lets no form of ours redirect to an app, so this page is the end. It has a link to the app at most.
@@ -506,7 +505,7 @@ fn elsewhere(app: &Pages, query: &str) -> Response {
 }
 
 /// The page that people get in place of an error in JSON.
-pub(super) fn instead_of(error: &Response, told: &Told, app: &Pages) -> Response {
+pub(super) fn instead_of(error: &Response, told: &ErrorContent, app: &Pages) -> Response {
     let (site, text) = (app.site(), &app.text.problem);
     let account = site.at("/ui/account");
     let (headline, lead, problem) = match (error.status(), told.error) {
@@ -572,7 +571,12 @@ fn logo_origin(address: &str) -> Option<String> {
 
 /// A page whose forms may go to these places.
 fn render_with(page: &impl Template, forms_to: &str) -> Response {
-    let Ok(html) = page.render() else {
+    page_response(page.render(), forms_to)
+}
+
+/// The part of [`render_with`] that is compiled once for all pages.
+fn page_response(html: askama::Result<String>, forms_to: &str) -> Response {
+    let Ok(html) = html else {
         return ApiError::new(500, "internal", "the page could not be made").into_response();
     };
     let policy = format!(

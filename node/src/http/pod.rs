@@ -3,10 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{ConnectInfo, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
 use hyper::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use serde_json::json;
@@ -14,17 +12,18 @@ use symbolon_core::admin::Invite;
 use symbolon_core::ask::{Actor, Question};
 use zeroize::Zeroizing;
 
-use super::limit::network;
 use super::read::Json;
+use super::routing::{Routes, post};
 use super::{ApiError, App, join};
+use crate::callers::network;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/api/gossip/pod", post(invite))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/gossip/pod", post(invite))
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Shown {
+struct PodToken {
     token: Zeroizing<String>,
 }
 
@@ -32,7 +31,7 @@ async fn invite(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
-    Json(Shown { token }): Json<Shown>,
+    Json(PodToken { token }): Json<PodToken>,
 ) -> Result<Response, ApiError> {
     let Some(pods) = &app.pods else {
         return Err(ApiError::new(404, "off", "pods join only where kubernetes.account names their account"));

@@ -3,12 +3,10 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use hyper::HeaderMap;
 use hyper::header::{
     ACCEPT, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS, AUTHORIZATION,
@@ -28,6 +26,7 @@ use symbolon_core::time::Wall;
 
 use super::error::{OAuthFailure, no_store};
 use super::read::{self, Params};
+use super::routing::{Routes, get, post};
 use super::{App, device};
 use crate::telemetry;
 
@@ -36,8 +35,8 @@ const DPOP: &str = "dpop";
 const SIGNED_INTROSPECTION: &str = "application/token-introspection+jwt";
 const FORM: &str = "application/x-www-form-urlencoded";
 
-pub(super) fn routes(app: &Arc<App>) -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes(app: &Arc<App>) -> Routes {
+    Routes::new()
         .route("/token", post(issue).options(preflight))
         .route("/revoke", post(revoke).options(preflight))
         .route("/userinfo", get(userinfo).post(userinfo).options(preflight))
@@ -47,7 +46,7 @@ pub(super) fn routes(app: &Arc<App>) -> Router<Arc<App>> {
         .route("/.well-known/openid-configuration", get(discovery).options(preflight))
         .route("/.well-known/oauth-authorization-server", get(discovery).options(preflight))
         .route("/par", post(push).options(preflight))
-        .layer(from_fn_with_state(app.clone(), for_apps))
+        .wrap(|routes| routes.layer(from_fn_with_state(app.clone(), for_apps)))
         .route("/introspect", post(introspect))
 }
 
@@ -88,7 +87,7 @@ async fn issue(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, reque
             if let Some(client) = issued.lacks_groups() {
                 app.say_that_groups_are_missing(client);
             }
-            render(&app.signing_lanes.sign(issued.is_slow(), || issued.sign()).await)
+            render(&app.signing_queue.sign(issued.is_slow(), || issued.sign()).await)
         }
         Err(error) => {
             let error = app.devices.paced(&app, polled, error);
@@ -180,7 +179,7 @@ async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, re
 }
 
 async fn signed(app: &App, token: UnsignedJwt, content_type: &'static str) -> Response {
-    let token = app.signing_lanes.sign(token.is_slow(), || token.sign()).await;
+    let token = app.signing_queue.sign(token.is_slow(), || token.sign()).await;
     let mut response = ([(CONTENT_TYPE, content_type)], token).into_response();
     no_store(response.headers_mut());
     response
@@ -201,13 +200,13 @@ async fn jwks(State(app): State<Arc<App>>) -> Response {
 
 /// Which keys are wanted: `?local=true` leaves out those of other nodes.
 #[derive(Deserialize)]
-struct Which {
+struct KeySelection {
     #[serde(default)]
     local: bool,
 }
 
 /// The keys of `/jwks`, with the time after which they should be fetched again.
-async fn pkeys(State(app): State<Arc<App>>, Params(Which { local }): Params<Which>) -> Response {
+async fn pkeys(State(app): State<Arc<App>>, Params(KeySelection { local }): Params<KeySelection>) -> Response {
     key_set(&app, "application/json", |view, now| oauth::pkeys(view, now, local))
 }
 
@@ -222,7 +221,7 @@ fn key_set(app: &App, content_type: &'static str, keys: impl FnOnce(&View, Wall)
 async fn discovery(State(app): State<Arc<App>>) -> Response {
     let view = app.handle.view();
     let mut metadata = oauth::discovery(&view.config);
-    metadata["ui_locales_supported"] = app.look.languages.tags().collect();
+    metadata["ui_locales_supported"] = app.branding.languages.tags().collect();
     cacheable(metadata.to_string(), &view, "application/json")
 }
 

@@ -5,10 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{ConnectInfo, RawQuery, Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use hyper::header::{CACHE_CONTROL, HeaderMap, HeaderValue, SET_COOKIE};
 use serde::Deserialize;
 use serde_json::json;
@@ -19,14 +17,15 @@ use zeroize::Zeroizing;
 
 use super::pages::{Pages, Site};
 use super::people::{again, begin_anew, first_step, go, letter_of, next, not_now, render, signed_in};
-use super::read::{self, Filled, Json};
+use super::read::{self, FormFields, Json};
+use super::routing::{Routes, get, post};
 use super::session::SameOrigin;
-use super::sign_in::{Entry, TICKET, TICKET_MAX_AGE_S, Visitor};
+use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
 use super::{ApiError, App};
 use crate::texts::Words;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/sign-in/second", get(ask_for_code).post(take_code))
         .route("/ui/sign-in/recovery", get(ask_for_recovery_code))
         .route("/ui/sign-in/passkey", post(ask_for_passkey))
@@ -61,7 +60,7 @@ async fn ask_for_code(
     headers: HeaderMap,
 ) -> Response {
     let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
-    page(&app, visitor, &query.unwrap_or_default(), (false, None)).await
+    page(&app, visitor, &query.unwrap_or_default(), false, None).await
 }
 
 async fn ask_for_recovery_code(
@@ -71,7 +70,7 @@ async fn ask_for_recovery_code(
     headers: HeaderMap,
 ) -> Response {
     let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
-    page(&app, visitor, &query.unwrap_or_default(), (true, None)).await
+    page(&app, visitor, &query.unwrap_or_default(), true, None).await
 }
 
 /// The page for the second step. Without a valid ticket, people are sent back to the first one.
@@ -79,7 +78,8 @@ async fn page(
     app: &Pages,
     visitor: Visitor<'_>,
     query: &str,
-    (recovers, problem): (bool, Option<Words<'_>>),
+    recovers: bool,
+    problem: Option<Words<'_>>,
 ) -> Response {
     let ticket = visitor.own_cookie(TICKET).unwrap_or_default();
     match visitor.read_ticket(ticket).await {
@@ -96,7 +96,7 @@ async fn page(
 
 /// The name of the app that sent somebody to sign in.
 fn sender(app: &Pages, query: &str) -> Option<String> {
-    let asked = Filled::parse(query.as_bytes()).ok()?;
+    let asked = FormFields::parse(query.as_bytes()).ok()?;
     Some(app.handle.view().get::<Client>(asked.get("client_id")?)?.name.clone())
 }
 
@@ -116,17 +116,17 @@ async fn take_code(
     let text = &app.text.second_step;
     let wrong = if recovers { text.wrong_recovery_code() } else { text.wrong_code() };
     Ok(match visitor.show_code(ticket, Zeroizing::new(field("code").to_owned())).await {
-        Ok(Ok(Entry::In(session, mut cookies))) => {
+        Ok(Ok(SignInStep::In(session, mut cookies))) => {
             if form.get("trust").is_some() {
                 cookies.trust(&app, &session.user).await?;
             }
             signed_in(&app, query, session, cookies).await
         }
-        Ok(Ok(Entry::Half(_)) | Err(LoginFault::TooLate)) => begin_anew(&app, peer, query).await,
+        Ok(Ok(SignInStep::Half(_)) | Err(LoginFault::TooLate)) => begin_anew(&app, peer, query).await,
         Ok(Err(LoginFault::NotReady)) => not_now(&app, &LoginFault::NotReady.to_string()),
-        Ok(Err(_)) => page(&app, visitor, query, (recovers, Some(wrong))).await,
+        Ok(Err(_)) => page(&app, visitor, query, recovers, Some(wrong)).await,
         Err(error) if error.status == 429 => {
-            page(&app, visitor, query, (recovers, Some(app.text.sign_in.too_many()))).await
+            page(&app, visitor, query, recovers, Some(app.text.sign_in.too_many())).await
         }
         Err(error) => not_now(&app, &error.message),
     })
@@ -167,7 +167,7 @@ async fn take_passkey(
     Json(PasskeyAnswer { request, credential }): Json<PasskeyAnswer>,
 ) -> Result<Response, ApiError> {
     let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
-    let Entry::In(session, cookies) = visitor.use_passkey(credential).await?? else {
+    let SignInStep::In(session, cookies) = visitor.use_passkey(credential).await?? else {
         return Err(LoginFault::TooLate.into());
     };
     let next = next(&app, &request, session).await;

@@ -4,10 +4,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{ConnectInfo, FromRequestParts, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use hyper::header::{CACHE_CONTROL, COOKIE, HeaderValue, SET_COOKIE};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, StatusCode};
@@ -22,15 +20,16 @@ use zeroize::Zeroizing;
 
 pub(super) use super::origin::SameOrigin;
 use super::read::{self, Json};
-use super::sign_in::{Entry, Visitor};
+use super::routing::{Routes, get, post};
+use super::sign_in::{SignInStep, Visitor};
 use super::{ApiError, App};
 use crate::password::MAX_PASSWORD_BYTES;
 
 /// Bytes of a login name that is looked up.
 pub(super) const MAX_USERNAME_BYTES: usize = 256;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/auth/login", post(login))
         .route("/api/auth/logout", post(logout))
         .route("/api/auth/session", get(show))
@@ -86,10 +85,10 @@ async fn login(
     }
     let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
     let entry = match (visitor.log_in(&username, password).await??, code) {
-        (Entry::Half(ticket), Some(code)) => visitor.show_code(ticket, code).await??,
+        (SignInStep::Half(ticket), Some(code)) => visitor.show_code(ticket, code).await??,
         (entry, _) => entry,
     };
-    let Entry::In(session, cookies) = entry else {
+    let SignInStep::In(session, cookies) = entry else {
         let how =
             "this user has a second factor: send the code of the authenticator app, or a recovery code, as `code`";
         return Err(ApiError::new(401, "second_factor_required", how));

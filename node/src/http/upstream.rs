@@ -1,13 +1,10 @@
 //! Signing in at another OpenID provider: the redirect there, the way back, and a link between an account there and a user here.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{ConnectInfo, Path, RawQuery};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::header::{HeaderValue, SET_COOKIE};
 use hyper::{HeaderMap, StatusCode};
 use symbolon_core::ask::{Actor, Question};
@@ -18,18 +15,19 @@ use symbolon_core::oauth::{ComeBack, Form, LeaveFor, Left, Returned};
 
 use super::pages::{Pages, Site};
 use super::people::{go, go_on, not_now, own_page, page, render, sign_in_for, signed_in};
+use super::routing::{Routes, get};
 use super::session::{Signed, open};
-use super::sign_in::{Entry, TICKET, TICKET_MAX_AGE_S, Visitor};
+use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
 use super::{ApiError, App};
-use crate::telemetry::Way;
+use crate::telemetry::SignInMethod;
 use crate::texts::{Texts, Words};
 
 /// The cookie that ties the way back to the browser that left, and how long it stays.
 const JOURNEY: &str = "symbolon_journey";
 const JOURNEY_MAX_AGE_S: u64 = 3600;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/upstream/{name}", get(leave))
         .route("/ui/upstream/{name}/back", get(come_back))
         .route("/ui/upstream/{name}/tie", get(ask_to_tie).post(tie))
@@ -81,11 +79,11 @@ async fn come_back(
     let request = request.as_deref();
     let app = app.clone().for_request(request.unwrap_or_default());
     let response = match who {
-        Ok(who) if ties.is_empty() => sign_in((&app, visitor), peer, request.unwrap_or_default(), who).await,
-        Ok(who) => finish_tie(&app, peer, &headers, (&ties, who)).await,
+        Ok(who) if ties.is_empty() => sign_in(&app, visitor, peer, request.unwrap_or_default(), who).await,
+        Ok(who) => finish_tie(&app, peer, &headers, &ties, who).await,
         Err(fault) => {
             if ties.is_empty() {
-                app.meters.sign_in(Way::Provider, cause(fault));
+                app.meters.sign_in(SignInMethod::Provider, cause(fault));
             }
             app.note_refusal(&actor(peer), ComeBack::NAME, upstream, &fault.to_string());
             failed(&app, peer, request.filter(|_| ties.is_empty()), fault).await
@@ -97,7 +95,8 @@ async fn come_back(
 
 /// Signs in the person for whom the provider vouches.
 async fn sign_in(
-    (app, visitor): (&Pages, Visitor<'_>),
+    app: &Pages,
+    visitor: Visitor<'_>,
     peer: ConnectInfo<SocketAddr>,
     request: &str,
     who: Vouched,
@@ -116,8 +115,8 @@ async fn sign_in(
     }
     match answer {
         Ok(Passed::In(logged_in)) => match visitor.welcome(logged_in, LogInFromUpstream::NAME).await {
-            Ok(Entry::In(session, cookies)) => signed_in(app, request, session, cookies).await,
-            Ok(Entry::Half(_)) => not_now(app, "the sign-in stopped half way"),
+            Ok(SignInStep::In(session, cookies)) => signed_in(app, request, session, cookies).await,
+            Ok(SignInStep::Half(_)) => not_now(app, "the sign-in stopped half way"),
             Err(error) => not_now(app, &error.message),
         },
         // The ticket for the second step is in a `Strict` cookie, which browsers do not send on a redirect that began at another site. So a page of
@@ -128,7 +127,7 @@ async fn sign_in(
             with(go_on(app, app.text.common.one_moment(), next), ticket)
         }
         Err(fault) => {
-            app.meters.sign_in(Way::Provider, cause(fault));
+            app.meters.sign_in(SignInMethod::Provider, cause(fault));
             app.note_refusal(&actor, LogInFromUpstream::NAME, subject, &fault.to_string());
             failed(app, peer, Some(request), fault).await
         }
@@ -199,7 +198,8 @@ async fn finish_tie(
     app: &Pages,
     peer: ConnectInfo<SocketAddr>,
     headers: &HeaderMap,
-    (ties, who): (&[u8], Vouched),
+    ties: &[u8],
+    who: Vouched,
 ) -> Response {
     let session = match open(app, headers, peer.ip().to_string()).await {
         Ok(session) if session.sid == ties => session,
@@ -222,7 +222,7 @@ async fn failed(app: &Pages, peer: ConnectInfo<SocketAddr>, request: Option<&str
     match request {
         _ if fault == UpstreamFault::NotReady => not_now(app, &fault.to_string()),
         Some(request) if fault != UpstreamFault::Damaged => {
-            page(app, peer, request, ("", Some(words_of(&app.text, fault)))).await
+            page(app, peer, request, "", Some(words_of(&app.text, fault))).await
         }
         _ => cannot(app, fault),
     }

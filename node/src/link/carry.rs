@@ -16,8 +16,8 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch}
 use crate::dial::Stream;
 use crate::handle::{Handle, Unanswered};
 use crate::ports::{NetFault, Outgoing, Payload};
-use crate::server::stopped;
-use crate::stall::Unstalled;
+use crate::shutdown::stopped;
+use crate::write_timeout::WriteTimeout;
 
 /// Bytes before each frame: what it is, its number, its length.
 pub const HEAD_BYTES: usize = 9;
@@ -39,7 +39,7 @@ pub struct Link {
     pub proof: Proof,
     pub address: IpAddr,
     outbox: mpsc::Sender<Vec<u8>>,
-    open: Mutex<Open>,
+    open: Mutex<OpenExchanges>,
     parting: Notify,
     heard: Notify,
     ended: watch::Sender<bool>,
@@ -47,7 +47,7 @@ pub struct Link {
 
 /// Questions that wait for their answers, on both sides.
 #[derive(Default)]
-struct Open {
+struct OpenExchanges {
     /// This side asks nothing more.
     is_parting: bool,
     /// The other side asks nothing more.
@@ -58,7 +58,7 @@ struct Open {
     waiting: BTreeMap<u32, oneshot::Sender<Result<Vec<u8>, Option<Reject>>>>,
 }
 
-impl Open {
+impl OpenExchanges {
     /// Gives a question its number, unless the link is coming to its end.
     fn ask(&mut self, answer: oneshot::Sender<Result<Vec<u8>, Option<Reject>>>) -> Option<u32> {
         if self.is_parting || self.has_parted {
@@ -155,7 +155,7 @@ impl Link {
 
     /// Carries frames until either side ends the link.
     pub async fn run(self: &Arc<Link>, stream: impl Stream, mut outbox: Outbox, handle: &Handle) -> io::Result<()> {
-        let (reader, writer) = tokio::io::split(Unstalled::new(stream, FRAME_TIMEOUT));
+        let (reader, writer) = tokio::io::split(WriteTimeout::new(stream, FRAME_TIMEOUT));
         let mut ended = self.ended.subscribe();
         let _over = Over(self);
         tokio::select! {
@@ -192,7 +192,7 @@ impl Link {
                     Ok(turn) => {
                         self.open().answering += 1;
                         let (link, handle) = (self.clone(), handle.clone());
-                        tokio::spawn(async move { link.answer(number, frame, (&handle, turn)).await });
+                        tokio::spawn(async move { link.answer(number, frame, &handle, turn).await });
                     }
                     // The question is refused at once instead of waiting, since answers to this side's own questions may follow it.
                     Err(_) => self.say(with_head(REFUSAL, number, Reject::Busy.name().as_bytes())),
@@ -210,7 +210,7 @@ impl Link {
     }
 
     /// Lets the replica answer a frame.
-    async fn answer(&self, number: u32, frame: Vec<u8>, (handle, turn): (&Handle, OwnedSemaphorePermit)) {
+    async fn answer(&self, number: u32, frame: Vec<u8>, handle: &Handle, turn: OwnedSemaphorePermit) {
         let outcome = tokio::time::timeout(handle.patience(), handle.frame(frame)).await;
         let outcome = outcome.unwrap_or(Err(Unanswered::Busy));
         // The permit is returned before the answer is sent, since the next question may follow the answer at once.
@@ -238,7 +238,7 @@ impl Link {
         self.settle();
     }
 
-    fn open(&self) -> MutexGuard<'_, Open> {
+    fn open(&self) -> MutexGuard<'_, OpenExchanges> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

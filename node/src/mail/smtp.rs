@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use arc_swap::ArcSwapOption;
+use arc_swap::ArcSwap;
 use mail_send::smtp::AssertReply;
 use mail_send::smtp::message::Parameters;
 use mail_send::{Credentials, SmtpClient};
@@ -17,10 +17,10 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use zeroize::Zeroizing;
 
-use super::message::{Message, Sender, is_address};
 use crate::config::{self, MailServer, Settings};
 use crate::dial::Stream;
-use crate::ports::{Mail, Pending};
+use crate::mail_message::{Message, Sender, is_address};
+use crate::ports::{Mail, Pending, Relay, Unsent};
 use crate::secret_text;
 use crate::tls::{self, TlsError};
 
@@ -42,18 +42,8 @@ pub enum MailError {
     Password { path: PathBuf, problem: String },
 }
 
-/// Why a mail did not leave.
-#[derive(Debug, thiserror::Error)]
-#[error("{problem}")]
-pub struct Unsent {
-    /// Whether the server would refuse the mail again.
-    pub is_final: bool,
-    /// A sentence, with the words of the server.
-    pub problem: String,
-}
-
 /// A mail server, and how this node speaks to it.
-pub struct Server {
+pub struct SmtpRelay {
     at: MailServer,
     from: Sender,
     user: String,
@@ -65,13 +55,13 @@ pub struct Server {
     name: String,
 }
 
-impl Server {
+impl SmtpRelay {
     /// The mail server of the configuration, if there is one. Nothing is sent yet, so a node also starts while it is away.
     ///
     /// # Errors
     /// A file cannot be used.
-    pub fn of(settings: &Settings) -> Result<Option<Arc<Server>>, MailError> {
-        let config::Mail { server, from, user, password_file, password, ca } = &settings.mail;
+    pub fn of(settings: &Settings) -> Result<Option<Arc<dyn Relay>>, MailError> {
+        let config::MailSettings { server, from, user, password_file, password, ca } = &settings.mail;
         let (Some(at), Some(from)) = (server.clone(), from.clone()) else { return Ok(None) };
         let password = match (&password.0, password_file) {
             (given, Some(path)) if given.is_empty() => {
@@ -81,7 +71,7 @@ impl Server {
         };
         let (tls, has_ca) = (tls::for_mail(ca.as_deref())?, ca.is_some());
         let name = introduction(&settings.issuer);
-        Ok(Some(Arc::new(Server { at, from, user: user.clone(), password, tls, has_ca, name })))
+        Ok(Some(Arc::new(SmtpRelay { at, from, user: user.clone(), password, tls, has_ca, name })))
     }
 
     /// Sends one mail. Returns the last reply of the server.
@@ -224,14 +214,20 @@ fn introduction(issuer: &str) -> String {
     }
 }
 
+impl Relay for SmtpRelay {
+    fn send(self: Arc<Self>, mail: Arc<Message>) -> Pending<Result<String, Unsent>> {
+        Box::pin(async move { self.deliver(&mail).await })
+    }
+}
+
 /// The mail server that the configuration names, which may change while the node runs.
 #[derive(Default)]
-pub struct Smtp(ArcSwapOption<Server>);
+pub struct Smtp(ArcSwap<Option<Arc<dyn Relay>>>);
 
 impl Smtp {
     /// This server, or none.
-    pub fn new(server: Option<Arc<Server>>) -> Smtp {
-        Smtp(ArcSwapOption::new(server))
+    pub fn new(server: Option<Arc<dyn Relay>>) -> Smtp {
+        Smtp(ArcSwap::from_pointee(server))
     }
 }
 
@@ -241,16 +237,16 @@ impl Mail for Smtp {
     }
 
     fn send(&self, mail: Arc<Message>) -> Pending<Result<String, Unsent>> {
-        let server = self.0.load_full();
+        let server = Option::clone(&self.0.load());
         Box::pin(async move {
             match server {
-                Some(server) => server.deliver(&mail).await,
+                Some(server) => server.send(mail).await,
                 None => Err(Unsent { is_final: true, problem: "no mail server is set (mail.server)".to_owned() }),
             }
         })
     }
 
-    fn change(&self, server: Option<Arc<Server>>) {
-        self.0.store(server);
+    fn change(&self, server: Option<Arc<dyn Relay>>) {
+        self.0.store(Arc::new(server));
     }
 }

@@ -10,10 +10,9 @@ use rusqlite::Connection;
 use symbolon_core::replica::{Auditor, Row, Table, WriteId};
 use tokio::sync::{mpsc, oneshot};
 
-use super::StoreError;
 use super::sqlite::{classify, connect, each_row};
 use super::{pins, trail};
-use crate::ports::{Pending, Report, Store};
+use crate::ports::{Pending, Report, Store, StoreError};
 
 /// A transaction with this many rows takes no further batches.
 const MAX_GROUP_ROWS: usize = 4096;
@@ -22,7 +21,7 @@ const STACK_BYTES: usize = 512 << 10;
 
 /// The queue of the writing thread. It has no limit of its own: the driver takes no input while too many writes are
 /// open.
-pub(super) struct Writer {
+pub(super) struct StoreWriter {
     orders: Sender<Order>,
     path: PathBuf,
     reports: mpsc::UnboundedSender<Report>,
@@ -36,13 +35,14 @@ enum Order {
     Close(oneshot::Sender<()>),
 }
 
-impl Writer {
+impl StoreWriter {
     pub(super) fn start(
         connection: Connection,
-        (path, peers): (PathBuf, PathBuf),
+        path: PathBuf,
+        peers: PathBuf,
         lock: File,
         reports: mpsc::UnboundedSender<Report>,
-    ) -> std::io::Result<Writer> {
+    ) -> std::io::Result<StoreWriter> {
         let (orders, queue) = channel();
         let to = reports.clone();
         thread::Builder::new().name("store".into()).stack_size(STACK_BYTES).spawn(move || {
@@ -53,11 +53,11 @@ impl Writer {
                 closed.send(()).ok();
             }
         })?;
-        Ok(Writer { orders, path, reports })
+        Ok(StoreWriter { orders, path, reports })
     }
 }
 
-impl Store for Writer {
+impl Store for StoreWriter {
     fn commit(&self, id: WriteId, batch: Vec<Row>) {
         // This fails only if the thread has ended, and then the error was already reported.
         self.orders.send(Order::Commit(id, batch)).ok();

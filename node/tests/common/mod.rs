@@ -1,5 +1,5 @@
 //! A node in this process, made by the real `init`, with a client of its own. Everything on loopback, at port 0.
-#![allow(dead_code, reason = "each test file uses a part of it")]
+#![allow(dead_code, reason = "each test program uses a part of it")]
 
 pub mod ahead;
 pub mod browser;
@@ -28,8 +28,7 @@ use symbolon_core::replica::{Auditor, Recovered, Row, WriteId};
 use symbolon_node::config::{self, Settings};
 use symbolon_node::dial::Stream;
 use symbolon_node::node::{Node, production};
-use symbolon_node::ports::{Past, Pending, Ports, Report, Room, Storage, Store};
-use symbolon_node::store::StoreError;
+use symbolon_node::ports::{DiskSpace, Past, Pending, Ports, Report, Storage, Store, StoreError};
 use symbolon_node::tls;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
@@ -390,7 +389,7 @@ impl Storage for GatedStorage {
         self.storage.past(past)
     }
 
-    fn room(&self) -> Option<Room> {
+    fn room(&self) -> Option<DiskSpace> {
         self.storage.room()
     }
 }

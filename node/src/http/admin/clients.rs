@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use hyper::StatusCode;
 use hyper::header::{HeaderValue, LOCATION};
 use serde_json::{Value, json};
@@ -14,16 +12,17 @@ use symbolon_core::ask::Refusal;
 use symbolon_core::state::{Client, Scope, View};
 
 use super::access::rule_of;
-use super::{Admin, Page, change, done, merged, not_found, receipt_json};
+use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
 use crate::http::error::no_store;
 use crate::http::read::{Json, Named, Params, Wait};
+use crate::http::routing::{Routes, get, post};
 use crate::http::{ApiError, App};
 
 /// Scopes that need no definition here.
 const STANDARD_SCOPES: [&str; 7] = ["openid", "profile", "email", "address", "phone", "offline_access", "groups"];
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/admin/clients", get(list).post(create))
         .route("/api/admin/clients/{id}", get(show).put(edit).patch(edit).delete(delete))
         .route("/api/admin/clients/{id}/secret", post(rotate))
@@ -43,7 +42,7 @@ fn render(view: &View, id: &str, client: &Client) -> Value {
     merged(profile, rule_of(view, id))
 }
 
-async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Page>) -> Response {
+async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>) -> Response {
     let view = app.handle.view();
     let clients = view.all::<Client>(&page.after).take(page.limit());
     let clients: Vec<Value> = clients.map(|(id, client)| render(&view, id, client)).collect();

@@ -2,20 +2,19 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use serde_json::{Value, json};
 use symbolon_core::admin::{DeleteGroup, EditGroup};
 use symbolon_core::state::Group;
 
-use super::{Admin, Page, change, done, merged, not_found, receipt_json};
+use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
 use crate::http::read::{Json, Named, Params, Wait};
+use crate::http::routing::{Routes, get};
 use crate::http::{ApiError, App};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/admin/groups", get(list))
         .route("/api/admin/groups/{name}", get(show).put(edit).patch(edit).delete(delete))
 }
@@ -24,7 +23,7 @@ fn render(name: &str, group: &Group) -> Value {
     merged(json!({ "name": name }), serde_json::to_value(group).unwrap_or_default())
 }
 
-async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Page>) -> Response {
+async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>) -> Response {
     let view = app.handle.view();
     let groups: Vec<Value> =
         view.all::<Group>(&page.after).take(page.limit()).map(|(name, group)| render(name, group)).collect();

@@ -3,10 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get, post, put};
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -17,14 +15,15 @@ use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{Profile, View};
 use zeroize::Zeroizing;
 
-use super::{Admin, Helper, Page, change, done, merged, not_found, receipt_json};
+use super::{Admin, Helper, Pagination, change, done, merged, not_found, receipt_json};
 use crate::http::error::no_store;
 use crate::http::read::{Json, Named, Params, Wait};
+use crate::http::routing::{Routes, delete, get, post, put};
 use crate::http::{ApiError, App};
 use crate::password::{MAX_PASSWORD_BYTES, check_form};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/api/admin/users", get(list).post(add))
         .route("/api/admin/users/{name}", get(show).put(edit).patch(edit).delete(remove))
         .route("/api/admin/users/{name}/disabled", put(disable).delete(enable))
@@ -36,7 +35,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
 
 /// A user as callers send one: the fields of the profile, and others that are not part of it.
 #[derive(Deserialize)]
-struct Body {
+struct UserBody {
     #[serde(default)]
     groups: BTreeSet<String>,
     password: Option<Zeroizing<String>>,
@@ -47,7 +46,7 @@ struct Body {
     profile: Map<String, Value>,
 }
 
-impl Body {
+impl UserBody {
     fn password(&self) -> Result<Option<Password>, ApiError> {
         let invalid = |problem: String| Err(ApiError::new(400, "invalid", problem));
         match (&self.password, &self.password_hash) {
@@ -91,7 +90,7 @@ pub(super) fn meant(app: &App, typed: String) -> String {
     app.handle.view().find_user(&typed).map_or(typed, |name| name.to_string())
 }
 
-async fn list(State(app): State<Arc<App>>, _: Helper, Params(page): Params<Page>) -> Response {
+async fn list(State(app): State<Arc<App>>, _: Helper, Params(page): Params<Pagination>) -> Response {
     let view = app.handle.view();
     let names = view.all::<Profile>(&page.after).map(|(name, _)| name);
     let users: Vec<Value> = names.filter_map(|name| render(&view, name)).take(page.limit()).collect();
@@ -108,7 +107,7 @@ async fn add(
     State(app): State<Arc<App>>,
     admin: Admin,
     Params(wait): Params<Wait>,
-    Json(body): Json<Body>,
+    Json(body): Json<UserBody>,
 ) -> Result<Response, ApiError> {
     let missing = || ApiError::new(400, "invalid", "username: the login name is missing");
     let typed = body.username.clone().ok_or_else(missing)?;
@@ -124,7 +123,7 @@ async fn edit(
     admin: Admin,
     Named(name): Named,
     Params(wait): Params<Wait>,
-    Json(body): Json<Body>,
+    Json(body): Json<UserBody>,
 ) -> Result<Response, ApiError> {
     let id = meant(&app, name.clone());
     if body.username.as_ref().is_some_and(|other| *other != name && *other != id) || !body.groups.is_empty() {
@@ -186,7 +185,7 @@ async fn invite(
     Named(name): Named,
     Params(by_mail): Params<ByMail>,
 ) -> Result<Response, ApiError> {
-    make_link(&app, admin, &name, (Purpose::Invitation, &by_mail)).await
+    make_link(&app, admin, &name, Purpose::Invitation, &by_mail).await
 }
 
 async fn reset(
@@ -195,17 +194,18 @@ async fn reset(
     Named(name): Named,
     Params(by_mail): Params<ByMail>,
 ) -> Result<Response, ApiError> {
-    make_link(&app, admin, &name, (Purpose::Reset, &by_mail)).await
+    make_link(&app, admin, &name, Purpose::Reset, &by_mail).await
 }
 
 async fn make_link(
     app: &App,
     admin: Admin,
     name: &str,
-    (purpose, by_mail): (Purpose, &ByMail),
+    purpose: Purpose,
+    by_mail: &ByMail,
 ) -> Result<Response, ApiError> {
     let user = meant(app, name.to_owned());
-    let (link, mailed_to) = link_for(app, admin, &user, (purpose, by_mail.mail != Some(false))).await?;
+    let (link, mailed_to) = link_for(app, admin, &user, purpose, by_mail.mail != Some(false)).await?;
     let expires = link.expires.seconds();
     let told = json!({ "username": user, "link": *link.address, "expires": expires, "mailed_to": mailed_to });
     let mut response = (StatusCode::CREATED, axum::Json(told)).into_response();
@@ -219,7 +219,8 @@ pub(in crate::http) async fn link_for(
     app: &App,
     admin: Admin,
     user: &str,
-    (purpose, by_mail): (Purpose, bool),
+    purpose: Purpose,
+    by_mail: bool,
 ) -> Result<(Link, Option<String>), ApiError> {
     let actor = admin.0.clone();
     let question = || MakeLink { user: user.to_owned(), purpose, maker: actor.clone() };

@@ -1,24 +1,21 @@
 //! The audit log as a file: all lines that the page would show, with the same filter, page after page while it is downloaded.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::RawQuery;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::HeaderMap;
 use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use serde_json::{Value, json};
 
-use super::audit::{Place, Sought};
+use super::audit::{AuditCursor, Sought};
 use super::cluster::time_of_day;
 use super::line::Teller;
 use super::steps::Steps;
 use super::zone::Zone;
 use super::{Console, parameter};
-use crate::http::App;
+use crate::http::routing::{Routes, get};
 
 /// With it, spreadsheets read the file as UTF-8.
 const MARK: &str = "\u{feff}";
@@ -28,8 +25,8 @@ const FORMULA: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋',
 /// In these languages spreadsheets have commas between cells. In others they have semicolons, since numbers have commas.
 const WITH_COMMA: [&str; 7] = ["en", "he", "hi", "ja", "ko", "th", "zh"];
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/audit/export", get(export))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/audit/export", get(export))
 }
 
 /// How lines are written.
@@ -87,7 +84,7 @@ impl Steps for Export {
             Some(place) => {
                 // So many lines have one time that they fill a page: the others of that time are passed over.
                 let is_stuck = sought.before == Some(place);
-                let before = if is_stuck { Place { at_ms: place.at_ms - 1, seen: 0 } } else { place };
+                let before = if is_stuck { AuditCursor { at_ms: place.at_ms - 1, seen: 0 } } else { place };
                 self.sought = Some(sought.pages_from(Some(before)));
             }
             None => text += &self.end(),

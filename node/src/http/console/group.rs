@@ -1,12 +1,8 @@
 //! One group: what it is for, who is in it, and who joins or leaves.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Router;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use serde_json::json;
 use symbolon_core::admin::{DeleteGroup, EditGroup, SetMembership};
 use symbolon_core::state::{Group, OwnClaims, View};
@@ -17,15 +13,16 @@ use super::frame::{Frame, Here};
 use super::people::{Meant, called, in_address, meant, page_of, question_of};
 use super::question::QuestionPage;
 use super::{Console, parameter};
+use crate::http::ApiError;
 use crate::http::people::{again, go, render};
 use crate::http::read::{self, Named, Wait};
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get};
 
 /// People on one page.
 const PAGE: usize = 50;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/groups/{name}", get(show).post(describe))
         .route("/ui/groups/{name}/people", get(show).post(change_people))
         .route("/ui/groups/{name}/claims", get(show).post(change_claim))
@@ -43,7 +40,7 @@ struct GroupPage<'a> {
     is_protected: bool,
     /// Whether its people administer the cluster.
     is_of_administrators: bool,
-    people: Vec<Line<'a>>,
+    people: Vec<GroupMemberRow<'a>>,
     is_first: bool,
     next: Option<String>,
     /// What it opens, and the roles that it gives.
@@ -53,7 +50,7 @@ struct GroupPage<'a> {
     /// What was typed to add somebody, why it did not work, and who may be meant.
     typed: &'a str,
     problem: String,
-    offered: Vec<Line<'a>>,
+    offered: Vec<GroupMemberRow<'a>>,
     wrong_description: String,
 }
 
@@ -64,15 +61,15 @@ impl GroupPage<'_> {
     }
 }
 
-struct Line<'a> {
+struct GroupMemberRow<'a> {
     page: String,
     name: &'a str,
     login_name: &'a str,
 }
 
-impl<'a> Line<'a> {
-    fn of(view: &'a View, login_name: &'a str) -> Line<'a> {
-        Line { page: page_of(login_name), name: called(view, login_name), login_name }
+impl<'a> GroupMemberRow<'a> {
+    fn of(view: &'a View, login_name: &'a str) -> GroupMemberRow<'a> {
+        GroupMemberRow { page: page_of(login_name), name: called(view, login_name), login_name }
     }
 }
 
@@ -94,7 +91,7 @@ fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Re
     let (frame, after) = (console.frame(Here::Groups, query), parameter(query, "after").unwrap_or_default());
     let base = frame.at(&page_of_group(name));
     let mut people: Vec<&str> =
-        console.app.searches.members(&console.app, view, (name, &after)).take(PAGE + 1).collect();
+        console.app.searches.members(&console.app, view, name, &after).take(PAGE + 1).collect();
     let has_more = people.len() > PAGE;
     people.truncate(PAGE);
     let next = people.last().filter(|_| has_more).map(|last| format!("{base}?after={}", in_address(last)));
@@ -107,7 +104,7 @@ fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Re
         description: group.description.as_deref().unwrap_or_default(),
         is_protected: group.protected == Some(true),
         is_of_administrators: *name == view.config.admin_group,
-        people: people.into_iter().map(|login_name| Line::of(view, login_name)).collect(),
+        people: people.into_iter().map(|login_name| GroupMemberRow::of(view, login_name)).collect(),
         is_first: after.is_empty(),
         next,
         apps: OfGroup::find(view, &console.app.text, name),
@@ -165,7 +162,7 @@ async fn change_people(console: Console, Named(name): Named, request: Request) -
         Meant::One(user) => user,
         Meant::OneOf(users) => {
             let (page, problem) = (page(&console, &view, &name, "")?, console.app.text.group.which(typed).plain());
-            let offered = users.iter().map(|user| Line::of(&view, user)).collect();
+            let offered = users.iter().map(|user| GroupMemberRow::of(&view, user)).collect();
             return Ok(again(&GroupPage { typed, problem, offered, ..page }));
         }
         Meant::Nobody => {

@@ -1,12 +1,8 @@
 //! Groups: who shares what, and how many they are.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Router;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use serde_json::json;
 use symbolon_core::admin::EditGroup;
 use symbolon_core::ask::Refusal;
@@ -15,22 +11,23 @@ use symbolon_core::state::{Group, View};
 use super::frame::{Frame, Here};
 use super::line::url_safe;
 use super::{Console, parameter};
+use crate::http::ApiError;
 use crate::http::people::{again, render};
 use crate::http::read::{self, Wait};
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get};
 
 /// Groups on one page.
 const PAGE: usize = 50;
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/groups", get(list).post(create))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/groups", get(list).post(create))
 }
 
 #[derive(Template)]
 #[template(path = "console/groups.html")]
 struct GroupsPage<'a> {
     frame: Frame,
-    groups: Vec<Line<'a>>,
+    groups: Vec<GroupRow<'a>>,
     /// The last group of a page after which there are more.
     next: Option<&'a str>,
     /// What was filled in, and what was wrong with it.
@@ -39,7 +36,7 @@ struct GroupsPage<'a> {
     problem: String,
 }
 
-struct Line<'a> {
+struct GroupRow<'a> {
     name: &'a str,
     description: &'a str,
     /// Whether its people administer the cluster.
@@ -56,10 +53,10 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
 fn page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {
     let after = parameter(query, "after").unwrap_or_default();
     let sizes = console.app.searches.group_sizes(&console.app, view);
-    let mut groups: Vec<Line<'_>> = view
+    let mut groups: Vec<GroupRow<'_>> = view
         .all::<Group>(&after)
         .take(PAGE + 1)
-        .map(|(name, group)| Line {
+        .map(|(name, group)| GroupRow {
             name,
             description: group.description.as_deref().unwrap_or_default(),
             is_of_administrators: **name == *view.config.admin_group,

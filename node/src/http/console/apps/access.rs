@@ -1,12 +1,8 @@
 //! Who may use an app: everybody, some groups or nobody, with a second factor or without; and who is kept out of it.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Router;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
-use axum::routing::{get, post};
 use serde_json::{Value, json};
 use symbolon_core::admin::{EditClient, SetDenial};
 use symbolon_core::ask::{Actor, Receipt};
@@ -19,13 +15,14 @@ use super::one;
 use super::settings::none;
 use super::start::segment;
 use super::{Console, Frame, Here};
+use crate::http::ApiError;
 use crate::http::admin::rule_of;
 use crate::http::console::line::url_safe;
 use crate::http::console::parameter;
 use crate::http::console::people::{Meant, meant};
 use crate::http::people::{again, go, render};
-use crate::http::read::{self, Filled, Named, Wait};
-use crate::http::{ApiError, App};
+use crate::http::read::{self, FormFields, Named, Wait};
+use crate::http::routing::{Routes, get, post};
 use crate::texts::{Texts, Words};
 
 /// Groups that the browser offers while somebody types.
@@ -35,8 +32,8 @@ const SHOWN: usize = 50;
 /// The fields of the form, by the fields of the rule and of a denial.
 const FIELDS: [(&str, &str); 2] = [("for", "groups"), ("user", "user")];
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/apps/{id}/access", get(show).post(edit))
         .route("/ui/apps/{id}/use", get(show_app).post(set_use))
         .route("/ui/apps/{id}/access/denied", post(deny))
@@ -49,7 +46,7 @@ struct AccessPage<'a> {
     frame: Frame,
     segment: &'a str,
     name: &'a str,
-    said: Said,
+    said: AccessSummary,
     /// Whether the reader may use the app.
     reader: Result<(), Barred>,
     /// Groups that give a role in the app but are kept out of it, and those that it is for.
@@ -89,7 +86,7 @@ impl<'a> Denied<'a> {
 }
 
 /// For whom an app is.
-pub(super) struct Said {
+pub(super) struct AccessSummary {
     /// `all`, `groups` or `nobody`.
     who: &'static str,
     /// Groups, one a line.
@@ -111,8 +108,8 @@ impl AccessPage<'_> {
     }
 }
 
-impl Said {
-    pub(super) fn of(view: &View, id: &str) -> Said {
+impl AccessSummary {
+    pub(super) fn of(view: &View, id: &str) -> AccessSummary {
         let rule = rule_of(view, id);
         let groups: Option<Vec<&str>> =
             rule["for"].as_array().map(|groups| groups.iter().filter_map(Value::as_str).collect());
@@ -124,16 +121,16 @@ impl Said {
         let groups = groups.unwrap_or_default().join("\n");
         let unknown = rule["undefined_groups"].as_array().into_iter().flatten().filter_map(Value::as_str);
         let unknown = unknown.map(str::to_owned).collect();
-        Said { who, groups, needs_second_factor: !rule["second_factor"].is_null(), unknown }
+        AccessSummary { who, groups, needs_second_factor: !rule["second_factor"].is_null(), unknown }
     }
 
     /// What the form says. Whoever names the first groups means them, even if they leave the choice above as it was.
-    fn typed(form: &Filled, before: &Said) -> Said {
+    fn typed(form: &FormFields, before: &AccessSummary) -> AccessSummary {
         let groups = form.get("groups").unwrap_or_default().to_owned();
         let names_first = !names(&groups).is_empty() && before.names().is_empty();
         let chosen = ["all", "nobody"].into_iter().find(|who| form.get("who") == Some(who) && !names_first);
         let needs_second_factor = form.get("second_factor").is_some();
-        Said { who: chosen.unwrap_or("groups"), groups, needs_second_factor, unknown: Vec::new() }
+        AccessSummary { who: chosen.unwrap_or("groups"), groups, needs_second_factor, unknown: Vec::new() }
     }
 
     pub(super) fn is_for_nobody(&self) -> bool {
@@ -184,20 +181,21 @@ pub(super) fn names(typed: &str) -> Vec<&str> {
 async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return none(&console) };
-    render(&page(&console, &view, (&id, client, &segment(&id)), &query.unwrap_or_default()))
+    render(&page(&console, &view, (&id, client), &segment(&id), &query.unwrap_or_default()))
 }
 
 fn page<'a>(
     console: &Console,
     view: &'a View,
-    (id, client, segment): (&'a str, &'a Client, &'a str),
+    (id, client): (&'a str, &'a Client),
+    segment: &'a str,
     query: &str,
 ) -> AccessPage<'a> {
     AccessPage {
         frame: console.frame(Here::Apps, query),
         segment,
         name: &client.name,
-        said: Said::of(view, id),
+        said: AccessSummary::of(view, id),
         reader: view.may_use(&console.session.user, id),
         closed_roles: closed_roles(view, id, client),
         offered: view.all::<Group>("").take(OFFERED).map(|(name, _)| &**name).collect(),
@@ -211,15 +209,15 @@ async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Re
     let form = read::form(request.into_body()).await?;
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
-    let said = Said::typed(&form, &Said::of(&view, &id));
+    let said = AccessSummary::typed(&form, &AccessSummary::of(&view, &id));
     let (segment, text) = (segment(&id), &console.app.text.app_access);
-    let page = |problems| AccessPage { problems, ..page(&console, &view, (&id, client, &segment), "") };
+    let page = |problems| AccessPage { problems, ..page(&console, &view, (&id, client), &segment, "") };
     if said.who == "groups" && said.names().is_empty() {
         let problems = Problems::one("groups", text.no_groups());
         return Ok(again(&AccessPage { said, ..page(problems) }));
     }
     let wait = Wait::chosen(form.get("wait"));
-    Ok(match set_rule(&console, &view, (&id, client), (&said.rule(), wait)).await {
+    Ok(match set_rule(&console, &view, (&id, client), &said.rule(), wait).await {
         Ok(receipt) => console.done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
         Err(error) => {
             let problems = Problems::of_error(&error.message, &FIELDS);
@@ -233,7 +231,8 @@ async fn set_rule(
     console: &Console,
     view: &View,
     (id, client): (&str, &Client),
-    (rule, wait): (&Value, Wait),
+    rule: &Value,
+    wait: Wait,
 ) -> Result<Receipt, ApiError> {
     let mut last = Receipt::default();
     for id in further(view, id, client).into_iter().chain([id.to_owned()]) {
@@ -259,9 +258,9 @@ async fn set_use(console: Console, Named(id): Named, request: Request) -> Result
         Some("nobody") => (json!([]), "out-of-use"),
         _ => return Ok(go(&console.app.site().at(&format!("/ui/apps/{segment}/access")))),
     };
-    Ok(match set_rule(&console, &view, (&id, client), (&json!({ "for": groups }), Wait::default())).await {
+    Ok(match set_rule(&console, &view, (&id, client), &json!({ "for": groups }), Wait::default()).await {
         Ok(receipt) => console.done(&format!("/ui/apps/{segment}"), done, &receipt),
-        Err(error) => one::refused(&console, &view, (&id, client, &segment), &error.message),
+        Err(error) => one::refused(&console, &view, (&id, client), &segment, &error.message),
     })
 }
 
@@ -280,7 +279,7 @@ async fn set(console: Console, id: String, request: Request, denied: bool) -> Re
     let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
     let typed = form.get("user").unwrap_or_default().trim();
     let refused = |segment: &str, problem: &dyn ToString| {
-        let page = page(&console, &view, (&id, client, segment), "");
+        let page = page(&console, &view, (&id, client), segment, "");
         again(&AccessPage { user: typed.to_owned(), problems: Problems::one("user", problem.to_string()), ..page })
     };
     let user = match if denied { meant(&console, &view, typed) } else { Meant::One(typed.to_owned()) } {

@@ -1,25 +1,22 @@
 //! Another secret for an app. The page that shows it has the app's settings with it, and answers a form alone.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Router;
 use axum::extract::Request;
 use axum::response::Response;
-use axum::routing::get;
 use hyper::StatusCode;
 use symbolon_core::admin::{Created, RotateSecret};
 use symbolon_core::state::Client;
 
-use super::settings::{Occasion, Shown, none, saved, show, values_of};
+use super::settings::{Occasion, SettingsSource, none, saved, show, values_of};
 use super::start::segment;
 use super::{Console, Frame, Here};
+use crate::http::ApiError;
 use crate::http::people::{not_now, render, tell};
 use crate::http::read::{self, Named, Wait};
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/apps/{id}/secret", get(ask).post(replace))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/apps/{id}/secret", get(ask).post(replace))
 }
 
 #[derive(Template)]
@@ -73,6 +70,6 @@ async fn replace(console: Console, Named(id): Named, request: Request) -> Result
     let mut values = values_of(&console.app, &id, client);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
     let notes = vec![console.app.text.app_secret.former()];
-    let shown = Shown { id: &id, client, values, occasion: Occasion::NewSecret, notes };
+    let shown = SettingsSource { id: &id, client, values, occasion: Occasion::NewSecret, notes };
     Ok(show(&console, &view, shown, &saved(&view, &receipt)))
 }

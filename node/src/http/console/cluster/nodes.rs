@@ -3,30 +3,29 @@
 use std::sync::Arc;
 
 use askama::Template;
-use axum::Router;
 use axum::extract::{Path, RawQuery};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::StatusCode;
 use symbolon_core::admin::{Invite, open_invitations};
 use symbolon_core::config::INVITATION_TTL;
 use symbolon_core::time::Wall;
 
 use super::clock;
-use super::draw::Row;
+use super::draw::NodeRow;
 use super::history::Heard;
 use crate::http::console::apps::is_loopback;
 use crate::http::console::frame::{Frame, Here};
 use crate::http::console::{Console, parameter};
+use crate::http::join;
 use crate::http::node_name::name_or_id;
 use crate::http::people::{again, render, stop};
 use crate::http::read::Wait;
-use crate::http::{App, join};
+use crate::http::routing::{Routes, get};
 use crate::own_command::Installed;
 use crate::texts::{Texts, Words};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/nodes", get(list))
         .route("/ui/nodes/invite", get(ask).post(invite))
         .route("/ui/nodes/{id}/expel", get(expel))
@@ -47,7 +46,7 @@ struct NodesPage {
 struct Counted {
     id: String,
     address: Arc<str>,
-    row: Row,
+    row: NodeRow,
     /// What was sent to it, and came from it.
     traffic: String,
     refused: u64,
@@ -133,7 +132,7 @@ async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<Response, Re
 }
 
 fn invite_page(console: &Console, has_key: bool) -> InvitePage {
-    let command = console.app.look.home.command(&["node", "invite"]);
+    let command = console.app.branding.home.command(&["node", "invite"]);
     let address = console.view().config.address.clone();
     InvitePage {
         frame: console.frame(Here::Nodes, ""),
@@ -154,7 +153,7 @@ async fn invite(console: Console) -> Result<Response, Response> {
         Ok((invitation, _)) => {
             let until: Wall = console.app.now().after(INVITATION_TTL);
             let invitation = join::written(&console.app, &invitation);
-            let ways = console.app.look.home.others().map(|installed| (installed, installed.join(&invitation)));
+            let ways = console.app.branding.home.others().map(|installed| (installed, installed.join(&invitation)));
             render(&InvitePage { made: Some((clock(&console.app.text, until), ways)), ..page })
         }
         Err(error) => again(&InvitePage { problem: error.message, ..page }).into_response(),
@@ -177,7 +176,7 @@ async fn expel(console: Console, Path(id): Path<String>) -> Response {
     let called = if is_alone { &*found.name } else { &*id };
     render(&ExpelPage {
         frame: console.frame(Here::Nodes, ""),
-        command: app.look.home.command(&["node", "expel", called]),
+        command: app.branding.home.command(&["node", "expel", called]),
         name: name_or_id(&view, found.node),
         lag: lag.unwrap_or_default() as usize,
     })

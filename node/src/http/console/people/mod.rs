@@ -11,26 +11,23 @@ mod question;
 mod show;
 pub(super) mod why;
 
-use std::sync::Arc;
-
 use askama::filters::urlencode_strict;
-use axum::Router;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::Method;
 use symbolon_core::config::Upstream;
 use symbolon_core::state::{Credential, View};
 
 use super::{Console, Reader};
+use crate::http::ApiError;
 use crate::http::people::sign_in_for;
-use crate::http::{ApiError, App};
+use crate::http::routing::{Routes, get};
 use crate::texts::Words;
 
 pub(in crate::http) use self::index::Searches;
 pub(super) use self::meant::{Meant, meant};
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
+pub(super) fn routes() -> Routes {
+    Routes::new()
         .route("/ui/people", get(list::list))
         .route("/ui/people/new", get(invite::ask).post(invite::invite))
         .route("/ui/people/{name}", get(show::show))
@@ -128,21 +125,21 @@ pub(super) const TYPED: &str = "typed";
 
 /// What is wrong with a form, and at which field.
 #[derive(Default)]
-struct Problem {
+struct FormProblem {
     field: String,
     text: String,
 }
 
-impl Problem {
-    fn new(field: &str, text: String) -> Problem {
-        Problem { field: field.to_owned(), text }
+impl FormProblem {
+    fn new(field: &str, text: String) -> FormProblem {
+        FormProblem { field: field.to_owned(), text }
     }
 
     /// Errors begin with the name of the field, if one is to blame.
-    fn of(error: &ApiError, fields: &[&str]) -> Problem {
+    fn of(error: &ApiError, fields: &[&str]) -> FormProblem {
         match error.message.split_once(": ") {
-            Some((field, text)) if fields.contains(&field) => Problem::new(field, text.to_owned()),
-            _ => Problem::new("", error.message.clone()),
+            Some((field, text)) if fields.contains(&field) => FormProblem::new(field, text.to_owned()),
+            _ => FormProblem::new("", error.message.clone()),
         }
     }
 

@@ -7,10 +7,9 @@ use arc_swap::ArcSwap;
 use symbolon_core::time::Wall;
 use tokio::sync::watch;
 
-use super::{ENDS_SOON, Flaw};
 use crate::ports::Clock;
-use crate::server::stopped;
-use crate::tls::ServerTls;
+use crate::shutdown::stopped;
+use crate::tls::{CertificateFlaw, ENDS_SOON, ServerTls};
 
 /// The pause before the first check. A certificate that the node can renew at its start causes no warning.
 const FIRST: Duration = Duration::from_secs(1);
@@ -20,7 +19,7 @@ const LOOK: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 /// Looks each minute, until the node stops.
-pub async fn keep_telling(serving: Arc<ArcSwap<ServerTls>>, clock: Arc<dyn Clock>, mut stop: watch::Receiver<bool>) {
+pub async fn keep_warning(serving: Arc<ArcSwap<ServerTls>>, clock: Arc<dyn Clock>, mut stop: watch::Receiver<bool>) {
     let mut told: Option<(Vec<&'static str>, Wall)> = None;
     if let Some(name) = serving.load().certificate.as_ref().and_then(|certificate| certificate.stranger()) {
         tracing::info!(
@@ -45,7 +44,7 @@ pub async fn keep_telling(serving: Arc<ArcSwap<ServerTls>>, clock: Arc<dyn Clock
     }
 }
 
-fn tell((name, detail): &Flaw) {
+fn tell((name, detail): &CertificateFlaw) {
     match *name {
         ENDS_SOON => tracing::warn!(reason = name, "{detail}"),
         _ => tracing::error!(reason = name, "{detail}"),

@@ -1,93 +1,13 @@
-//! The operator's branding of the pages for people: a name, a logo, a colour and further languages. All of it is checked when the node starts.
+//! The value of `pages.accent`. A colour on which text cannot be read is refused.
 
 use std::fmt;
-use std::io::{Error, ErrorKind, Read};
-use std::path::Path;
 
-use hyper::body::Bytes;
-
-use crate::own_command::Home;
-use crate::texts::Languages;
-
-/// The longest logo, in bytes.
-pub const MAX_LOGO_BYTES: u64 = 64 << 10;
 /// The least contrast between text and what is behind it (WCAG 2.2, success criterion 1.4.3).
 const MIN_CONTRAST: f64 = 4.5;
 const WHITE: Colour = Colour([255; 3]);
 const BLACK: Colour = Colour([0; 3]);
 /// The lightest surface of dark pages: `--wash` in `symbolon.css`.
 const DARK: Colour = Colour([0x20, 0x26, 0x25]);
-
-/// The branding of the pages. By default they look like Symbolon.
-#[derive(Clone, Debug, Default)]
-pub struct Look {
-    /// The name of this server for people. If it is empty, pages show the host of the issuer.
-    pub name: String,
-    /// A picture beside the name.
-    pub logo: Option<Logo>,
-    /// The colour of the main button, of marks and of the focus.
-    pub accent: Option<Accent>,
-    /// The words of the pages.
-    pub languages: Languages,
-    /// Where people get help who cannot sign in: an address, or a few words. If it is empty, pages say nothing about it.
-    pub help: String,
-    /// Where this node runs, for commands on the pages of administrators.
-    pub home: Home,
-}
-
-/// A picture that every browser shows.
-#[derive(Clone, Debug)]
-pub struct Logo {
-    /// Its type, found in its content.
-    pub content_type: &'static str,
-    pub bytes: Bytes,
-}
-
-impl Logo {
-    /// Reads the file of a logo.
-    ///
-    /// # Errors
-    /// It cannot be read, is too long, or is of no type that browsers show.
-    pub fn read(path: &Path) -> Result<Logo, Error> {
-        let wrong = |why: String| Error::new(ErrorKind::InvalidData, why);
-        let mut bytes = Vec::new();
-        std::fs::File::open(path)?.take(MAX_LOGO_BYTES + 1).read_to_end(&mut bytes)?;
-        if bytes.len() as u64 > MAX_LOGO_BYTES {
-            return Err(wrong(format!("is longer than {} KiB", MAX_LOGO_BYTES >> 10)));
-        }
-        let content_type = picture(&bytes).ok_or_else(|| wrong("is no PNG, JPEG, WebP or SVG".to_owned()))?;
-        Ok(Logo { content_type, bytes: bytes.into() })
-    }
-}
-
-/// The type of a picture by its first bytes. The name of its file says nothing.
-fn picture(bytes: &[u8]) -> Option<&'static str> {
-    let is_webp = bytes.starts_with(b"RIFF") && bytes.get(8..12) == Some(b"WEBP");
-    match bytes {
-        [0x89, b'P', b'N', b'G', b'\r', b'\n', 0x1a, b'\n', ..] => Some("image/png"),
-        [0xff, 0xd8, 0xff, ..] => Some("image/jpeg"),
-        _ if is_webp => Some("image/webp"),
-        _ => std::str::from_utf8(bytes).is_ok_and(is_svg).then_some("image/svg+xml"),
-    }
-}
-
-/// The first element is `svg`. Before it there may be declarations and comments. Without the namespace browsers show nothing.
-fn is_svg(text: &str) -> bool {
-    if !text.contains("http://www.w3.org/2000/svg") {
-        return false;
-    }
-    let mut rest = text.trim_start_matches('\u{feff}').trim_start();
-    loop {
-        let end = match rest {
-            _ if rest.starts_with("<!--") => "-->",
-            _ if rest.starts_with("<?") => "?>",
-            _ if rest.starts_with("<!DOCTYPE") => ">",
-            _ => break rest.strip_prefix("<svg").is_some_and(|rest| rest.starts_with([' ', '\t', '\r', '\n', '>'])),
-        };
-        let Some((_, after)) = rest.split_once(end) else { return false };
-        rest = after.trim_start();
-    }
-}
 
 /// A colour on which white text can be read, and its like for dark pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,23 +2,22 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use hyper::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 
+use super::routing::{Routes, get};
 use super::{ApiError, App};
 
 /// An operator who tries another logo sees it soon.
 const CACHED: &str = "public, max-age=300";
 
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new().route("/ui/assets/logo", get(logo)).route("/ui/assets/accent.css", get(accent))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/assets/logo", get(logo)).route("/ui/assets/accent.css", get(accent))
 }
 
 async fn logo(State(app): State<Arc<App>>) -> Response {
-    let Some(logo) = &app.look.logo else { return none() };
+    let Some(logo) = &app.branding.logo else { return none() };
     // Without this policy, an SVG that is opened as a page could run scripts in the origin of this server.
     let policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
     let headers = [
@@ -31,7 +30,7 @@ async fn logo(State(app): State<Arc<App>>) -> Response {
 }
 
 async fn accent(State(app): State<Arc<App>>) -> Response {
-    let Some(accent) = app.look.accent else { return none() };
+    let Some(accent) = app.branding.accent else { return none() };
     ([(CONTENT_TYPE, "text/css"), (CACHE_CONTROL, CACHED)], accent.style()).into_response()
 }
 

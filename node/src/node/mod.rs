@@ -1,5 +1,7 @@
 //! One running node, from its settings and ports to open sockets, until it stops. The command, tests and simulations all use it.
 
+mod reload;
+
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,16 +15,17 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
+pub use self::reload::Reloader;
 use crate::blocking_pool::Threads;
+use crate::branding::{Branding, BrandingError};
 use crate::callers::Callers;
-use crate::certificate::{self, Office, Renewal};
+use crate::certificate::{self, CertificateFiles};
 use crate::clock::{CryptoEntropy, SystemClock};
 use crate::cluster_file::ClusterFile;
 use crate::config::{self, IssuerPlace, SecretError, Settings, UsersError, parse_users, tell_of_admin_group};
 use crate::crypto;
 use crate::dial::TcpDial;
 use crate::directory::{self, DirectoryError, Ldap};
-use crate::doors::Doors;
 use crate::driver::{Driver, End};
 use crate::fetch::Fetcher;
 use crate::handle::{Handle, Input, QUEUE, Shared};
@@ -30,24 +33,20 @@ use crate::http::{Front, Responder};
 use crate::identity::{self, IdentityError};
 use crate::kubernetes::Interface;
 use crate::link::{Identity, Links, MAX_HANDSHAKES, Port, TlsSessions};
-use crate::look::{Logo, Look};
+use crate::listeners::{HEALTH_CONNECTIONS, Listeners};
 use crate::mail::{self, MailError, Smtp};
 use crate::members::Members;
 use crate::net::HttpNet;
-use crate::own_command::Home;
-use crate::ports::{Mail, Net, Pending, Pods, Ports, Report, Store, Unwatched};
+use crate::ports::{Mail, Net, Pending, Pods, Ports, Report, Store, StoreError, Unwatched};
 use crate::recording::Recording;
-use crate::reload::{Reloader, Seen};
-use crate::server::{Listen, ListenError, Server, affordable, listen, stopped};
-use crate::store::{SqliteStorage, StoreError};
+use crate::server::{Listen, ListenError, Server, affordable, listen};
+use crate::shutdown::stopped;
+use crate::store::SqliteStorage;
 use crate::telemetry::{Facts, Meters};
-use crate::texts::{Languages, TextsError};
 use crate::tls::{self, ServerTls, TlsError};
 
 /// After a failure of the store, the next boot waits this long.
 const REBOOT_PAUSE: Duration = Duration::from_secs(1);
-/// The most connections at one time to the port for health checks (`health.listen`).
-pub const WATCHERS: usize = 32;
 /// Samples of histograms are sorted into buckets this often.
 const UPKEEP: Duration = Duration::from_secs(2);
 
@@ -64,9 +63,9 @@ pub enum NodeError {
     /// The secrets of the replica link.
     #[error(transparent)]
     Secret(#[from] SecretError),
-    /// The words of the pages.
+    /// The logo and the words of the pages.
     #[error(transparent)]
-    Texts(#[from] TextsError),
+    Branding(#[from] BrandingError),
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     #[error(transparent)]
@@ -111,7 +110,7 @@ impl NodeError {
             NodeError::Boot(error) => matches!(error, BootError::Unsound | BootError::BadRow { .. }),
             NodeError::Store(error) => error.is_corrupt(),
             NodeError::Identity(_) | NodeError::Users(_) | NodeError::Tls(_) | NodeError::Listen(_) => false,
-            NodeError::Secret(_) | NodeError::Texts(_) | NodeError::Directory(_) | NodeError::Mail(_) => false,
+            NodeError::Secret(_) | NodeError::Branding(_) | NodeError::Directory(_) | NodeError::Mail(_) => false,
             NodeError::NoPod(_) => false,
             NodeError::Belonging { .. } | NodeError::Io { .. } | NodeError::Superseded => false,
         }
@@ -147,7 +146,7 @@ pub struct Setup {
     /// The port at which clients may show certificates (`mtls.listen`), if there is one.
     pub for_clients: Option<(TcpListener, Arc<ServerTls>)>,
     /// The port for health checks (`health.listen`), if there is one.
-    pub for_watchers: Option<Arc<TcpListener>>,
+    pub for_health_checks: Option<Arc<TcpListener>>,
     /// Its end of the replica link; without one, all frames go over HTTP.
     pub link: Option<Port>,
     /// Callers at one time.
@@ -156,9 +155,9 @@ pub struct Setup {
     pub callers: Callers,
     /// How often the disk is checked.
     pub scrub_interval: Duration,
-    pub look: Look,
+    pub branding: Branding,
     /// The files of its certificate, where it signs for other members; `None` without TLS.
-    pub office: Option<Office>,
+    pub office: Option<CertificateFiles>,
     /// Where its issuer is set.
     pub issuer_place: IssuerPlace,
 }
@@ -180,7 +179,7 @@ pub fn production(settings: &Settings) -> Result<Ports, NodeError> {
         entropy: Arc::new(CryptoEntropy(crypto.clone())),
         blocking_pool: Arc::new(Threads::new(settings.password_hashes, crypto.clone(), fetcher, directory.clone())),
         directory,
-        mail: Arc::new(Smtp::new(mail::Server::of(settings)?)),
+        mail: Arc::new(Smtp::new(mail::SmtpRelay::of(settings)?)),
         kerberos: directory::kerberos::of_this_build(),
         pods: pods.map(|interface| Arc::new(Arc::new(interface)) as Arc<dyn Pods>),
         observer: Arc::new(Unwatched),
@@ -201,7 +200,11 @@ impl Node {
     ///
     /// # Errors
     /// The errors of [`Node::start`].
-    pub async fn start_at(doors: Option<Doors>, settings: &Settings, mut ports: Ports) -> Result<Node, NodeError> {
+    pub async fn start_at(
+        listeners: Option<Listeners>,
+        settings: &Settings,
+        mut ports: Ports,
+    ) -> Result<Node, NodeError> {
         let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &ports.crypto)?;
         let cluster = cluster(settings)?;
         let has_joined = cluster.as_ref().is_some_and(|cluster| cluster.has_joined(keys.node(), &ports.crypto));
@@ -218,7 +221,7 @@ impl Node {
                 source,
             })?;
         }
-        let look = look(settings)?;
+        let branding = Branding::read(settings)?;
         let tls = match settings.plain {
             true => None,
             false => Some(tls::server_of(settings)?),
@@ -228,32 +231,32 @@ impl Node {
             path: settings.data_dir.clone(),
             source,
         })?;
-        let doors = match doors {
-            Some(doors) => doors,
-            None => Doors::open(settings).await?,
+        let listeners = match listeners {
+            Some(listeners) => listeners,
+            None => Listeners::open(settings).await?,
         };
         let for_clients = for_clients(settings).await?;
         let link = link(settings, &mut ports, &keys).await?;
         let max_connections = connections(settings, 1 + usize::from(for_clients.is_some()));
         let setup = Setup {
-            address: doors.callers.local_addr().unwrap_or(settings.listen),
+            address: listeners.callers.local_addr().unwrap_or(settings.listen),
             keys,
             config: Arc::new(config),
             tls,
             for_clients,
-            for_watchers: doors.watchers,
+            for_health_checks: listeners.health,
             link: Some(link),
             max_connections,
             callers: settings.callers.clone(),
             scrub_interval: settings.scrub_interval,
-            look,
-            office: Office::of(settings),
+            branding,
+            office: CertificateFiles::of(settings),
             issuer_place: settings.issuer_place.clone(),
         };
         let directory = ports.directory.clone().filter(|_| !settings.directory.nodes.is_empty());
         let clock = ports.clock.clone();
         let recording = Recording::of(settings, &mut ports);
-        let node = Node::start_on(doors.callers, setup, ports).await.map_err(|problem| match problem {
+        let node = Node::start_on(listeners.callers, setup, ports).await.map_err(|problem| match problem {
             NodeError::Boot(BootError::Belonging(doubt)) => {
                 NodeError::Belonging { path: settings.cluster_file(), doubt }
             }
@@ -263,11 +266,18 @@ impl Node {
             write_cluster_again(settings, &node.handle.view().roster);
         }
         if let Some(serving) = node.tls.clone() {
-            tokio::spawn(certificate::keep_telling(serving, clock, node.stop.subscribe()));
+            tokio::spawn(certificate::keep_warning(serving, clock, node.stop.subscribe()));
         }
         if let Some(directory) = directory {
-            let kept = (settings.hosts_file(), settings.directory.nodes_interval);
-            tokio::spawn(directory::keep_asking(directory, node.handle.clone(), kept, node.stop.subscribe()));
+            let file = settings.hosts_file();
+            let interval = settings.directory.nodes_interval;
+            tokio::spawn(directory::keep_asking(
+                directory,
+                node.handle.clone(),
+                file,
+                interval,
+                node.stop.subscribe(),
+            ));
         }
         Ok(node.recorded(recording))
     }
@@ -285,8 +295,8 @@ impl Node {
     /// # Errors
     /// The store cannot be opened, or the replica refuses what it holds.
     pub async fn start_on(listener: impl Listen, setup: Setup, ports: Ports) -> Result<Node, NodeError> {
-        let Setup { address, keys, config, tls, for_clients, for_watchers, link, max_connections, .. } = setup;
-        let Setup { callers, scrub_interval, look, office, issuer_place, .. } = setup;
+        let Setup { address, keys, config, tls, for_clients, for_health_checks, link, max_connections, .. } = setup;
+        let Setup { callers, scrub_interval, branding, office, issuer_place, .. } = setup;
         let callers = Arc::new(callers);
         let meters = Arc::new(Meters::default());
         let signer = keys.shared_signer();
@@ -300,40 +310,38 @@ impl Node {
         let stop = watch::Sender::new(false);
         let front = Front {
             meters: meters.clone(),
-            look,
+            branding,
             callers: callers.clone(),
             tls: tls.clone(),
             office,
             issuer_place,
             stop: stop.subscribe(),
         };
-        let responder =
-            Responder::new(handle.clone(), ports.clone(), signer, (links.clone(), members.clone()), front);
+        let responder = Responder::new(handle.clone(), ports.clone(), signer, links.clone(), members.clone(), front);
 
         let mail = ports.mail.clone();
         let for_clients = for_clients.map(|(listener, tls)| Server {
             listener: Arc::new(listener),
             tls: Some(Arc::new(ArcSwap::new(tls))),
-            responder: responder.clone(),
+            responder: Arc::new(responder.clone()),
             max_connections,
             callers: callers.clone(),
         });
         let tls_for_clients = for_clients.as_ref().and_then(|server| server.tls.clone());
-        let for_watchers = for_watchers.map(|listener| Server {
+        let for_health_checks = for_health_checks.map(|listener| Server {
             listener,
             tls: None,
-            responder: responder.for_watchers(),
-            max_connections: WATCHERS,
+            responder: Arc::new(responder.for_health_checks()),
+            max_connections: HEALTH_CONNECTIONS,
             callers: Arc::default(),
         });
-        let further = for_clients.into_iter().chain(for_watchers).collect();
-        let server = Server { listener, tls: tls.clone(), responder, max_connections, callers };
-        let linking: Pending<()> = match link {
-            Some(port) => Box::pin(port.run(handle.clone(), meters.clone(), stop.subscribe())),
-            None => Box::pin(std::future::ready(())),
-        };
-        let keeper = Keeper { ports, keys, shared, scrub_interval };
-        let running = tokio::spawn(keeper.run(incarnation, inputs, (server, further, linking), meters, stop.clone()));
+        let further = for_clients.into_iter().chain(for_health_checks).collect();
+        let server =
+            Server { listener, tls: tls.clone(), responder: Arc::new(responder.clone()), max_connections, callers };
+        let linking = keep_links(link, &handle, &meters, stop.subscribe());
+        let supervisor = Supervisor { ports, keys, shared, scrub_interval, meters, stop: stop.clone() };
+        let services = Services { server: Box::pin(server.run(stop.subscribe())), further, linking, responder };
+        let running = supervisor.spawn(incarnation, inputs, services);
         Ok(Node { address, handle, tls, tls_for_clients, net, members, mail, links, stop, running, recording: None })
     }
 
@@ -345,22 +353,6 @@ impl Node {
     /// A switch that stops the node, for code that waits for signals.
     pub fn stopper(&self) -> watch::Sender<bool> {
         self.stop.clone()
-    }
-
-    /// The reloader of this node, which was started with `settings`.
-    pub fn reloader(&self, settings: Settings) -> Reloader {
-        Reloader {
-            seen: Seen::now(&settings),
-            settings,
-            tls: self.tls.clone(),
-            tls_for_clients: self.tls_for_clients.clone(),
-            net: self.net.clone(),
-            mail: self.mail.clone(),
-            links: self.links.clone(),
-            handle: self.handle.clone(),
-            members: self.members.clone(),
-            renewal: Renewal::default(),
-        }
     }
 
     /// Waits for the end of the node: open requests answered, last writes on disk.
@@ -376,7 +368,7 @@ impl Node {
 /// Callers at one time at each of so many ports, as far as this process may open files.
 fn connections(settings: &Settings, ports: usize) -> usize {
     let spare_files =
-        settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| WATCHERS);
+        settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| HEALTH_CONNECTIONS);
     affordable(settings.connections * ports, spare_files) / ports
 }
 
@@ -437,22 +429,19 @@ async fn link(settings: &Settings, ports: &mut Ports, keys: &IdentityKeys) -> Re
     Ok(Port { sessions, links, crypto: ports.crypto.clone() })
 }
 
-/// Reads the branding of the pages: the logo, and the texts in all languages.
-pub fn look(settings: &Settings) -> Result<Look, NodeError> {
-    let read = |path: &PathBuf| {
-        Logo::read(path).map_err(|source| NodeError::Io { key: "pages.logo", path: path.clone(), source })
-    };
-    let logo = settings.pages_logo.as_ref().map(read).transpose()?;
-    let languages = Languages::read(&settings.pages_texts)?;
-    let (name, help) = (settings.pages_name.clone(), settings.pages_help.clone());
-    Ok(Look { name, logo, accent: settings.pages_accent, languages, help, home: Home::of(&settings.file) })
+/// Keeps the replica links open until the node stops. It resolves at once if the node has none.
+fn keep_links(link: Option<Port>, handle: &Handle, meters: &Arc<Meters>, stop: watch::Receiver<bool>) -> Pending<()> {
+    match link {
+        Some(port) => Box::pin(port.run(handle.clone(), meters.clone(), stop)),
+        None => Box::pin(std::future::ready(())),
+    }
 }
 
 /// The identity as bytes, since every boot takes the parsed keys away.
 struct Keys(zeroize::Zeroizing<[u8; 128]>);
 
 /// One incarnation of the replica, from boot to end.
-struct Life {
+struct Incarnation {
     replica: Replica,
     first: Effects,
     store: Box<dyn Store>,
@@ -460,7 +449,7 @@ struct Life {
 }
 
 /// Boots the replica from what is on disk. Damaged data is moved aside, and the replica then begins empty.
-async fn boot(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Life, NodeError> {
+async fn boot(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incarnation, NodeError> {
     match begin(ports, config, keys).await {
         Err(problem) if problem.is_of_the_data() => {
             let lies = ports.storage.set_aside()?;
@@ -475,7 +464,7 @@ async fn boot(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Life, 
     }
 }
 
-async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Life, NodeError> {
+async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incarnation, NodeError> {
     let (sender, reports) = mpsc::unbounded_channel();
     let (store, recovered) = ports.storage.open(sender)?;
     let keys = IdentityKeys::from_bytes(&ports.crypto, keys.0.as_slice()).expect("these bytes came from keys");
@@ -484,7 +473,7 @@ async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Life,
         Ok((replica, first)) => {
             ports.observer.booted(&replica.view());
             tell_of_admin_group(&replica.view());
-            Ok(Life { replica, first, store, reports })
+            Ok(Incarnation { replica, first, store, reports })
         }
         Err(error) => {
             store.close().await;
@@ -493,12 +482,25 @@ async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Life,
     }
 }
 
+/// The work of a node beside its driver.
+struct Services {
+    /// Serves `http.listen` until the node stops.
+    server: Pending<()>,
+    /// The servers for clients with certificates and for health checks.
+    further: Vec<Server<Arc<TcpListener>>>,
+    /// Keeps the replica links open until the node stops.
+    linking: Pending<()>,
+    responder: Responder,
+}
+
 /// Keeps a node going: drives its replica, and boots it anew when the disk failed.
-struct Keeper {
+struct Supervisor {
     ports: Ports,
     keys: Keys,
     shared: Arc<Shared>,
     scrub_interval: Duration,
+    meters: Arc<Meters>,
+    stop: watch::Sender<bool>,
 }
 
 /// Answers those who ask while there is no replica: by the loss of their question they hear that there is none. It does not end.
@@ -511,20 +513,31 @@ async fn turn_away(inputs: &mut mpsc::Receiver<Input>, kept: &mut Vec<Input>) {
     std::future::pending().await
 }
 
-impl Keeper {
+impl Supervisor {
+    /// Runs the node on a task of its own. This function is not generic, so the driver is compiled only in this crate.
+    fn spawn(
+        self,
+        incarnation: Incarnation,
+        inputs: mpsc::Receiver<Input>,
+        services: Services,
+    ) -> JoinHandle<Result<(), NodeError>> {
+        tokio::spawn(self.run(incarnation, inputs, services))
+    }
+
     async fn run(
         self,
-        incarnation: Life,
+        incarnation: Incarnation,
         inputs: mpsc::Receiver<Input>,
-        (server, further, linking): (Server<impl Listen>, Vec<Server<Arc<TcpListener>>>, Pending<()>),
-        meters: Arc<Meters>,
-        stop: watch::Sender<bool>,
+        services: Services,
     ) -> Result<(), NodeError> {
+        let Services { server, further, linking, responder } = services;
+        let meters = self.meters.clone();
+        let stop = self.stop.clone();
         // The driver outlives the server, so that open requests still get their answers.
         let (driver_stop, driver_stopped) = watch::channel(false);
-        let telling = server.responder.clone().keep_telling();
+        let notifying = responder.keep_notifying_apps();
         let further: JoinSet<()> = further.into_iter().map(|server| server.run(stop.subscribe())).collect();
-        let serving = async { drop(tokio::join!(server.run(stop.subscribe()), further.join_all(), linking)) };
+        let serving = async { drop(tokio::join!(server, further.join_all(), linking)) };
         let shared = self.shared.clone();
         let upkeep = async {
             loop {
@@ -533,14 +546,14 @@ impl Keeper {
                 shared.facts.upkeep(tokio::time::Instant::now());
             }
         };
-        let driving = self.lives(incarnation, inputs, driver_stopped);
-        tokio::pin!(serving, driving, upkeep, telling);
+        let driving = self.drive_incarnations(incarnation, inputs, driver_stopped);
+        tokio::pin!(serving, driving, upkeep, notifying);
         let ended_early = tokio::select! {
             biased;
             outcome = &mut driving => Some(outcome),
             () = &mut serving => None,
             () = &mut upkeep => None,
-            () = &mut telling => None,
+            () = &mut notifying => None,
         };
         stop.send_replace(true);
         match ended_early {
@@ -555,15 +568,18 @@ impl Keeper {
         }
     }
 
-    async fn lives(
+    async fn drive_incarnations(
         self,
-        mut incarnation: Life,
+        mut incarnation: Incarnation,
         mut inputs: mpsc::Receiver<Input>,
         mut stop: watch::Receiver<bool>,
     ) -> Result<(), NodeError> {
         let (mut kept, mut missed) = (Vec::new(), 0);
         loop {
-            match self.live((incarnation, kept, missed), &mut inputs, &mut stop).await {
+            let Incarnation { replica, first, store, reports } = incarnation;
+            let driver =
+                Driver::new(replica, store, reports, self.ports.clone(), self.shared.clone(), self.scrub_interval);
+            match driver.after_fault(kept, missed).run(first, &mut inputs, &mut stop).await {
                 End::Stopped => return Ok(()),
                 End::Superseded => return Err(NodeError::Superseded),
                 End::Unsound => {
@@ -587,17 +603,5 @@ impl Keeper {
             };
             missed = inputs.len();
         }
-    }
-
-    async fn live(
-        &self,
-        (incarnation, kept, missed): (Life, Vec<Input>, usize),
-        inputs: &mut mpsc::Receiver<Input>,
-        stop: &mut watch::Receiver<bool>,
-    ) -> End {
-        let Life { replica, first, store, reports } = incarnation;
-        let driver =
-            Driver::new(replica, (store, reports), self.ports.clone(), self.shared.clone(), self.scrub_interval);
-        driver.after_fault(kept, missed).run(first, inputs, stop).await
     }
 }
