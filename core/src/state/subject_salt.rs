@@ -24,6 +24,7 @@ impl SubjectSalt {
 impl Member for SubjectSalt {
     const COLLECTION: Collection = Collection(23);
     const NAME: &'static str = "subject_salt";
+    const IS_SECRET: bool = true;
     const CHOICE: ConflictRule = ConflictRule::Earliest;
 
     fn check(&self) -> Result<(), Invalid> {
