@@ -47,7 +47,8 @@ test: lint ## formatting, lints, house rules, every test
 	    echo 'cargo-nextest is not here, so cargo test runs instead; to get it: cargo install --locked cargo-nextest'; \
 	    set -x; $(CARGO) test --workspace --lib --bins --tests; \
 	fi
-	$(CARGO) test --workspace --features symbolon-core/mutants,symbolon-sim/mutants --test crdt_mutants --test members_mutants --test replica_mutants --test login_directory --test oauth_claims --test mutants --test example
+	$(CARGO) test --workspace --features symbolon-core/mutants,symbolon-sim/mutants --test mutants --test example
+	$(CARGO) test --workspace --features symbolon-core/mutants,symbolon-sim/mutants --test core mutant
 	CARGO='$(CARGO)' .ci/kerberos
 	$(CARGO) test --workspace --doc
 

@@ -117,6 +117,19 @@ pub enum Mutant {
     GroupsToldToAll,
     GroupsUnfiltered,
     DirectoryTakesAll,
+    // Credentials, and what ends them.
+    OfflineOutlivesCutoff,
+    CodeUnjudged,
+    SubFromName,
+    OtherPasswordOpens,
+    ConsentCoversMore,
+    ReadsDoNotWait,
+    SecondAppUntold,
+    GroupsInherited,
+    OldSecretKept,
+    VerifierOptional,
+    RefreshWidensScope,
+    ExchangeOwnGrant,
     // Denials.
     DenyLoses,
 }

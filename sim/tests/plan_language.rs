@@ -134,7 +134,8 @@ fn every_verb_of_the_language_is_read_and_written_back() {
     let text: String = VERBS.iter().map(|verb| format!("[[step]]\ndo = {{ {verb} }}\n")).collect();
     let head = "story = \"s\"\nnodes = 3\nlink = \"required\"\nabsent = [\"n3\"]\nuninvited = [\"n3\"]\nheals = [\"n1\", \"n2\"]\n";
     let clone = "[[step]]\non = \"n3\"\ndo = { clone = \"n1\" }\n";
-    let plan = Plan::parse("p.toml", &format!("{head}{made}{text}{clone}")).unwrap();
+    let errand = "[[step]]\non = \"n1\"\ndo = { errand = \"sign-in\" }\n";
+    let plan = Plan::parse("p.toml", &format!("{head}{made}{text}{errand}{clone}")).unwrap();
     assert_eq!(plan.acts.len(), Verb::KEYS.len(), "each verb once");
     let written = plan.to_toml();
     for verb in VERBS {

@@ -183,3 +183,21 @@ ready = false
     assert_eq!(room.run(jump, &QUICK).status.code(), Some(0));
     assert_eq!(room.run(&jump.replace("+1h", "+1s"), &QUICK).status.code(), Some(1));
 }
+
+const WRONG_PASSWORD: &str = "on = \"n1\"\ndo = { login = \"alice\", password = \"wrong\" }\n";
+
+#[test]
+fn a_step_that_fails_after_a_while_gets_a_cross_and_no_tick() {
+    let acts = format!("[[step]]\ndo = {{ wait = \"1s\" }}\n[[step]]\n{WRONG_PASSWORD}");
+    for acts in [acts, format!("[[step]]\n{WRONG_PASSWORD}")] {
+        let text = out(&Room::new().run(&acts, &["--world", "quick"]));
+        let lines: Vec<&str> = text.lines().filter(|line| line.contains("log in alice")).collect();
+        assert!(matches!(lines[..], [only] if only.contains('✗')), "{text}");
+    }
+}
+
+#[test]
+fn the_refusal_of_a_timed_step_is_shown() {
+    let text = out(&Room::new().run(&format!("[[step]]\nat = \"1s\"\n{WRONG_PASSWORD}"), &["--world", "quick"]));
+    assert!(text.contains("refused, and nobody waited: wrong user name or password"), "{text}");
+}

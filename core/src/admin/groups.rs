@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 
 use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Refusal};
+use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{Group, Member, Membership};
 
@@ -102,7 +103,10 @@ impl Decision for SetMembership {
         let id = Membership::id(&self.user, &self.group);
         let changes = match (on.state.of_user::<Membership>(&self.user, &id).is_some(), self.belongs) {
             (true, true) | (false, false) => Vec::new(),
-            (false, true) => vec![Change::put(id, &Membership { sub: Some(user.sub) })?],
+            (false, true) => vec![Change::put(
+                id,
+                &Membership { sub: Some(user.sub).filter(|_| !mutants::on(Mutant::GroupsInherited)) },
+            )?],
             (true, false) => vec![Change::remove::<Membership>(&id)],
         };
         Ok(((), changes))

@@ -8,6 +8,7 @@ use zeroize::Zeroizing;
 use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop, Work};
 use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
     Credential, Group, Member, Membership, Origin, Profile, Sub, UpstreamIdentity, View, name, status,
@@ -81,7 +82,11 @@ impl Decision for AddUser {
         let mut profile = changed(&Profile::default(), &self.profile)?;
         let shown = name::spelled(&self.name);
         profile.name = profile.name.or_else(|| Some(shown).filter(|shown| *shown != login_name));
-        let sub = Sub::random(*on.crypto.bytes::<16>());
+        let sub = if mutants::on(Mutant::SubFromName) {
+            Sub::of_file("", &login_name)
+        } else {
+            Sub::random(*on.crypto.bytes::<16>())
+        };
         let mut changes = person(&login_name, profile, sub, hash, on.now.wall)?;
         for group in &self.groups {
             on.state.get::<Group>(group).ok_or_else(|| Refusal::not_found("group", group.as_str()))?;

@@ -94,7 +94,10 @@ fn enter(sid: [u8; 16], clients: &SessionClients, expiry: Wall) -> Change {
 /// Remembers that an app was used in a session, if it has a back-channel logout address.
 pub(super) fn remember_client(view: &View, session: &Session, id: &str, client: &Client) -> Option<Change> {
     client.backchannel_logout_uri.as_ref()?;
-    if view.session_clients(session.sid).is_some_and(|clients| clients.apps.contains_key(id)) {
+    if view
+        .session_clients(session.sid)
+        .is_some_and(|clients| clients.apps.contains_key(id) || mutants::on(Mutant::SecondAppUntold))
+    {
         return None;
     }
     let clients = SessionClients {

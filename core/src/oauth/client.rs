@@ -18,6 +18,7 @@ use super::sealed::UnsealCache;
 use super::{Form, OAuthError, form};
 use crate::ask::{Context, Stop};
 use crate::config::MAX_ID_BYTES;
+use crate::mutants::{self, Mutant};
 use crate::state::{Client, ClientAuthMethod, ClientSecret, REDEMPTION_BYTES, Thing};
 use crate::time::Wall;
 
@@ -144,7 +145,8 @@ pub(super) fn secret_matches(registered: Option<&ClientSecret>, presented: &[u8;
     let current = registered.map_or(&nothing.0, |secret| &secret.current);
     let former = registered.and_then(|secret| secret.former.as_ref());
     let (former, until) = former.map_or((&nothing.0, nothing.1), |former| (&former.hash, former.until));
-    current.ct_eq(presented) | (former.ct_eq(presented) & Choice::from(u8::from(now < until)))
+    current.ct_eq(presented)
+        | (former.ct_eq(presented) & Choice::from(u8::from(now < until || mutants::on(Mutant::OldSecretKept))))
 }
 
 /// One wording for every failure: the text reveals no more than the time that the answer took.

@@ -185,7 +185,9 @@ impl Replica {
             self.change(change, &mut basis);
         }
         self.account_for(asked, &basis, touched);
-        self.journal.hold(Held::Answer { call, answer: Next::Answer(answer), concern, basis });
+        let is_hasty = mutants::on(Mutant::ReadsDoNotWait) && !basis.changed();
+        let held = Held::Answer { call, answer: Next::Answer(answer), concern, basis };
+        if is_hasty { self.release(held) } else { self.journal.hold(held) }
     }
 
     /// Adds a line to the audit trail for what a caller changed, and reports the change once it is durable.

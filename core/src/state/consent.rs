@@ -71,7 +71,10 @@ impl Consent {
             let Consent { scopes, claims, resources, addresses, .. } = consent.clone();
             [scopes, claims, resources, addresses]
         };
-        sets(shown).iter().zip(&sets(self)).all(|(shown, allowed)| shown.is_subset(allowed))
+        sets(shown)
+            .iter()
+            .zip(&sets(self))
+            .all(|(shown, allowed)| shown.is_subset(allowed) || mutants::on(Mutant::ConsentCoversMore))
     }
 
     /// Together with what was allowed before.

@@ -95,7 +95,7 @@ impl View {
         let siblings = self.cell(T::COLLECTION, id).into_iter().flat_map(Cell::siblings);
         let is_theirs =
             move |value: &Value| value.read::<T>().is_some_and(|value| value.person().is_none_or(|of| of == sub));
-        siblings.filter(move |sibling| is_theirs(sibling.value))
+        siblings.filter(move |sibling| is_theirs(sibling.value) || mutants::on(Mutant::OtherPasswordOpens))
     }
 
     /// How a user proves who they are.

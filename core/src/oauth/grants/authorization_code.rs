@@ -82,7 +82,9 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     if on.state.has_expired(code.expires, on.now.wall) {
         return Err(void("the code has expired"));
     }
-    code.sign_in.judge(request)?;
+    if !mutants::on(Mutant::CodeUnjudged) {
+        code.sign_in.judge(request)?;
+    }
     let mut remember = vec![redemption(request, &code, EntryValue::new(&tag))];
     if caller.client.grants.contains("refresh_token") {
         remember.push(listed(on, &caller.id, &code.sign_in, false));
@@ -108,7 +110,9 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
 /// Whether this verifier belongs to a challenge (RFC 7636, section 4.6). The only method is S256. A code without a challenge takes no verifier: else
 /// an attacker could have removed the challenge from the request (RFC 9700, section 4.8).
 fn proves(verifier: Option<&str>, challenge: Option<&[u8; 32]>) -> bool {
-    let Some(challenge) = challenge else { return verifier.is_none() };
+    let Some(challenge) = challenge.filter(|_| verifier.is_some() || !mutants::on(Mutant::VerifierOptional)) else {
+        return verifier.is_none();
+    };
     let is_verifier = |text: &&str| {
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
         (43..=128).contains(&text.len()) && text.bytes().all(plain)

@@ -126,7 +126,8 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     }
     let had = &refresh.sign_in.scope;
     let asked = form.get("scope").unwrap_or(had);
-    if !asked.split(' ').all(|name| had.split(' ').any(|had| had == name)) {
+    if !asked.split(' ').all(|name| had.split(' ').any(|had| had == name)) && !mutants::on(Mutant::RefreshWidensScope)
+    {
         return Err(OAuthError::invalid_scope("a refresh token gives no more scopes than it came with").into());
     }
     let changes = spend(on, &refresh)?;

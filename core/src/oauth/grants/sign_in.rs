@@ -130,6 +130,7 @@ impl SignIn {
             || user.sub != self.sub
             || view.has_expired(self.ends, now)
             || view.voids(subjects, &self.known())
+                && !(mutants::on(Mutant::OfflineOutlivesCutoff) && self.scope.contains(OFFLINE_ACCESS))
             || self.is_signed_out(view);
         if is_out {
             return Err(gone().into());

@@ -11,6 +11,7 @@ use super::super::{AccessTokenClaims, ActClaim, OAuthError, jwt};
 use super::access::{self, AudienceOf, Extent, Owner};
 use super::{Grant, GrantRequest};
 use crate::ask::{Decided, Stop};
+use crate::mutants::{self, Mutant};
 use crate::state::{ExchangeRule, GrantId, Known, Scope, Subject, Thing};
 
 /// The line of this grant in the table of all grants.
@@ -65,7 +66,8 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let person = person.clone().map(|person| Person { told: Vec::new(), ..person });
     let owner = match (&person, claims.grant.as_deref().and_then(jwt::exact)) {
         (Some(person), Some(grant)) => {
-            let (sub, grant) = (&claims.sub, GrantId(grant));
+            let (sub, grant) =
+                (&claims.sub, GrantId(if mutants::on(Mutant::ExchangeOwnGrant) { [0; 16] } else { grant }));
             Owner::Person { person, resources: &[], sub, grant, known: &known, details: &[] }
         }
         (Some(_) | None, _) => Owner::Service { sub: &claims.sub, known: &known },

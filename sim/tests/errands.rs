@@ -1,0 +1,52 @@
+//! Errands: drawn plans do all of theirs, and written ones get clear answers.
+
+use symbolon_sim::errands::Task;
+use symbolon_sim::plan::{Plan, draw_everyday};
+use symbolon_sim::worlds::{live, quick, whole};
+
+fn plan(nodes: usize, steps: &str) -> Plan {
+    Plan::parse("p.toml", &format!("story = \"s\"\nnodes = {nodes}\n{steps}")).expect("the text is a plan")
+}
+
+fn name(task: Task) -> String {
+    serde_json::json!(task).as_str().expect("a task is a word").to_owned()
+}
+
+#[test]
+fn drawn_plans_skip_no_errand_and_are_read_back() {
+    for seed in 0..4 {
+        let drawn = Plan { forgiving: false, ..draw_everyday(seed) };
+        let verdict = quick::run(&drawn);
+        assert_eq!((verdict.failure, verdict.acts.len()), (None, drawn.acts.len()), "seed {seed}");
+        let read = Plan::parse("p.toml", &drawn.to_toml()).expect("the text is a plan");
+        assert_eq!(quick::run(&read).trace, verdict.trace, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_lone_node_does_every_task() {
+    let step = |(task, _): &(Task, usize)| format!("[[step]]\ndo = {{ errand = \"{}\" }}\n", name(*task));
+    assert_eq!(quick::run(&plan(1, &Task::ALL.iter().map(step).collect::<String>())).failure, None);
+}
+
+#[test]
+fn a_session_that_ends_behind_the_back_of_the_ledger_is_missed() {
+    let steps = ["errand = \"sign-in\"", "end-sessions = \"jan\"", "errand = \"look\""];
+    let steps = steps.map(|verb| format!("[[step]]\non = \"n1\"\ndo = {{ {verb} }}\n")).concat();
+    let failure = quick::run(&plan(2, &steps)).failure.expect("the session is gone");
+    assert_eq!(failure.what, "a session of jan is refused, though nothing has ended it");
+}
+
+#[test]
+fn other_worlds_refuse_errands_before_they_begin() {
+    let plan = plan(2, "[[step]]\non = \"n1\"\ndo = { errand = \"sign-in\" }\n");
+    assert!(whole::cannot(&plan).is_some() && live::cannot(&plan).is_some() && quick::cannot(&plan).is_none());
+}
+
+#[test]
+fn every_task_is_documented() {
+    let page = include_str!("../../docs/PLANS.md");
+    for name in Task::ALL.iter().map(|(task, _)| name(*task)) {
+        assert!(page.contains(&format!("`{name}`")), "docs/PLANS.md says nothing of the errand `{name}`");
+    }
+}
