@@ -207,20 +207,8 @@ impl Node {
     ) -> Result<Node, NodeError> {
         let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &ports.crypto)?;
         let cluster = cluster(settings)?;
-        let has_joined = cluster.as_ref().is_some_and(|cluster| cluster.has_joined(keys.node(), &ports.crypto));
-        if has_joined && !settings.database().exists() && !settings.peers_file().exists() {
-            return Err(NodeError::Belonging { path: settings.peers_file(), doubt: Doubt::Alone });
-        }
         let has_cluster_file = cluster.is_some();
-        let mut config = settings.replica(users(settings)?, cluster);
-        if let Some(hosts) = &mut config.directory_hosts {
-            let path = settings.hosts_file();
-            *hosts = directory::begin(&path).map_err(|source| NodeError::Io {
-                key: "node.identity_file",
-                path,
-                source,
-            })?;
-        }
+        let config = replica_config(settings, cluster, &keys, &ports)?;
         let branding = Branding::read(settings)?;
         let tls = match settings.plain {
             true => None,
@@ -363,6 +351,26 @@ impl Node {
         }
         outcome.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
     }
+}
+
+/// The configuration of the replica. A member that has lost both its database and the copy of its peers is refused.
+fn replica_config(
+    settings: &Settings,
+    cluster: Option<ClusterFile>,
+    keys: &IdentityKeys,
+    ports: &Ports,
+) -> Result<Config, NodeError> {
+    let has_joined = cluster.as_ref().is_some_and(|cluster| cluster.has_joined(keys.node(), &ports.crypto));
+    if has_joined && !settings.database().exists() && !settings.peers_file().exists() {
+        return Err(NodeError::Belonging { path: settings.peers_file(), doubt: Doubt::Alone });
+    }
+    let mut config = settings.replica(users(settings)?, cluster);
+    if let Some(hosts) = &mut config.directory_hosts {
+        let path = settings.hosts_file();
+        *hosts =
+            directory::begin(&path).map_err(|source| NodeError::Io { key: "node.identity_file", path, source })?;
+    }
+    Ok(config)
 }
 
 /// Callers at one time at each of so many ports, as far as this process may open files.
