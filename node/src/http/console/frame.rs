@@ -1,8 +1,10 @@
 //! What stands around each page of the console: the menu, the state of the cluster in one line, and what was just done.
 
+use std::fmt::Display;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use askama::Template;
 use symbolon_core::time::Wall;
 
 use super::held::Held;
@@ -51,6 +53,29 @@ pub(in crate::http) struct Done {
     pub(in crate::http) held: Option<Held>,
 }
 
+// Askama copies a layout into each page that extends it. Its large parts are templates of their own, compiled once.
+
+/// The icon, style sheets and script of a page.
+#[derive(Template)]
+#[template(path = "console/assets.html")]
+struct Assets<'a> {
+    frame: &'a Frame,
+}
+
+/// The menu, the state of the cluster, and the name of the reader.
+#[derive(Template)]
+#[template(path = "console/sidebar.html")]
+struct Sidebar<'a> {
+    frame: &'a Frame,
+}
+
+/// The note about the last action, if there was one.
+#[derive(Template)]
+#[template(path = "console/toast.html")]
+struct Toast<'a> {
+    frame: &'a Frame,
+}
+
 impl Deref for Frame {
     type Target = Site;
 
@@ -81,6 +106,18 @@ impl Frame {
             has_peers: !view.pinned.is_empty(),
             done: what.map(|what| Done { what: what.into_owned(), held }),
         }
+    }
+
+    pub(in crate::http) fn assets(&self) -> impl Display {
+        Assets { frame: self }
+    }
+
+    pub(in crate::http) fn sidebar(&self) -> impl Display {
+        Sidebar { frame: self }
+    }
+
+    pub(in crate::http) fn toast(&self) -> impl Display {
+        Toast { frame: self }
     }
 
     /// `here` in the words of a template, such as `frame.is_at("Apps")`.
