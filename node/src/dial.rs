@@ -17,6 +17,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::callers::NOBODY_BEHIND;
 use crate::ports::Pending;
+use crate::task;
 
 /// An open connection, which handles one request at a time.
 pub type Connection = SendRequest<Full<Bytes>>;
@@ -111,7 +112,7 @@ impl Dialler {
             None => stream,
         };
         let (sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|e| e.to_string())?;
-        tokio::spawn(async move {
+        task::spawn(async move {
             if let Err(problem) = connection.await {
                 tracing::debug!(%problem, "a connection to a peer ended");
             }

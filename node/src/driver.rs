@@ -17,6 +17,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use crate::handle::{Input, ReplicaAnswer, Shared};
 use crate::ports::{NetFault, Outgoing, Payload, Ports, Report, Store};
 use crate::shutdown::stopped;
+use crate::task;
 
 /// Inputs that are taken at once, so that their writes share a transaction.
 const BATCH: usize = 64;
@@ -195,9 +196,9 @@ impl Driver {
             Input::Note(row) => self.store.note(row),
             Input::Noted { answer } => {
                 let noted = self.store.noted();
-                tokio::spawn(async move {
+                task::spawn(async move {
                     noted.await;
-                    answer.send(())
+                    answer.send(()).ok();
                 });
             }
             Input::Reconfigure(config) => self.step(Event::Reconfigure(config)),
@@ -236,7 +237,9 @@ impl Driver {
                 }
                 Effect::Work { call, work } => {
                     let (work, done) = (self.ports.blocking_pool.work(work), self.done.0.clone());
-                    tokio::spawn(async move { done.send(Event::Worked { call, outcome: work.await }) });
+                    task::spawn(async move {
+                        done.send(Event::Worked { call, outcome: work.await }).ok();
+                    });
                 }
                 Effect::Note(fact) => self.note(&fact),
             }
@@ -254,14 +257,15 @@ impl Driver {
         let (peer, origin, max_reply_bytes) = (to.node, to.address, MAX_FRAME_BYTES);
         let request = Outgoing { peer, origin, path, payload, node, proof: None, timeout, max_reply_bytes };
         let (answer, done) = (self.ports.net.exchange(request), self.done.0.clone());
-        tokio::spawn(async move {
-            done.send(match answer.await {
+        task::spawn(async move {
+            let event = match answer.await {
                 Ok(bytes) => Event::Returned { exchange, bytes },
                 Err(NetFault { status, reason, problem }) => {
                     tracing::debug!(peer = %to.node, problem, "exchange failed");
                     Event::Failed { exchange, status, reason }
                 }
-            })
+            };
+            done.send(event).ok();
         });
     }
 

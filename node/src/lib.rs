@@ -49,6 +49,7 @@ pub mod server;
 mod shutdown;
 pub mod store;
 pub mod systemd;
+mod task;
 pub mod telemetry;
 pub mod texts;
 pub mod tls;

@@ -27,6 +27,7 @@ use crate::connection_limits::{ConnectionLimits, ConnectionSlot};
 use crate::dial::Stream;
 use crate::ports::Pending;
 use crate::shutdown::stopped;
+use crate::task;
 use crate::tls::{ClientChain, ServerTls};
 use crate::write_timeout::WriteTimeout;
 
@@ -172,7 +173,7 @@ struct Inbound {
 
 impl Inbound {
     fn spawn(self, stream: Box<dyn Stream>, slot: ConnectionSlot) {
-        tokio::spawn(self.admit(stream, slot));
+        task::spawn(self.admit(stream, slot));
     }
 
     /// Finds out who the caller is, and serves the connection until it ends, or a new caller needs its slot.

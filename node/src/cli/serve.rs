@@ -20,6 +20,7 @@ use crate::listeners::Listeners;
 use crate::node::{Node, Reloader, cluster, knows_its_peers, production, users};
 use crate::server::DRAIN;
 use crate::systemd::{self, Manager};
+use crate::task;
 use crate::telemetry::{self, LogLevel};
 
 /// The variable that holds an invitation.
@@ -317,11 +318,11 @@ async fn serve(
     }
     let manager = source.manager.clone();
     manager.ready();
-    let following = tokio::spawn(manager.clone().follow(node.handle.clone()));
+    let following = task::spawn(manager.clone().follow(node.handle.clone()));
     let farewell = Farewell { terminate, interrupt, drain: settings.drain, handle: node.handle.clone(), manager };
-    let reloads = tokio::spawn(source.reload_at(hangup, node.reloader(settings)));
+    let reloads = task::spawn(source.reload_at(hangup, node.reloader(settings)));
     let stop = node.stopper();
-    let signals = tokio::spawn(async move {
+    let signals = task::spawn(async move {
         farewell.said().await;
         stop.send_replace(true);
     });

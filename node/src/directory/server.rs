@@ -12,6 +12,7 @@ use zeroize::Zeroizing;
 
 use super::DirectoryError;
 use super::verdict::{BindVerdict, PASSWORD_POLICY, verdict};
+use crate::task;
 use crate::{config, tls};
 
 /// The result code of a search that found more than it was allowed to give (RFC 4511, appendix A).
@@ -94,7 +95,7 @@ impl Servers {
         // An address that begins with ldaps:// uses TLS from the start, whatever this says.
         let settings = LdapConnSettings::new().set_config(self.tls.clone()).set_starttls(true);
         let (connection, ldap) = LdapConnAsync::with_settings(settings, url).await.map_err(|e| e.to_string())?;
-        let _driving = Driving(tokio::spawn(async move {
+        let _driving = Driving(task::spawn(async move {
             if let Err(problem) = connection.drive().await {
                 tracing::debug!(%problem, "a connection to the directory broke");
             }

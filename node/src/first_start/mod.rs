@@ -26,6 +26,7 @@ use crate::new_node::{Basics, CLUSTER, in_the_way};
 use crate::ports::Clock as _;
 use crate::server::{Respond, Server, affordable};
 use crate::shutdown::stopped;
+use crate::task;
 use crate::{crypto, tls};
 
 /// The configuration of a node in its directory.
@@ -198,11 +199,11 @@ impl Vacant {
                 max_connections: HEALTH_CONNECTIONS,
                 callers: Arc::default(),
             };
-            tokio::spawn(server.run(made.subscribe()));
+            task::spawn(server.run(made.subscribe()));
         }
         let server = Server { listener: listeners.callers.clone(), tls, responder, max_connections, callers };
         // The server stops when the node is made, after it has answered the open requests.
-        tokio::spawn(server.run(made.subscribe()));
+        task::spawn(server.run(made.subscribe()));
         Ok(SetupServer { link, here, is_anywhere, warns, listeners, made })
     }
 

@@ -11,6 +11,7 @@ use symbolon_core::time::Tick;
 use tokio::task::JoinSet;
 
 use super::{App, Responder};
+use crate::task;
 
 /// How often a node looks for apps that still have to be told.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
@@ -63,7 +64,9 @@ impl App {
     pub(super) fn tell_apps(self: &Arc<App>, sid: [u8; 16]) {
         if self.handle.view().session_clients(sid).is_some() {
             let app = self.clone();
-            tokio::spawn(async move { app.tell(sid).await });
+            task::spawn(async move {
+                app.tell(sid).await;
+            });
         }
     }
 

@@ -10,6 +10,7 @@ use symbolon_core::login::{ListSession, Session};
 use symbolon_core::state::ListedSession;
 
 use super::App;
+use crate::task;
 use crate::texts::{Texts, Words};
 
 /// With less free space on the disk, new sessions are not listed. The rest is left to writes that matter, because a node whose writes fail stops
@@ -93,7 +94,7 @@ impl App {
         }
         let (handle, actor) = (self.handle.clone(), Actor::User(session.user.clone()));
         let question = ListSession { session: session.clone(), browser, address };
-        tokio::spawn(async move {
+        task::spawn(async move {
             if let Err(unavailable) = handle.ask(actor, question, None).await {
                 tracing::debug!(%unavailable, "a session is not listed");
             }

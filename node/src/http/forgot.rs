@@ -19,6 +19,7 @@ use super::routing::{Routes, get};
 use super::session::{MAX_USERNAME_BYTES, SameOrigin};
 use super::{ApiError, App, read};
 use crate::callers::network;
+use crate::task;
 use crate::texts::Words;
 
 /// Mails that one person gets in one burst, by whatever name or address they are asked for.
@@ -98,7 +99,7 @@ async fn ask(
         return Ok((StatusCode::TOO_MANY_REQUESTS, wrong(app.text.forgot.too_many())).into_response());
     }
     let page = after_form(&SentPage { site: app.site(), request: query, typed });
-    tokio::spawn(remind((*app).clone(), peer.ip(), typed.to_owned(), app.accepted.clone()));
+    task::spawn(remind((*app).clone(), peer.ip(), typed.to_owned(), app.accepted.clone()));
     Ok(page)
 }
 

@@ -17,6 +17,7 @@ use crate::dial::Stream;
 use crate::handle::{Handle, Unanswered};
 use crate::ports::{NetFault, Outgoing, Payload};
 use crate::shutdown::stopped;
+use crate::task;
 use crate::write_timeout::WriteTimeout;
 
 /// Bytes before each frame: what it is, its number, its length.
@@ -192,7 +193,7 @@ impl Link {
                     Ok(turn) => {
                         self.open().answering += 1;
                         let (link, handle) = (self.clone(), handle.clone());
-                        tokio::spawn(async move { link.answer(number, frame, &handle, turn).await });
+                        task::spawn(async move { link.answer(number, frame, &handle, turn).await });
                     }
                     // The question is refused at once instead of waiting, since answers to this side's own questions may follow it.
                     Err(_) => self.say(with_head(REFUSAL, number, Reject::Busy.name().as_bytes())),

@@ -11,6 +11,7 @@ pub use smtp::{MailError, Smtp, SmtpRelay};
 
 use crate::mail_message::Message;
 use crate::ports::{Mail, Unsent};
+use crate::task;
 use crate::telemetry::Meters;
 
 /// Mails that wait at one time. Further ones are not sent.
@@ -64,7 +65,7 @@ impl Mailer {
         };
         let (server, ways, pauses, mail) =
             (self.server.clone(), self.ways.clone(), self.pauses.clone(), Arc::new(mail));
-        tokio::spawn(async move {
+        task::spawn(async move {
             let _place = place;
             let mut pauses = pauses.iter();
             loop {

@@ -42,6 +42,7 @@ use crate::recording::Recording;
 use crate::server::{Listen, ListenError, Server, affordable, listen};
 use crate::shutdown::stopped;
 use crate::store::SqliteStorage;
+use crate::task;
 use crate::telemetry::{Facts, Meters};
 use crate::tls::{self, ServerTls, TlsError};
 
@@ -254,12 +255,12 @@ impl Node {
             write_cluster_again(settings, &node.handle.view().roster);
         }
         if let Some(serving) = node.tls.clone() {
-            tokio::spawn(certificate::keep_warning(serving, clock, node.stop.subscribe()));
+            task::spawn(certificate::keep_warning(serving, clock, node.stop.subscribe()));
         }
         if let Some(directory) = directory {
             let file = settings.hosts_file();
             let interval = settings.directory.nodes_interval;
-            tokio::spawn(directory::keep_asking(
+            task::spawn(directory::keep_asking(
                 directory,
                 node.handle.clone(),
                 file,
@@ -273,7 +274,7 @@ impl Node {
     /// The same node, which ends this recording when it stops.
     fn recorded(self, recording: Option<Arc<Recording>>) -> Node {
         if let Some(recording) = recording.clone() {
-            tokio::spawn(recording.keep_measuring(self.handle.clone(), self.stop.subscribe()));
+            task::spawn(recording.keep_measuring(self.handle.clone(), self.stop.subscribe()));
         }
         Node { recording, ..self }
     }

@@ -80,6 +80,7 @@ const NODE: Layers = &[
         "mail_message",
         "password",
         "shutdown",
+        "task",
         "verified",
         "web_origin",
         "write_timeout",
