@@ -42,6 +42,7 @@ use crate::recording::Recording;
 use crate::server::{Listen, ListenError, Server, affordable, listen};
 use crate::shutdown::stopped;
 use crate::store::SqliteStorage;
+use crate::task;
 use crate::telemetry::{Facts, Meters};
 use crate::tls::{self, ServerTls, TlsError};
 
@@ -207,20 +208,8 @@ impl Node {
     ) -> Result<Node, NodeError> {
         let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &ports.crypto)?;
         let cluster = cluster(settings)?;
-        let has_joined = cluster.as_ref().is_some_and(|cluster| cluster.has_joined(keys.node(), &ports.crypto));
-        if has_joined && !settings.database().exists() && !settings.peers_file().exists() {
-            return Err(NodeError::Belonging { path: settings.peers_file(), doubt: Doubt::Alone });
-        }
         let has_cluster_file = cluster.is_some();
-        let mut config = settings.replica(users(settings)?, cluster);
-        if let Some(hosts) = &mut config.directory_hosts {
-            let path = settings.hosts_file();
-            *hosts = directory::begin(&path).map_err(|source| NodeError::Io {
-                key: "node.identity_file",
-                path,
-                source,
-            })?;
-        }
+        let config = replica_config(settings, cluster, &keys, &ports)?;
         let branding = Branding::read(settings)?;
         let tls = match settings.plain {
             true => None,
@@ -266,12 +255,12 @@ impl Node {
             write_cluster_again(settings, &node.handle.view().roster);
         }
         if let Some(serving) = node.tls.clone() {
-            tokio::spawn(certificate::keep_warning(serving, clock, node.stop.subscribe()));
+            task::spawn(certificate::keep_warning(serving, clock, node.stop.subscribe()));
         }
         if let Some(directory) = directory {
             let file = settings.hosts_file();
             let interval = settings.directory.nodes_interval;
-            tokio::spawn(directory::keep_asking(
+            task::spawn(directory::keep_asking(
                 directory,
                 node.handle.clone(),
                 file,
@@ -285,7 +274,7 @@ impl Node {
     /// The same node, which ends this recording when it stops.
     fn recorded(self, recording: Option<Arc<Recording>>) -> Node {
         if let Some(recording) = recording.clone() {
-            tokio::spawn(recording.keep_measuring(self.handle.clone(), self.stop.subscribe()));
+            task::spawn(recording.keep_measuring(self.handle.clone(), self.stop.subscribe()));
         }
         Node { recording, ..self }
     }
@@ -363,6 +352,26 @@ impl Node {
         }
         outcome.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
     }
+}
+
+/// The configuration of the replica. A member that has lost both its database and the copy of its peers is refused.
+fn replica_config(
+    settings: &Settings,
+    cluster: Option<ClusterFile>,
+    keys: &IdentityKeys,
+    ports: &Ports,
+) -> Result<Config, NodeError> {
+    let has_joined = cluster.as_ref().is_some_and(|cluster| cluster.has_joined(keys.node(), &ports.crypto));
+    if has_joined && !settings.database().exists() && !settings.peers_file().exists() {
+        return Err(NodeError::Belonging { path: settings.peers_file(), doubt: Doubt::Alone });
+    }
+    let mut config = settings.replica(users(settings)?, cluster);
+    if let Some(hosts) = &mut config.directory_hosts {
+        let path = settings.hosts_file();
+        *hosts =
+            directory::begin(&path).map_err(|source| NodeError::Io { key: "node.identity_file", path, source })?;
+    }
+    Ok(config)
 }
 
 /// Callers at one time at each of so many ports, as far as this process may open files.
