@@ -163,7 +163,7 @@ texts! {
     setup: Setup {
         title, headline, lead, address, address_help, address_chosen, name, name_help, password_help(count), again,
         go, wrong_address, insecure, wrong_name(reason), wrong_password(least, most), differ, failed(reason),
-        over, over_lead, not_yet, not_yet_lead, done, done_lead(link)
+        over, over_lead, not_yet, not_yet_lead, done, done_lead(link), first_sign_in
     }
     problem: Problem {
         not_now, not_now_lead, broken_link, broken_link_lead, broken_link_of_app(app), for_makers,
@@ -171,7 +171,7 @@ texts! {
         error, received
     }
     account: Account {
-        title, sign_in_first(link), actions, remove(name), too_late, refused(reason)
+        title, sign_in_first(link), actions, remove(name), too_late, refused(reason), console
     }
     sessions: Sessions {
         title, lead(since, until), end_all, caption, browser, this_browser, browser_on(browser, system),
@@ -242,10 +242,10 @@ texts! {
         no_groups, leave(group), join, add, about(name),
         user_name, email, unconfirmed, phone, signs_in_with, password_changed, changed, sub, cannot_get_in, see_why, lost, lost_lead,
         reset_factors, end_access, end_access_lead, is_disabled_lead, enable, disable, delete, locked_out, until_confirmed,
-        confirmed_by_mail
+        confirmed_by_mail, usable, none_usable, after_second_step, ask_for_others
     }
     claims: Claims {
-        title, claim, value, value_of(claim), of_group(group), of_all, new_claim, new_value, add, help
+        title, claim, value, value_of(claim), of_group(group), of_all, new_claim, new_value, add, help, meaning
     }
     why: Why {
         title(name), yes(name), no(name), disabled, no_password, two_passwords, too_many_guesses(time), too_many_or_link(time), nothing_known, new_link,
@@ -281,7 +281,7 @@ texts! {
         title, invite, traffic, refused, expel(node), explain, invitations, made_on, good_until, run_there(time), then,
         done, what_for, make, no_key(node), no_key_yet, no_key_help, back, expel_title(node), expel_silence, expel_people,
         expel_lag(count), expel_key, expel_stolen, expel_after, explain_refused, by_package, by_compose, by_program,
-        where_reached, key_is_kept
+        where_reached, key_is_kept, meaning
     }
     advanced: Advanced {
         lead, keys, keys_lead, no_keys, key, stage, until, upcoming, active, retiring, withdrawn, replace(key), withdraw(key),
