@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use crate::failure::Failure;
 use crate::span::Span;
+pub use crate::world::Bound;
 use crate::world::{How, Plan, World};
 
 /// Pairs of acts are deleted together only in plans with at most this many acts, because there are so many pairs.
@@ -17,15 +18,6 @@ const MOST_PAIRED: usize = 14;
 const RESEEDS: u64 = 12;
 /// A plan with so few acts is not tried with other seeds.
 const FEW: usize = 3;
-
-/// How far one shrinking may go. No run begins once either limit is reached.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Bound {
-    /// The number of runs, with the first one.
-    pub runs: usize,
-    /// The time by the wall clock.
-    pub time: Duration,
-}
 
 /// The limit that ended a shrinking before everything was tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,11 +29,6 @@ pub enum Limit {
 }
 
 impl Bound {
-    /// More than a shrinking needs in a world whose runs take milliseconds.
-    pub const QUICK: Bound = Bound { runs: 800, time: Duration::from_secs(60) };
-    /// Fewer runs, for worlds whose runs take seconds.
-    pub const SLOW: Bound = Bound { runs: 200, time: Duration::from_secs(120) };
-
     fn reached(self, runs: usize, begun: Instant) -> Option<Limit> {
         if runs >= self.runs {
             return Some(Limit::Runs(self.runs));

@@ -2,12 +2,12 @@
 
 use std::fmt;
 use std::ops::{AddAssign, Range};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
 use crate::history::History;
-use crate::shrink::Bound;
 
 /// A simulated world, with a planted bug or without one. In one build the same plan has to give the same run, on every machine.
 pub trait World: Clone + Send + Sync {
@@ -206,4 +206,20 @@ impl fmt::Display for Build {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "commit {}, lock {}", self.commit, self.lock)
     }
+}
+
+/// How far one shrinking may go. No run begins once either limit is reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bound {
+    /// The number of runs, with the first one.
+    pub runs: usize,
+    /// The time by the wall clock.
+    pub time: Duration,
+}
+
+impl Bound {
+    /// More than a shrinking needs in a world whose runs take milliseconds.
+    pub const QUICK: Bound = Bound { runs: 800, time: Duration::from_secs(60) };
+    /// Fewer runs, for worlds whose runs take seconds.
+    pub const SLOW: Bound = Bound { runs: 200, time: Duration::from_secs(120) };
 }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use symbolon_core::crdt::{NodeId, ReplicaId};
 use symbolon_core::replica::Row;
 use symbolon_core::state::View;
+use symbolon_engine::Failure;
 use symbolon_engine::history::{Cargo, Scribe};
 
 use super::carried::Spreading;
 use super::{Carried, Entry, Glossary, History, Holding, Item, Kind, Loss, Opener, Place, Subject, names};
-use crate::checks::Failure;
 use crate::plan::Verb;
 
 mod facts;

@@ -54,7 +54,38 @@ const CORE: &[(&str, &[&str])] = &[
 type Layers = &'static [&'static [&'static str]];
 
 /// The directory of each layered crate, with its layers.
-const LAYERED: &[(&str, Layers)] = &[("node/src/", NODE)];
+const LAYERED: &[(&str, Layers)] = &[("node/src/", NODE), ("sim/src/", TESTBED), ("sim/engine/src/", ENGINE_LAYERS)];
+
+const TESTBED: Layers = &[
+    &["cli"],
+    &["bench", "hunt", "measure"],
+    &["report", "simulation"],
+    &["mutants"],
+    &["worlds"],
+    &["checks", "errands"],
+    &["history"],
+    &["model"],
+    &["plan"],
+    &["coverage", "numbers"],
+];
+
+const ENGINE_LAYERS: Layers = &[
+    &["cli", "cluster"],
+    &["explain", "fleet", "hunt"],
+    &["shrink"],
+    &["world"],
+    &["failure", "report"],
+    &["agenda", "chance", "history", "span"],
+];
+
+/// The only imports that run upwards, all in the testbed. A verb is one file, so it names the calls that it makes in a
+/// world, and whatever judges a run reads these calls.
+const UPWARDS: &[(&str, &[&str])] = &[
+    ("sim/src/plan", &["worlds", "checks", "errands"]),
+    ("sim/src/model", &["worlds", "history"]),
+    ("sim/src/checks", &["worlds"]),
+    ("sim/src/errands", &["worlds"]),
+];
 
 const NODE: Layers = &[
     &["cli"],
@@ -104,7 +135,9 @@ fn core_layers(sources: &[Source]) -> Vec<Finding> {
 
 fn crate_layers(sources: &[Source], directory: &str, layers: Layers) -> Vec<Finding> {
     forbidden_imports(sources, directory, |room| {
-        layers.iter().position(|layer| layer.contains(&room)).map(|at| layers[at + 1..].concat())
+        let at = layers.iter().position(|layer| layer.contains(&room))?;
+        let upwards = UPWARDS.iter().filter(|(path, _)| path.strip_prefix(directory) == Some(room));
+        Some(layers[at + 1..].iter().chain(upwards.map(|(_, allowed)| allowed)).copied().flatten().copied().collect())
     })
 }
 
