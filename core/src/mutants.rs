@@ -130,6 +130,9 @@ pub enum Mutant {
     VerifierOptional,
     RefreshWidensScope,
     ExchangeOwnGrant,
+    // Nodes that lack news.
+    UnheardIsNo,
+    UnknownKeyRevoked,
     // Denials.
     DenyLoses,
 }

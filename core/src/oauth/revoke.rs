@@ -6,6 +6,7 @@ use super::person::person;
 use super::verify::{Flaw, Presented, Proof, verify};
 use super::{OAuthError, Presentation, password_login};
 use crate::ask::{Change, Context, Outcome, Question, Stop};
+use crate::mutants::{self, Mutant};
 use crate::state::{Subject, Thing, Wanted};
 
 /// `POST /revoke`, for the client that the token was issued to. Afterwards the token is void on every node, or it never came from this cluster.
@@ -50,7 +51,7 @@ impl Revoke {
                 };
                 void(vec![Change::Void { entry: verified.id, expiry: verified.expires, owner: Some(owner) }])
             }
-            Err(Flaw::UnknownKey(kid)) => unknown(Thing::TokenKey(kid)),
+            Err(Flaw::UnknownKey(kid)) if !mutants::on(Mutant::UnknownKeyRevoked) => unknown(Thing::TokenKey(kid)),
             Err(_) => void(Vec::new()),
         }
     }

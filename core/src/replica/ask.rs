@@ -141,7 +141,9 @@ impl Replica {
         match found {
             PullResult::Newer => self.decide(call, asked),
             // A consent is the exception: if no peer can tell what a person allowed, the person is asked again.
-            PullResult::Unheard if !matches!(wanted.thing, Thing::Consent(_)) => {
+            PullResult::Unheard
+                if !matches!(wanted.thing, Thing::Consent(_)) && !mutants::on(Mutant::UnheardIsNo) =>
+            {
                 self.answer(call, Err(Unavailable::Unheard), Default::default());
             }
             PullResult::Nowhere | PullResult::Unheard => {

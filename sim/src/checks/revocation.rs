@@ -1,10 +1,14 @@
-//! A revocation is permanent: a node that knew of it never finds the revoked token active again.
+//! A revocation is permanent: a node that knew of it never finds the revoked token active again. Once a client has
+//! heard that its token is revoked, no node accepts the token in the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use symbolon_core::oauth::{Proof, verify};
 use symbolon_core::state::{EntryId, EntryKind};
 
 use super::{Check, Continuity, End, Kinds, Log, Moment, Observation, Result, bail};
+use crate::plan::{Start, Verb};
+use crate::worlds::Call;
 
 #[derive(Default)]
 pub(super) struct Revocation {
@@ -32,7 +36,7 @@ impl Check for Revocation {
         Ok(())
     }
 
-    fn end(&mut self, end: &End<'_>, _: &Log) -> Result<()> {
+    fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
         if end.converged_ms.is_none() {
             return Ok(());
         }
@@ -49,6 +53,24 @@ impl Check for Revocation {
                 }
             }
         }
-        Ok(())
+        acknowledged_ones_hold(end, log)
     }
+}
+
+fn acknowledged_ones_hold(end: &End<'_>, log: &Log) -> Result<()> {
+    // A node rightly writes nothing down if the token has expired by its clock, or if no member knows the key.
+    let has_wrong_clocks = end.plan.steps().any(|step| matches!(step.verb, Verb::StepClock(_)));
+    if has_wrong_clocks || !log.is_whole() || end.plan.start != Start::Acquainted {
+        return Ok(());
+    }
+    for logged in log.calls().filter(|logged| log.is_known(end, logged.node)) {
+        let Call::Revoke(value) = &logged.call else { continue };
+        let Some(token) = end.tokens.iter().find(|token| token.token == *value) else { continue };
+        let drift = end.plan.gossip.config().max_clock_drift;
+        if let Some(here) = end.find(|one| verify(one.view, value, one.wall.after(drift), &Proof::default()).is_ok())
+        {
+            bail!("{} said that token {} is revoked, and {here} accepts it", end.name(logged.node), token.name);
+        }
+    }
+    Ok(())
 }

@@ -216,10 +216,8 @@ impl Caller {
         let is_good = |grant: &&Grant| {
             grant.terms.are_of(self.who, self.app) && grant.refresh.last().is_some_and(|last| self.is_good(last.0))
         };
-        match self.ledger.grants.iter().find(is_good) {
-            Some(grant) => Ok(Some(grant.clone())),
-            None => self.redeem().await,
-        }
+        let good: Vec<&Grant> = self.ledger.grants.iter().filter(is_good).collect();
+        if good.is_empty() { self.redeem().await } else { Ok(Some(self.one_of(&good).clone())) }
     }
 
     pub async fn refresh(&mut self) -> Result<()> {

@@ -16,6 +16,7 @@ mod codes;
 mod devices;
 mod factors;
 mod grants;
+mod isolation;
 mod keys;
 mod ledger;
 mod links;
@@ -110,6 +111,7 @@ tasks! {
     DeleteApp delete_app 1 "delete APP",
     Register register 1 "an app registers itself, and asks for PERSON",
     Race race 3 "two nodes change PERSON or APP at once",
+    CutOff cut_off 1 "newcomers ask a node that is cut off",
 }
 
 /// Turns on the options that errands use.

@@ -326,6 +326,12 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("exchange-own-grant", Core(ExchangeOwnGrant), BySeeds(5))
         .does("A token from an exchange outlives the grant of the first token.")
         .breaks("promise: the end of a grant ends all that came of it"),
+    bug("unheard-is-no", Core(UnheardIsNo), BySeeds(5))
+        .does("A node that reaches no peer answers as if no peer knew more.")
+        .breaks("promise: a node that may lack news says 503"),
+    bug("unknown-key-revoked", Core(UnknownKeyRevoked), BySeeds(5))
+        .does("A node that does not know the key of a token says that it is revoked, and writes nothing.")
+        .breaks("promise: a revoked token is good nowhere"),
     bug("alarm-silent", Core(AlarmSilent), ByPlan(plan!("two-tongues")))
         .does("Equal vectors with unequal digests raise no alarm.")
         .breaks("design: digests and scrub"),

@@ -9,9 +9,9 @@ use crate::errands::{App, Task, Who};
 
 const EVERYDAY: u64 = 17;
 const ERRANDS: u64 = 40;
-/// Nodes have this long to meet after a start. A node refuses frames that are dated before its start, so a peer whose
-/// clock is behind has to try again, and may answer 503 until then.
-const MEET_MS: u64 = 10_000;
+/// Nodes have this long to meet after a start or a cut, and may answer 503 until then. A node refuses frames that are
+/// dated before its start, so a peer whose clock is behind has to try again.
+pub const MEET_MS: u64 = 15_000;
 const HOUR_S: u64 = 3600;
 
 pub fn draw_everyday(seed: u64) -> Plan {

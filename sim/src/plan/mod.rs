@@ -32,7 +32,7 @@ use serde::{Deserialize, Serialize};
 
 pub use busy::{draw_busy, draw_busy_for};
 pub use draw::{draw, draw_for};
-pub use everyday::draw_everyday;
+pub use everyday::{MEET_MS, draw_everyday};
 pub use expect::{Activity, ClientIs, Expect, Presence, Pulse, ScopeIs, SessionIs, TokenIs};
 pub use names::{On, Vantage};
 pub use orderly::draw_orderly;

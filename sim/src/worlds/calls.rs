@@ -76,6 +76,8 @@ pub enum Call {
     Authorize { client: Client, session: Session, how: verb::Authorize },
     Redeem { client: Client, code: String },
     Refresh { client: Client, token: String, how: verb::Refresh },
+    // A client revokes this token of its own.
+    Revoke(String),
     TakeBack { client: String, session: Session },
     Device(DeviceCall),
     PasswordLink(PasswordLinkCall),

@@ -5,7 +5,7 @@ use symbolon_core::oauth::{self, Introspection, IssueToken};
 
 use super::{Action, Describe, Name};
 use crate::plan::Vantage;
-use crate::worlds::{Ask, Heard, Issued, Names, present};
+use crate::worlds::{Ask, Call, Heard, Issued, Names, present};
 
 /// Gets an access token by client credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -93,15 +93,18 @@ impl Describe for Revoke {
 
     fn ask(&self, names: &Names) -> Option<Ask> {
         let token = names.tokens.get(&self.token)?;
-        Some(Ask::new(
-            (names.clients.get(&token.client)?.clone(), token.value.clone()),
-            |replica, (client, token)| async move {
-                replica.ask(oauth::Revoke::new(present(&client, vec![("token", &token)]))).await?;
-                Ok(Heard::Done)
-            },
-            |api, (client, token)| async move {
-                api.form("/revoke", &client, vec![("token", &token)]).await?.succeeded().map(|()| Heard::Done)
-            },
-        ))
+        Some(
+            Ask::new(
+                (names.clients.get(&token.client)?.clone(), token.value.clone()),
+                |replica, (client, token)| async move {
+                    replica.ask(oauth::Revoke::new(present(&client, vec![("token", &token)]))).await?;
+                    Ok(Heard::Done)
+                },
+                |api, (client, token)| async move {
+                    api.form("/revoke", &client, vec![("token", &token)]).await?.succeeded().map(|()| Heard::Done)
+                },
+            )
+            .seen_as(Call::Revoke(token.value.clone())),
+        )
     }
 }

@@ -23,9 +23,11 @@ use symbolon_core::time::Now;
 use super::world::{QuickWorld, WorldEvent};
 use crate::checks::Observation;
 use crate::coverage::Situation;
-use crate::worlds::Heard;
+use crate::plan::MEET_MS;
 use crate::worlds::calls::Questions;
+use crate::worlds::links::links_of;
 use crate::worlds::stage::{answers, end};
+use crate::worlds::{Heard, Nodes};
 
 /// How often a waiting call looks whether the nodes agree.
 const LOOK_MS: u64 = 20;
@@ -44,6 +46,7 @@ struct Handover {
     /// Such questions for the next node.
     at_peer: Vec<Box<dyn AnyQuestion>>,
     awaits_agreement: bool,
+    wants_isolation: bool,
     /// What the node publishes, and its clock.
     view: Option<Arc<View>>,
     now: Option<Now>,
@@ -55,6 +58,8 @@ pub(super) struct Asking {
     pub node: usize,
     number: u64,
     asker: Asker,
+    /// The number of the cut by which this call isolates its node.
+    cut: Option<u64>,
     call: Pin<Box<dyn Future<Output = Result<Heard>>>>,
 }
 
@@ -86,6 +91,17 @@ impl Asker {
         self.0.borrow_mut().at_peer.push(Box::new(question));
     }
 
+    /// Cuts all links of this node.
+    pub fn isolate(&self) {
+        self.0.borrow_mut().wants_isolation = true;
+    }
+
+    /// Mends the links of this node, and waits until all nodes have met again.
+    pub async fn rejoin(&self) {
+        self.0.borrow_mut().wants_isolation = false;
+        self.await_agreement().await;
+    }
+
     /// Waits until all nodes hold the same state, and serve.
     pub async fn await_agreement(&self) {
         self.0.borrow_mut().awaits_agreement = true;
@@ -112,7 +128,7 @@ impl QuickWorld<'_> {
     pub(super) fn begin(&mut self, node: usize, number: u64, questions: Questions) {
         let asker = Asker(Rc::default());
         let call = questions(asker.clone());
-        self.go_on(Asking { node, number, asker, call });
+        self.go_on(Asking { node, number, asker, cut: None, call });
     }
 
     /// Asks one question, whose answer does not matter.
@@ -130,6 +146,7 @@ impl QuickWorld<'_> {
             (desk.view, desk.now, desk.has_peer) = (self.view(node), Some(now), self.nodes.len() > 1);
             drop(desk);
             let heard = asking.call.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+            let has_rejoined = self.cut_or_mend(&mut asking);
             let beside = std::mem::take(&mut asking.asker.0.borrow_mut().beside);
             let at_peer = std::mem::take(&mut asking.asker.0.borrow_mut().at_peer);
             for (to, questions) in [(node, beside), ((node + 1) % self.nodes.len(), at_peer)] {
@@ -142,7 +159,8 @@ impl QuickWorld<'_> {
                 return answers::answered(self, asking.number, heard.map_err(|error| error.to_string()));
             }
             if asking.asker.0.borrow().awaits_agreement {
-                return self.schedule(self.at_ms + LOOK_MS, WorldEvent::Awaits(asking));
+                let after_ms = if has_rejoined { MEET_MS } else { LOOK_MS };
+                return self.schedule(self.at_ms + after_ms, WorldEvent::Awaits(asking));
             }
             let question = asking.asker.0.borrow_mut().question.take().expect("a call waits for answers alone");
             let place = &self.nodes[node];
@@ -165,6 +183,19 @@ impl QuickWorld<'_> {
             self.see(node, &Observation::Asked(call));
             return self.handle(node, Event::Ask { call, actor: Actor::Operator, question, concern: None });
         }
+    }
+
+    /// Cuts or mends the links of a node, as its call wants it. Returns true if they were mended just now.
+    fn cut_or_mend(&mut self, asking: &mut Asking) -> bool {
+        if asking.asker.0.borrow().wants_isolation == asking.cut.is_some() {
+            return false;
+        }
+        let links = links_of(asking.node, self.nodes.len());
+        match asking.cut.take() {
+            Some(cut) => self.mend(&links, cut),
+            None => asking.cut = Some(self.sever(&links)),
+        }
+        asking.cut.is_none()
     }
 
     /// Lets a call go on if all nodes agree, and looks again soon if they do not.
