@@ -52,7 +52,8 @@ impl Caller {
         });
         let number = self.hold(terms.bind(credential, probe.now_s() + DEVICE_CODE_S))?;
         let reply = self.tokens(&own).await?;
-        self.hold_grant(number, terms, reply).map(drop)
+        self.hold_grant(number, terms, reply)?;
+        if self.once_in(3) { self.revoke().await } else { Ok(()) }
     }
 
     /// Gets tokens for a password, and renews them twice. Sometimes a second holder of the first renewal turns up.

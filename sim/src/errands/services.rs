@@ -105,7 +105,8 @@ impl Caller {
             "an exchange gives other scopes"
         );
         let credential = bind(introspected(format!("a token of {who} from an exchange"), next)).at(who, App::Orders);
-        self.hold(credential.until(expires_s.min(self.now_s() + App::Orders.access_ttl_s()))).map(drop)
+        self.hold(credential.until(expires_s.min(self.now_s() + App::Orders.access_ttl_s())))?;
+        if self.once_in(3) { self.revoke().await } else { Ok(()) }
     }
 
     pub async fn outside_token(&mut self) -> Result<()> {
