@@ -593,6 +593,8 @@ def setup(stage, person):
     person.look("setup-wrong")
     choose(server.origin)
     person.see("Sign in")
+    person.read("This server is set up.")
+    person.look("first-sign-in")
     person.give_password()
     person.see("is running")
     person.open(link)

@@ -181,8 +181,11 @@ async fn a_link_makes_a_node_on_the_same_port() {
     }
     let right = [("address", &*address), ("name", " Eva "), ("password", PASSWORD)];
     let answer = place.fill_in(&token, &right).await.expect(303);
-    assert_eq!(answer.header("location"), "sign-in?to=/ui/overview");
-    place.get("/ui/sign-in?to=/ui/overview").await.expect(200);
+    assert_eq!(answer.header("location"), "sign-in?to=/ui/?done=setup");
+    for (to, is_first) in [("/ui/?done=setup", true), ("/ui/", false)] {
+        let page = said(&place.get(&format!("/ui/sign-in?to={to}")).await.expect(200));
+        assert_eq!(page.contains("This server is set up."), is_first, "{page}");
+    }
     place.is_ready().await;
     assert!(place.signs_in("eva", PASSWORD).await);
     assert_eq!(place.issuer(), address);

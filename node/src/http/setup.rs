@@ -18,6 +18,7 @@ use zeroize::Zeroizing;
 
 use super::pages::{Pages, Site};
 use super::people::{again, asset, go, render, tell};
+use super::sign_in::AFTER_SETUP;
 use super::{ApiError, date, error, names_one_host, read, unless_it_panics};
 use crate::first_start::{SetupError, SetupForm, SetupState, link};
 use crate::password::MAX_PASSWORD_BYTES;
@@ -192,7 +193,7 @@ async fn fill_in(
         Ok(()) => {
             tracing::info!(by = %peer.ip(), "the page was filled in, and there is a node");
             // The node answers on another connection, so this one ends.
-            let mut response = go("sign-in?to=/ui/overview");
+            let mut response = go(&format!("sign-in?{AFTER_SETUP}"));
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             Ok(response)
         }

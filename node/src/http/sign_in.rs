@@ -39,6 +39,9 @@ pub(super) const TICKET: &str = "symbolon_ticket";
 pub(super) const TICKET_MAX_AGE_S: u64 = 5 * 60;
 /// The cookie of a browser that a user trusts.
 const TRUSTED: &str = "symbolon_trusted";
+/// The query of the sign-in page after the first setup, for which that page says that the setup worked. `/ui/`
+/// redirects without its query, so no bookmark of the overview brings the message back.
+pub(super) const AFTER_SETUP: &str = "to=/ui/?done=setup";
 
 /// Counts wrong passwords and codes.
 pub(super) struct Guesses {

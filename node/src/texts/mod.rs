@@ -163,7 +163,7 @@ texts! {
     setup: Setup {
         title, headline, lead, address, address_help, address_chosen, name, name_help, password_help(count), again,
         go, wrong_address, insecure, wrong_name(reason), wrong_password(least, most), differ, failed(reason),
-        over, over_lead, not_yet, not_yet_lead, done, done_lead(link)
+        over, over_lead, not_yet, not_yet_lead, done, done_lead(link), first_sign_in
     }
     problem: Problem {
         not_now, not_now_lead, broken_link, broken_link_lead, broken_link_of_app(app), for_makers,
