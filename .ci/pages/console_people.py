@@ -163,6 +163,7 @@ def who_is_in(stage, person):
         guess_password(node, "eva")
     person.open("/ui/people/eva")
     person.read("Too many passwords or codes were wrong")
+    expect(person.page.locator("[aria-labelledby=usable] a")).to_have_count(3)
     person.look("person-locked-out")
     person.open("/ui/groups/staff")
     person.read("For everybody anyway")

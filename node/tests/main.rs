@@ -20,6 +20,7 @@ mod console_apps;
 mod console_audit;
 mod console_cluster;
 mod console_helpers;
+mod console_newcomers;
 mod console_people;
 mod crypto_interop;
 mod device;

@@ -242,7 +242,7 @@ texts! {
         no_groups, leave(group), join, add, about(name),
         user_name, email, unconfirmed, phone, signs_in_with, password_changed, changed, sub, cannot_get_in, see_why, lost, lost_lead,
         reset_factors, end_access, end_access_lead, is_disabled_lead, enable, disable, delete, locked_out, until_confirmed,
-        confirmed_by_mail
+        confirmed_by_mail, usable, none_usable, after_second_step, ask_for_others
     }
     claims: Claims {
         title, claim, value, value_of(claim), of_group(group), of_all, new_claim, new_value, add, help

@@ -4,6 +4,7 @@ mod access;
 mod delete;
 mod new;
 mod of_group;
+mod of_person;
 mod one;
 mod people;
 mod secret;
@@ -32,6 +33,7 @@ use crate::recipes::wanted::of_suffix;
 use crate::texts::{Texts, Words};
 
 pub(super) use self::of_group::{NamedApp, OfGroup};
+pub(super) use self::of_person::UsableApps;
 pub(in crate::http) use self::people::Uses;
 pub(super) use self::start::{is_loopback, start_of};
 
@@ -119,6 +121,13 @@ pub(super) fn further_clients(view: &View) -> BTreeSet<String> {
         further.map(|further| of_suffix(id, &further.suffix).0).collect()
     };
     view.all::<Client>("").flat_map(of).collect()
+}
+
+/// The apps at which people sign in, each by its first client.
+fn for_people(view: &View) -> impl Iterator<Item = (&Arc<str>, &Client)> {
+    let further = further_clients(view);
+    view.all::<Client>("")
+        .filter(move |(id, client)| AppKind::of(client) != AppKind::Service && !further.contains(&***id))
 }
 
 /// What an app is, for people.

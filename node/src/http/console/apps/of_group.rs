@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use symbolon_core::state::{Client, View};
 
 use super::access::AccessSummary;
+use super::for_people;
 use super::settings::recipe_of;
 use super::start::segment;
-use super::{AppKind, further_clients};
 use crate::recipes::Role;
 use crate::texts::{Texts, Words};
 
@@ -53,11 +53,8 @@ impl<'a> Few<'a> {
 
 impl<'a> OfGroup<'a> {
     pub(in crate::http::console) fn find(view: &'a View, text: &Texts, group: &str) -> OfGroup<'a> {
-        let (mut found, further) = (OfGroup::default(), further_clients(view));
-        let is_for_people =
-            |id: &str, client: &Client| AppKind::of(client) != AppKind::Service && !further.contains(id);
-        let apps = view.all::<Client>("").filter(|(id, client)| is_for_people(id, client));
-        for (id, client) in apps {
+        let mut found = OfGroup::default();
+        for (id, client) in for_people(view) {
             let said = AccessSummary::of(view, id);
             let groups = said.for_groups();
             let roles = roles_of(client).filter(|(of, _)| *of == group);

@@ -9,6 +9,7 @@ use symbolon_core::oauth::TakeBack;
 use symbolon_core::state::{Group, Member, Profile, User, View};
 
 use super::super::Console;
+use super::super::apps::UsableApps;
 use super::super::claims::{self, ClaimList};
 use super::super::frame::{Frame, Here};
 use super::list::PROPOSED_GROUPS;
@@ -44,6 +45,7 @@ struct PersonPage<'a> {
     changed: Option<Words<'a>>,
     sessions: Vec<ShownSession<'a>>,
     apps: Vec<ShownApp<'a>>,
+    usable: UsableApps<'a>,
     /// Ids and names of apps, to ask whether the person may use one.
     all_apps: Vec<(&'a str, &'a str)>,
     groups: Vec<&'a str>,
@@ -88,6 +90,7 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
         password_changed: view.credential(login_name).map(|credential| frame.time(credential.changed)),
         changed: view.written(Profile::COLLECTION, login_name).map(|at| frame.time(at)),
         sessions: listed.iter().map(|session| shown_session(text, session, &console.session)).collect(),
+        usable: UsableApps::of(view, login_name),
         all_apps: why::apps(view),
         apps: apps(text, view, login_name, console.app.now()),
         other_groups: others.take(PROPOSED_GROUPS).collect(),

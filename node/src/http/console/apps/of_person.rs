@@ -1,0 +1,49 @@
+//! The apps that one person may use, by the same rules that decide a sign-in and answer `symbolon why`.
+
+use symbolon_core::state::{Barred, View};
+
+use super::for_people;
+use super::start::segment;
+
+/// A person's page names at most this many apps, and counts the others.
+const MAX_NAMED: usize = 50;
+
+/// The first apps that a person may use, sorted by name.
+pub(in crate::http::console) struct UsableApps<'a> {
+    pub(in crate::http::console) shown: Vec<UsableApp<'a>>,
+    /// The number of apps that follow them.
+    pub(in crate::http::console) more: usize,
+}
+
+pub(in crate::http::console) struct UsableApp<'a> {
+    id: &'a str,
+    pub(in crate::http::console) name: &'a str,
+    /// The app requires a second factor, which the person has to set up when they sign in there.
+    pub(in crate::http::console) lacks_second_factor: bool,
+}
+
+impl<'a> UsableApps<'a> {
+    pub(in crate::http::console) fn of(view: &'a View, user: &str) -> UsableApps<'a> {
+        let may_use = view.may_use_each(user);
+        let usable = for_people(view).filter_map(|(id, client)| {
+            let verdict = may_use(id);
+            let lacks_second_factor = verdict == Err(Barred::NoSecondFactor);
+            (verdict.is_ok() || lacks_second_factor).then_some(UsableApp {
+                id,
+                name: &client.name,
+                lacks_second_factor,
+            })
+        });
+        let mut shown: Vec<UsableApp<'a>> = usable.collect();
+        shown.sort_by_cached_key(|app| app.name.to_lowercase());
+        let more = shown.len().saturating_sub(MAX_NAMED);
+        shown.truncate(MAX_NAMED);
+        UsableApps { shown, more }
+    }
+}
+
+impl UsableApp<'_> {
+    pub(in crate::http::console) fn page(&self) -> String {
+        format!("/ui/apps/{}", segment(self.id))
+    }
+}

@@ -1,0 +1,67 @@
+//! The pages answer the first questions of a new administrator.
+
+use serde_json::{Value, json};
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::{World, directory};
+
+/// A node with alice, who administers it, and bob.
+async fn world() -> World {
+    let world =
+        World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
+    world.login("alice", "alice123").await.expect(200);
+    world
+}
+
+async fn page(world: &World, reader: &str, path: &str) -> String {
+    let mut browser = Browser::new(world);
+    browser.password(reader).await.expect(200);
+    html(&browser.get(path).await.expect(200))
+}
+
+async fn add_app(world: &World, id: &str, mut profile: Value) {
+    profile["client_id"] = json!(id);
+    profile["client_name"] = json!(id);
+    profile["redirect_uris"] = json!(["https://app.example/back"]);
+    world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201);
+}
+
+/// The section of bob's page that lists the apps that he may use.
+async fn usable(world: &World) -> String {
+    let page = page(world, "alice", "/ui/people/bob").await;
+    let (_, rest) = page.split_once("id=\"usable\"").expect("the section begins");
+    rest.split_once("</section>").expect("the section ends").0.to_owned()
+}
+
+#[tokio::test]
+async fn the_page_of_a_person_lists_the_apps_that_why_allows() {
+    let world = world().await;
+    world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
+    add_app(&world, "wiki", json!({})).await;
+    add_app(&world, "chat", json!({})).await;
+    add_app(&world, "photos", json!({ "for": ["family"] })).await;
+    add_app(&world, "bank", json!({ "second_factor": "required" })).await;
+    add_app(&world, "robot", json!({ "grant_types": ["client_credentials"] })).await;
+    world.json("PUT", "/api/admin/clients/chat/denied/bob", None).await.expect(204);
+    let list = usable(&world).await;
+    for (app, may_use) in [("wiki", true), ("chat", false), ("photos", false)] {
+        assert_eq!(list.contains(&format!("href=\"/ui/apps/{app}\"")), may_use, "{app}: {list}");
+        let why = page(&world, "alice", &format!("/ui/people/bob/why?app={app}")).await;
+        assert_eq!(why.contains("bob can’t use"), !may_use, "{why}");
+    }
+    assert!(list.contains("bank</a> <span class=\"soft\">(once they set up a second step)"), "{list}");
+    assert!(!list.contains("robot"), "nobody signs in at a service: {list}");
+    world.json("PUT", "/api/admin/users/bob/disabled", None).await.expect(204);
+    assert!(usable(&world).await.contains("They may use no app now."));
+}
+
+#[tokio::test]
+async fn the_page_of_a_person_names_fifty_of_a_thousand_apps() {
+    let world = world().await;
+    for number in 0..1000 {
+        add_app(&world, &format!("app-{number:03}"), json!({})).await;
+    }
+    let list = usable(&world).await;
+    assert_eq!(list.matches("<a ").count(), 50, "{list}");
+    assert!(list.contains("app-049</a> and 950 more"), "{list}");
+}
