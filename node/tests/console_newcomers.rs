@@ -65,3 +65,17 @@ async fn the_page_of_a_person_names_fifty_of_a_thousand_apps() {
     assert_eq!(list.matches("<a ").count(), 50, "{list}");
     assert!(list.contains("app-049</a> and 950 more"), "{list}");
 }
+
+#[tokio::test]
+async fn claim_and_node_are_explained_where_they_first_appear() {
+    let world = world().await;
+    world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
+    for (path, explanation) in [
+        ("/ui/overview", "A node is a machine"),
+        ("/ui/nodes", "A node is a machine"),
+        ("/ui/people/bob", "A claim is a detail"),
+        ("/ui/groups/family", "A claim is a detail"),
+    ] {
+        assert!(page(&world, "alice", path).await.contains(explanation), "{path}");
+    }
+}

@@ -245,7 +245,7 @@ texts! {
         confirmed_by_mail, usable, none_usable, after_second_step, ask_for_others
     }
     claims: Claims {
-        title, claim, value, value_of(claim), of_group(group), of_all, new_claim, new_value, add, help
+        title, claim, value, value_of(claim), of_group(group), of_all, new_claim, new_value, add, help, meaning
     }
     why: Why {
         title(name), yes(name), no(name), disabled, no_password, two_passwords, too_many_guesses(time), too_many_or_link(time), nothing_known, new_link,
@@ -281,7 +281,7 @@ texts! {
         title, invite, traffic, refused, expel(node), explain, invitations, made_on, good_until, run_there(time), then,
         done, what_for, make, no_key(node), no_key_yet, no_key_help, back, expel_title(node), expel_silence, expel_people,
         expel_lag(count), expel_key, expel_stolen, expel_after, explain_refused, by_package, by_compose, by_program,
-        where_reached, key_is_kept
+        where_reached, key_is_kept, meaning
     }
     advanced: Advanced {
         lead, keys, keys_lead, no_keys, key, stage, until, upcoming, active, retiring, withdrawn, replace(key), withdraw(key),
