@@ -42,6 +42,10 @@ def next_steps(stage, person):
     person.press("Done")
     person.see("Nodes")
     person.look("nodes-alone")
+    person.open("/ui/account")
+    person.look("account-of-administrator")
+    person.press("Administration")
+    person.see("is running")
 
 
 @scene("a node of three is killed and comes back")

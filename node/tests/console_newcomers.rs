@@ -79,3 +79,12 @@ async fn claim_and_node_are_explained_where_they_first_appear() {
         assert!(page(&world, "alice", path).await.contains(explanation), "{path}");
     }
 }
+
+#[tokio::test]
+async fn the_account_page_leads_only_administrators_to_the_console() {
+    let world = world().await;
+    for (reader, is_admin) in [("alice", true), ("bob", false)] {
+        let page = page(&world, reader, "/ui/account").await;
+        assert_eq!(page.contains("href=\"/ui/overview\""), is_admin, "{page}");
+    }
+}

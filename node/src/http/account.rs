@@ -68,6 +68,8 @@ struct AccountPage<'a> {
     /// The display name, or the login name if there is none.
     name: String,
     email: Option<String>,
+    /// Administrators get a link to the console.
+    is_admin: bool,
     /// The confirmation of a change that was just made.
     done: Option<Words<'a>>,
     problem: Option<Words<'a>>,
@@ -238,6 +240,7 @@ impl Person {
             user,
             name: profile.name.unwrap_or_else(|| user.clone()),
             email: profile.email,
+            is_admin: view.is_admin(user),
             done: value("done").and_then(|what| done(&self.app, what)),
             problem,
             open: value("open").unwrap_or_default(),

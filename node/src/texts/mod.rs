@@ -171,7 +171,7 @@ texts! {
         error, received
     }
     account: Account {
-        title, sign_in_first(link), actions, remove(name), too_late, refused(reason)
+        title, sign_in_first(link), actions, remove(name), too_late, refused(reason), console
     }
     sessions: Sessions {
         title, lead(since, until), end_all, caption, browser, this_browser, browser_on(browser, system),
