@@ -2,7 +2,7 @@
 
 from playwright.sync_api import expect
 from scenes import scene
-from stage import PATIENCE_MS
+from stage import PATIENCE_MS, WIDTHS
 
 # A quiet peer is asked this often, so that a scene need not wait for half a minute.
 LIVELY = {"GOSSIP__INTERVAL_MS": "200", "GOSSIP__HEARTBEAT_MS": "1000"}
@@ -33,6 +33,9 @@ def next_steps(stage, person):
     person.see("is running")
     person.read("Three next steps")
     person.look("overview-alone")
+    for width in WIDTHS.values():
+        person.page.set_viewport_size({"width": width, "height": 800})
+        expect(person.page.locator("#changes td.author").first).to_be_visible()
     person.press("Add a machine")
     person.press("Make an invitation")
     person.read("symbolon serve --listen")
