@@ -127,14 +127,14 @@ fn page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPage<'a> 
     let (now, lifetime) = (console.app.now(), view.config.tokens.key_lifetime);
     let (from, to) = (now.before(lifetime / 3), now.after(lifetime + lifetime / 10));
     let mut keys: Vec<SigningKeyRow> =
-        view.token_keys.values().map(|key| render_key(view, key, (from, now, to))).collect();
+        view.token_keys.values().map(|key| render_key(view, key, from, now, to)).collect();
     keys.sort_by(|one, other| (&one.node, &one.until).cmp(&(&other.node, &other.until)));
     let frame = console.frame(Here::Advanced, query);
     let issuer = &view.config.issuer;
     AdvancedPage { frame, issuer, scopes, next, scope, description, problem: String::new(), keys, from, to }
 }
 
-fn render_key(view: &View, key: &TokenKey, (from, now, to): (Wall, Wall, Wall)) -> SigningKeyRow {
+fn render_key(view: &View, key: &TokenKey, from: Wall, now: Wall, to: Wall) -> SigningKeyRow {
     let published = &key.published;
     let ends = published.published.after(view.config.tokens.key_lifetime);
     let (stage, until) = match published.stage {
