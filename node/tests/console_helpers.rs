@@ -196,7 +196,7 @@ async fn a_helper_reads_why_somebody_cannot_get_in_and_nothing_of_apps() {
     world.json("PUT", "/api/admin/users/eva/disabled", None).await.expect(204);
     for path in ["/ui/people/eva", "/ui/people/eva/why"] {
         let disabled = page(&mut bob, path).await;
-        assert!(disabled.contains("Only administrators can enable them"), "{disabled}");
+        assert!(disabled.contains("Only administrators can enable it"), "{disabled}");
         assert!(!disabled.contains("eva/link") && !disabled.contains("eva/enable"), "{disabled}");
     }
     let refused = html(&bob.post("/ui/people/eva/link", &[]).await.expect(400));
