@@ -329,9 +329,13 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("unheard-is-no", Core(UnheardIsNo), BySeeds(5))
         .does("A node that reaches no peer answers as if no peer knew more.")
         .breaks("promise: a node that may lack news says 503"),
-    bug("unknown-key-revoked", Core(UnknownKeyRevoked), BySeeds(5))
-        .does("A node that does not know the key of a token says that it is revoked, and writes nothing.")
-        .breaks("promise: a revoked token is good nowhere"),
+    bug(
+        "unknown-key-revoked",
+        Core(UnknownKeyRevoked),
+        ByPlan(plan!("regressions/revoked-where-the-key-is-unknown")),
+    )
+    .does("A node that does not know the key of a token says that it is revoked, and writes nothing.")
+    .breaks("promise: a revoked token is good nowhere"),
     bug("alarm-silent", Core(AlarmSilent), ByPlan(plan!("two-tongues")))
         .does("Equal vectors with unequal digests raise no alarm.")
         .breaks("design: digests and scrub"),
