@@ -22,7 +22,7 @@ pub const MAX_ANSWER_BYTES: usize = 512 << 10;
 
 /// This node, as a party to queries.
 #[derive(Clone, Copy)]
-pub struct Party<'a> {
+pub struct QueryParty<'a> {
     /// Who belongs to the cluster, and who this node is.
     pub view: &'a View,
     /// Cryptography.
@@ -48,7 +48,7 @@ pub struct Query {
     nonce: Nonce,
 }
 
-impl Party<'_> {
+impl QueryParty<'_> {
     /// The frame that asks another member, and its nonce, which the answer will name.
     ///
     /// # Errors
@@ -81,7 +81,7 @@ impl Party<'_> {
     /// The frame that answers, or says in a sentence why there is no answer.
     ///
     /// # Errors
-    /// As for [`Party::ask`].
+    /// As for [`QueryParty::ask`].
     pub fn answer(&self, query: &Query, answer: Result<&[u8], &str>) -> Result<Vec<u8>, Reject> {
         if answer.map_or_else(str::len, <[u8]>::len) > MAX_ANSWER_BYTES {
             return Err(Reject::Oversized);

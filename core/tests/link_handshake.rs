@@ -6,8 +6,8 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use symbolon_core::crdt::{Incarnation, NodeId};
 use symbolon_core::link::{
-    FRAME_BYTES, Flaw, HEADER_BYTES, HandshakeFrame, MAX_PAUSE, MIN_SECRET_BYTES, Met, Mode, Party, Place, Secret,
-    Secrets, Status, pause,
+    FRAME_BYTES, HEADER_BYTES, HandshakeFrame, MAX_PAUSE, MIN_SECRET_BYTES, Met, Mode, Party, Place, Secret,
+    SecretFlaw, Secrets, Status, pause,
 };
 
 const OLD: &[u8] = b"the secret that all of them have now";
@@ -241,15 +241,15 @@ fn a_link_ends_with_the_secret_that_opened_it() {
 
 #[test]
 fn secrets_that_protect_nothing_are_refused() {
-    assert_eq!(Secret::new(&[b'x'; MIN_SECRET_BYTES - 1]).err(), Some(Flaw::Short));
+    assert_eq!(Secret::new(&[b'x'; MIN_SECRET_BYTES - 1]).err(), Some(SecretFlaw::Short));
     assert!(Secret::new(&[b'x'; MIN_SECRET_BYTES]).is_ok());
     let made = |mode, current: Option<&[u8]>, previous: Option<&[u8]>| {
         Secrets::new(mode, current.and_then(secret), previous.and_then(secret)).err()
     };
-    assert_eq!(made(Mode::Required, Some(OLD), Some(OLD)), Some(Flaw::Same));
-    assert_eq!(made(Mode::Off, Some(OLD), Some(OLD)), Some(Flaw::Same));
-    assert_eq!(made(Mode::Required, None, None), Some(Flaw::Missing));
-    assert_eq!(made(Mode::Permissive, None, Some(OLD)), Some(Flaw::Missing));
+    assert_eq!(made(Mode::Required, Some(OLD), Some(OLD)), Some(SecretFlaw::Same));
+    assert_eq!(made(Mode::Off, Some(OLD), Some(OLD)), Some(SecretFlaw::Same));
+    assert_eq!(made(Mode::Required, None, None), Some(SecretFlaw::Missing));
+    assert_eq!(made(Mode::Permissive, None, Some(OLD)), Some(SecretFlaw::Missing));
     assert_eq!(made(Mode::Off, None, None), None);
 }
 

@@ -55,7 +55,7 @@ fn half(cluster: &mut Cluster, place: usize, user: &str) -> Zeroizing<String> {
 }
 
 fn show(cluster: &mut Cluster, place: usize, ticket: &str, code: &str) -> Result<LoggedIn, LoginFault> {
-    cluster.ask(place, ShowSecondFactor { ticket: typed(ticket), proof: Proof::Code(typed(code)) })
+    cluster.ask(place, ShowSecondFactor { ticket: typed(ticket), proof: FactorProof::Code(typed(code)) })
 }
 
 fn is_open(cluster: &Cluster, place: usize, cookie: &str) -> bool {
@@ -211,7 +211,7 @@ fn a_trusted_browser_is_trusted_for_one_user_until_something_changes() {
     let cookie = cluster.ask(0, TrustBrowser { user: "eva".into() }).expect("there is a wrapping key");
     let shown = |cluster: &mut Cluster, place, user| {
         let ticket = half(cluster, place, user);
-        cluster.ask(place, ShowSecondFactor { ticket, proof: Proof::TrustedBrowser(cookie.clone()) })
+        cluster.ask(place, ShowSecondFactor { ticket, proof: FactorProof::TrustedBrowser(cookie.clone()) })
     };
     assert_eq!(shown(&mut cluster, 1, "eva").expect("trusted").session.amr, ["pwd"]);
     assert_eq!(shown(&mut cluster, 1, "adam").err(), Some(LoginFault::WrongCode));

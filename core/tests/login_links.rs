@@ -34,7 +34,7 @@ fn value(link: &Link) -> Zeroizing<String> {
     value.to_owned().into()
 }
 
-fn make(cluster: &mut Cluster, place: usize, purpose: Purpose, by: &str) -> Result<Zeroizing<String>, Refusal> {
+fn make(cluster: &mut Cluster, place: usize, purpose: LinkPurpose, by: &str) -> Result<Zeroizing<String>, Refusal> {
     let maker = if by.is_empty() { Actor::Operator } else { Actor::User(by.into()) };
     let link = cluster.ask(place, MakeLink { user: "eva".into(), purpose, maker })?;
     Ok(value(&link.expect("there is a wrapping key")))
@@ -73,8 +73,8 @@ fn is_open(cluster: &Cluster, place: usize, cookie: &Zeroizing<String>) -> bool 
 fn an_invitation_opens_on_any_node_and_once() {
     let mut cluster = two_nodes();
     let (link, other) = (
-        make(&mut cluster, 0, Purpose::Invitation, "").expect("she has no password"),
-        make(&mut cluster, 0, Purpose::Invitation, "ben").expect("he administers"),
+        make(&mut cluster, 0, LinkPurpose::Invitation, "").expect("she has no password"),
+        make(&mut cluster, 0, LinkPurpose::Invitation, "ben").expect("he administers"),
     );
     assert!(link.len() < 200, "{} characters", link.len());
     assert!(link.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)), "it survives e-mail");
@@ -82,7 +82,7 @@ fn an_invitation_opens_on_any_node_and_once() {
         let opened = read(&mut cluster, place, &link).expect("reading uses nothing up");
         assert_eq!(
             (opened.user.as_str(), opened.purpose, opened.ticket.is_none()),
-            ("eva", Purpose::Invitation, true)
+            ("eva", LinkPurpose::Invitation, true)
         );
     }
     assert!(matches!(set(&mut cluster, 1, &link, "short"), Err(LinkFault::Account(AccountFault::Invalid(_)))));
@@ -97,11 +97,11 @@ fn an_invitation_opens_on_any_node_and_once() {
         assert!(log_in(&mut cluster, place, GOOD).is_ok_and(|passed| passed.signed_in().is_some()));
         cluster.run_ms(1_000);
     }
-    let refused = make(&mut cluster, 0, Purpose::Invitation, "").expect_err("she has a password").to_string();
+    let refused = make(&mut cluster, 0, LinkPurpose::Invitation, "").expect_err("she has a password").to_string();
     assert!(refused.contains("symbolon user reset eva"), "{refused}");
 
     // A new password ends what was open with the former one.
-    let reset = make(&mut cluster, 1, Purpose::Reset, "").expect("she is there");
+    let reset = make(&mut cluster, 1, LinkPurpose::Reset, "").expect("she is there");
     let passkey = NewPasskeyByLink { link: reset.clone(), user: "eva".into(), session: None };
     assert_eq!(cluster.ask(0, passkey), Err(LinkFault::Void), "a passkey would outlast the next password");
     set(&mut cluster, 0, &reset, "another long password").expect("a good link");
@@ -113,7 +113,7 @@ fn an_invitation_opens_on_any_node_and_once() {
 #[test]
 fn who_has_a_second_factor_shows_it_before_anything_is_set() {
     let mut cluster = two_nodes();
-    let link = make(&mut cluster, 0, Purpose::Invitation, "").expect("she has no password");
+    let link = make(&mut cluster, 0, LinkPurpose::Invitation, "").expect("she has no password");
     let session = set(&mut cluster, 0, &link, GOOD).expect("a good link");
     let session = cluster.ask(0, ContinueSession { session }).expect("it seals").session;
     let started = cluster.ask(0, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
@@ -123,11 +123,11 @@ fn who_has_a_second_factor_shows_it_before_anything_is_set() {
     cluster.ask(0, app).expect("the right code");
     cluster.run_ms(40_000);
 
-    let link = make(&mut cluster, 0, Purpose::Reset, "").expect("she is there");
+    let link = make(&mut cluster, 0, LinkPurpose::Reset, "").expect("she is there");
     assert_eq!(set(&mut cluster, 1, &link, "a thief's password"), Err(LinkFault::SecondFactorFirst));
     // The password alone is no second factor, nor is the session of somebody else.
     let ticket = read(&mut cluster, 1, &link).expect("a good link").ticket.expect("she has an app");
-    let proof = Proof::Code(code(&cluster).into());
+    let proof = FactorProof::Code(code(&cluster).into());
     let shown = cluster.ask(1, ShowSecondFactor { ticket: ticket.0, proof }).expect("the right code").session;
     let bens = Session { user: "ben".into(), ..shown.clone() };
     let weak = Session { amr: vec!["pwd".into()], ..shown.clone() };
@@ -142,7 +142,7 @@ fn who_has_a_second_factor_shows_it_before_anything_is_set() {
     assert_eq!(late, Err(LinkFault::SecondFactorFirst), "that was long ago");
 
     let ticket = read(&mut cluster, 0, &link).expect("a good link").ticket.expect("she has an app");
-    let proof = Proof::Code(code(&cluster).into());
+    let proof = FactorProof::Code(code(&cluster).into());
     let shown = cluster.ask(0, ShowSecondFactor { ticket: ticket.0, proof }).expect("the right code").session;
     set_after(&mut cluster, 0, &link, "a third long password", Some(&shown)).expect("she showed everything");
     assert_eq!(read(&mut cluster, 0, &link).err(), Some(LinkFault::Void));
@@ -153,7 +153,7 @@ fn who_has_a_second_factor_shows_it_before_anything_is_set() {
 fn a_link_is_void_once_its_maker_may_make_none_or_its_owner_is_another() {
     let mut cluster = two_nodes();
     let disable = |name: &str, disabled| SetDisabled { name: name.into(), disabled };
-    let bens = make(&mut cluster, 0, Purpose::Reset, "ben").expect("he administers");
+    let bens = make(&mut cluster, 0, LinkPurpose::Reset, "ben").expect("he administers");
     cluster.ask(0, disable("ben", true)).expect("he is there");
     cluster.run_ms(60_000);
     for place in [0, 1] {
@@ -164,15 +164,15 @@ fn a_link_is_void_once_its_maker_may_make_none_or_its_owner_is_another() {
     let leaves = SetMembership { user: "ben".into(), group: "admins".into(), belongs: false };
     cluster.ask(0, leaves).expect("he is there");
     assert_eq!(set(&mut cluster, 0, &bens, GOOD), Err(LinkFault::Void), "he is no administrator any more");
-    assert!(make(&mut cluster, 0, Purpose::Reset, "ben").is_err());
+    assert!(make(&mut cluster, 0, LinkPurpose::Reset, "ben").is_err());
 
-    let link = make(&mut cluster, 0, Purpose::Reset, "alice").expect("she administers");
+    let link = make(&mut cluster, 0, LinkPurpose::Reset, "alice").expect("she administers");
     cluster.ask(0, disable("eva", true)).expect("she is there");
-    assert!(make(&mut cluster, 0, Purpose::Reset, "").is_err_and(|why| why.to_string().contains("disabled")));
+    assert!(make(&mut cluster, 0, LinkPurpose::Reset, "").is_err_and(|why| why.to_string().contains("disabled")));
     cluster.ask(0, disable("eva", false)).expect("she is there");
     assert_eq!(read(&mut cluster, 0, &link).err(), Some(LinkFault::Void), "enabling her again revives nothing");
 
-    let link = make(&mut cluster, 0, Purpose::Reset, "").expect("she is there");
+    let link = make(&mut cluster, 0, LinkPurpose::Reset, "").expect("she is there");
     cluster.ask(0, DeleteUser { name: "eva".into() }).expect("she is there");
     add(&mut cluster, "eva", None, json!({}), &[]);
     assert_eq!(set(&mut cluster, 0, &link, GOOD), Err(LinkFault::Void), "another eva");
@@ -188,7 +188,7 @@ fn alone<Q: Question>(cluster: &Cluster, place: usize, question: &Q, later_ms: u
 #[test]
 fn links_end_and_broken_ones_open_nothing() {
     let mut cluster = two_nodes();
-    for (purpose, days) in [(Purpose::Invitation, 7), (Purpose::Reset, 1)] {
+    for (purpose, days) in [(LinkPurpose::Invitation, 7), (LinkPurpose::Reset, 1)] {
         let link = make(&mut cluster, 0, purpose, "").expect("she has no password");
         for (later_ms, fault) in [(days * DAY_MS - 1000, None), (days * DAY_MS, Some(LinkFault::Ended))] {
             let question = ReadLink { link: link.clone(), session: None };
@@ -210,7 +210,7 @@ fn a_node_that_lacks_the_news_never_says_no() {
     cluster.split(0, 1, true);
     add(&mut cluster, "tom", None, json!({}), &[]);
     let maker = Actor::Operator;
-    let invite = MakeLink { user: "tom".into(), purpose: Purpose::Invitation, maker };
+    let invite = MakeLink { user: "tom".into(), purpose: LinkPurpose::Invitation, maker };
     let link = value(&cluster.ask(0, invite).expect("he is new").expect("there is a wrapping key"));
     let call = cluster.begin(1, ReadLink { link: link.clone(), session: None }, None);
     cluster.run_ms(10_000);
@@ -223,7 +223,7 @@ fn a_node_that_lacks_the_news_never_says_no() {
     cluster.split(0, 1, true);
     let joins = SetMembership { user: "tom".into(), group: "admins".into(), belongs: true };
     cluster.ask(0, joins).expect("he is there");
-    let link = make(&mut cluster, 0, Purpose::Reset, "tom").expect("he administers");
+    let link = make(&mut cluster, 0, LinkPurpose::Reset, "tom").expect("he administers");
     assert_eq!(read(&mut cluster, 1, &link).err(), Some(LinkFault::NotReady));
     cluster.split(0, 1, false);
     cluster.run_ms(5_000);
@@ -233,7 +233,7 @@ fn a_node_that_lacks_the_news_never_says_no() {
 #[test]
 fn a_link_that_was_used_on_both_sides_of_a_partition_lets_nobody_in() {
     let mut cluster = two_nodes();
-    let link = make(&mut cluster, 0, Purpose::Invitation, "").expect("she has no password");
+    let link = make(&mut cluster, 0, LinkPurpose::Invitation, "").expect("she has no password");
     cluster.run_ms(1_000);
     cluster.split(0, 1, true);
     let [eva, thief] = [(0, GOOD), (1, "the thief's password")].map(|(place, password)| {
@@ -251,14 +251,14 @@ fn a_link_that_was_used_on_both_sides_of_a_partition_lets_nobody_in() {
         assert!(!is_open(&cluster, place, &eva) && !is_open(&cluster, place, &thief));
         assert_eq!(read(&mut cluster, place, &link).err(), Some(LinkFault::Void));
     }
-    let link = make(&mut cluster, 1, Purpose::Reset, "").expect("she is there");
+    let link = make(&mut cluster, 1, LinkPurpose::Reset, "").expect("she is there");
     set(&mut cluster, 1, &link, "her own again").expect("a good link");
     cluster.run_ms(1_000);
     assert!(log_in(&mut cluster, 0, "her own again").is_ok());
     cluster.assert_converged();
 
     // One form that was sent twice, to two nodes.
-    let link = make(&mut cluster, 1, Purpose::Reset, "").expect("she is there");
+    let link = make(&mut cluster, 1, LinkPurpose::Reset, "").expect("she is there");
     cluster.split(0, 1, true);
     for place in [0, 1] {
         set(&mut cluster, place, &link, GOOD).expect("a good link");
@@ -270,7 +270,7 @@ fn a_link_that_was_used_on_both_sides_of_a_partition_lets_nobody_in() {
 
 /// Makes a link for a user, which goes to them by mail or is handed over, and uses it.
 fn use_link(cluster: &mut Cluster, user: &str, mailed_to: Option<&str>) {
-    let like = MakeLink { user: user.into(), purpose: Purpose::Reset, maker: Actor::Operator };
+    let like = MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
     let link = match mailed_to {
         Some(address) => cluster.ask(0, MakeMailedLink { like, address: address.into() }),
         None => cluster.ask(0, like),
@@ -292,7 +292,7 @@ fn an_address_is_confirmed_by_whoever_uses_a_link_that_was_mailed_there() {
     cluster.run_ms(1_000);
     let opens =
         |cluster: &Cluster, address: &str| cluster.nodes[0].view.find_user(address).map(|user| user.to_string());
-    let like = MakeLink { user: "ida".into(), purpose: Purpose::Invitation, maker: Actor::Operator };
+    let like = MakeLink { user: "ida".into(), purpose: LinkPurpose::Invitation, maker: Actor::Operator };
     let mailed = cluster.ask(0, MakeMailedLink { like, address: "ida@example.org".into() });
     read(&mut cluster, 1, &value(&mailed.expect("she is there").expect("a key"))).expect("a good link");
     assert_eq!(opens(&cluster, "ida@example.org"), None, "programs that scan mails open links, too");
@@ -343,11 +343,11 @@ fn helpers_let_in_those_who_have_no_power_themselves() {
     add(&mut cluster, "hal", Some("hal's"), json!({}), &["helpdesk"]);
     add(&mut cluster, "ida", Some("ida's"), json!({}), &["helpdesk"]);
     cluster.run_ms(2_000);
-    let link = make(&mut cluster, 0, Purpose::Invitation, "hal").expect("eva has no power");
+    let link = make(&mut cluster, 0, LinkPurpose::Invitation, "hal").expect("eva has no power");
     assert_eq!(read(&mut cluster, 1, &link).expect("it is good").user, "eva");
     for powerful in ["ben", "ida", "hal"] {
         let maker = Actor::User("hal".into());
-        let refused = cluster.ask(0, MakeLink { user: powerful.into(), purpose: Purpose::Reset, maker });
+        let refused = cluster.ask(0, MakeLink { user: powerful.into(), purpose: LinkPurpose::Reset, maker });
         assert!(refused.is_err(), "hal made a link for {powerful}");
     }
     // Between the making of a link and its use, eva became an administrator: then the link would make hal one.

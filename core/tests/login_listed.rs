@@ -11,7 +11,7 @@ use symbolon_core::ask::{Refusal, at_once};
 use symbolon_core::config::{Config, TokenConfig, Without};
 use symbolon_core::crdt::Entry;
 use symbolon_core::login::{ListSession, LogIn, LoggedIn, OpenSession};
-use symbolon_core::state::{AppLine, EntryKind, EntryValue, Known, ListedSession, MAX_LISTED, Sub, list_of};
+use symbolon_core::state::{AppLine, EntryKind, EntryValue, KnownCutoffs, ListedSession, MAX_LISTED, Sub, list_of};
 use symbolon_core::time::Wall;
 
 use crate::common::cluster::Cluster;
@@ -187,7 +187,7 @@ fn an_older_node_between_two_others_passes_the_list_on_and_signs_people_in() {
 /// A list of one line: a browser or an app, and from when until when.
 fn line((name, since, lasts, is_app): (u8, u64, u64, bool)) -> EntryValue {
     let (since, expires) = (Wall(since * 1000), Wall((since + lasts) * 1000));
-    let (sid, known) = ([name; 16], Known::default());
+    let (sid, known) = ([name; 16], KnownCutoffs::default());
     match is_app {
         true => {
             let app = AppLine { client: "grafana", sid, is_device: name.is_multiple_of(3), stays_connected: false };

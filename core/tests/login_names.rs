@@ -8,7 +8,7 @@ use symbolon_core::ask::{Change, Context, Known, Outcome, Question, Refusal, Wor
 use symbolon_core::config::StaticUser;
 use symbolon_core::login::{LogIn, Passed};
 use symbolon_core::state::name::{email_address, form, new_login_name, password_form};
-use symbolon_core::state::{Aliases, CellId, Credential, Part, Profile, Sub};
+use symbolon_core::state::{Aliases, CellId, Credential, PeopleSlice, Profile, Sub};
 
 use crate::oauth_fixture::*;
 
@@ -260,7 +260,7 @@ fn people_are_searched_by_how_their_names_and_addresses_begin() {
         ("ruz", "", &[]),
     ] {
         assert_eq!(
-            people.0.view.users_called(typed, &Part::after(after)).collect::<Vec<_>>(),
+            people.0.view.users_called(typed, &PeopleSlice::after(after)).collect::<Vec<_>>(),
             found,
             "{typed:?} after {after:?}"
         );

@@ -5,7 +5,7 @@ use std::time::Duration;
 use symbolon_core::config::FRAME_WINDOW;
 use symbolon_core::envelope::{Purpose, ReplayWindow};
 use symbolon_core::fault::Reject;
-use symbolon_core::query::{MAX_ANSWER_BYTES, MAX_QUESTION_BYTES, Party, Query};
+use symbolon_core::query::{MAX_ANSWER_BYTES, MAX_QUESTION_BYTES, Query, QueryParty};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::message::Nonce;
 
@@ -14,11 +14,11 @@ use crate::members_common::World;
 const SECRET: &[u8] = b"what nobody on the way may read";
 
 /// Acts as a node, so long after now.
-fn by<T>(world: &World, place: usize, later: Duration, act: impl FnOnce(&Party<'_>) -> T) -> T {
+fn by<T>(world: &World, place: usize, later: Duration, act: impl FnOnce(&QueryParty<'_>) -> T) -> T {
     let node = &world.cluster.nodes[place];
     let (opener, now) = (node.keys.shared_opener(), world.cluster.now(place).wall.after(later));
     let (signer, opener) = (node.keys.signer(), &*opener);
-    act(&Party { view: &node.view, crypto: &node.crypto, signer, opener, now })
+    act(&QueryParty { view: &node.view, crypto: &node.crypto, signer, opener, now })
 }
 
 fn ask(world: &World, from: usize, to: usize) -> Result<(Vec<u8>, Nonce), Reject> {

@@ -5,7 +5,7 @@ use symbolon_core::ask::Outcome;
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::oauth::{IssueToken, Issued, MAX_TOKEN_BYTES, TokenReply};
 use symbolon_core::state::{
-    Client, ClientAuthMethod, EntryId, EntryValue, ExchangeRule, Known, Names, Scope, Subject, Thing, status,
+    Client, ClientAuthMethod, EntryId, EntryValue, ExchangeRule, KnownCutoffs, Names, Scope, Subject, Thing, status,
 };
 
 use crate::oauth_fixture::flow::{Flow, later, present};
@@ -200,7 +200,7 @@ fn a_cutoff_that_was_known_at_the_beginning_ends_nothing() {
     let accesses = ["web", "shop"].map(|client| Subject::Access { user: "eva", client });
     subjects.into_iter().chain(accesses).for_each(|subject| cut(&mut chain.flow, subject));
     let view = &chain.flow.world.view;
-    assert!(view.voids(&subjects, &Known::default()));
+    assert!(view.voids(&subjects, &KnownCutoffs::default()));
     chain.flow.cookie = Flow::sign_in(&chain.flow.world);
     let first = chain.first().access_token;
     let second = chain.exchange("shop", &first, "").expect("she signed in after all that").access_token;

@@ -1,6 +1,6 @@
 //! The index of people: with it a search finds the same as without, and reads little.
 
-use symbolon_core::state::{Group, Membership, Part, PeopleIndex, Profile, Sub};
+use symbolon_core::state::{Group, Membership, PeopleIndex, PeopleSlice, Profile, Sub};
 
 use crate::oauth_fixture::*;
 
@@ -73,9 +73,9 @@ impl People {
     }
 
     /// Whom a search finds in these parts of the list.
-    fn find(&self, (typed, group): (&str, &str), parts: &[Part]) -> Vec<&str> {
+    fn find(&self, (typed, group): (&str, &str), parts: &[PeopleSlice]) -> Vec<&str> {
         let view = &self.world.view;
-        let in_part = |part: &Part| -> Vec<&str> {
+        let in_part = |part: &PeopleSlice| -> Vec<&str> {
             match group {
                 "" => view.users_called(typed, part).collect(),
                 group => view.members_of(group, part).filter(|user| view.answers_to(user, typed)).collect(),
@@ -90,7 +90,11 @@ impl People {
             for after in ["", "Person 70", "person-0000300", "zz"] {
                 let parts = index.worth_reading(typed, group, after);
                 let found = self.find((typed, group), &parts);
-                assert_eq!(found, self.find((typed, group), &[Part::after(after)]), "{typed:?} {group:?} {after:?}");
+                assert_eq!(
+                    found,
+                    self.find((typed, group), &[PeopleSlice::after(after)]),
+                    "{typed:?} {group:?} {after:?}"
+                );
             }
         }
         assert_eq!(*index.group_sizes(&self.world.view), self.world.view.group_sizes());

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sha2::Digest;
-use symbolon_core::admin::{EndEverything, HostFault, JoinByHost, Leave, Leaving, PinPeer, TellRoster, joining};
+use symbolon_core::admin::{Departure, EndEverything, HostFault, JoinByHost, Leave, PinPeer, TellRoster, joining};
 use symbolon_core::ask::{Change, Context, Outcome, Question};
 use symbolon_core::config::{Config, Hosts, INVITATION_TTL, MAX_MEMBERS, MAX_STATEMENTS_AT_ONCE};
 use symbolon_core::crdt::NodeId;
@@ -101,7 +101,7 @@ fn the_last_one_of_whom_others_rest_needs_the_key() {
     world.settle();
     assert_eq!(world.grow(second), third);
     world.settle();
-    assert!(matches!(world.cluster.ask(0, Leave), Ok(Leaving::NeedsKey(resting)) if resting.len() == 2));
+    assert!(matches!(world.cluster.ask(0, Leave), Ok(Departure::NeedsKey(resting)) if resting.len() == 2));
     assert!(world.leave(second), "the first one signs in whom it had brought in");
     let all = [0, third].map(|place| world.id(place));
     assert_eq!(world.members(0), all.into());

@@ -16,7 +16,7 @@ use symbolon_core::state::{
 };
 use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
-use symbolon_core::wire::message::{self, Arrival, Body, Message, Part, Refusal};
+use symbolon_core::wire::message::{self, Arrival, Body, FrameRefusal, Message, Part};
 use symbolon_core::wire::record;
 use symbolon_core::wire::row::{self, Meta};
 
@@ -166,7 +166,7 @@ fn messages_are_what_they_always_were() {
     is_golden("message-v2.hex", &bytes);
     assert_eq!(message::decode(&bytes), Ok(Body::Message(Box::new(full_message()))));
     let refusal =
-        Refusal { reason: Reject::Superseded, answers: [1; 16], record: Some((signed_record().raw, [2; 64])) };
+        FrameRefusal { reason: Reject::Superseded, answers: [1; 16], record: Some((signed_record().raw, [2; 64])) };
     let bytes = message::encode(&Body::Refusal(refusal.clone()));
     is_golden("refusal-v2.hex", &bytes);
     assert_eq!(message::decode(&bytes), Ok(Body::Refusal(refusal)));
@@ -231,7 +231,7 @@ fn rows_are_what_they_always_were() {
 
 #[test]
 fn what_a_later_version_adds_is_skipped() {
-    let Ok(Body::Refusal(_)) = message::decode(&message::encode(&Body::Refusal(Refusal {
+    let Ok(Body::Refusal(_)) = message::decode(&message::encode(&Body::Refusal(FrameRefusal {
         reason: Reject::ClockDrift,
         answers: [0; 16],
         record: None,

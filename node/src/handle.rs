@@ -13,7 +13,7 @@ use symbolon_core::gossip::Stats;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
-use symbolon_core::wire::audit::{self, Line};
+use symbolon_core::wire::audit::{self, AuditEntry};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::telemetry::{Facts, Load};
@@ -228,7 +228,7 @@ impl Handle {
     }
 
     /// Writes a line into the audit trail. If the queue is full, the line is lost.
-    pub fn note(&self, line: &Line, at: Wall) {
+    pub fn note(&self, line: &AuditEntry, at: Wall) {
         let row = Row { table: Table::Audit, key: audit::key(at, 0), value: Some(line.to_bytes()) };
         self.inputs.try_send(Input::Note(row)).ok();
     }

@@ -10,7 +10,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::{Crypto, DecapsulationKey, SigningKey};
 use symbolon_core::envelope::{MAX_OVERHEAD_BYTES, ReplayWindow};
 use symbolon_core::fault::Reject;
-use symbolon_core::query::{MAX_ANSWER_BYTES, Party, Query};
+use symbolon_core::query::{MAX_ANSWER_BYTES, Query, QueryParty};
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
@@ -112,9 +112,9 @@ impl Members {
         self.party(&view).answer(query, answer)
     }
 
-    fn party<'a>(&'a self, view: &'a View) -> Party<'a> {
+    fn party<'a>(&'a self, view: &'a View) -> QueryParty<'a> {
         let now = self.now();
-        Party { view, crypto: &self.crypto, signer: &*self.signer, opener: &*self.opener, now }
+        QueryParty { view, crypto: &self.crypto, signer: &*self.signer, opener: &*self.opener, now }
     }
 }
 

@@ -15,7 +15,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
 use symbolon_core::config::MAX_FRAME_BYTES;
 use symbolon_core::crdt::NodeId;
-use symbolon_core::link::{FRAME_BYTES, HEADER_BYTES, Mode, Party, Place, Proof, Secret, Secrets, Status};
+use symbolon_core::link::{FRAME_BYTES, HEADER_BYTES, Mode, Party, Place, Secret, SecretProof, Secrets, Status};
 use symbolon_core::login::operator;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_node::clock::SystemClock;
@@ -560,7 +560,7 @@ async fn a_peer_has_few_frames_answered_at_once_and_none_that_is_too_long() {
     let shared = Shared::new(world.node.handle.view().clone(), Facts::new(&Meters::default()));
     let (handle, mut inputs) = Handle::new(Arc::new(shared));
     let (mut peer, stream) = tokio::io::duplex(1 << 20);
-    let (link, outbox) = Link::new(NodeId([1; 16]), Proof::default(), IpAddr::from([127, 0, 0, 1]));
+    let (link, outbox) = Link::new(NodeId([1; 16]), SecretProof::default(), IpAddr::from([127, 0, 0, 1]));
     let carried = tokio::spawn({
         let link = link.clone();
         async move { link.run(stream, outbox, &handle).await }
@@ -607,7 +607,7 @@ async fn a_peer_has_few_frames_answered_at_once_and_none_that_is_too_long() {
 async fn nobody_waits_for_an_answer_from_a_link_whose_task_is_gone() {
     let world = World::plain().await;
     let (mut peer, stream) = tokio::io::duplex(1 << 10);
-    let (link, outbox) = Link::new(NodeId([1; 16]), Proof::default(), IpAddr::from([127, 0, 0, 1]));
+    let (link, outbox) = Link::new(NodeId([1; 16]), SecretProof::default(), IpAddr::from([127, 0, 0, 1]));
     let carried = tokio::spawn({
         let (link, handle) = (link.clone(), world.node.handle.clone());
         async move { link.run(stream, outbox, &handle).await }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use symbolon_sim::plan::verb::Auth;
 use symbolon_sim::worlds::live::Cluster;
-use symbolon_sim::worlds::live::api::{Api, Gossip, Session};
+use symbolon_sim::worlds::live::api::{Api, GossipStats, Session};
 use symbolon_sim::worlds::live::cluster::{PASSWORD, USER};
 
 const CRASHES: usize = 20;
@@ -94,7 +94,8 @@ async fn a_node_without_its_database_comes_back_and_catches_up() {
     }
     common::converged(&cluster, &admins).await;
     let victim = 1;
-    let incarnation = |stats: &serde_json::Value| (stats["node_id"].clone(), Gossip::of(stats).incarnation.unwrap());
+    let incarnation =
+        |stats: &serde_json::Value| (stats["node_id"].clone(), GossipStats::of(stats).incarnation.unwrap());
     let (node_before, incarnation_before) =
         incarnation(&cluster.nodes()[victim].api.stats(&admins[victim]).await.unwrap());
 

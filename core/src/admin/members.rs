@@ -51,7 +51,7 @@ pub struct Leave;
 
 /// What came of [`Leave`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Leaving {
+pub enum Departure {
     /// This node has left.
     Left,
     /// Others have to sign these members in first. It takes a moment: ask again.
@@ -276,12 +276,12 @@ pub(super) fn admit(on: &Context<'_>, node: &PeerInfo, invitation: [u8; 16], is_
 }
 
 impl Decision for Leave {
-    type Value = Leaving;
+    type Value = Departure;
     type Fault = Refusal;
 
     const NAME: &'static str = "leave_cluster";
 
-    fn judge(&self, on: &Context<'_>) -> Decided<Leaving> {
+    fn judge(&self, on: &Context<'_>) -> Decided<Departure> {
         let (own, roster) = (on.state.identity.node, &on.state.roster);
         if roster.key().is_none() || !roster.is_member(own) {
             return Err(no_key().into());
@@ -293,13 +293,13 @@ impl Decision for Leave {
         let standing = roster.without(own);
         let resting: Vec<NodeId> = roster.members().filter(|node| *node != own && !standing.contains(node)).collect();
         let (answer, changes) = match (resting.is_empty(), standing.is_empty()) {
-            (true, _) => (Leaving::Left, vec![Change::Say(Word::Out, own, None)]),
-            (false, true) => (Leaving::NeedsKey(resting), Vec::new()),
+            (true, _) => (Departure::Left, vec![Change::Say(Word::Out, own, None)]),
+            (false, true) => (Departure::NeedsKey(resting), Vec::new()),
             (false, false) => {
                 let ask = |node: &NodeId| Change::Say(Word::TakeOver, *node, None);
                 let is_asked = |node: &&NodeId| !roster.is_asked_for(own, **node);
                 let changes = resting.iter().filter(is_asked).map(ask).collect();
-                (Leaving::Waits(resting), changes)
+                (Departure::Waits(resting), changes)
             }
         };
         Ok((answer, changes))

@@ -22,7 +22,7 @@ pub use groups::{DeleteGroup, EditGroup, SetMembership};
 pub use hosts::{HostFault, JoinByHost};
 pub use keys::{RotateSigningKey, SetWrappingKey, WithdrawSigningKey};
 pub use members::{
-    Found, Invitation, Invite, Join, Leave, Leaving, TellRoster, fingerprint, joining, open_invitations, welcoming,
+    Departure, Found, Invitation, Invite, Join, Leave, TellRoster, fingerprint, joining, open_invitations, welcoming,
 };
 pub use nodes::{PeerInfo, PinPeer, Terms};
 pub use plain::{PutPlain, RemovePlain};

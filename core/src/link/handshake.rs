@@ -1,7 +1,7 @@
 //! The handshake: the calling side sends a hello, and the called side checks it and answers.
 
 use super::frame::{self, HandshakeFrame, Hello, Status};
-use super::secret::{Direction, Proof, Secret, Secrets};
+use super::secret::{Direction, Secret, SecretProof, Secrets};
 use crate::crdt::{Incarnation, NodeId};
 use crate::mutants::{Mutant, on};
 
@@ -29,7 +29,7 @@ pub struct Met {
     /// The incarnation that it said.
     pub incarnation: Incarnation,
     /// How it proved itself.
-    pub proof: Proof,
+    pub proof: SecretProof,
 }
 
 /// The calling side while it waits for the answer.
@@ -62,7 +62,7 @@ impl<'a> Party<'a> {
                     Some(secret) => secret.sign(Direction::Answer, &self.exporter, frame),
                     None => frame,
                 };
-                (frame, Ok(Met { incarnation, proof: Proof::by(secret) }))
+                (frame, Ok(Met { incarnation, proof: SecretProof::by(secret) }))
             }
             Err(status) => (frame::answer(status, Incarnation(0)), Err(status)),
         }
@@ -92,7 +92,7 @@ impl Initiator<'_> {
         match frame::status_in(answer) {
             Status::Ok => {
                 let secret = party.secrets.judge(Direction::Answer, &party.exporter, answer)?;
-                Ok(Met { incarnation: frame::incarnation_in(answer), proof: Proof::by(secret) })
+                Ok(Met { incarnation: frame::incarnation_in(answer), proof: SecretProof::by(secret) })
             }
             refused => Err(refused),
         }

@@ -14,4 +14,4 @@ pub use frame::{FRAME_BYTES, HandshakeFrame, Status};
 pub use handshake::{Initiator, Met, Party};
 pub use redial::{MAX_PAUSE, pause};
 pub use request::{Admitted, Asked, HEADER_BYTES, NO_NAME, Place};
-pub use secret::{Flaw, MIN_SECRET_BYTES, Mode, Proof, Secret, Secrets};
+pub use secret::{MIN_SECRET_BYTES, Mode, Secret, SecretFlaw, SecretProof, Secrets};

@@ -42,7 +42,7 @@ pub struct Secrets {
 
 /// Why secrets cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Flaw {
+pub enum SecretFlaw {
     /// It might be guessed.
     #[error("the secret has fewer than {MIN_SECRET_BYTES} bytes: `symbolon cluster secret` makes a good one")]
     Short,
@@ -65,16 +65,16 @@ pub(super) enum Direction {
 
 /// By which secret a peer proved itself, if by any. It tells whether a link may stay when the secrets change.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub struct Proof(Option<[u8; 16]>);
+pub struct SecretProof(Option<[u8; 16]>);
 
 impl Secret {
     /// Derives the key from the text of a secret.
     ///
     /// # Errors
-    /// [`Flaw::Short`].
-    pub fn new(text: &[u8]) -> Result<Secret, Flaw> {
+    /// [`SecretFlaw::Short`].
+    pub fn new(text: &[u8]) -> Result<Secret, SecretFlaw> {
         match text.len() < MIN_SECRET_BYTES {
-            true => Err(Flaw::Short),
+            true => Err(SecretFlaw::Short),
             false => Ok(Secret(Zeroizing::new(blake3::derive_key(KEY, text)))),
         }
     }
@@ -101,9 +101,9 @@ impl Secret {
         self.0.ct_eq(&*other.0).into()
     }
 
-    fn proof(&self) -> Proof {
+    fn proof(&self) -> SecretProof {
         let hash = blake3::keyed_hash(&self.0, NAME);
-        Proof(Some(std::array::from_fn(|i| hash.as_bytes()[i])))
+        SecretProof(Some(std::array::from_fn(|i| hash.as_bytes()[i])))
     }
 }
 
@@ -113,10 +113,10 @@ impl fmt::Debug for Secret {
     }
 }
 
-impl Proof {
+impl SecretProof {
     /// The proof of a peer that used this secret, or none.
-    pub(super) fn by(secret: Option<&Secret>) -> Proof {
-        secret.map_or(Proof(None), Secret::proof)
+    pub(super) fn by(secret: Option<&Secret>) -> SecretProof {
+        secret.map_or(SecretProof(None), Secret::proof)
     }
 
     /// Whether a secret was proved at all.
@@ -125,7 +125,7 @@ impl Proof {
     }
 }
 
-impl fmt::Debug for Proof {
+impl fmt::Debug for SecretProof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.is_by_secret() { "by secret" } else { "by identity alone" })
     }
@@ -135,18 +135,18 @@ impl Secrets {
     /// The secrets for a mode. A previous secret needs a current one beside it.
     ///
     /// # Errors
-    /// [`Flaw::Missing`] or [`Flaw::Same`].
-    pub fn new(mode: Mode, current: Option<Secret>, previous: Option<Secret>) -> Result<Secrets, Flaw> {
+    /// [`SecretFlaw::Missing`] or [`SecretFlaw::Same`].
+    pub fn new(mode: Mode, current: Option<Secret>, previous: Option<Secret>) -> Result<Secrets, SecretFlaw> {
         match (&current, &previous) {
-            (Some(current), Some(previous)) if current.is(previous) => Err(Flaw::Same),
-            (None, Some(_)) => Err(Flaw::Missing),
-            (None, None) if mode != Mode::Off => Err(Flaw::Missing),
+            (Some(current), Some(previous)) if current.is(previous) => Err(SecretFlaw::Same),
+            (None, Some(_)) => Err(SecretFlaw::Missing),
+            (None, None) if mode != Mode::Off => Err(SecretFlaw::Missing),
             _ => Ok(Secrets { mode, current, previous }),
         }
     }
 
     /// Returns true if a link that was opened with this proof would still be accepted.
-    pub fn still_take(&self, proof: Proof) -> bool {
+    pub fn still_take(&self, proof: SecretProof) -> bool {
         match (self.mode, proof.0) {
             (Mode::Off, _) | (Mode::Permissive, None) => true,
             _ if on(Mutant::WithdrawnSecretKept) => true,

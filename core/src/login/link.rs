@@ -17,19 +17,19 @@ use super::webauthn::Answer;
 use crate::ask::{Actor, Change, Context, Decided, Decision, Outcome, Question, Refusal, Stop};
 use crate::codec;
 use crate::mutants::{self, Mutant};
-use crate::state::{Credential, Known, Names, Profile, Sub, Subject, Thing, View};
+use crate::state::{Credential, KnownCutoffs, Names, Profile, Sub, Subject, Thing, View};
 use crate::time::Wall;
 
 const LABEL: &[u8] = b"symbolon way in by a link v1";
 /// Both kinds of link can set a new password.
-const ANY: [Purpose; 2] = [Purpose::Invitation, Purpose::Reset];
+const ANY: [LinkPurpose; 2] = [LinkPurpose::Invitation, LinkPurpose::Reset];
 const DAY_MS: u64 = 24 * 3600 * 1000;
 /// If a link is younger than this, this node may not know yet that its maker has become an administrator.
 const NEWS_MS: u64 = 60 * 1000;
 
 /// What a link is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-pub enum Purpose {
+pub enum LinkPurpose {
     /// Somebody gets in for the first time.
     #[n(0)]
     Invitation,
@@ -54,7 +54,7 @@ struct Letter {
     #[n(1)]
     sub: Sub,
     #[n(2)]
-    purpose: Purpose,
+    purpose: LinkPurpose,
     #[n(3)]
     made: Wall,
     #[n(4)]
@@ -92,7 +92,7 @@ pub struct MakeLink {
     /// The login name.
     pub user: String,
     /// What it is for.
-    pub purpose: Purpose,
+    pub purpose: LinkPurpose,
     /// Who makes it: the operator, an administrator, or a helper.
     pub maker: Actor,
 }
@@ -140,7 +140,7 @@ pub struct Opened {
     /// The login name.
     pub user: String,
     /// What it is for.
-    pub purpose: Purpose,
+    pub purpose: LinkPurpose,
     /// When it ends.
     pub expires: Wall,
     /// The ticket for the second factor, if it has to be shown first. Afterwards there is a session.
@@ -207,12 +207,12 @@ pub enum LinkFault {
     Account(AccountFault),
 }
 
-impl Purpose {
+impl LinkPurpose {
     /// For how long a link is good.
     pub fn ttl_ms(self) -> u64 {
         match self {
-            Purpose::Invitation => 7 * DAY_MS,
-            Purpose::Reset => DAY_MS,
+            LinkPurpose::Invitation => 7 * DAY_MS,
+            LinkPurpose::Reset => DAY_MS,
         }
     }
 }
@@ -223,7 +223,7 @@ impl Letter {
         on: &Context<'_>,
         user: &str,
         sub: Sub,
-        purpose: Purpose,
+        purpose: LinkPurpose,
         maker: Maker,
         mailed_to: Option<&str>,
     ) -> Option<Link> {
@@ -249,8 +249,8 @@ impl Letter {
         std::array::from_fn(|at| hash[at])
     }
 
-    fn known(&self) -> Known {
-        Known(self.known.iter().map(|names| Names::from_bytes(names).unwrap_or_default()).collect())
+    fn known(&self) -> KnownCutoffs {
+        KnownCutoffs(self.known.iter().map(|names| Names::from_bytes(names).unwrap_or_default()).collect())
     }
 
     /// Reads a link, and judges it by the state as it is now.
@@ -350,7 +350,7 @@ impl MakeLink {
         if user.is_disabled {
             return refused(format!("{name} is disabled: enable them first"));
         }
-        if self.purpose == Purpose::Invitation && has_a_way_in(view, name) {
+        if self.purpose == LinkPurpose::Invitation && has_a_way_in(view, name) {
             return refused(format!("{name} can sign in already; for a new password: symbolon user reset {name}"));
         }
         if view.credential(name).is_some_and(Credential::is_in_directory) {
@@ -380,8 +380,8 @@ impl Decision for MakeLink {
 
     fn subject(&self) -> String {
         match self.purpose {
-            Purpose::Invitation => format!("invite {}", self.user),
-            Purpose::Reset => format!("reset {}", self.user),
+            LinkPurpose::Invitation => format!("invite {}", self.user),
+            LinkPurpose::Reset => format!("reset {}", self.user),
         }
     }
 
@@ -417,7 +417,7 @@ impl Question for ForgotPassword {
             let name = view.find_user(&self.typed)?;
             let user = view.user(&name).filter(|user| !user.is_disabled && may_help_themselves(view, &name))?;
             let email = user.profile.verified_address()?.to_owned();
-            let link = Letter::write(on, &name, user.sub, Purpose::Reset, Maker::Forgotten, None)?;
+            let link = Letter::write(on, &name, user.sub, LinkPurpose::Reset, Maker::Forgotten, None)?;
             Some(Forgotten { user: name.to_string(), email, link })
         };
         Outcome::answer(forgotten())
@@ -466,7 +466,7 @@ impl Decision for NewPasskeyByLink {
     fn judge(&self, on: &Context<'_>) -> Decided<Value, LinkFault> {
         let ask = |session: &Session| NewPasskey { session: session.clone() }.judge(on);
         let ((_, options), changes) =
-            by_link(on, &[Purpose::Invitation], &self.link, &self.user, self.session.as_ref(), ask)?;
+            by_link(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), ask)?;
         Ok((options, changes))
     }
 }
@@ -488,7 +488,7 @@ impl Decision for AddPasskeyByLink {
             AddPasskey { session: session.clone(), name, answer }.judge(on)
         };
         let ((session, ()), changes) =
-            by_link(on, &[Purpose::Invitation], &self.link, &self.user, self.session.as_ref(), add)?;
+            by_link(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), add)?;
         Ok((session, changes))
     }
 }
@@ -496,7 +496,7 @@ impl Decision for AddPasskeyByLink {
 /// Runs `ask` in a session of the link's user, if the link has one of these purposes and no second factor is missing.
 fn by_link<T>(
     on: &Context<'_>,
-    purposes: &[Purpose],
+    purposes: &[LinkPurpose],
     link: &str,
     user: &str,
     shown: Option<&Session>,

@@ -23,13 +23,15 @@ pub use account::{
 pub use directory::HasEnded;
 pub(crate) use directory::{Newcomer, newcomer};
 pub use link::{
-    AddPasskeyByLink, ForgotPassword, Forgotten, Link, LinkFault, MakeLink, MakeMailedLink, NewPasskeyByLink, Opened,
-    Purpose, ReadLink, UseLink,
+    AddPasskeyByLink, ForgotPassword, Forgotten, Link, LinkFault, LinkPurpose, MakeLink, MakeMailedLink,
+    NewPasskeyByLink, Opened, ReadLink, UseLink,
 };
 pub use listing::ListSession;
 pub use passkey::{AskForPasskey, LogInWithPasskey};
 pub use password::{LogIn, LoggedIn, LoginFault};
-pub use second::{Awaited, Passed, Proof, ReadTicket, ShowSecondFactor, TRUST_TTL_MS, Ticket, TrustBrowser, admit};
+pub use second::{
+    Awaited, FactorProof, Passed, ReadTicket, ShowSecondFactor, TRUST_TTL_MS, Ticket, TrustBrowser, admit,
+};
 pub use session::{OpenSession, Session, SessionFault};
 pub use typed::name_in_trail;
 pub use upstream::{LogInFromUpstream, MAX_ACCOUNTS, TieUpstream, UpstreamFault, Vouched};

@@ -33,7 +33,7 @@ pub struct Request<'a> {
 
 /// A proof that was verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Proof {
+pub struct OperatorProof {
     /// When it was signed.
     pub signed: Wall,
     /// Its random number. The node takes none twice.
@@ -42,7 +42,7 @@ pub struct Proof {
 
 /// The value of the `Authorization` header.
 pub fn sign(request: &Request<'_>, key: &dyn SigningKey, now: Wall, nonce: [u8; NONCE_BYTES]) -> String {
-    let proof = Proof { signed: now, nonce };
+    let proof = OperatorProof { signed: now, nonce };
     let signature = key.sign(&signed(request, &proof));
     let bytes = [&now.0.to_be_bytes()[..], &nonce, &signature].concat();
     format!("{SCHEME} {}", URL_SAFE_NO_PAD.encode(bytes))
@@ -52,14 +52,19 @@ pub fn sign(request: &Request<'_>, key: &dyn SigningKey, now: Wall, nonce: [u8; 
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn verify(header: &str, request: &Request<'_>, key: &dyn VerifyingKey, now: Wall) -> Result<Proof, &'static str> {
+pub fn verify(
+    header: &str,
+    request: &Request<'_>,
+    key: &dyn VerifyingKey,
+    now: Wall,
+) -> Result<OperatorProof, &'static str> {
     let malformed = "the operator's proof is malformed";
     let encoded = header.strip_prefix(SCHEME).and_then(|rest| rest.strip_prefix(' ')).ok_or(malformed)?;
     let bytes = URL_SAFE_NO_PAD.decode(encoded).map_err(|_| malformed)?;
     let (time, rest) = bytes.split_first_chunk::<8>().ok_or(malformed)?;
     let (nonce, signature) = rest.split_first_chunk::<NONCE_BYTES>().ok_or(malformed)?;
     let signature: [u8; SIGNATURE_BYTES] = signature.try_into().map_err(|_| malformed)?;
-    let proof = Proof { signed: Wall(u64::from_be_bytes(*time)), nonce: *nonce };
+    let proof = OperatorProof { signed: Wall(u64::from_be_bytes(*time)), nonce: *nonce };
     if !key.verify(&signed(request, &proof), &signature) {
         return Err("the operator's proof was made with another identity file than this node's");
     }
@@ -69,7 +74,7 @@ pub fn verify(header: &str, request: &Request<'_>, key: &dyn VerifyingKey, now: 
     Ok(proof)
 }
 
-fn signed(request: &Request<'_>, proof: &Proof) -> Vec<u8> {
+fn signed(request: &Request<'_>, proof: &OperatorProof) -> Vec<u8> {
     let mut hash = Sha256::new();
     for part in [request.method.as_bytes(), request.target.as_bytes(), request.body] {
         hash.update((part.len() as u64).to_be_bytes());

@@ -11,7 +11,7 @@ use super::session::{self, amr};
 use super::totp;
 use crate::ask::{Change, Context, Decided, Decision, Outcome, Question, Stop};
 use crate::config::CUTOFF_TTL;
-use crate::state::{EntryId, EntryKind, Known, RecoveryCodes, Sub, Subject, Thing};
+use crate::state::{EntryId, EntryKind, KnownCutoffs, RecoveryCodes, Sub, Subject, Thing};
 use crate::time::Wall;
 
 /// The second factor has to follow the first one within this time.
@@ -34,13 +34,13 @@ pub enum Passed {
 /// What a browser carries from the first factor to the second.
 pub struct Ticket(pub Zeroizing<String>);
 
-impl Proof {
+impl FactorProof {
     /// The kind of factor, in a word.
     pub fn kind(&self) -> &'static str {
         match self {
-            Proof::Code(typed) if is_app_code(&characters(typed)) => "code",
-            Proof::Code(_) => "recovery_code",
-            Proof::TrustedBrowser(_) => "trusted_browser",
+            FactorProof::Code(typed) if is_app_code(&characters(typed)) => "code",
+            FactorProof::Code(_) => "recovery_code",
+            FactorProof::TrustedBrowser(_) => "trusted_browser",
         }
     }
 }
@@ -88,11 +88,11 @@ pub struct ShowSecondFactor {
     /// The ticket.
     pub ticket: Zeroizing<String>,
     /// The second factor.
-    pub proof: Proof,
+    pub proof: FactorProof,
 }
 
 /// A second factor.
-pub enum Proof {
+pub enum FactorProof {
     /// A code of an authenticator app, or a recovery code, as it was typed.
     Code(Zeroizing<String>),
     /// The cookie of a browser that the user trusts.
@@ -169,7 +169,7 @@ impl Halfway {
         let Halfway { user, sub, since, known, .. } = &halfway;
         let is_new = on.now.wall.0 < since.0.saturating_add(TICKET_TTL_MS)
             && *since <= on.now.wall.after(view.config.gossip.max_clock_drift);
-        let known = Known::parse(known).unwrap_or_default();
+        let known = KnownCutoffs::parse(known).unwrap_or_default();
         if !is_new || view.voids(&[Subject::Everybody, Subject::User(user)], &known) {
             return Err(LoginFault::TooLate.into());
         }
@@ -223,14 +223,16 @@ impl Decision for ShowSecondFactor {
         let halfway = Halfway::read(on, &self.ticket)?;
         let Halfway { user, sub, first, .. } = &halfway;
         let (changes, ways) = match &self.proof {
-            Proof::Code(typed) => {
+            FactorProof::Code(typed) => {
                 // The factor may have been set up on another node a moment ago.
                 let newer = || Stop::Missing(on.state.newer(Thing::User(user.clone())), LoginFault::WrongCode);
                 let used = halfway.spend(on, typed).ok_or_else(newer)?;
                 (vec![used], vec![first.as_str(), amr::CODE, amr::SEVERAL])
             }
-            Proof::TrustedBrowser(cookie) if is_trusted(on, &halfway, cookie) => (Vec::new(), vec![first.as_str()]),
-            Proof::TrustedBrowser(_) => return Err(LoginFault::WrongCode.into()),
+            FactorProof::TrustedBrowser(cookie) if is_trusted(on, &halfway, cookie) => {
+                (Vec::new(), vec![first.as_str()])
+            }
+            FactorProof::TrustedBrowser(_) => return Err(LoginFault::WrongCode.into()),
         };
         Ok((open(on, user, *sub, &ways)?, changes))
     }
@@ -239,7 +241,7 @@ impl Decision for ShowSecondFactor {
 fn is_trusted(on: &Context<'_>, halfway: &Halfway, cookie: &str) -> bool {
     let trusted = sealed::show_value(on, TRUSTED, cookie);
     trusted.is_ok_and(|Trusted { sub, expires, known }| {
-        let known = Known::parse(&known).unwrap_or_default();
+        let known = KnownCutoffs::parse(&known).unwrap_or_default();
         sub == halfway.sub
             && !on.state.has_expired(expires, on.now.wall)
             && !on.state.voids(&[Subject::Everybody, Subject::User(&halfway.user)], &known)

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 use crate::ask::{Context, Outcome, Question};
 use crate::codec;
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryId, Known, Sub, Subject, Thing, View, WrappingKeyId};
+use crate::state::{EntryId, KnownCutoffs, Sub, Subject, Thing, View, WrappingKeyId};
 use crate::time::Wall;
 
 /// The cookie's name over plain HTTP.
@@ -55,7 +55,7 @@ pub struct Session {
     /// When it ends.
     pub expires: Wall,
     /// The cutoffs that were known when it was opened: of everybody, and of the user.
-    pub known: Known,
+    pub known: KnownCutoffs,
     /// How the user authenticated, by the names of RFC 8176: `pwd`, `otp`, `hwk`, `swk`, `mfa`.
     pub amr: Vec<String>,
 }
@@ -211,7 +211,7 @@ impl Cookie {
 fn read(plaintext: &[u8]) -> Option<Session> {
     let mut d = minicbor::Decoder::new(plaintext);
     let SessionCookie { sid, user, sub, authenticated, expires, known, mut amr } = d.decode().ok()?;
-    let known = Known::parse(&known)?;
+    let known = KnownCutoffs::parse(&known)?;
     if amr.is_empty() {
         amr.push(amr::PASSWORD.to_owned());
     }

@@ -8,7 +8,7 @@ use super::claims::OFFLINE_ACCESS;
 use super::client::authenticate;
 use super::grants::{
     SignIn, allowed,
-    device_code::{Allowed, Asked, DeviceCode, GRANT},
+    device_code::{Allowed, DeviceCode, DeviceParams, GRANT},
     targets,
 };
 use super::sealed::{self, SealedKind};
@@ -115,7 +115,7 @@ struct PendingRequest<'a> {
     entry: EntryId,
     expiry: Wall,
     request: &'a [u8],
-    asked: Asked,
+    asked: DeviceParams,
     client: &'a Client,
 }
 
@@ -147,7 +147,7 @@ impl Decision for AuthorizeDevice {
             return Err(OAuthError::invalid_scope("the scopes have more than 1024 bytes together").into());
         }
         let device = *on.crypto.bytes();
-        let asked = Asked {
+        let asked = DeviceParams {
             device,
             client: caller.id.to_string(),
             scope,
@@ -190,7 +190,7 @@ impl<'a> PendingRequest<'a> {
                 return Err(DeviceFault::Answered.into());
             }
         };
-        let asked: Asked = codec::value_of(request).map_err(|_| unknown)?;
+        let asked: DeviceParams = codec::value_of(request).map_err(|_| unknown)?;
         let Some(client) = view.get::<Client>(&asked.client) else {
             return Err(Stop::Missing(view.newer(Thing::Client(asked.client)), unknown));
         };

@@ -6,7 +6,7 @@ use super::sealed::{self, SealedKind, UnsealFault};
 use super::{AccessTokenClaims, Audience, jwt};
 use crate::ask::Context;
 use crate::codec;
-use crate::state::{GrantId, Known, Sub, Subject, Thing, View, Wanted};
+use crate::state::{GrantId, KnownCutoffs, Sub, Subject, Thing, View, Wanted};
 
 /// The person of an access token, in a claim that only nodes can decrypt.
 #[derive(Clone, Debug, Encode, Decode)]
@@ -43,7 +43,7 @@ pub(super) fn person(on: &Context<'_>, claims: &AccessTokenClaims) -> Result<Opt
     let Some(user) = view.user(name) else {
         return Err(Gone::Missing(view.newer(Thing::User(name.to_owned()))));
     };
-    let known = claims.cut.as_deref().and_then(Known::parse).unwrap_or_default();
+    let known = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
     let client = &*claims.client_id;
     let access = Subject::Access { user: name, client };
     let subjects = [Subject::Everybody, Subject::Client(client), Subject::User(name), access];

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use super::jwt::{self, AccessTokenClaims, Unverified};
 use crate::crypto::JwsAlgorithm;
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryId, KeyStage, Known, Subject, View, status};
+use crate::state::{EntryId, KeyStage, KnownCutoffs, Subject, View, status};
 use crate::time::Wall;
 
 /// A token that is good.
@@ -109,7 +109,7 @@ impl<'a> Presented<'a> {
     /// Whether the token itself, or everything of its client, was revoked. A token whose list of known cutoffs cannot be read knew none.
     fn is_revoked(&self, view: &View) -> bool {
         let Unverified { claims, .. } = &self.token;
-        let known = claims.cut.as_deref().and_then(Known::parse).unwrap_or_default();
+        let known = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
         let origin = claims.origin.as_deref().map(Subject::Client);
         view.entries.contains(&self.id)
             || view.voids(&[Subject::Everybody, Subject::Client(&claims.client_id)], &known)

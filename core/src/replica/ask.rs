@@ -15,7 +15,7 @@ use crate::config::{CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
 use crate::mutants::{self, Mutant};
 use crate::state::{EntryId, Names, Thing, View, Wanted};
 use crate::time::Wall;
-use crate::wire::audit::{Line, MAX_ENTRIES};
+use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
 
 /// How often one question may be put off, for peers and for slow work together.
 const MAX_DELAYS: usize = 8;
@@ -202,7 +202,7 @@ impl Replica {
         if !mutants::on(Mutant::TrailForgotten) {
             let Touched { entries, is_new, details } = touched;
             let subject = subject.clone();
-            let line = Line { actor, action, subject, entries, new: is_new, details, ..Line::default() };
+            let line = AuditEntry { actor, action, subject, entries, new: is_new, details, ..AuditEntry::default() };
             self.journal.trail(&line, self.clock.wall());
         }
         self.journal.hold(Held::Note(Fact::Changed { actor: asked.actor.clone(), request, subject }));

@@ -9,7 +9,7 @@ use crate::fault::Reject;
 use crate::gossip::{BrokenOff, Comparison, Incoming, Local, Peer};
 use crate::mutants::{self, Mutant};
 use crate::time::{Tick, Wall};
-use crate::wire::message::{self, Body, Message, Nonce, Refusal};
+use crate::wire::message::{self, Body, FrameRefusal, Message, Nonce};
 
 impl Replica {
     /// A frame of a peer: a round, or a request for wrapping keys.
@@ -175,7 +175,7 @@ impl Replica {
     }
 
     /// Handles a signed refusal from a peer.
-    fn refused(&mut self, from: NodeId, drifts: bool, refusal: Refusal) {
+    fn refused(&mut self, from: NodeId, drifts: bool, refusal: FrameRefusal) {
         self.round_failed(from, Some(refusal.reason));
         match (refusal.reason, refusal.record) {
             (Reject::Superseded, Some((raw, signature))) => self.meet_evidence(from, &raw, signature),

@@ -9,7 +9,7 @@ use crate::envelope::Purpose;
 use crate::fault::Reject;
 use crate::gossip::Peer;
 use crate::time::Wall;
-use crate::wire::message::{self, Body, Nonce, Refusal};
+use crate::wire::message::{self, Body, FrameRefusal, Nonce};
 
 impl Replica {
     /// Opens and checks a frame. Frames of former incarnations of a peer are refused.
@@ -67,7 +67,7 @@ impl Replica {
         let signed = told.and_then(|(from, answers)| {
             let evidence = self.journal.durable().nodes.get(&from).filter(|_| rejected.reason == Reject::Superseded);
             let record = evidence.map(|record| (record.raw.clone(), record.signature));
-            let refusal = Refusal { reason: rejected.reason, answers, record };
+            let refusal = FrameRefusal { reason: rejected.reason, answers, record };
             self.seal(from, Purpose::SyncReply, message::encode(&Body::Refusal(refusal)))
         });
         let outcome = signed.map(|(frame, _)| frame).ok_or(rejected.reason);

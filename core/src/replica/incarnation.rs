@@ -20,7 +20,7 @@ use crate::gossip::{Gossip, Peer};
 use crate::mutants::{self, Mutant};
 use crate::state::{Aliases, Identity, NodeRecord, PinnedPeer, Readiness, Subject, View, WrappingKeys};
 use crate::time::{Now, Wall};
-use crate::wire::audit::Line;
+use crate::wire::audit::AuditEntry;
 use crate::wire::record;
 
 /// The interval between two runs of maintenance: keys, purges and other slow duties.
@@ -118,7 +118,8 @@ impl Replica {
             self.cut_off(Subject::Everybody.entry(), latest.after(CUTOFF_TTL));
         }
         let actor = Actor::Operator.to_string();
-        let line = Line { actor, action: "restore_backup".into(), written_ms: Some(made.0), ..Line::default() };
+        let line =
+            AuditEntry { actor, action: "restore_backup".into(), written_ms: Some(made.0), ..AuditEntry::default() };
         self.journal.trail(&line, self.clock.wall());
         self.journal.hold(Held::Note(Fact::PutBack { made, is_alone }));
     }

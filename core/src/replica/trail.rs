@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Replica;
 use crate::crdt::{Changes, NodeId, VersionVector};
 use crate::state::CellId;
-use crate::wire::audit::Line;
+use crate::wire::audit::AuditEntry;
 
 /// The most lines that one delta adds. Further changes are only counted, in one line for each author.
 const MAX_MERGED_LINES: usize = 100;
@@ -22,7 +22,7 @@ impl Replica {
                 *more.entry(author).or_default() += 1;
                 continue;
             }
-            let line = Line {
+            let line = AuditEntry {
                 action: if op.value.is_some() { "changed" } else { "removed" }.into(),
                 subject: name_of(key),
                 written_ms: Some(op.hlc.wall().0),
@@ -35,16 +35,16 @@ impl Replica {
         for (author, count) in more {
             let subject = format!("{count} more");
             let entries = vec![subject.clone()];
-            let line = Line { action: "changed".into(), subject, entries, ..self.line_of(author) };
+            let line = AuditEntry { action: "changed".into(), subject, entries, ..self.line_of(author) };
             self.journal.trail(&line, self.clock.wall());
         }
     }
 
     /// The beginning of a line about a change that another node wrote.
-    fn line_of(&self, author: NodeId) -> Line {
+    fn line_of(&self, author: NodeId) -> AuditEntry {
         let nodes = &self.journal.head().nodes;
         let name = nodes.get(&author).map_or_else(|| author.to_string(), |node| node.name.to_string());
-        Line { actor: format!("node {name}"), node: Some(author.to_string()), ..Line::default() }
+        AuditEntry { actor: format!("node {name}"), node: Some(author.to_string()), ..AuditEntry::default() }
     }
 }
 

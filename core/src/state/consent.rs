@@ -6,7 +6,7 @@ use minicbor::{Decode, Encode};
 
 use super::text::{MAX_URI_BYTES, check_text, check_texts};
 use super::user::Sub;
-use super::{Client, Collection, Known, Member, Subject, View};
+use super::{Client, Collection, KnownCutoffs, Member, Subject, View};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
@@ -92,7 +92,7 @@ impl View {
     /// What a user allowed a client, unless something ended it.
     pub fn consent(&self, user: &str, client: &str) -> Option<&Consent> {
         let consent = self.of_user::<Consent>(user, &Consent::id(user, client))?;
-        let known = Known::parse(&consent.known)?;
+        let known = KnownCutoffs::parse(&consent.known)?;
         // The client may have been deleted, and another one created with the same id. There is a cutoff for that too,
         // but it is forgotten after a while.
         let is_for_former = |now: &Client| now.creation.is_some() && consent.given < now.created;

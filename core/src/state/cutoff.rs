@@ -49,17 +49,17 @@ impl Subject<'_> {
 /// client's access to the user's data. A token from a token exchange (RFC 8693) also has those of the original client, and of that client's
 /// access to the user's data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Known(pub Vec<Names>);
+pub struct KnownCutoffs(pub Vec<Names>);
 
-impl Known {
+impl KnownCutoffs {
     /// Returns true if no cutoff was known, which is the normal case.
     pub fn is_empty(&self) -> bool {
         self.0.iter().all(|names| names.0.is_empty())
     }
 
     /// For an exchanged token: the cutoffs of the original client, and of that client's access to the user's data.
-    pub fn of_origin(&self) -> Known {
-        Known(self.0.iter().skip(4).cloned().collect())
+    pub fn of_origin(&self) -> KnownCutoffs {
+        KnownCutoffs(self.0.iter().skip(4).cloned().collect())
     }
 
     /// The names as text: base64url for each subject, with dots between.
@@ -68,22 +68,22 @@ impl Known {
         texts.join(".")
     }
 
-    /// Reads [`Known::to_text`].
-    pub fn parse(text: &str) -> Option<Known> {
+    /// Reads [`KnownCutoffs::to_text`].
+    pub fn parse(text: &str) -> Option<KnownCutoffs> {
         let names = |text: &str| Names::from_bytes(&URL_SAFE_NO_PAD.decode(text).ok()?);
-        text.split('.').map(names).collect::<Option<_>>().map(Known)
+        text.split('.').map(names).collect::<Option<_>>().map(KnownCutoffs)
     }
 }
 
 impl View {
     /// The known cutoffs of these subjects, for something that is issued now.
-    pub fn cutoffs(&self, subjects: &[Subject<'_>]) -> Known {
+    pub fn cutoffs(&self, subjects: &[Subject<'_>]) -> KnownCutoffs {
         let names = |subject: &Subject<'_>| self.names(*subject).unwrap_or_default();
-        Known(subjects.iter().map(names).collect())
+        KnownCutoffs(subjects.iter().map(names).collect())
     }
 
     /// Returns true if something was revoked: a cutoff of its subjects is known here, and was not `known` when it was issued.
-    pub fn voids(&self, subjects: &[Subject<'_>], known: &Known) -> bool {
+    pub fn voids(&self, subjects: &[Subject<'_>], known: &KnownCutoffs) -> bool {
         subjects.iter().enumerate().any(|(place, subject)| {
             let names = self.names(*subject);
             names.is_some_and(|names| known.0.get(place).is_none_or(|known| !known.0.covers(&names.0)))
@@ -91,14 +91,14 @@ impl View {
     }
 
     /// Adds the last cutoff that this node wrote for a user to `known`. So a user who ended all their other sessions keeps this one.
-    pub fn knowing_own_cutoff(&self, user: &str, known: &Known) -> Known {
+    pub fn knowing_own_cutoff(&self, user: &str, known: &KnownCutoffs) -> KnownCutoffs {
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
         let [everybody, of_user] = [0, 1].map(|place| known.0.get(place).cloned().unwrap_or_default());
         let mut of_user = of_user;
         if let Some(names) = self.names(Subject::User(user)).filter(|names| names.0.get(own) > 0) {
             of_user.0.raise(own, names.0.get(own));
         }
-        Known(vec![everybody, of_user])
+        KnownCutoffs(vec![everybody, of_user])
     }
 
     fn names(&self, subject: Subject<'_>) -> Option<Names> {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::entry::{EntryId, EntryKind, EntryValue};
-use super::{Client, Consent, Known, Member, Sub, Subject, View};
+use super::{Client, Consent, KnownCutoffs, Member, Sub, Subject, View};
 use crate::time::Wall;
 
 /// The most sessions of one person that are listed, and the most apps. Those that end last stay.
@@ -99,7 +99,7 @@ impl ListedSession {
     }
 
     /// The value that lists this session alone. `known` are the cutoffs at the time when it was opened.
-    pub fn write(&self, known: &Known) -> EntryValue {
+    pub fn write(&self, known: &KnownCutoffs) -> EntryValue {
         let address = match self.address {
             Some(IpAddr::V4(address)) => address.octets().to_vec(),
             Some(IpAddr::V6(address)) => address.octets().to_vec(),
@@ -124,7 +124,7 @@ impl ListedSession {
 impl AppLine<'_> {
     /// The value that lists this app alone, with the beginning and the end of its access. `known` are the cutoffs at the time when the
     /// token was issued.
-    pub fn write(&self, since: Wall, ends: Wall, known: &Known) -> EntryValue {
+    pub fn write(&self, since: Wall, ends: Wall, known: &KnownCutoffs) -> EntryValue {
         // Access that outlives sessions is listed once, whatever session it came from.
         let sid = if self.stays_connected { [0; 16] } else { self.sid };
         let client = short(self.client);
@@ -208,7 +208,7 @@ fn moment(seconds: [u8; 4]) -> Wall {
 
 /// The greatest number among these cutoffs. Later cutoffs have greater numbers, unless two nodes write them at nearly the same time. Then a
 /// session may stay listed after it ended.
-fn latest(known: &Known) -> u64 {
+fn latest(known: &KnownCutoffs) -> u64 {
     known.0.iter().flat_map(|names| names.0.iter()).map(|(_, number)| number).max().unwrap_or_default()
 }
 

@@ -48,7 +48,7 @@ pub use claims::{ClaimTypes, Claims, OwnClaims, TOKEN_CLAIMS};
 pub use client::{Client, MAX_ACCESS_TTL_S};
 pub use client_auth::{ClientAuthMethod, ClientSecret, FormerSecret, SharedSecrets};
 pub use consent::Consent;
-pub use cutoff::{Known, Subject};
+pub use cutoff::{KnownCutoffs, Subject};
 pub use entry::{EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES, MAX_UNKNOWN_VALUES, Names};
 pub use exchange::ExchangeRule;
 pub use factor::{
@@ -67,7 +67,7 @@ pub use replay_cache::{ReplayCache, Seen};
 pub use roster::{Roster, Statement, Word};
 pub use rotation::{Rotation, TAG_BYTES};
 pub use scope::Scope;
-pub use search::Part;
+pub use search::PeopleSlice;
 pub use session_clients::{MAX_SESSION_CLIENTS, SessionClients};
 pub use subject_salt::SubjectSalt;
 pub use upstream_identity::UpstreamIdentity;

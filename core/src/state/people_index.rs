@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::name::form;
 use super::search::{from_words, names};
-use super::{CellId, Member, Membership, Part, Profile, Value, View};
+use super::{CellId, Member, Membership, PeopleSlice, Profile, Value, View};
 use crate::crdt::{Cell, VersionVector};
 
 /// People of one block.
@@ -49,7 +49,7 @@ type ShortHash = u16;
 impl PeopleIndex {
     /// The index of everybody in a view.
     pub fn of(view: &View) -> PeopleIndex {
-        let blocks = read(view, &Part::after(""));
+        let blocks = read(view, &PeopleSlice::after(""));
         let mut sizes = Sizes::new();
         blocks.iter().for_each(|block| count_in(&mut sizes, block));
         PeopleIndex { seen: view.cells.vector().clone(), blocks, sizes: Arc::new(sizes), may_be_fewer: false }
@@ -106,9 +106,9 @@ impl PeopleIndex {
         }
     }
 
-    fn part(&self, at: usize) -> Part {
+    fn part(&self, at: usize) -> PeopleSlice {
         let before = at.checked_sub(1).and_then(|before| self.blocks[before].until.clone());
-        Part { after: before.unwrap_or_default(), until: self.blocks[at].until.clone() }
+        PeopleSlice { after: before.unwrap_or_default(), until: self.blocks[at].until.clone() }
     }
 
     /// Counts the members of each group in one block again.
@@ -121,16 +121,16 @@ impl PeopleIndex {
     }
 
     /// The parts of the list after a login name that may contain people with this name in this group. An empty text matches everybody.
-    pub fn worth_reading(&self, typed: &str, group: &str, after: &str) -> Vec<Part> {
+    pub fn worth_reading(&self, typed: &str, group: &str, after: &str) -> Vec<PeopleSlice> {
         let called = marks_of(form(typed).as_bytes()).last();
         let wanted = [called, Some(group).filter(|group| !group.is_empty()).map(mark_of_group)];
         let first = self.blocks.partition_point(|block| block.until.as_ref().is_some_and(|until| **until <= *after));
-        let (mut parts, mut last): (Vec<Part>, Arc<str>) = (Vec::new(), after.into());
+        let (mut parts, mut last): (Vec<PeopleSlice>, Arc<str>) = (Vec::new(), after.into());
         for block in &self.blocks[first..] {
             if wanted.iter().flatten().all(|mark| block.marks.binary_search(mark).is_ok()) {
                 match parts.last_mut().filter(|part| part.until.as_ref() == Some(&last)) {
                     Some(part) => part.until = block.until.clone(),
-                    None => parts.push(Part { after: last, until: block.until.clone() }),
+                    None => parts.push(PeopleSlice { after: last, until: block.until.clone() }),
                 }
             }
             last = block.until.clone().unwrap_or_default();
@@ -166,7 +166,7 @@ fn count_out(sizes: &mut Sizes, block: &Block) {
 }
 
 /// The blocks of a part of the list.
-fn read(view: &View, part: &Part) -> Vec<Block> {
+fn read(view: &View, part: &PeopleSlice) -> Vec<Block> {
     let mut people = view.profiles(part).peekable();
     let (mut blocks, mut after) = (Vec::new(), part.after.clone());
     loop {
@@ -177,7 +177,7 @@ fn read(view: &View, part: &Part) -> Vec<Block> {
         }
         let next = last.filter(|_| people.peek().is_some()).cloned();
         let until = next.clone().or_else(|| part.until.clone());
-        let sizes: Box<[_]> = view.sizes_in(&Part { after, until: until.clone() }).into_iter().collect();
+        let sizes: Box<[_]> = view.sizes_in(&PeopleSlice { after, until: until.clone() }).into_iter().collect();
         marks.extend(sizes.iter().map(|(group, _)| mark_of_group(group)));
         marks.sort_unstable();
         marks.dedup();

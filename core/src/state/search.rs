@@ -17,17 +17,17 @@ const EMAIL: u32 = 8;
 
 /// A part of the list of people, which is sorted by login names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct PeopleSlice {
     /// The last name before it.
     pub after: Arc<str>,
     /// Its own last name; `None` if it goes to the end of the list.
     pub until: Option<Arc<str>>,
 }
 
-impl Part {
+impl PeopleSlice {
     /// Everybody who comes after this name.
-    pub fn after(name: &str) -> Part {
-        Part { after: name.into(), until: None }
+    pub fn after(name: &str) -> PeopleSlice {
+        PeopleSlice { after: name.into(), until: None }
     }
 
     fn ends_before(&self, name: &str) -> bool {
@@ -37,7 +37,7 @@ impl Part {
 
 impl View {
     /// The login names of users in a part of the list whose login name, e-mail address, or a word of whose name begins with the typed text.
-    pub fn users_called<'a>(&'a self, typed: &str, part: &Part) -> impl Iterator<Item = &'a str> + use<'a> {
+    pub fn users_called<'a>(&'a self, typed: &str, part: &PeopleSlice) -> impl Iterator<Item = &'a str> + use<'a> {
         let wanted = form(typed);
         let called = self.profiles(part).filter(move |(user, cell)| is_called(user, cell, &wanted));
         called.map(|(user, _)| &**user).filter(|user| self.user(user).is_some())
@@ -46,12 +46,13 @@ impl View {
     /// The cells of all profiles in a part of the list. Some may belong to login names without a user.
     pub(super) fn profiles<'a>(
         &'a self,
-        part: &Part,
+        part: &PeopleSlice,
     ) -> impl Iterator<Item = (&'a Arc<str>, &'a Cell<Value>)> + use<'a> {
         let part = part.clone();
         let cells = self.cells.range(CellId::new(Profile::COLLECTION, part.after.clone())..);
-        let is_over =
-            move |cell: &CellId, part: &Part| cell.collection != Profile::COLLECTION || part.ends_before(&cell.id);
+        let is_over = move |cell: &CellId, part: &PeopleSlice| {
+            cell.collection != Profile::COLLECTION || part.ends_before(&cell.id)
+        };
         let first = part.after.clone();
         cells
             .take_while(move |(cell, _)| !is_over(cell, &part))
@@ -65,14 +66,17 @@ impl View {
     }
 
     /// Login names of the users of a group in a part of the list, in order.
-    pub fn members_of<'a>(&'a self, group: &str, part: &Part) -> impl Iterator<Item = &'a str> + use<'a> {
+    pub fn members_of<'a>(&'a self, group: &str, part: &PeopleSlice) -> impl Iterator<Item = &'a str> + use<'a> {
         let group = group.to_owned();
         let members = self.memberships(part).filter(move |(_, of)| *of == group);
         members.filter(|(user, group)| self.is_member(user, group)).map(|(user, _)| user)
     }
 
     /// All memberships in a part of the list, as pairs of login name and group. Some may belong to login names without a user.
-    pub(super) fn memberships<'a>(&'a self, part: &Part) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
+    pub(super) fn memberships<'a>(
+        &'a self,
+        part: &PeopleSlice,
+    ) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
         let (part, last) = (part.clone(), part.after.clone());
         let all = self.ids(Membership::COLLECTION, &Membership::prefix(&last)).filter_map(|id| Membership::parse(id));
         all.take_while(move |(user, _)| !part.ends_before(user)).filter(move |(user, _)| **user != *last)
@@ -81,11 +85,11 @@ impl View {
     /// The number of people in each group. It includes memberships of people who had a login name before its present owner: to exclude
     /// them, each membership would have to be read.
     pub fn group_sizes(&self) -> BTreeMap<Arc<str>, usize> {
-        self.sizes_in(&Part::after(""))
+        self.sizes_in(&PeopleSlice::after(""))
     }
 
     /// The same for a part of the list.
-    pub(super) fn sizes_in(&self, part: &Part) -> BTreeMap<Arc<str>, usize> {
+    pub(super) fn sizes_in(&self, part: &PeopleSlice) -> BTreeMap<Arc<str>, usize> {
         let mut sizes: BTreeMap<&str, usize> = BTreeMap::new();
         for (_, group) in self.memberships(part) {
             *sizes.entry(group).or_default() += 1;
@@ -94,7 +98,7 @@ impl View {
     }
 
     /// Login names of the users in a part of the list who are disabled, in order.
-    pub fn disabled_users<'a>(&'a self, part: &Part) -> impl Iterator<Item = &'a str> + use<'a> {
+    pub fn disabled_users<'a>(&'a self, part: &PeopleSlice) -> impl Iterator<Item = &'a str> + use<'a> {
         let part = part.clone();
         let denied = self.ids(status::USERS, &part.after).map(|user| &**user);
         let denied = denied.take_while(move |user| !part.ends_before(user));

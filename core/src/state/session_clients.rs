@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use minicbor::{Decode, Encode};
 
 use super::entry::{EntryId, EntryKind, EntryValue};
-use super::{Known, Sub, Subject, View};
+use super::{KnownCutoffs, Sub, Subject, View};
 use crate::codec;
 
 /// Clients of one session that get a logout token. At any further one a person is signed out when its tokens end.
@@ -81,7 +81,7 @@ impl View {
 
     /// Whether a session is over, and an app was not told.
     pub fn is_to_be_told(&self, sid: [u8; 16], clients: &SessionClients) -> bool {
-        let known = Known::parse(&clients.known).unwrap_or_default();
+        let known = KnownCutoffs::parse(&clients.known).unwrap_or_default();
         let is_out = || self.user(&clients.user).is_none_or(|user| user.is_disabled || user.sub != Sub(clients.sub));
         let is_over = || {
             self.entries.contains(&EntryId::session(sid))

@@ -13,7 +13,7 @@ pub const MAX_ENTRIES: usize = 32;
 
 /// One line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Line {
+pub struct AuditEntry {
     /// Who asked for it, such as `user ada`, `client 5f…`, `operator`, or the node that it came from, such as `node n2`.
     pub actor: String,
     /// What was asked for, such as `create_client`; or `changed` and `removed`, for a change that a peer brought.
@@ -44,7 +44,7 @@ pub struct Line {
     pub details: Map<String, Value>,
 }
 
-impl Line {
+impl AuditEntry {
     /// The value of its row.
     pub fn to_bytes(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("a line is made of text and numbers")

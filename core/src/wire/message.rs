@@ -115,12 +115,12 @@ pub enum Body {
     /// Half of a round.
     Message(Box<Message>),
     /// The receiver's frame was authentic, but is refused, and why.
-    Refusal(Refusal),
+    Refusal(FrameRefusal),
 }
 
 /// A signed reason, so that nobody else can make a node believe that it is refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
+pub struct FrameRefusal {
     /// [`Reject::ClockDrift`], [`Reject::Stale`] or [`Reject::Superseded`].
     pub reason: Reject,
     /// The nonce of the frame that is refused.
@@ -397,7 +397,7 @@ fn read_body(d: &mut Decoder<'_>) -> Result<Body, WireFault> {
             };
             let answers = fixed(d)?;
             let record = if d.datatype()? == Type::Null { d.null().map(|()| None)? } else { Some(read_record(d)?) };
-            Ok(Body::Refusal(Refusal { reason, answers, record }))
+            Ok(Body::Refusal(FrameRefusal { reason, answers, record }))
         }
         _ => Err(WireFault("an unknown kind of message")),
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
-use symbolon_core::admin::{EndEverything, Invitation, Invite, Join, Leave, Leaving, PinPeer, TellRoster, joining};
+use symbolon_core::admin::{Departure, EndEverything, Invitation, Invite, Join, Leave, PinPeer, TellRoster, joining};
 use symbolon_core::ask::{Change, Context, Outcome, Question, Refusal};
 use symbolon_core::config::Config;
 use symbolon_core::crdt::NodeId;
@@ -161,14 +161,14 @@ impl World {
     pub fn leave(&mut self, place: usize) -> bool {
         for _ in 0..20 {
             match self.cluster.ask(place, Leave).expect("it is a member") {
-                Leaving::Left => {
+                Departure::Left => {
                     self.settle();
                     self.gone.insert(place);
                     self.cluster.kill(place);
                     return true;
                 }
-                Leaving::Waits(_) => self.cluster.run_ms(500),
-                Leaving::NeedsKey(_) => return false,
+                Departure::Waits(_) => self.cluster.run_ms(500),
+                Departure::NeedsKey(_) => return false,
             }
         }
         false

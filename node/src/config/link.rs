@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use hyper::http::uri::Authority;
-use symbolon_core::link::{Flaw, Mode, Secret, Secrets};
+use symbolon_core::link::{Mode, Secret, SecretFlaw, Secrets};
 
 use crate::secret_text;
 
@@ -40,11 +40,11 @@ pub enum SecretError {
         /// The configuration key that names it.
         key: &'static str,
         path: PathBuf,
-        flaw: Flaw,
+        flaw: SecretFlaw,
     },
     /// The secrets do not fit to each other, or to the mode.
     #[error("link.mode, link.secret_file and link.previous_secret_file: {0}")]
-    Together(Flaw),
+    Together(SecretFlaw),
 }
 
 impl LinkSettings {

@@ -11,8 +11,8 @@ use hyper::header::{HeaderMap, SET_COOKIE};
 use serde_json::json;
 use symbolon_core::ask::Question;
 use symbolon_core::login::{
-    AccountFault, AddPasskeyByLink, ContinueSession, LinkFault, MIN_PASSWORD_CHARS, NewPasskeyByLink, Opened,
-    Purpose, ReadLink, Session, UseLink,
+    AccountFault, AddPasskeyByLink, ContinueSession, LinkFault, LinkPurpose, MIN_PASSWORD_CHARS, NewPasskeyByLink,
+    Opened, ReadLink, Session, UseLink,
 };
 use zeroize::Zeroizing;
 
@@ -111,7 +111,7 @@ impl<'a> Holder<'a> {
             site: self.app.site(),
             user,
             name: name.unwrap_or(user),
-            is_new: self.opened.purpose == Purpose::Invitation,
+            is_new: self.opened.purpose == LinkPurpose::Invitation,
             min_password_chars: MIN_PASSWORD_CHARS,
             problem,
         };
@@ -185,8 +185,8 @@ async fn set_password(
     }
     let (link, session, user) = (holder.link.clone(), holder.session.clone(), holder.opened.user.clone());
     let next: NextResponse = match holder.opened.purpose {
-        Purpose::Invitation => |site| go(&site.at("/ui/my-apps?done=password")),
-        Purpose::Reset => |site| go(&site.at("/ui/account/ways-in")),
+        LinkPurpose::Invitation => |site| go(&site.at("/ui/my-apps?done=password")),
+        LinkPurpose::Reset => |site| go(&site.at("/ui/account/ways-in")),
     };
     holder.act(UseLink { link, user, session, password }, next).await.map_err(|error| match error.error {
         "invalid" => refused(),

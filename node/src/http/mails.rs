@@ -1,7 +1,7 @@
 //! Mails to people, with the texts and the branding of the pages. Names that people typed are escaped, as on a page.
 
 use askama::Template;
-use symbolon_core::login::{Link, MakeLink, MakeMailedLink, Purpose};
+use symbolon_core::login::{Link, LinkPurpose, MakeLink, MakeMailedLink};
 use symbolon_core::state::Profile;
 use symbolon_core::time::Wall;
 
@@ -80,8 +80,8 @@ impl App {
         let (actor, question) = (like.maker.clone(), MakeMailedLink { like, address: email.clone() });
         let link: Link = self.ask(actor, question, None).await.ok()?.0.ok()??;
         let about = match purpose {
-            Purpose::Invitation => About::Invitation((&link).into()),
-            Purpose::Reset => About::Reset((&link).into()),
+            LinkPurpose::Invitation => About::Invitation((&link).into()),
+            LinkPurpose::Reset => About::Reset((&link).into()),
         };
         let reader = Recipient { user, email: email.clone() };
         self.mailer.post(self.compose(reader, "", &about)).then_some(email)

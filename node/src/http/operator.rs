@@ -11,7 +11,7 @@ use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
 use sha2::{Digest, Sha256};
 use symbolon_core::link::Place;
-use symbolon_core::login::operator::{self, Proof, SCHEME, WINDOW_MS};
+use symbolon_core::login::operator::{self, OperatorProof, SCHEME, WINDOW_MS};
 use symbolon_core::time::Wall;
 
 use super::read::{self, MAX_JSON_BYTES};
@@ -30,11 +30,11 @@ pub(super) struct Operator;
 
 /// The latest signed requests, so that none can be replayed.
 #[derive(Default)]
-pub(super) struct Proofs(Mutex<BTreeSet<Proof>>);
+pub(super) struct Proofs(Mutex<BTreeSet<OperatorProof>>);
 
 impl Proofs {
     /// Takes a signed request, unless it was taken before.
-    fn take(&self, proof: Proof, now: Wall) -> Result<(), ApiError> {
+    fn take(&self, proof: OperatorProof, now: Wall) -> Result<(), ApiError> {
         let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         taken.retain(|proof| proof.signed.0 + 2 * WINDOW_MS > now.0);
         if taken.len() >= MAX_PROOFS {

@@ -9,8 +9,8 @@ use symbolon_core::ask::{Actor, Question, WriteConcern};
 use symbolon_core::login::session::amr;
 use symbolon_core::login::webauthn::Answer;
 use symbolon_core::login::{
-    AddPasskeyByLink, Awaited, LogIn, LogInWithPasskey, LoggedIn, LoginFault, Passed, Proof, ReadTicket, Session,
-    ShowSecondFactor, TRUST_TTL_MS, TrustBrowser, UseLink, name_in_trail,
+    AddPasskeyByLink, Awaited, FactorProof, LogIn, LogInWithPasskey, LoggedIn, LoginFault, Passed, ReadTicket,
+    Session, ShowSecondFactor, TRUST_TTL_MS, TrustBrowser, UseLink, name_in_trail,
 };
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
 use symbolon_core::state::Barred;
@@ -113,7 +113,7 @@ impl Visitor<'_> {
             Ok(Awaited { user, .. }) => user,
             Err(fault) => return Ok(Err(fault)),
         };
-        let proof = Proof::Code(code);
+        let proof = FactorProof::Code(code);
         let kind = proof.kind();
         // The other nodes hear that the code was used before anybody is let in.
         let answer = self.guess(&user, ShowSecondFactor { ticket, proof }, Some(soon())).await;
@@ -127,7 +127,7 @@ impl Visitor<'_> {
     /// Signs somebody in without a second factor if their browser is trusted; `None` if it is not.
     pub(super) async fn trust(self, ticket: Zeroizing<String>) -> Result<Option<SignInStep>, ApiError> {
         let Some(shown) = self.own_cookie(TRUSTED) else { return Ok(None) };
-        let proof = Proof::TrustedBrowser(shown);
+        let proof = FactorProof::TrustedBrowser(shown);
         let kind = proof.kind();
         match self.app.ask(self.actor(), ShowSecondFactor { ticket, proof }, None).await?.0 {
             Ok(logged_in) => {

@@ -11,7 +11,7 @@ use symbolon_core::ask::{Actor, Question, Receipt, Unavailable};
 use symbolon_core::login::Session;
 use symbolon_core::oauth::{Authorization, Authorize};
 use symbolon_core::time::Tick;
-use symbolon_core::wire::audit::Line;
+use symbolon_core::wire::audit::AuditEntry;
 
 use super::admin::Admin;
 use super::limit::Limiter;
@@ -76,7 +76,7 @@ impl Bucket {
 impl App {
     /// Writes a line about an action that changes no state.
     pub(super) fn note(&self, actor: &Actor, action: &'static str, subject: String) {
-        let line = Line { actor: actor.to_string(), action: action.into(), subject, ..Line::default() };
+        let line = AuditEntry { actor: actor.to_string(), action: action.into(), subject, ..AuditEntry::default() };
         self.handle.note(&line, self.now());
     }
 
@@ -84,7 +84,8 @@ impl App {
     pub(super) fn note_sign_in(&self, actor: &Actor, how: &'static str, session: &Session) {
         let (actor, subject) = (actor.to_string(), session.user.clone());
         let session = Some(format!("{:032x}", u128::from_be_bytes(session.sid)));
-        self.handle.note(&Line { actor, action: how.into(), subject, session, ..Line::default() }, self.now());
+        self.handle
+            .note(&AuditEntry { actor, action: how.into(), subject, session, ..AuditEntry::default() }, self.now());
     }
 
     /// Logs that the groups of a user did not fit into an ID token for this client. The client finds them at userinfo alone.
@@ -104,11 +105,18 @@ impl App {
 
     fn write_refusal(&self, left_out: u64, actor: &Actor, action: &'static str, subject: String, why: &str) {
         if left_out > 0 {
-            let line = Line { action: "refusals".into(), subject: format!("{left_out} more"), ..Line::default() };
+            let line = AuditEntry {
+                action: "refusals".into(),
+                subject: format!("{left_out} more"),
+                ..AuditEntry::default()
+            };
             self.handle.note(&line, self.now());
         }
         let (actor, refused) = (actor.to_string(), Some(why.to_owned()));
-        self.handle.note(&Line { actor, action: action.into(), subject, refused, ..Line::default() }, self.now());
+        self.handle.note(
+            &AuditEntry { actor, action: action.into(), subject, refused, ..AuditEntry::default() },
+            self.now(),
+        );
     }
 
     /// Answers an authorization request. One that is refused leaves a line in the log, too: apps show people little of the reason.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use symbolon_core::config::MAX_FRAME_BYTES;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Reject;
-use symbolon_core::link::Proof;
+use symbolon_core::link::SecretProof;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
@@ -37,7 +37,7 @@ const FAREWELL: u8 = 4;
 pub struct Link {
     pub peer: NodeId,
     /// How it proved itself.
-    pub proof: Proof,
+    pub proof: SecretProof,
     pub address: IpAddr,
     outbox: mpsc::Sender<Vec<u8>>,
     open: Mutex<OpenExchanges>,
@@ -87,7 +87,7 @@ pub struct Outbox(mpsc::Receiver<Vec<u8>>);
 
 impl Link {
     /// A new link with this peer, and the queue of frames that [`Link::run`] sends.
-    pub fn new(peer: NodeId, proof: Proof, address: IpAddr) -> (Arc<Link>, Outbox) {
+    pub fn new(peer: NodeId, proof: SecretProof, address: IpAddr) -> (Arc<Link>, Outbox) {
         let (outbox, receiver) = mpsc::channel(MAX_UNWRITTEN);
         let (open, ended) = (Mutex::default(), watch::Sender::new(false));
         let (parting, heard) = (Notify::new(), Notify::new());

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::log::Grant;
+use super::log::LoggedGrant;
 use super::{Check, End, FinalState, Log, Result, bail};
 use crate::plan::{Plan, Verb};
 use crate::worlds::client::api::Client;
@@ -53,7 +53,7 @@ fn sessions(log: &Log) -> BTreeMap<&str, Vec<&Session>> {
 }
 
 /// What an app got for the user of these sessions.
-fn grants<'a>(log: &'a Log, app: &str, sessions: &[&Session]) -> Vec<Grant<'a>> {
+fn grants<'a>(log: &'a Log, app: &str, sessions: &[&Session]) -> Vec<LoggedGrant<'a>> {
     let is_theirs = |session: &Session| sessions.iter().any(|one| one.cookie == session.cookie);
     let grants = log.grants().filter(|grant| grant.client.id == app);
     grants.filter(|grant| log.code(grant.code).is_some_and(|code| is_theirs(code.session))).collect()
@@ -64,7 +64,7 @@ fn what_it_gives(
     on: &FinalState<'_>,
     client: Option<&Client>,
     sessions: &[&Session],
-    grants: &[Grant<'_>],
+    grants: &[LoggedGrant<'_>],
 ) -> Option<&'static str> {
     if client.is_some_and(|client| sessions.iter().any(|session| on.gives_code(client, session))) {
         return Some("gives a code for them");

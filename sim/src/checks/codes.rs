@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::log::Grant;
+use super::log::LoggedGrant;
 use super::{Check, End, Log, Logged, Moment, Result, bail};
 use crate::plan::Codes;
 use crate::worlds::{Call, Heard};
@@ -27,7 +27,7 @@ impl Check for Redemptions {
     }
 
     fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
-        let mut redeemed: BTreeMap<&str, Vec<Grant<'_>>> = BTreeMap::new();
+        let mut redeemed: BTreeMap<&str, Vec<LoggedGrant<'_>>> = BTreeMap::new();
         log.grants().for_each(|grant| redeemed.entry(grant.code).or_default().push(grant));
         for (code, grants) in &redeemed {
             let is_stolen = grants.len() > 1 && grants.iter().all(|grant| log.is_known(end, grant.by));

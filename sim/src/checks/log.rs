@@ -43,7 +43,7 @@ pub(super) struct Code<'a> {
 }
 
 /// The tokens that an app got for a code.
-pub(super) struct Grant<'a> {
+pub(super) struct LoggedGrant<'a> {
     pub code: &'a str,
     pub client: &'a Client,
     pub access: &'a str,
@@ -116,11 +116,11 @@ impl Log {
         self.codes().rfind(|code| code.value == value)
     }
 
-    pub(super) fn grants(&self) -> impl Iterator<Item = Grant<'_>> {
+    pub(super) fn grants(&self) -> impl Iterator<Item = LoggedGrant<'_>> {
         self.calls().filter_map(|logged| match (&logged.call, &logged.heard) {
             (Call::Redeem { client, code }, Heard::Tokens { access, refresh, id }) => {
                 let (refresh, id) = (refresh.as_deref(), id.as_deref());
-                Some(Grant { code, client, access, refresh, id, by: logged.node })
+                Some(LoggedGrant { code, client, access, refresh, id, by: logged.node })
             }
             _ => None,
         })
@@ -149,7 +149,7 @@ impl Logged {
     }
 }
 
-impl Grant<'_> {
+impl LoggedGrant<'_> {
     /// Whether a node tells the app who the person is.
     pub(super) fn is_served(&self, on: &FinalState<'_>) -> bool {
         let question = UserInfo::new(self.access.to_owned());

@@ -1,7 +1,7 @@
 //! Each change that a caller made has its line in the audit trail, on the disk before anybody hears of the change.
 
 use symbolon_core::replica::{Fact, Table};
-use symbolon_core::wire::audit::Line;
+use symbolon_core::wire::audit::AuditEntry;
 
 use super::{Check, Kinds, Moment, Observation, Result, bail};
 
@@ -26,7 +26,7 @@ impl Check for Trail {
             }
             Observation::Noted(Fact::Changed { actor, request, subject }) => {
                 let (actor, action, subject) = (actor.to_string(), (*request).into(), subject.clone());
-                let line = Line { actor, action, subject, ..Line::default() }.to_bytes();
+                let line = AuditEntry { actor, action, subject, ..AuditEntry::default() }.to_bytes();
                 // The line also names the members of collections that changed, at its end.
                 let line = &line[..line.len() - 1];
                 let mut lines = self.lines.iter();

@@ -4,7 +4,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
-use symbolon_core::state::{KeyStage, Known, Names, Subject, View, status};
+use symbolon_core::state::{KeyStage, KnownCutoffs, Names, Subject, View, status};
 use symbolon_core::time::Wall;
 
 use super::{Check, Kinds, Minted, Moment, Observation, Result, bail};
@@ -66,7 +66,7 @@ fn issued(claims: &Value) -> Option<Wall> {
 /// Whether everything that this client or everybody had was ended after the token was issued: the view then names a
 /// cutoff that the token does not.
 fn is_cut(view: &View, claims: &Value, client: &str) -> bool {
-    let known = claims["cut"].as_str().and_then(Known::parse).unwrap_or_default();
+    let known = claims["cut"].as_str().and_then(KnownCutoffs::parse).unwrap_or_default();
     [Subject::Everybody, Subject::Client(client)].into_iter().enumerate().any(|(place, subject)| {
         let here = view.entries.get(&subject.entry()).and_then(Names::read).unwrap_or_default();
         let is_known = |(replica, number)| known.0.get(place).is_some_and(|names| names.0.get(replica) >= number);

@@ -3,8 +3,8 @@
 use data_encoding::BASE32_NOPAD;
 use symbolon_core::admin::ResetFactors;
 use symbolon_core::login::{
-    Codes, LoggedIn, NewAuthenticator, NewRecoveryCodes, OpenSession, Passed, Proof, ReadTicket, SetUpAuthenticator,
-    ShowSecondFactor, StopSecondFactor, TrustBrowser, totp,
+    Codes, FactorProof, LoggedIn, NewAuthenticator, NewRecoveryCodes, OpenSession, Passed, ReadTicket,
+    SetUpAuthenticator, ShowSecondFactor, StopSecondFactor, TrustBrowser, totp,
 };
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
@@ -22,8 +22,8 @@ fn code_at(secret: &[u8], at_s: u64) -> Option<String> {
     Some(code(at_s)).filter(|own| others.all(|other_s| code(other_s) != *own))
 }
 
-pub(super) fn typed(code: &str) -> Proof {
-    Proof::Code(code.to_owned().into())
+pub(super) fn typed(code: &str) -> FactorProof {
+    FactorProof::Code(code.to_owned().into())
 }
 
 impl Probe {
@@ -35,7 +35,7 @@ impl Probe {
         }
     }
 
-    fn second_step(&self, ledger: &Ledger, who: Who, proof: Proof) -> Option<LoggedIn> {
+    fn second_step(&self, ledger: &Ledger, who: Who, proof: FactorProof) -> Option<LoggedIn> {
         self.ask(ShowSecondFactor { ticket: self.ticket(ledger, who)?, proof }).ok()
     }
 }
@@ -108,7 +108,7 @@ impl Caller {
         let who = self.who;
         let cookie = self.replica.pose(TrustBrowser { user: self.name() }).await?.context("no browser is trusted")?;
         let credential = Credential::new(format!("a trusted browser of {who}"), move |probe, ledger| {
-            let enter = |who| probe.second_step(ledger, who, Proof::TrustedBrowser(cookie.clone()));
+            let enter = |who| probe.second_step(ledger, who, FactorProof::TrustedBrowser(cookie.clone()));
             ensure!(enter(who.other()).is_none(), "it spares another person the second factor");
             let Some(LoggedIn { session, .. }) = enter(who) else { return Ok(false) };
             ensure!(probe.ask(StopSecondFactor { session }).is_err(), "it can turn the second factor off");

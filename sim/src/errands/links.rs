@@ -1,7 +1,9 @@
 //! Errands about links by which people set a password.
 
 use symbolon_core::ask::Actor;
-use symbolon_core::login::{ForgotPassword, Link, MakeLink, NewPasskeyByLink, Purpose, ReadLink, Session, UseLink};
+use symbolon_core::login::{
+    ForgotPassword, Link, LinkPurpose, MakeLink, NewPasskeyByLink, ReadLink, Session, UseLink,
+};
 
 use super::*;
 
@@ -18,9 +20,9 @@ impl Caller {
     pub async fn make_link(&mut self) -> Result<()> {
         let (who, probe, account) = (self.who, self.probe(), self.account().clone());
         let make = |purpose, maker| probe.ask(MakeLink { user: who.to_string(), purpose, maker }).ok().flatten();
-        ensure!(make(Purpose::Invitation, Actor::Operator).is_none(), "{who} has a password, and is invited");
+        ensure!(make(LinkPurpose::Invitation, Actor::Operator).is_none(), "{who} has a password, and is invited");
         let (link, gate, tie) = match self.below(4) {
-            0 => (make(Purpose::Reset, Actor::Operator), Gate::Enabled(who), None),
+            0 => (make(LinkPurpose::Reset, Actor::Operator), Gate::Enabled(who), None),
             1 => {
                 let mailed = probe.ask(ForgotPassword { typed: self.name() });
                 if !account.is_email_verified {
@@ -31,7 +33,7 @@ impl Caller {
                 (mailed.map(|mailed| mailed.link), Gate::NoAdministrator(who), None)
             }
             _ => {
-                let link = make(Purpose::Reset, Actor::User(who.other().to_string()));
+                let link = make(LinkPurpose::Reset, Actor::User(who.other().to_string()));
                 (link, Gate::HelpedByOther(who), Some(Tie::Account(who.other())))
             }
         };

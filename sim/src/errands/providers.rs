@@ -6,7 +6,7 @@ use symbolon_core::admin::SetDisabled;
 use symbolon_core::ask::{Actor, Attested, Inquiry, Work, Worked};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::{
-    ChangePassword, LogIn, LogInFromUpstream, MakeLink, Passed, Purpose, TieUpstream, Vouched,
+    ChangePassword, LinkPurpose, LogIn, LogInFromUpstream, MakeLink, Passed, TieUpstream, Vouched,
 };
 use symbolon_core::oauth::{ComeBack, Form, LeaveFor};
 
@@ -129,7 +129,8 @@ impl Probe {
     }
 
     pub fn may_help(&self, maker: &str, user: &str) -> bool {
-        self.ask(MakeLink { user: user.into(), purpose: Purpose::Reset, maker: Actor::User(maker.into()) }).is_ok()
+        self.ask(MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: Actor::User(maker.into()) })
+            .is_ok()
     }
 }
 

@@ -3,7 +3,7 @@
 
 use symbolon_core::admin::{EditClient, SetDisabled, SetMembership};
 use symbolon_core::ask::Actor;
-use symbolon_core::login::{MakeLink, Purpose, ShowSecondFactor};
+use symbolon_core::login::{LinkPurpose, MakeLink, ShowSecondFactor};
 
 use super::accounts::{new_password, new_user};
 use super::apps::GROUPS;
@@ -102,8 +102,9 @@ impl Caller {
         let mut invited = new_user(&name, "", json!({}));
         invited.password = None;
         self.ask(invited).await?;
-        let link =
-            self.ask(MakeLink { user: name.clone(), purpose: Purpose::Invitation, maker: Actor::Operator }).await?;
+        let link = self
+            .ask(MakeLink { user: name.clone(), purpose: LinkPurpose::Invitation, maker: Actor::Operator })
+            .await?;
         let link = value_of(&link.context("no link is made")?);
         let passwords = ["the password of the guest", "the password of a thief"];
         let [own, stolen] = passwords.map(|password| set_by(&link, &name, None, password));

@@ -73,7 +73,7 @@ pub fn measure(arguments: &MeasureOptions) -> Result<Ended> {
             let (mut changes_ms, mut revocations_ms) = (Vec::new(), Vec::new());
             for run in 0..arguments.runs {
                 let plan = plan::plan(nodes as usize, loss_percent, arguments.changes, run);
-                let mut probe = probe::Probe::default();
+                let mut probe = probe::SpreadProbe::default();
                 if let Some(failure) = quick::watch(&plan, &mut probe).failure {
                     let told = format!("{}: {}", failure.check, failure.what);
                     writeln!(out(), "{nodes} nodes, {loss_percent} % loss, run {run}: {told}")?;

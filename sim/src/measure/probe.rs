@@ -12,7 +12,7 @@ use crate::plan::{Verb, What};
 
 /// The times of all measured changes and revocations.
 #[derive(Default)]
-pub(super) struct Probe {
+pub(super) struct SpreadProbe {
     /// The index of the first act of the plan that no call has been matched with.
     next: usize,
     calls: BTreeMap<CallId, usize>,
@@ -42,7 +42,7 @@ impl Probed {
     }
 }
 
-impl Probe {
+impl SpreadProbe {
     /// The times from the answer until all nodes showed the change. A time is 0 if the answer came last.
     fn samples(&self, wanted: impl Fn(&Probed) -> bool) -> Vec<u64> {
         let wanted = self.watched.iter().filter(|watched| wanted(&watched.subject));
@@ -78,7 +78,7 @@ impl Probe {
     }
 }
 
-impl Check for Probe {
+impl Check for SpreadProbe {
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Issued(minted) => {

@@ -9,8 +9,8 @@
 use std::future::Future;
 use std::time::{Duration, Instant};
 
-use symbolon_sim::plan::{Gossip, Span};
-use symbolon_sim::worlds::live::api::{Api, Gossip as Counts, Session};
+use symbolon_sim::plan::{GossipStats, Span};
+use symbolon_sim::worlds::live::api::{Api, GossipStats as Counts, Session};
 use symbolon_sim::worlds::live::{Cluster, Layout};
 
 /// A node asks a quiet peer this often in these tests.
@@ -18,10 +18,10 @@ pub const HEARTBEAT: Duration = Duration::from_secs(2);
 
 /// Nodes that are up, joined, and hold the same.
 pub async fn cluster(nodes: usize, proxies: bool) -> (Cluster, Vec<Session>) {
-    let gossip = Gossip {
+    let gossip = GossipStats {
         interval: Some(Span(Duration::from_millis(200))),
         heartbeat: Some(Span(HEARTBEAT)),
-        ..Gossip::default()
+        ..GossipStats::default()
     };
     let layout = Layout { gossip, proxies, ..Layout::of(nodes) };
     let mut cluster = Cluster::lay_out(&layout).await.unwrap();

@@ -34,7 +34,7 @@ use crate::login::{OpenSession, Session, SessionFault};
 use crate::state::{Barred, EntryId};
 use crate::time::Wall;
 
-pub(super) use self::fresh::Freshness;
+pub(super) use self::fresh::Reauthentication;
 pub(super) use self::params::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, granted};
 
 /// A code is good for this long.

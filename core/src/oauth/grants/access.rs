@@ -13,7 +13,7 @@ use super::super::token::Issued;
 use super::super::{AccessTokenClaims, ActClaim, Audience, Form, OAuthError, details};
 use super::GrantRequest;
 use crate::ask::Stop;
-use crate::state::{Client, GrantId, Known, MAX_ACCESS_TTL_S, Subject, View};
+use crate::state::{Client, GrantId, KnownCutoffs, MAX_ACCESS_TTL_S, Subject, View};
 
 /// Targets (`resource`, `audience`) in one request.
 const MAX_TARGETS: usize = 16;
@@ -52,7 +52,7 @@ pub(super) enum Owner<'a> {
         /// Its subject.
         sub: &'a str,
         /// The cutoffs that the new token carries as known.
-        known: &'a Known,
+        known: &'a KnownCutoffs,
     },
     /// A person's, under a grant.
     Person {
@@ -65,7 +65,7 @@ pub(super) enum Owner<'a> {
         /// The grant.
         grant: GrantId,
         /// The cutoffs that were known when the person signed in.
-        known: &'a Known,
+        known: &'a KnownCutoffs,
         /// The authorization details of the grant (RFC 9396).
         details: &'a [Value],
     },
@@ -161,7 +161,7 @@ pub(super) fn issue_within(
 }
 
 /// The cutoffs that the token knows, as a claim; most tokens have none.
-fn cutoffs(known: &Known) -> Option<String> {
+fn cutoffs(known: &KnownCutoffs) -> Option<String> {
     (!known.is_empty()).then(|| known.to_text())
 }
 

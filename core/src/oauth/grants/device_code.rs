@@ -43,7 +43,7 @@ pub(in crate::oauth) struct DeviceCode {
 /// The request of a device. The entry of its user code brings it to all nodes.
 #[derive(Debug, Encode, Decode)]
 #[cbor(map)]
-pub(in crate::oauth) struct Asked {
+pub(in crate::oauth) struct DeviceParams {
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
     pub device: [u8; 16],
@@ -116,7 +116,7 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
 }
 
 /// The request and the person's approval. While this node has no answer, the device is told to wait: the answer may be on its way here.
-fn answer(request: &GrantRequest<'_>, code: &DeviceCode) -> Result<(Asked, Allowed), OAuthError> {
+fn answer(request: &GrantRequest<'_>, code: &DeviceCode) -> Result<(DeviceParams, Allowed), OAuthError> {
     let denied = || OAuthError::access_denied("the person did not allow it");
     let entry = EntryId::new(EntryKind::USER_CODE, code.user_code);
     let (asked, allowed) = match request.on.state.device_request(&entry) {
@@ -124,7 +124,7 @@ fn answer(request: &GrantRequest<'_>, code: &DeviceCode) -> Result<(Asked, Allow
         Some(DeviceRequest::Denied) => return Err(denied()),
         Some(DeviceRequest::Allowed(asked, allowed)) => (codec::value_of(asked), codec::value_of(allowed)),
     };
-    let (asked, allowed): (Asked, Allowed) = (asked.map_err(|_| denied())?, allowed.map_err(|_| denied())?);
+    let (asked, allowed): (DeviceParams, Allowed) = (asked.map_err(|_| denied())?, allowed.map_err(|_| denied())?);
     // Another node may have given the same user code to another device.
     if asked.device == code.device && asked.client == code.client { Ok((asked, allowed)) } else { Err(denied()) }
 }

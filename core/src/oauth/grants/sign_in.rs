@@ -16,7 +16,7 @@ use crate::ask::{Context, Stop};
 use crate::login::Session;
 use crate::login::session::amr;
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryId, GrantId, Known, Sub, Subject, Thing, View};
+use crate::state::{EntryId, GrantId, KnownCutoffs, Sub, Subject, Thing, View};
 use crate::time::Wall;
 
 /// Who signed in, when, and for what.
@@ -107,7 +107,7 @@ impl SignIn {
             authenticated: session.authenticated,
             ends: session.expires,
             scope,
-            known: Known([vec![everybody], client, vec![user], access].concat()).to_text(),
+            known: KnownCutoffs([vec![everybody], client, vec![user], access].concat()).to_text(),
             told: RequestedClaims::default(),
             resources: Vec::new(),
             amr: session.amr.clone(),
@@ -170,8 +170,8 @@ impl SignIn {
         !outlives && view.entries.contains(&EntryId::session(self.sid)) && !mutants::on(Mutant::RefreshedAfterLogout)
     }
 
-    fn known(&self) -> Known {
-        Known::parse(&self.known).unwrap_or_default()
+    fn known(&self) -> KnownCutoffs {
+        KnownCutoffs::parse(&self.known).unwrap_or_default()
     }
 
     /// The claims about the person in an ID token, and whether none had to be left out.

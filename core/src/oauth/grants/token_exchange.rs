@@ -12,7 +12,7 @@ use super::access::{self, AudienceOf, Extent, Owner};
 use super::{Grant, GrantRequest};
 use crate::ask::{Decided, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{ExchangeRule, GrantId, Known, Scope, Subject, Thing};
+use crate::state::{ExchangeRule, GrantId, KnownCutoffs, Scope, Subject, Thing};
 
 /// The line of this grant in the table of all grants.
 pub(super) const GRANT: Grant = Grant {
@@ -175,16 +175,16 @@ fn acting(actor: Option<PresentedToken>, subject: &AccessTokenClaims) -> Result<
 
 /// The cutoffs that the new token knows. Those of everybody, of the user and of the first client come from the subject token; those of the calling
 /// client, and of its access to the user, from this node.
-fn known(request: &GrantRequest<'_>, subject: &PresentedToken) -> Known {
+fn known(request: &GrantRequest<'_>, subject: &PresentedToken) -> KnownCutoffs {
     let PresentedToken { claims, person } = subject;
-    let had = claims.cut.as_deref().and_then(Known::parse).unwrap_or_default();
+    let had = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
     let [everybody, client, user, access] = [0, 1, 2, 3].map(|place| had.0.get(place).cloned().unwrap_or_default());
     let origin = if claims.origin.is_some() { had.of_origin().0 } else { vec![client, access] };
     let own = &*request.caller.id;
     let now = |subject| request.on.state.cutoffs(&[subject]).0;
     let person = person.as_ref().map(|person| Subject::Access { user: &person.name, client: own });
     let access = person.map_or(vec![Default::default()], now);
-    Known([vec![everybody], now(Subject::Client(own)), vec![user], access, origin].concat())
+    KnownCutoffs([vec![everybody], now(Subject::Client(own)), vec![user], access, origin].concat())
 }
 
 /// An unusable subject token or actor token is always an `invalid_request` (section 2.2.2).

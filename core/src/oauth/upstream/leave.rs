@@ -8,7 +8,7 @@ use super::{Journey, Metadata, hash, provider, redirect_uri};
 use crate::ask::{Context, Decided, Decision, Stop};
 use crate::config::Upstream;
 use crate::login::{Session, UpstreamFault};
-use crate::oauth::authorize::{Freshness, challenge};
+use crate::oauth::authorize::{Reauthentication, challenge};
 use crate::oauth::sealed::{self, SealedKind};
 
 /// Characters of an address that every provider takes. Entra ID refuses those of some 2,000 (AADSTS90015).
@@ -56,7 +56,8 @@ impl LeaveFor {
         if self.ties.as_ref().is_some_and(|session| !session.may_change(on.state, on.now.wall)) {
             return Err(UpstreamFault::TooLate.into());
         }
-        let fresh = Freshness::read(on, &self.request).map_err(|stop| stop.map(|()| UpstreamFault::Damaged))?;
+        let fresh =
+            Reauthentication::read(on, &self.request).map_err(|stop| stop.map(|()| UpstreamFault::Damaged))?;
         let metadata = Metadata::of(on, upstream)?;
         let cookie = Zeroizing::new(URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<32>()));
         let journey = Journey {
@@ -90,7 +91,7 @@ fn address(
     metadata: &Metadata,
     journey: &Journey,
     state: &str,
-    fresh: &Freshness,
+    fresh: &Reauthentication,
 ) -> String {
     let mut query = vec![
         ("response_type", "code".to_owned()),
@@ -112,7 +113,7 @@ fn address(
 }
 
 /// The values of `prompt` for the provider. If it cannot ask for a new sign-in, it at least lets people choose their account.
-fn prompt(metadata: &Metadata, fresh: &Freshness) -> Vec<&'static str> {
+fn prompt(metadata: &Metadata, fresh: &Reauthentication) -> Vec<&'static str> {
     let wished =
         fresh.prompt.iter().map(|&prompt| if metadata.takes_prompt(prompt) { prompt } else { "select_account" });
     let mut prompt: Vec<&str> = wished.filter(|prompt| metadata.takes_prompt(prompt)).collect();

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use symbolon_core::admin::{Found, Invite, Leave, Leaving, TellRoster};
+use symbolon_core::admin::{Departure, Found, Invite, Leave, TellRoster};
 use symbolon_core::admission::{self, Standing};
 use symbolon_core::ask::Actor;
 use symbolon_core::config::Config;
@@ -114,9 +114,9 @@ async fn leave(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<W
     let (leaving, _) = change(&app, admin, Leave, &wait.or_soon()).await?;
     let ids = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>();
     Ok(axum::Json(match &leaving {
-        Leaving::Left => json!({ "state": "left" }),
-        Leaving::Waits(nodes) => json!({ "state": "waits", "resting_on_it": ids(nodes) }),
-        Leaving::NeedsKey(nodes) => json!({ "state": "needs_key", "resting_on_it": ids(nodes) }),
+        Departure::Left => json!({ "state": "left" }),
+        Departure::Waits(nodes) => json!({ "state": "waits", "resting_on_it": ids(nodes) }),
+        Departure::NeedsKey(nodes) => json!({ "state": "needs_key", "resting_on_it": ids(nodes) }),
     })
     .into_response())
 }

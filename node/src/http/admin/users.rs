@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::{AddUser, DeleteUser, EditUser, Password, ResetFactors, SetDisabled, SetMembership};
 use symbolon_core::ask::{Question, Refusal};
-use symbolon_core::login::{Link, LoginFault, MakeLink, Purpose};
+use symbolon_core::login::{Link, LinkPurpose, LoginFault, MakeLink};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{Profile, View};
 use zeroize::Zeroizing;
@@ -185,7 +185,7 @@ async fn invite(
     Named(name): Named,
     Params(by_mail): Params<ByMail>,
 ) -> Result<Response, ApiError> {
-    make_link(&app, admin, &name, Purpose::Invitation, &by_mail).await
+    make_link(&app, admin, &name, LinkPurpose::Invitation, &by_mail).await
 }
 
 async fn reset(
@@ -194,14 +194,14 @@ async fn reset(
     Named(name): Named,
     Params(by_mail): Params<ByMail>,
 ) -> Result<Response, ApiError> {
-    make_link(&app, admin, &name, Purpose::Reset, &by_mail).await
+    make_link(&app, admin, &name, LinkPurpose::Reset, &by_mail).await
 }
 
 async fn make_link(
     app: &App,
     admin: Admin,
     name: &str,
-    purpose: Purpose,
+    purpose: LinkPurpose,
     by_mail: &ByMail,
 ) -> Result<Response, ApiError> {
     let user = meant(app, name.to_owned());
@@ -219,7 +219,7 @@ pub(in crate::http) async fn link_for(
     app: &App,
     admin: Admin,
     user: &str,
-    purpose: Purpose,
+    purpose: LinkPurpose,
     by_mail: bool,
 ) -> Result<(Link, Option<String>), ApiError> {
     let actor = admin.0.clone();

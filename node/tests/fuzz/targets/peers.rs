@@ -102,7 +102,7 @@ pub fn message(data: &[u8]) -> bool {
 
 pub fn messages() -> Vec<Vec<u8>> {
     let (quiet, full) = (Message::default(), full_message());
-    let refusal = message::Refusal {
+    let refusal = message::FrameRefusal {
         reason: symbolon_core::fault::Reject::Superseded,
         answers: [1; 16],
         record: Some((signed_record().raw, [4; 64])),

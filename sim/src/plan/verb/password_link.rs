@@ -9,7 +9,7 @@ use serde_json::Value;
 use symbolon_core::ask::{Actor, Context, Known, Outcome, Question};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::login::{
-    self, ContinueSession, LoginFault, MakeLink, NewAuthenticator, OpenSession, Proof, Purpose, ReadLink,
+    self, ContinueSession, FactorProof, LinkPurpose, LoginFault, MakeLink, NewAuthenticator, OpenSession, ReadLink,
     SetUpAuthenticator, ShowSecondFactor, totp,
 };
 use symbolon_core::state::View;
@@ -126,7 +126,7 @@ impl PasswordLink {
     }
 }
 
-fn make(names: &Names, link: &str, user: &str, by: &str, purpose: Purpose) -> Option<Ask> {
+fn make(names: &Names, link: &str, user: &str, by: &str, purpose: LinkPurpose) -> Option<Ask> {
     let (session, maker) = (names.sessions.get(by)?.clone(), names.users.get(by)?.clone());
     let ask = Ask::new(
         (link.to_owned(), user.to_owned(), purpose, session),
@@ -136,7 +136,7 @@ fn make(names: &Names, link: &str, user: &str, by: &str, purpose: Purpose) -> Op
             Ok(PasswordLink::at(&made.ok_or(LoginFault::NotReady)?.address, name, user))
         },
         |api, (name, user, purpose, session)| async move {
-            let what = if purpose == Purpose::Invitation { "invitation" } else { "reset" };
+            let what = if purpose == LinkPurpose::Invitation { "invitation" } else { "reset" };
             let path = format!("{}/{what}", user::path(&user));
             let answer = api.order(&session, Method::POST, &path, Value::Null).await?;
             Ok(PasswordLink::at(answer["link"].as_str().context("no link")?, name, user))
@@ -157,7 +157,7 @@ async fn set_password(
     let read = replica.ask(ReadLink { link: link.value.clone().into(), session: None }).await?;
     let session = match (read.ticket, code) {
         (Some(ticket), Some(code)) => {
-            let proof = Proof::Code(code.into());
+            let proof = FactorProof::Code(code.into());
             Some(replica.ask(ShowSecondFactor { ticket: ticket.0, proof }).await?.session)
         }
         // Somebody who cannot show a second factor sends the form without it.
@@ -216,7 +216,7 @@ impl Describe for Invite {
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {
-        make(names, &self.link, &self.user, &self.session, Purpose::Invitation)
+        make(names, &self.link, &self.user, &self.session, LinkPurpose::Invitation)
     }
 }
 
@@ -231,7 +231,7 @@ impl Describe for Reset {
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {
-        make(names, &self.link, &self.user, &self.session, Purpose::Reset)
+        make(names, &self.link, &self.user, &self.session, LinkPurpose::Reset)
     }
 }
 

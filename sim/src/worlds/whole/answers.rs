@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use anyhow::Result;
 use hyper::StatusCode;
 
-use super::caller::{Caller, status};
+use super::caller::{HttpCaller, status};
 use super::world::WholeWorld;
 use crate::checks::Failure;
 use crate::worlds::client::http::Silence;
@@ -23,7 +23,7 @@ pub(super) type Uptime = (u64, u64);
 
 impl WholeWorld {
     /// Has the desk call a node.
-    pub(super) fn send<F>(&mut self, node: usize, number: u64, job: impl FnOnce(Caller) -> F)
+    pub(super) fn send<F>(&mut self, node: usize, number: u64, job: impl FnOnce(HttpCaller) -> F)
     where
         F: Future<Output = Result<Heard>> + Send + 'static,
     {

@@ -20,14 +20,14 @@ const RETRY_AFTER: Duration = Duration::from_millis(50);
 const RETRIES: u32 = 40;
 
 #[derive(Clone)]
-pub(super) struct Caller {
+pub(super) struct HttpCaller {
     pub api: Api,
     operator: Arc<Mutex<Option<Session>>>,
 }
 
-impl Caller {
-    pub(super) fn new(api: Api) -> Caller {
-        Caller { api, operator: Arc::default() }
+impl HttpCaller {
+    pub(super) fn new(api: Api) -> HttpCaller {
+        HttpCaller { api, operator: Arc::default() }
     }
 
     /// Makes a call, and repeats it while the node is not ready.

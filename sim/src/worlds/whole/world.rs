@@ -11,7 +11,7 @@ use symbolon_node::node::NodeError;
 use turmoil::Sim;
 
 use super::answers::{Inbox, Uptime};
-use super::caller::Caller;
+use super::caller::HttpCaller;
 use super::desk::{self, DESK, Desk};
 use super::host;
 use super::lies::LieReplies as Said;
@@ -55,7 +55,7 @@ pub(super) struct WholeWorld {
     pub register: Arc<Register>,
     pub record: Arc<Record>,
     pub desk: Desk,
-    pub callers: Vec<Caller>,
+    pub callers: Vec<HttpCaller>,
     pub answers: Inbox,
     /// For each open call, the node that was called, and its incarnation at that time.
     pub lives: BTreeMap<u64, (usize, Uptime)>,
@@ -113,7 +113,7 @@ impl WholeWorld {
             register,
             record,
             desk,
-            callers: plan.nodes.iter().map(|name| Caller::new(desk::api(name))).collect(),
+            callers: plan.nodes.iter().map(|name| HttpCaller::new(desk::api(name))).collect(),
             answers: Inbox::default(),
             lives: BTreeMap::new(),
             said: Said::default(),

@@ -14,7 +14,7 @@ use crate::state::{
     WrappingKeyMeta, status,
 };
 use crate::time::Wall;
-use crate::wire::audit::{self, Line};
+use crate::wire::audit::{self, AuditEntry};
 use crate::wire::mark::Mark;
 use crate::wire::row;
 
@@ -235,7 +235,7 @@ impl Journal {
     }
 
     /// Adds a line to the audit trail, in the same write as the change. The replica never reads it.
-    pub fn trail(&mut self, line: &Line, now: Wall) {
+    pub fn trail(&mut self, line: &AuditEntry, now: Wall) {
         let key = audit::key(now, self.pending.rows.len());
         self.put(Table::Audit, key, Some(line.to_bytes()));
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use symbolon_core::state::{Part, PeopleIndex, View};
+use symbolon_core::state::{PeopleIndex, PeopleSlice, View};
 use symbolon_core::time::Wall;
 
 use crate::http::App;
@@ -36,9 +36,9 @@ impl Searches {
         typed: &str,
         group: &str,
         after: &str,
-    ) -> Vec<Part> {
+    ) -> Vec<PeopleSlice> {
         let parts = self.0.with(app, view, |index| index.worth_reading(typed, group, after));
-        parts.unwrap_or_else(|| vec![Part::after(after)])
+        parts.unwrap_or_else(|| vec![PeopleSlice::after(after)])
     }
 
     /// Login names of the people in a group, in order, from `after` on.

@@ -4,7 +4,7 @@ use askama::Template;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use symbolon_core::ask::Receipt;
-use symbolon_core::login::{Link, Purpose};
+use symbolon_core::login::{Link, LinkPurpose};
 
 use super::super::apps::is_loopback;
 use super::super::frame::{Frame, Here};
@@ -43,7 +43,7 @@ pub(super) async fn ask(console: Console, Named(name): Named) -> Result<Response
 pub(super) async fn make(console: Console, Named(name): Named) -> Result<Response, Response> {
     console.must_be_fresh()?;
     let is_new = ways_in(&console, &console.view(), &name).is_empty();
-    let purpose = if is_new { Purpose::Invitation } else { Purpose::Reset };
+    let purpose = if is_new { LinkPurpose::Invitation } else { LinkPurpose::Reset };
     match link_for(&console.app, Admin::of(&console.session), &name, purpose, true).await {
         Ok(made) => Ok(show(&console, &name, &made, None)),
         Err(error) if error.status == 400 => {
@@ -57,7 +57,7 @@ pub(super) async fn make(console: Console, Named(name): Named) -> Result<Respons
 
 /// Makes a link for somebody who was added just now.
 pub(super) async fn welcome(console: &Console, user: &str, receipt: &Receipt) -> Response {
-    match link_for(&console.app, Admin::of(&console.session), user, Purpose::Invitation, true).await {
+    match link_for(&console.app, Admin::of(&console.session), user, LinkPurpose::Invitation, true).await {
         Ok(made) => show(console, user, &made, Some(receipt)),
         // The person is there, and their page has the button that makes another link.
         Err(error) => {

@@ -7,7 +7,7 @@ use askama::Template;
 use axum::extract::RawQuery;
 use axum::response::Response;
 use symbolon_core::state::name::form;
-use symbolon_core::state::{Group, Member, Part, View};
+use symbolon_core::state::{Group, Member, PeopleSlice, View};
 
 use super::super::frame::{Frame, Here};
 use super::super::{Console, parameter};
@@ -82,7 +82,7 @@ impl PeopleFilter {
     }
 
     /// Those in one part of the list. It is walked by the rarest of what is asked for.
-    fn find<'a>(&'a self, view: &'a View, part: &Part) -> Box<dyn Iterator<Item = &'a str> + 'a> {
+    fn find<'a>(&'a self, view: &'a View, part: &PeopleSlice) -> Box<dyn Iterator<Item = &'a str> + 'a> {
         let (is_typed, wants_disabled) = (!self.typed.is_empty(), self.state == "disabled");
         if self.group.is_empty() && !wants_disabled {
             let found = view.users_called(&self.typed, part);
@@ -97,7 +97,7 @@ impl PeopleFilter {
     }
 
     /// Those who are signed in now, in these parts of the list. An index knows where to look; `None` while it is being made.
-    async fn find_signed_in(&self, console: &Console, view: &View, parts: &[Part]) -> Option<Vec<Arc<str>>> {
+    async fn find_signed_in(&self, console: &Console, view: &View, parts: &[PeopleSlice]) -> Option<Vec<Arc<str>>> {
         let (uses, now) = (&console.app.uses, console.app.now());
         uses.begun(&console.app).await;
         let is_wanted = |user: &str| {
@@ -125,7 +125,7 @@ impl PeopleFilter {
 }
 
 /// Whether somebody is in one of these parts of the list, which are in its order.
-fn is_in_one(parts: &[Part], user: &str) -> bool {
+fn is_in_one(parts: &[PeopleSlice], user: &str) -> bool {
     let before = parts.partition_point(|part| *part.after < *user);
     let part = before.checked_sub(1).and_then(|at| parts.get(at));
     part.is_some_and(|part| part.until.as_ref().is_none_or(|until| **until >= *user))
