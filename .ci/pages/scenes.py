@@ -593,7 +593,7 @@ def setup(stage, person):
     person.look("setup-wrong")
     choose(server.origin)
     person.see("Sign in")
-    person.read("Then you can connect apps and invite people.")
+    person.read("This server is set up.")
     person.look("first-sign-in")
     person.give_password()
     person.see("is running")
