@@ -94,8 +94,7 @@ async fn a_node_without_its_database_comes_back_and_catches_up() {
     }
     common::converged(&cluster, &admins).await;
     let victim = 1;
-    let incarnation =
-        |stats: &serde_json::Value| (stats["node_id"].clone(), GossipStats::of(stats).incarnation.unwrap());
+    let incarnation = |stats: &serde_json::Value| (stats["node_id"].clone(), GossipStats::of(stats).incarnation.unwrap());
     let (node_before, incarnation_before) =
         incarnation(&cluster.nodes()[victim].api.stats(&admins[victim]).await.unwrap());
 

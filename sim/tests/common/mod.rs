@@ -9,7 +9,7 @@
 use std::future::Future;
 use std::time::{Duration, Instant};
 
-use symbolon_sim::plan::{GossipStats, Span};
+use symbolon_sim::plan::{Gossip, Span};
 use symbolon_sim::worlds::live::api::{Api, GossipStats as Counts, Session};
 use symbolon_sim::worlds::live::{Cluster, Layout};
 
@@ -18,10 +18,10 @@ pub const HEARTBEAT: Duration = Duration::from_secs(2);
 
 /// Nodes that are up, joined, and hold the same.
 pub async fn cluster(nodes: usize, proxies: bool) -> (Cluster, Vec<Session>) {
-    let gossip = GossipStats {
+    let gossip = Gossip {
         interval: Some(Span(Duration::from_millis(200))),
         heartbeat: Some(Span(HEARTBEAT)),
-        ..GossipStats::default()
+        ..Gossip::default()
     };
     let layout = Layout { gossip, proxies, ..Layout::of(nodes) };
     let mut cluster = Cluster::lay_out(&layout).await.unwrap();
