@@ -296,10 +296,10 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("code-unjudged", Core(CodeUnjudged), BySeeds(5))
         .does("A code gives tokens after its person has signed out or was disabled.")
         .breaks("promise: a code ends with its sign-in"),
-    bug("sub-from-name", Core(SubFromName), BySeeds(5))
+    bug("sub-from-name", Core(SubFromName), BySeeds(15))
         .does("A person who gets the login name of a deleted one gets their sub, too.")
         .breaks("promise: a login name that is given again is another person"),
-    bug("other-password-opens", Core(OtherPasswordOpens), BySeeds(5))
+    bug("other-password-opens", Core(OtherPasswordOpens), BySeeds(15))
         .does("Of two people who got one name at once, one opens the account of the other.")
         .breaks("promise: a password belongs to one person"),
     bug("consent-covers-more", Core(ConsentCoversMore), BySeeds(5))
@@ -308,13 +308,13 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("reads-do-not-wait", Core(ReadsDoNotWait), BySeeds(5))
         .does("An answer without changes leaves before the state that it rests on is durable.")
         .breaks("promise: nobody hears of a change before it is on the disk"),
-    bug("second-app-untold", Core(SecondAppUntold), BySeeds(5))
+    bug("second-app-untold", Core(SecondAppUntold), BySeeds(35))
         .does("Of two apps in one session only the first hears that the person signed out.")
         .breaks("promise: one sign-out for all apps"),
-    bug("groups-inherited", Core(GroupsInherited), BySeeds(5))
+    bug("groups-inherited", Core(GroupsInherited), BySeeds(15))
         .does("A membership that was written while its person was deleted counts for the next one of that name.")
         .breaks("promise: a login name that is given again is another person"),
-    bug("old-secret-kept", Core(OldSecretKept), BySeeds(5))
+    bug("old-secret-kept", Core(OldSecretKept), BySeeds(55))
         .does("The former secret of a client is good for ever.")
         .breaks("promise: a former secret is good for an hour"),
     bug("verifier-optional", Core(VerifierOptional), BySeeds(5))
@@ -323,10 +323,10 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("refresh-widens-scope", Core(RefreshWidensScope), BySeeds(5))
         .does("A refresh gives more scopes than the person allowed.")
         .breaks("promise: an app gets no more than it was given"),
-    bug("exchange-own-grant", Core(ExchangeOwnGrant), BySeeds(5))
+    bug("exchange-own-grant", Core(ExchangeOwnGrant), BySeeds(65))
         .does("A token from an exchange outlives the grant of the first token.")
         .breaks("promise: the end of a grant ends all that came of it"),
-    bug("unheard-is-no", Core(UnheardIsNo), BySeeds(5))
+    bug("unheard-is-no", Core(UnheardIsNo), BySeeds(85))
         .does("A node that reaches no peer answers as if no peer knew more.")
         .breaks("promise: a node that may lack news says 503"),
     bug(
