@@ -13,7 +13,7 @@ pub(crate) type Enc<'a> = Encoder<&'a mut Vec<u8>>;
 /// The outcome of one encoding step.
 pub(crate) type Step = Result<(), encode::Error<Infallible>>;
 
-/// Most rows and values are not longer than this.
+/// The initial capacity of an encoding buffer, in bytes. Most rows and values fit.
 const ROOM: usize = 128;
 
 impl<C> minicbor::Encode<C> for Wall {
@@ -73,7 +73,7 @@ fn entries(bytes: &[u8]) -> Option<BTreeMap<u32, &[u8]>> {
     Some(entries)
 }
 
-/// Why bytes do not decode. It says what was expected, never what was there.
+/// Why bytes do not decode. The text states what was expected, never what was found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WireFault(pub &'static str);
 
@@ -159,7 +159,8 @@ pub(crate) fn text<'b>(d: &mut Decoder<'b>, max: usize) -> Result<&'b str, WireF
     if text.len() > max { Err(WireFault("a text is too long")) } else { Ok(text) }
 }
 
-/// Reads a map with integer keys; `field` reads what it knows and returns false for what it does not, which is skipped.
+/// Reads a map with integer keys; `field` reads the keys that it knows and returns false for the others, which are
+/// skipped.
 pub(crate) fn fields<'b>(
     d: &mut Decoder<'b>,
     mut field: impl FnMut(u32, &mut Decoder<'b>) -> Result<bool, WireFault>,

@@ -1,4 +1,5 @@
-//! What a replica is told at boot, and every limit of the protocol, each named once. Nothing here reads a file.
+//! The configuration that a replica gets at boot, and every limit of the protocol, each named once. Nothing here reads
+//! a file.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,7 +28,7 @@ pub const MAX_ADDRESS_BYTES: usize = 1024;
 pub const MAX_STAGED_CELLS: usize = 4 << 20;
 /// Expiring entries in one frame.
 pub const MAX_ARRIVALS_PER_FRAME: usize = 2048;
-/// Peers that a node speaks to.
+/// The most peers that a node gossips with.
 pub const MAX_PEERS: usize = 1024;
 /// Signed records in one frame.
 pub const MAX_RECORDS_PER_FRAME: usize = 64;
@@ -35,7 +36,8 @@ pub const MAX_RECORDS_PER_FRAME: usize = 64;
 pub const MAX_TOKEN_KEYS: usize = 16;
 /// Signing keys of each other algorithm in one record. RSA keys are long, and a record has a limit.
 pub const MAX_FURTHER_KEYS: usize = 4;
-/// Incarnations of one node that its peers tell apart. When it has more, it closes all but the newest [`OPEN_INCARNATIONS`].
+/// The most incarnations of one node that its peers tell apart. When a node has more, it closes all but the newest
+/// [`OPEN_INCARNATIONS`].
 pub const MAX_INCARNATIONS: usize = 16;
 /// Incarnations of one node that stay open.
 pub const OPEN_INCARNATIONS: usize = 8;
@@ -44,39 +46,40 @@ pub const MAX_FORMER_INCARNATIONS: usize = 8;
 /// The lease of a record: its keys may sign tokens for this long after it was signed. From this follows how long the keys of a former
 /// incarnation are needed.
 pub const RECORD_LEASE: Duration = Duration::from_secs(6 * 3600);
-/// A node signs its record anew when it is as old as this.
+/// A node signs its record again when the record reaches this age.
 pub const RECORD_RENEWAL: Duration = Duration::from_secs(3600);
 /// The most wrapping keys that a cluster uses at one time.
 pub const MAX_WRAPPING_KEYS: usize = 16;
-/// Callers that wait in the ledger for the disk; beyond it a caller hears "busy".
+/// The most callers that may wait in the ledger for the disk; further callers are answered "busy".
 pub const MAX_WAITING: usize = 16_384;
-/// Cutoffs are remembered this long. Nothing that they end lives longer.
+/// Cutoffs are remembered this long. No session or token that a cutoff ends lives longer.
 pub const CUTOFF_TTL: Duration = Duration::from_secs(30 * 24 * 3600);
-/// Revocations within a day of single things of one owner, such as the tokens that a client has of one person. The next one ends everything
-/// of this owner, with a cutoff.
+/// The most single revocations per day for one owner, such as of the tokens that one client holds for one person. One
+/// more revokes everything of this owner, with a cutoff.
 pub const MAX_VOIDED: u32 = 1024;
-/// Codes that apps redeem for one person within a day; the next one signs the person out everywhere.
+/// The most authorization codes that apps may redeem for one person within a day; the next one signs the person out
+/// everywhere.
 pub const MAX_REDEEMED: u32 = 16_384;
-/// Pending user codes (RFC 8628) that a node remembers. Beyond it no further device can ask for one.
+/// The most pending user codes (RFC 8628) that a node remembers. Beyond this limit no further device can ask for one.
 pub const MAX_USER_CODES: usize = 65_536;
 /// Members that can be invited.
 pub const MAX_MEMBERS: usize = 256;
-/// Nodes that are remembered as having left or been expelled. Beyond it no node joins until the cluster key has signed all members in
-/// again.
+/// The most nodes that are remembered as having left or been expelled. Beyond this limit no node joins until the
+/// cluster key has vouched for all members again.
 pub const MAX_OUT: usize = 1024;
-/// Invitations of one member that nobody used yet.
+/// The most unused invitations that one member may have.
 pub const MAX_INVITATIONS: usize = 64;
-/// Frames of one peer that wait for the disk at one time.
+/// The most frames of one peer that wait for the disk at one time.
 pub const MAX_FRAMES_OF_PEER: u32 = 2;
 /// The lifetime of an invitation.
 pub const INVITATION_TTL: Duration = Duration::from_secs(3600);
-/// Statements about members in one request.
+/// The most statements about members in one request.
 pub const MAX_STATEMENTS_AT_ONCE: usize = 16;
-/// Look-ups on a miss that wait for peers at one time.
+/// The most lookups of locally missing data that may wait for peers at one time.
 pub const MAX_PULLS: usize = 256;
-/// Peers asked at once on a miss.
+/// The number of peers that are asked at once for data that this node lacks.
 pub const PULL_PEERS: usize = 3;
-/// How long a caller waits for peers on a miss.
+/// How long a caller waits for peers to send data that this node lacks.
 pub const PULL_TIMEOUT: Duration = Duration::from_millis(400);
 /// How long a node remembers that no peer had something.
 pub const PULL_NEGATIVE_TTL: Duration = Duration::from_secs(2);
@@ -88,7 +91,7 @@ pub const PULL_BURST: u32 = 20;
 pub struct Config {
     /// The cluster's name; frames of another cluster are refused.
     pub cluster: String,
-    /// A name for people, in the node's record.
+    /// A human-readable name of the node, published in its record.
     pub name: String,
     /// Where peers reach this node: an origin such as `https://10.0.0.1:8443`.
     pub address: String,
@@ -98,13 +101,14 @@ pub struct Config {
     pub issuer: String,
     /// The nodes whose frames are accepted, by their ids, their names, or the hosts of their addresses; empty admits every pinned peer.
     pub allowed_nodes: BTreeSet<String>,
-    /// The nodes that the directory names, if it is asked for them. Then an empty allowlist admits nobody.
+    /// The hosts that the directory lists as nodes, if it is configured to. In that case an empty allowlist admits
+    /// nobody.
     pub directory_hosts: Option<Hosts>,
     /// Settings of gossip.
     pub gossip: GossipConfig,
     /// Settings of tokens and sessions.
     pub tokens: TokenConfig,
-    /// Users of the users file. A cluster takes each of them up once.
+    /// Users of the users file. A cluster imports each of them once.
     pub users: Vec<StaticUser>,
     /// Members of this group are administrators.
     pub admin_group: String,
@@ -121,7 +125,8 @@ pub struct Config {
     pub upstreams: Vec<Upstream>,
     /// The directory that checks people's passwords, if there is one. It counts as an external provider, but without a redirect.
     pub directory: Option<Upstream>,
-    /// Parts of the state that this build pretends not to know. Tests run an older build so; nothing else sets it.
+    /// Parts of the state that this build pretends not to know. Tests use this field to imitate an older build; nothing
+    /// else sets it.
     pub without: Without,
 }
 
@@ -150,7 +155,7 @@ pub struct Hosts {
 }
 
 impl Hosts {
-    /// Whether the host of this origin is one of them.
+    /// Whether the host of this origin is among the hosts that the directory lists.
     pub fn has(&self, origin: &str) -> bool {
         self.names.contains(&host_of(origin))
     }
@@ -180,15 +185,15 @@ pub enum Registration {
 /// An external OpenID provider at which people may sign in. This server is a client there.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Upstream {
-    /// Its name in addresses: lower-case letters, digits and `-`.
+    /// The provider's name in URLs: lower-case letters, digits and `-`.
     pub name: String,
-    /// What people call an account there; empty if its name is enough.
+    /// What people call an account at this provider; empty if the provider's name is enough.
     pub title: String,
-    /// Its issuer identifier, letter by letter.
+    /// The provider's issuer identifier, which must match exactly.
     pub issuer: String,
-    /// The id that it gave this server.
+    /// The client id that the provider issued to this server.
     pub client_id: String,
-    /// The secret that belongs to the id.
+    /// The client secret that the provider issued to this server.
     pub client_secret: Zeroizing<String>,
     /// True if people who come from this provider for the first time get a new user here.
     pub adds_users: bool,
@@ -196,7 +201,7 @@ pub struct Upstream {
     pub trusts_email: bool,
     /// The claim in which this provider lists a person's groups.
     pub groups_claim: String,
-    /// Values of that claim, each with the group here that it means.
+    /// Values of the provider's groups claim, each with the local group that it maps to.
     pub groups: Vec<(String, String)>,
 }
 
@@ -216,15 +221,15 @@ pub struct GossipConfig {
     pub interval: Duration,
     /// A peer that has the same data is still contacted this often.
     pub heartbeat: Duration,
-    /// Peers spoken to in one round of the schedule.
+    /// The number of peers contacted in one round of the schedule.
     pub fanout: usize,
     /// A local change waits this long before it is pushed, so that later ones can go with it.
     pub debounce: Duration,
     /// How long a round may take before it counts as failed.
     pub round_timeout: Duration,
-    /// Clocks that differ by more are refused.
+    /// The greatest allowed difference between two nodes' clocks; beyond it frames are refused.
     pub max_clock_drift: Duration,
-    /// An empty cell that not every peer acknowledged is dropped after this.
+    /// An empty cell that not every peer acknowledged is dropped after this long.
     pub remove_horizon: Duration,
     /// The Kerberos realm whose tickets let allowed hosts join; empty if none does.
     pub kerberos_realm: String,
@@ -235,7 +240,7 @@ pub struct GossipConfig {
 /// Settings of tokens and sessions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenConfig {
-    /// Lifetime of access tokens, unless the client says otherwise.
+    /// Lifetime of access tokens, unless the client has a lifetime of its own.
     pub access_ttl: Duration,
     /// Lifetime of sessions.
     pub session_ttl: Duration,
@@ -295,7 +300,7 @@ impl Default for TokenConfig {
 }
 
 impl TokenConfig {
-    /// Whether this node has keys of an algorithm. It always has those that sign access tokens.
+    /// Whether this node has keys of an algorithm. A node always has the keys that sign access tokens.
     pub fn signs_with(&self, algorithm: JwsAlgorithm) -> bool {
         algorithm == JwsAlgorithm::Es256 || self.id_token_algorithms.contains(&algorithm)
     }
@@ -308,7 +313,7 @@ impl std::fmt::Debug for StaticUser {
 }
 
 impl Upstream {
-    /// What people call an account there.
+    /// What people call an account at this provider.
     pub fn label(&self) -> &str {
         if self.title.is_empty() { &self.name } else { &self.title }
     }

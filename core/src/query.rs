@@ -35,16 +35,16 @@ pub struct QueryParty<'a> {
     pub now: Wall,
 }
 
-/// A question of another member, which proved itself.
+/// An authenticated query from another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Query {
     /// Who asks.
     pub from: NodeId,
-    /// The kind, by its name. This build may not know it.
+    /// The name of the query's kind, which this build may not support.
     pub kind: String,
     /// The question.
     pub question: Vec<u8>,
-    /// The nonce of the frame that asked.
+    /// The nonce of the frame that carried the query.
     nonce: Nonce,
 }
 
@@ -78,7 +78,7 @@ impl QueryParty<'_> {
         Ok(Query { from, kind, question, nonce: packet.nonce })
     }
 
-    /// The frame that answers, or says in a sentence why there is no answer.
+    /// The frame that answers a query, or explains in a sentence why there is no answer.
     ///
     /// # Errors
     /// As for [`QueryParty::ask`].

@@ -12,7 +12,7 @@ use crate::state::{AppDenial, AppRule, Barred, Client, Member, NodeRecord, RESTR
 /// Fields of an access rule, which requests send among those of the app.
 const FIELDS: [&str; 2] = ["for", "second_factor"];
 
-/// Bars a person from an app, or lifts that again.
+/// Bars a person from an app, or lifts the denial.
 #[derive(Debug)]
 pub struct SetDenial {
     /// The login name.
@@ -21,14 +21,14 @@ pub struct SetDenial {
     pub client: String,
     /// Whether the person is barred from now on.
     pub denied: bool,
-    /// Who decides it, as the audit trail names them.
+    /// The actor who makes this decision, as the audit trail names them.
     pub by: String,
 }
 
 /// Asks whether somebody may use an app, and why.
 #[derive(Debug)]
 pub struct Why {
-    /// Who, by any name by which they could sign in.
+    /// The user, by any name by which they could sign in.
     pub user: String,
     /// The client id of the app.
     pub client: String,
@@ -41,7 +41,7 @@ pub struct Verdict {
     pub user: String,
     /// The client id of the app.
     pub client: String,
-    /// The first reason against it; `None` if they may.
+    /// The first reason why the user may not use the app; `None` if they may.
     pub barred: Option<Barred>,
 }
 

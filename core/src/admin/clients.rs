@@ -24,7 +24,8 @@ use crate::state::{
 
 /// How long a client's former secret stays good after a rotation.
 const FORMER_SECRET_TTL: Duration = Duration::from_secs(3600);
-/// Bytes of a secret that is given. Only a plain hash of it is kept, so fewer could be guessed from a copy of the database.
+/// The allowed length in bytes of a client secret that an administrator chooses. Only a plain hash of it is stored, so
+/// a shorter one could be guessed from a copy of the database.
 const GIVEN_SECRET_BYTES: std::ops::RangeInclusive<usize> = 20..=128;
 /// URLs that pages link to. They may have a fragment. The other URLs of a client are called by nodes, and may not.
 const LINKS: [&str; 4] = ["client_uri", "logo_uri", "policy_uri", "tos_uri"];
@@ -33,18 +34,19 @@ const LINKS: [&str; 4] = ["client_uri", "logo_uri", "policy_uri", "tos_uri"];
 #[derive(Debug)]
 pub struct CreateClient(pub Client);
 
-/// Creates a client whose id or secret an administrator gives: apps have them built in, or bring them along from another server.
+/// Creates a client whose id or secret an administrator chooses: apps have them built in, or bring them along from
+/// another server.
 #[derive(Debug)]
 pub struct CreateGiven(pub Client, pub Given);
 
 /// What an administrator chose for a new client. An id or a secret that is missing is generated.
 #[derive(Default)]
 pub struct Given {
-    /// Its id. That of a deleted client can be given again.
+    /// The client id. The id of a deleted client may be reused.
     pub id: Option<String>,
     /// Its secret.
     pub secret: Option<Zeroizing<String>>,
-    /// The fields of its access rule: who may use it.
+    /// The fields of the client's access rule, which decides who may use the app.
     pub rule: Json,
 }
 
@@ -53,7 +55,7 @@ pub struct Given {
 pub struct EditClient {
     /// Its id.
     pub id: String,
-    /// The fields that change, by their names in JSON; `null` takes one away.
+    /// The fields that change, by their names in JSON; `null` removes a field.
     pub profile: Json,
 }
 
@@ -402,8 +404,8 @@ fn check_addresses(client: &Client, known: &Client) -> Result<(), Invalid> {
     Ok(())
 }
 
-/// Refuses algorithms for which this node has no key, and client certificates if no listener takes them: the app could never use them. What was
-/// chosen earlier may stay, since the configuration may have changed.
+/// Refuses algorithms for which this node has no key, and client certificates if no listener accepts them: the app
+/// could never use them. What was chosen earlier may stay, since the configuration may have changed.
 fn check_offered(on: &Context<'_>, client: &Client, known: &Client) -> Result<(), Refusal> {
     if client.auth_method != known.auth_method && !client.auth_method.is_offered(&on.state.config) {
         let problem = "clients show certificates only where mtls.listen is set";

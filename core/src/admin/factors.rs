@@ -2,7 +2,8 @@
 
 use crate::ask::{Change, Context, Decided, Decision, Refusal};
 
-/// Forgets a user's authenticator app, passkeys and recovery codes, and ends everything that they have open. Their password is enough then.
+/// Removes a user's authenticator app, passkeys and recovery codes, and ends all their sessions and tokens. Their
+/// password is enough then.
 #[derive(Debug)]
 pub struct ResetFactors {
     /// The login name.

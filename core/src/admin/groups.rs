@@ -15,7 +15,7 @@ use crate::state::{Group, Member, Membership};
 pub struct EditGroup {
     /// Its name.
     pub name: String,
-    /// The fields; `null` takes one away.
+    /// The fields that change; `null` removes a field.
     pub fields: Json,
 }
 
@@ -26,14 +26,14 @@ pub struct DeleteGroup {
     pub name: String,
 }
 
-/// Takes a user into a group, or out of it.
+/// Adds a user to a group, or removes them from it.
 #[derive(Debug)]
 pub struct SetMembership {
     /// The login name.
     pub user: String,
     /// The group.
     pub group: String,
-    /// Whether the user belongs to it from now on.
+    /// Whether the user belongs to the group from now on.
     pub belongs: bool,
 }
 

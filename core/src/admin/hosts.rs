@@ -15,16 +15,16 @@ use crate::state::View;
 pub struct JoinByHost {
     /// The newcomer.
     pub node: PeerInfo,
-    /// Whom the ticket names, such as `HTTP/n3.example.org@EXAMPLE.ORG`.
+    /// The principal in the Kerberos ticket, such as `HTTP/n3.example.org@EXAMPLE.ORG`.
     pub principal: String,
-    /// The signature of the newcomer's gossip key over what the newcomer says of itself.
+    /// The signature of the newcomer's gossip key over the newcomer's description of itself.
     pub by_newcomer: Signature,
 }
 
 /// Why a host may not bring a node into the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HostFault {
-    /// The ticket is valid, but its host may not do this.
+    /// The ticket is valid, but its host may not add this node to the cluster.
     #[error("{0}")]
     Forbidden(&'static str),
     /// The directory has to say which hosts may join, and does not answer.
@@ -80,14 +80,16 @@ impl JoinByHost {
             _ if is_listed(config, &self.node) => Ok(()),
             Some(hosts) if !hosts.is_current => Err(HostFault::Silent),
             Some(hosts) if hosts.has(&self.node.address) => Ok(()),
-            // With both empty this admits nobody, since every machine of an organisation has a ticket.
+            // If the allowlist is empty and no directory lists hosts, nobody is admitted, since every machine of an
+            // organisation has a ticket.
             _ => Err(HostFault::Forbidden("neither gossip.allowed_nodes nor the directory names this host")),
         }
     }
 
-    /// Why this host may have no further node; `None` if it may. A host has one node, and the next one may come when the former has left by itself.
-    /// If that one was put out, its host may be in wrong hands, so tickets of the host do not count any more. The same holds if nobody knows how the
-    /// former node went, as before a renewal of the cluster.
+    /// Why this host may have no further node; `None` if it may. A host has one node, and the next one may come when
+    /// the former has left by itself. If the former node was expelled, its host may be compromised, so tickets of the
+    /// host do not count any more. The same holds if nobody knows how the former node went, as before a renewal of the
+    /// cluster.
     fn is_taken(&self, state: &View, name: [u8; 16]) -> Option<&'static str> {
         let (roster, host) = (&state.roster, host_of(&self.node.address));
         let is_of_host = |node: &NodeId| {

@@ -27,7 +27,8 @@ struct RsaNumbers<'a> {
 /// These fields, with the public keys in `jwks` as a JWK Set. Keys that are `known` already are not checked again.
 ///
 /// # Errors
-/// What would be right. A private key is never taken: whoever saw it on its way can act as the client.
+/// If the keys are invalid; the error describes valid input. A private key is never accepted: whoever saw it on its way
+/// can act as the client.
 pub(super) fn with_key_set(fields: &Value, known: &Value) -> Result<Value, Invalid> {
     let mut fields = fields.clone();
     if let Some(keys) = fields.get_mut("jwks").filter(|keys| !keys.is_null() && **keys != *known) {

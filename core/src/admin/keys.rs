@@ -4,7 +4,8 @@ use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::crypto::Secret32;
 use crate::state::status;
 
-/// Publishes a new signing key of this node. It signs once peers and caches know it; then the current one retires.
+/// Publishes a new signing key of this node. The key starts to sign once peers and JWKS caches have it; then the
+/// current one retires.
 #[derive(Debug)]
 pub struct RotateSigningKey;
 

@@ -1,4 +1,4 @@
-//! Questions about who belongs to the cluster: inviting, joining, leaving, and what the cluster key says.
+//! Questions about who belongs to the cluster: inviting, joining, leaving, and statements signed by the cluster key.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::time::Wall;
 
 const SEED_BYTES: usize = 16;
 
-/// An invitation, as it stands behind the address of a member in the string with which a new node is started.
+/// An invitation: the part after a member's address in the string with which a new node is started.
 #[derive(Clone)]
 pub struct Invitation {
     /// A hash of the cluster key and of the node that invites: so the newcomer knows whose cluster it joins.
@@ -41,11 +41,11 @@ pub struct Join {
     pub invitation: PublicPoint,
     /// The signature of the invitation's key over the newcomer.
     pub by_invitation: Signature,
-    /// The signature of the newcomer's own gossip key over the same bytes.
+    /// The signature of the newcomer's own gossip key over the bytes that the invitation's key signed.
     pub by_newcomer: Signature,
 }
 
-/// This node leaves its cluster. Members that only this node signed in are first signed in by others.
+/// This node leaves its cluster. Members that only this node vouched for first need the signature of another member.
 #[derive(Debug)]
 pub struct Leave;
 
@@ -54,13 +54,14 @@ pub struct Leave;
 pub enum Departure {
     /// This node has left.
     Left,
-    /// Others have to sign these members in first. It takes a moment: ask again.
+    /// Other members have to vouch for these members first. That takes a moment, so the caller should retry.
     Waits(Vec<NodeId>),
-    /// These members depend on this node, and so do all that could sign them in. Only the cluster key can do so.
+    /// These members depend on this node's signature, and so do all that could vouch for them. Only the cluster key can
+    /// keep them in the cluster.
     NeedsKey(Vec<NodeId>),
 }
 
-/// Hands in statements about members. Each of them is signed, so anybody may do this.
+/// Submits statements about members. Each statement is signed, so anybody may submit them.
 #[derive(Debug)]
 pub struct TellRoster(pub Vec<Statement>);
 
@@ -102,7 +103,7 @@ impl Decision for Invite {
 
     const NAME: &'static str = "invite_node";
 
-    /// A lone node has no cluster key, and `symbolon node invite` makes one after it was told so.
+    /// A lone node has no cluster key, and `symbolon node invite` makes one after this refusal.
     fn is_worth_a_line(answer: &Result<Self::Value, Refusal>) -> bool {
         !answer.as_ref().is_err_and(|refusal| *refusal == no_key())
     }
@@ -125,7 +126,7 @@ impl Decision for Invite {
 }
 
 impl Decision for Found {
-    /// The cluster key, which the node's configuration takes up.
+    /// The cluster key, which the node's configuration adopts.
     type Value = PublicPoint;
     type Fault = Refusal;
 
@@ -149,7 +150,7 @@ impl Decision for Found {
     }
 }
 
-/// The invitations that can still be used, as far as this node heard: who made each one, and when it ends.
+/// The invitations that can still be used, as far as this node knows: who made each one, and when it expires.
 pub fn open_invitations(state: &View, now: Wall) -> Vec<(NodeId, Wall)> {
     let Some(key) = state.roster.key() else { return Vec::new() };
     let all = EntryId::new(EntryKind::INVITATION, [0; 16])..=EntryId::new(EntryKind::INVITATION, [0xff; 16]);
@@ -181,16 +182,16 @@ impl Join {
         signed(&self.invitation, &self.by_invitation) && signed(&self.node.gossip_key, &self.by_newcomer)
     }
 
-    /// Whether the newcomer will believe the answer of this node. It believes only the member that invited it, and a load balancer may have sent it
-    /// here instead.
+    /// Whether the newcomer will trust the answer of this node. A newcomer trusts only the member that invited it, and
+    /// a load balancer may have routed its request to another node.
     fn means_this_node(&self, state: &View) -> bool {
         let own = state.nodes.get(&state.identity.node);
         let fingerprint = own.zip(state.roster.key()).map(|(own, key)| fingerprint(key, &own.gossip_key));
         self.node.terms.inviter.is_none_or(|inviter| Some(inviter) == fingerprint)
     }
 
-    /// Whether an invitation is valid: a member made it within the last hour, and after the cluster key last put a node out, since that node may
-    /// have made invitations in advance.
+    /// Whether an invitation is valid: a member made it within the last hour, and after the cluster key last expelled a
+    /// node, since that node may have made invitations in advance.
     fn is_open(made: &EntryValue, name: [u8; 16], on: &Context<'_>) -> bool {
         let (state, now) = (on.state, on.now.wall);
         let roster: &Roster = &state.roster;
@@ -239,7 +240,7 @@ impl Decision for Join {
             return refuse("this node was put out, or left: it returns with a new identity");
         }
         let is_known = match roster.guest(name) {
-            // The newcomer asks again: the answer was lost, or the member that gave it.
+            // The newcomer retries, because the answer was lost or the member that answered is gone.
             Some(guest) if guest == self.node.node => true,
             Some(_) => return refuse("another node used it: if that is none of yours, put it out"),
             None => false,
@@ -343,7 +344,8 @@ pub(super) fn is_listed(config: &Config, node: &PeerInfo) -> bool {
     listed.contains(&node.node.to_string()) || listed.contains(&host_of(&node.address))
 }
 
-/// Whether a newcomer may join where the directory says which hosts are nodes. While it is silent, only the allowlist counts.
+/// Whether a newcomer may join when the directory lists which hosts are nodes. While the directory does not answer,
+/// only the allowlist counts.
 fn is_named(state: &View, node: &PeerInfo) -> Result<(), &'static str> {
     match &state.config.directory_hosts {
         None => Ok(()),

@@ -9,10 +9,10 @@ use crate::crypto::keys::node_id;
 use crate::crypto::{KemPublicKey, PublicPoint};
 use crate::state::{PinnedPeer, Word};
 
-/// A peer as an operator names it: what `kem-info` of that peer shows.
+/// A peer as an operator describes it: the output of `kem-info` for that peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerInfo {
-    /// Its id, which must follow from the gossip key.
+    /// The peer's node id, which must be derived from its gossip key.
     pub node: NodeId,
     /// Its gossip key.
     pub gossip_key: PublicPoint,
@@ -20,7 +20,7 @@ pub struct PeerInfo {
     pub kem_key: Box<KemPublicKey>,
     /// Its origin.
     pub address: String,
-    /// The settings of its cluster, as the peer has them.
+    /// The cluster-wide settings, as the peer has them.
     pub terms: Terms,
 }
 
@@ -31,7 +31,8 @@ pub struct Terms {
     pub cluster: Option<String>,
     /// The issuer.
     pub issuer: Option<String>,
-    /// The fingerprint in its invitation, if it has one: of the cluster key, and of the node that it means to ask.
+    /// The fingerprint in the newcomer's invitation, if it has one: of the cluster key, and of the node that the
+    /// newcomer means to ask.
     pub inviter: Option<[u8; 16]>,
 }
 
@@ -39,13 +40,13 @@ impl Terms {
     /// Compares these settings with those of this node, so that no newcomer joins that could not stay.
     ///
     /// # Errors
-    /// It names the option, both values, and what to do.
+    /// If a setting differs. The error names the option, both values, and what to do.
     pub fn check(&self, config: &Config) -> Result<(), Refusal> {
         self.check_name(config)?;
         is_same("cluster.issuer", self.issuer.as_ref(), &config.issuer)
     }
 
-    /// Compares the name of the cluster alone: nodes of clusters with different names never hear each other.
+    /// Compares the name of the cluster alone: nodes of clusters with different names never accept each other's frames.
     ///
     /// # Errors
     /// As [`Terms::check`].
@@ -66,7 +67,7 @@ fn is_same(option: &'static str, theirs: Option<&String>, ours: &str) -> Result<
     }
 }
 
-/// Pins a peer: from now on this node speaks with it.
+/// Pins a peer: from now on this node exchanges frames with it.
 #[derive(Debug)]
 pub struct PinPeer(pub PeerInfo);
 

@@ -38,7 +38,7 @@ impl Decision for PutPlain {
         format!("{}/{}", self.kind.name, self.id)
     }
 
-    /// The member as it is afterwards.
+    /// Returns the member of the collection as it is after the change.
     fn judge(&self, on: &Context<'_>) -> Decided<Json> {
         let plain = plain(self.kind)?;
         (plain.check_id)(&self.id)?;

@@ -1,5 +1,6 @@
-//! Apps that register themselves (RFC 7591; OpenID Connect Dynamic Client Registration), and manage what they registered (RFC 7592). Nobody vouches
-//! for them: people are asked before such an app gets anything, and it gets what OpenID Connect offers and no more.
+//! Apps that register themselves (RFC 7591; OpenID Connect Dynamic Client Registration), and manage what they
+//! registered (RFC 7592). Nobody vouches for them: people are asked for consent before such an app gets anything, and
+//! it gets what OpenID Connect offers and no more.
 
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ use crate::state::{Client, ClientAuthMethod, ClientSecret, SharedSecrets, Sub, T
 /// The scope of an access token that allows its bearer to register apps.
 pub const REGISTRATION_SCOPE: &str = "register_clients";
 
-/// What an app may say of itself. Whatever else it says is ignored, as both standards want it.
+/// The client metadata that an app may register. All other fields are ignored, as both standards require.
 const FIELDS: [&str; 35] = [
     "application_type",
     "backchannel_logout_session_required",
@@ -58,7 +59,7 @@ const FIELDS: [&str; 35] = [
     "userinfo_signed_response_alg",
     "fapi2",
 ];
-/// What every app that registers itself may do.
+/// The grant types that every self-registered app may use.
 const GRANTS: [&str; 2] = ["authorization_code", "refresh_token"];
 const SCOPE: &str = "openid profile email address phone offline_access";
 
@@ -74,25 +75,25 @@ pub struct Register {
 pub struct ManageRegistration {
     /// Its id.
     pub id: String,
-    /// The token that it got when it registered.
+    /// The registration access token that the app received when it registered.
     pub token: Zeroizing<String>,
     /// What it wants.
     pub wish: Manage,
 }
 
-/// What an app wants with its registration.
+/// The operation that an app requests on its registration.
 #[derive(Clone, Debug)]
 pub enum Manage {
     /// To read it.
     Read,
-    /// To put another one in its place.
+    /// Replace the registration with this document.
     Replace(Value),
     /// To end it.
     Delete,
 }
 
 impl Register {
-    /// The request of an app, with the access token that allows it, if it has one.
+    /// A registration request, with the initial access token if the app presented one.
     pub fn new(document: Value, token: Option<String>) -> Register {
         Register { document, token: token.map(Zeroizing::new), proof: Proof::default() }
     }
@@ -158,7 +159,8 @@ impl ManageRegistration {
             Change::edit(on.state, &self.id, &client).map_err(refused)?.into_iter().collect();
         changes.extend(pairwise::salt(on, &client).map_err(refused)?);
         changes.extend(unshared(&self.id, &client, known));
-        // The client gets a new secret if it was never told the former one, or if this server has to know the secret itself and has only a hash.
+        // The client gets a new secret if it never received the former one, or if this server has to store the secret
+        // itself and has only a hash.
         let is_shared = |client: &Client| client.auth_method == ClientAuthMethod::SecretJwt;
         let needs_fresh = client.auth_method.has_secret() && !known.auth_method.has_secret()
             || is_shared(&client) && !is_shared(known);

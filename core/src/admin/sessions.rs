@@ -10,7 +10,7 @@ use crate::time::Wall;
 pub struct EndSession {
     /// Its id.
     pub sid: [u8; 16],
-    /// When the session ends by itself. If that is not known, the longest time counts that a session can last from now on.
+    /// When the session expires. If that is unknown, the maximum session lifetime from now on is assumed.
     pub expires: Option<Wall>,
 }
 
@@ -23,15 +23,15 @@ pub struct EndListedSession {
     pub sid: [u8; 16],
 }
 
-/// Ends all sessions of a user, also those that were opened on nodes that have not heard of it yet.
+/// Ends all sessions of a user, also those that were opened on nodes that have not received this change yet.
 #[derive(Debug)]
 pub struct EndSessions {
     /// The login name.
     pub user: String,
 }
 
-/// Ends everything that anybody has open, and replaces the keys under which it was sealed. Answers who the administrators are: their
-/// passwords have to change, too.
+/// Ends all sessions and tokens of everybody, and replaces the keys under which they were sealed. Returns the
+/// administrators, because their passwords have to change, too.
 #[derive(Debug)]
 pub struct EndEverything;
 

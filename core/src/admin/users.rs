@@ -1,4 +1,4 @@
-//! Users: added, changed, disabled, deleted; and those of the users file, which a cluster takes up once.
+//! Users: added, changed, disabled, deleted; and those of the users file, which a cluster imports once.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use crate::time::Wall;
 
 /// A new password.
 pub enum Password {
-    /// As it was typed; it is hashed here.
+    /// The password as it was typed, which this node still has to hash.
     Plain(Zeroizing<String>),
     /// Argon2id in PHC string form.
     Hash(String),
@@ -32,7 +32,7 @@ pub struct AddUser {
     pub profile: Json,
     /// The groups that the user belongs to; each must exist.
     pub groups: BTreeSet<String>,
-    /// How the user signs in; without a password they cannot yet.
+    /// The user's password; without one they cannot sign in yet.
     pub password: Option<Password>,
 }
 
@@ -41,7 +41,7 @@ pub struct AddUser {
 pub struct EditUser {
     /// The login name.
     pub name: String,
-    /// The fields that change; `null` takes one away.
+    /// The fields that change; `null` removes a field.
     pub profile: Json,
     /// The new password.
     pub password: Option<Password>,
@@ -52,7 +52,7 @@ pub struct EditUser {
 pub struct SetDisabled {
     /// The login name.
     pub name: String,
-    /// Whether they are disabled from now on.
+    /// Whether the user is disabled from now on.
     pub disabled: bool,
 }
 
@@ -219,7 +219,8 @@ pub fn take_up(state: &View, now: Wall) -> Vec<Change> {
     changes
 }
 
-/// A profile after some of its fields were changed. An e-mail address is checked when it is set, and never afterwards: older ones stay.
+/// A profile after some of its fields were changed. An e-mail address is checked when it is set, and never afterwards:
+/// addresses that are already stored stay.
 fn changed(former: &Profile, fields: &Json) -> Result<Profile, Invalid> {
     let mut profile = Profile { sub: former.sub, ..patched("user", former, fields)? };
     if profile.email != former.email {

@@ -13,19 +13,19 @@ use crate::wire::record;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A node that left or was put out is listed for so long, unless another one takes its address before.
+/// A node that left or was expelled stays listed for this long, unless another node takes its address first.
 const LISTED: Duration = Duration::from_secs(24 * 3600);
 
-/// What a node is to its cluster, as far as this node heard.
+/// The membership status of a node, according to this node's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// It belongs to the cluster, or is a pinned peer where there is no cluster key.
+    /// The node belongs to the cluster, or is a pinned peer where there is no cluster key.
     Member,
     /// It left by itself.
     Left,
-    /// The cluster key put it out.
+    /// The cluster key expelled the node.
     PutOut,
-    /// Neither the cluster key nor a member signed it in.
+    /// Neither the cluster key nor a member vouched for the node.
     Stranger,
 }
 
@@ -41,7 +41,7 @@ impl Standing {
     }
 }
 
-/// What this node is to the cluster.
+/// The membership status of `node` in the cluster.
 pub fn standing(view: &View, node: NodeId) -> Standing {
     let roster = &view.roster;
     match () {
@@ -52,7 +52,8 @@ pub fn standing(view: &View, node: NodeId) -> Standing {
     }
 }
 
-/// Returns true if lists of nodes should name this one. One that is out is forgotten after a day, or once another node is at its address.
+/// Returns true if lists of nodes should name `node`. A node that left or was expelled is forgotten after a day, or
+/// once another node is at its address.
 pub fn is_listed(view: &View, node: NodeId, now: Wall) -> bool {
     let said = view.roster.statements().filter(|said| said.word == Word::Out && said.subject() == node);
     let Some(since) = said.map(|said| said.made).min().filter(|_| view.roster.is_out(node)) else { return true };
@@ -65,7 +66,7 @@ pub fn is_listed(view: &View, node: NodeId, now: Wall) -> bool {
 /// Finds the pinned peer whose gossip key has this subject key identifier.
 ///
 /// # Errors
-/// [`Reject::UnknownSender`] if no pinned key has it.
+/// [`Reject::UnknownSender`] if no pinned key has this identifier.
 pub fn sender<'a>(view: &'a View, signer: &[u8; 20]) -> Result<&'a Arc<PinnedPeer>, Reject> {
     let mut id = [0; 16];
     id.copy_from_slice(&signer[..16]);
@@ -86,7 +87,7 @@ pub fn outsider<'a>(view: &'a View, signer: &[u8; 20]) -> Option<&'a Arc<NodeRec
     (subject_key_id(&record.gossip_key) == *signer).then_some(record)
 }
 
-/// Returns true if this pinned peer was not put out, and the allowlist admits it.
+/// Returns true if this pinned peer was not expelled, and the allowlist admits it.
 pub fn may_speak(view: &View, peer: &PinnedPeer) -> bool {
     if view.roster.is_out(peer.node) {
         return false;
@@ -95,8 +96,8 @@ pub fn may_speak(view: &View, peer: &PinnedPeer) -> bool {
     is_allowed(&view.config, peer.node, name, &peer.address)
 }
 
-/// Returns true if the allowlist contains this node's id, its name or the host of its address, or if the directory names
-/// that host. An empty allowlist admits every node, unless the directory says who they are.
+/// Returns true if the allowlist contains this node's id, its name or the host of its address, or if the directory
+/// names that host. An empty allowlist admits every node, unless the directory lists the nodes.
 pub fn is_allowed(config: &Config, node: NodeId, name: &str, address: &str) -> bool {
     let (listed, hosts) = (&config.allowed_nodes, &config.directory_hosts);
     if hosts.as_ref().map_or(listed.is_empty(), |hosts| hosts.has(address)) {

@@ -15,7 +15,7 @@ use crate::time::Wall;
 /// One change.
 #[derive(Clone)]
 pub enum Change {
-    /// Put a value into a cell, in place of all values that this node knows there.
+    /// Put a value into a cell, in place of all values that this node has in that cell.
     Put(CellId, Value),
     /// Remove a member of a collection.
     Remove(CellId),
@@ -25,7 +25,8 @@ pub enum Change {
         entry: EntryId,
         /// When it expires by itself.
         expiry: Wall,
-        /// The cutoff of the owner, which ends everything that they have. It is written instead of this entry if the owner has used up their quota.
+        /// The cutoff of the owner, which ends all their sessions and tokens. The cutoff is written instead of this
+        /// entry if the owner has used up their quota.
         owner: Option<EntryId>,
     },
     /// Remember an expiring entry with a value. If nodes wrote different values, the kind of the entry decides how they merge.
@@ -36,16 +37,17 @@ pub enum Change {
         value: EntryValue,
         /// When it is forgotten.
         expiry: Wall,
-        /// The cutoff of the owner, which ends everything that they have. It is written as well if the owner has used up their quota.
+        /// The cutoff of the owner, which ends all their sessions and tokens. The cutoff is written as well if the
+        /// owner has used up their quota.
         owner: Option<EntryId>,
     },
-    /// End everything that this subject has: a cutoff under this entry.
+    /// End all sessions and tokens of a subject, by writing a cutoff under this entry id.
     CutOff(EntryId),
     /// Add this wrapping key to those of the cluster.
     AddWrappingKey(Secret32),
     /// Put a new wrapping key in place of all others: whatever was sealed before cannot be opened any more.
     ReplaceWrappingKeys,
-    /// Speak with this peer from now on.
+    /// Pin this peer, and exchange frames with it from now on.
     Pin(Arc<PinnedPeer>),
     /// Sign a statement about a member of the cluster in this node's name, with the invitation through which the member came.
     Say(Word, NodeId, Option<[u8; 16]>),
@@ -53,12 +55,13 @@ pub enum Change {
     Tell(Arc<Statement>),
     /// Open an invitation: a node that holds the key of this name may join.
     Invite([u8; 16]),
-    /// Publish a new signing key; it signs once peers and caches know it, and then the current one retires.
+    /// Publish a new signing key; it starts to sign once peers and JWKS caches have it, and then the current one
+    /// retires.
     RotateSigningKey,
 }
 
 impl Change {
-    /// The member of a collection that it concerns, if it concerns one.
+    /// The cell of the collection member that this change affects, if any.
     pub fn cell(&self) -> Option<&CellId> {
         match self {
             Change::Put(cell, _) | Change::Remove(cell) => Some(cell),
@@ -103,22 +106,23 @@ impl Change {
         Change::Put(CellId::new(denials, id), status::denied())
     }
 
-    /// Lifts a denial that this node knows.
+    /// Lifts a denial that this node has received.
     pub fn reinstate(denials: Collection, id: &str) -> Change {
         Change::Put(CellId::new(denials, id), status::reinstated())
     }
 
-    /// Whether it ends a grant, with all its tokens.
+    /// Whether this change ends a grant, with all its tokens.
     pub(crate) fn ends_grant(&self) -> bool {
         matches!(self, Change::Enter { value, .. } if *value == GrantId::over())
     }
 
-    /// Ends everything that this subject has.
+    /// Ends all sessions and tokens of this subject, with a cutoff.
     pub fn cut_off(subject: Subject<'_>) -> Change {
         Change::CutOff(subject.entry())
     }
 
-    /// Ends everything that a user has open. Their consents for apps go, too: they would outlive the cutoff, which is forgotten some day.
+    /// Ends all sessions and tokens of a user. Their consents for apps go, too: the consents would outlive the cutoff,
+    /// which is forgotten some day.
     pub fn end_all_of(user: &str, state: &View) -> Vec<Change> {
         let consents = state.consents(user).map(|(client, _)| Change::remove::<Consent>(&Consent::id(user, client)));
         std::iter::once(Change::cut_off(Subject::User(user))).chain(consents).collect()

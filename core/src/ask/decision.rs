@@ -11,11 +11,12 @@ pub type Decided<T = (), E = Refusal> = Result<(T, Vec<Change>), Stop<E>>;
 /// What ends a decision early.
 #[derive(Debug)]
 pub enum Stop<E> {
-    /// It is refused, and no other node would say otherwise.
+    /// The request is refused, and no other node would decide otherwise.
     Refused(E),
-    /// It is refused, and these changes are made all the same, such as the end of a grant whose code was used twice.
+    /// The request is refused, and these changes are made all the same, such as the end of a grant whose code was used
+    /// twice.
     Punished(E, Vec<Change>),
-    /// A peer may know something that is not here. If none does, it is refused.
+    /// A peer may have data that this node lacks. If no peer has it, the request is refused.
     Missing(Wanted, E),
     /// Slow work has to be done first.
     Work(Work),
@@ -23,7 +24,7 @@ pub enum Stop<E> {
 
 /// A question that is answered with a value, or refused.
 pub trait Decision: Send + Sync + 'static {
-    /// What the caller hears if it is not refused.
+    /// The value that the caller receives if the request is not refused.
     type Value: Send + 'static;
     /// Why it is refused.
     type Fault: Send + 'static;

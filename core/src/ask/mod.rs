@@ -24,23 +24,23 @@ use crate::fault::Invalid;
 use crate::state::View;
 use crate::time::Now;
 
-/// What a line of the audit trail tells beyond the subject, by name. Never a secret.
+/// Named fields that a line of the audit trail records besides the subject. Never a secret.
 pub type Details = Map<String, Value>;
 
 /// Something that a caller can ask for.
 pub trait Question: Send + Sync + 'static {
-    /// What the caller hears. Refusals are answers too.
+    /// The answer that the caller receives. Refusals are answers too.
     type Answer: Send + 'static;
 
     /// A stable name, for logs, metrics and the audit trail.
     const NAME: &'static str;
 
-    /// The thing that it is about, for people; never a secret.
+    /// The subject of the question in readable form; never a secret.
     fn subject(&self) -> String {
         String::new()
     }
 
-    /// What it is about to change, for the audit trail. `before` is the state without its changes.
+    /// What the question is about to change, for the audit trail. `before` is the state without its changes.
     fn details(&self, _before: &View) -> Details {
         Details::new()
     }
@@ -50,14 +50,14 @@ pub trait Question: Send + Sync + 'static {
         true
     }
 
-    /// Decides. It changes nothing itself, and gives the same outcome for the same context.
+    /// Decides the question. This function changes nothing itself, and gives the same outcome for the same context.
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer>;
 }
 
 /// Who asks.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Actor {
-    /// Somebody who proved nothing yet, by address.
+    /// An unauthenticated caller, identified by network address.
     Anonymous(String),
     /// A user with a session, by login name.
     User(String),
@@ -67,7 +67,7 @@ pub enum Actor {
     Operator,
 }
 
-/// As the audit trail names them.
+/// Formats the actor as the audit trail names them.
 impl fmt::Display for Actor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -90,7 +90,7 @@ pub enum Refusal {
         /// Its name.
         name: String,
     },
-    /// The thing is there already, and was left as it is.
+    /// The item to be created already exists, and was left as it is.
     #[error("{what} {name:?} exists already (unchanged)")]
     Exists {
         /// The kind of thing.
@@ -126,7 +126,7 @@ impl Refusal {
 /// An answer whose type only the question knows.
 pub type AnyAnswer = Box<dyn Any + Send>;
 
-/// A question as it passes through the replica, which knows none of them.
+/// A type-erased question, as it passes through the replica, which knows no concrete question types.
 pub trait AnyQuestion: Send + Sync {
     /// [`Question::NAME`].
     fn name(&self) -> &'static str;
@@ -159,17 +159,17 @@ impl<Q: Question> AnyQuestion for Q {
     }
 }
 
-/// The name alone: a question may hold secrets.
+/// Prints only the name: a question may hold secrets.
 impl fmt::Debug for dyn AnyQuestion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
 }
 
-/// Gives an answer its type back.
+/// Downcasts a type-erased answer to the answer type of its question.
 ///
 /// # Panics
-/// If it is the answer to another question.
+/// If `answer` is the answer to another question.
 pub fn typed<Q: Question>(answer: AnyAnswer) -> Q::Answer {
     *answer.downcast().expect("an answer has the type that its question names")
 }

@@ -1,4 +1,4 @@
-//! What a question depends on, and what it comes to.
+//! The inputs of a question, and its possible outcomes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::time::{Now, Wall};
 pub struct Context<'a> {
     /// The state: as it was published, or the newest one of the replica.
     pub state: &'a View,
-    /// What was found out for this question since it was asked.
+    /// The results of slow work and peer lookups for this question so far.
     pub known: &'a Known,
     /// Both clocks.
     pub now: Now,
@@ -23,12 +23,12 @@ pub struct Context<'a> {
     pub crypto: &'a Crypto,
 }
 
-/// What was found out for a question since it was asked.
+/// The results of slow work and peer lookups, collected for a question since it was asked.
 #[derive(Debug, Default)]
 pub struct Known {
     worked: Vec<Worked>,
     nowhere: Vec<Wanted>,
-    /// When it was asked, if it could not be decided at once.
+    /// When the question was asked, if it could not be decided at once.
     waits_since: Option<Wall>,
 }
 
@@ -36,15 +36,15 @@ pub struct Known {
 #[derive(Debug)]
 #[must_use]
 pub enum Outcome<A> {
-    /// It is decided. The answer goes out when the changes are durable.
+    /// The question is decided. The answer goes out when the changes are durable.
     Done {
         /// The answer.
         answer: A,
-        /// The changes on which it depends.
+        /// The changes on which the answer depends.
         changes: Vec<Change>,
     },
-    /// A peer may know something that is not here: the question is decided again once peers were asked. This is the answer if none of
-    /// them knows more.
+    /// A peer may have data that this node lacks: the question is decided again once peers were asked. The enclosed
+    /// answer is used if no peer has the data.
     Missing(Wanted, A),
     /// Slow work has to be done first; the question is decided again with its result.
     Work(Work),
@@ -68,10 +68,10 @@ pub enum Work {
     Fetch {
         /// The URL.
         address: String,
-        /// A cached copy counts if it is no older than this.
+        /// A cached copy of the document may be used up to this age.
         max_age: Duration,
     },
-    /// Ask an OpenID provider at which this server is a client.
+    /// Call an OpenID provider at which this server is a client.
     Call(Call),
     /// Ask the directory about somebody.
     AskDirectory(Inquiry),
@@ -90,37 +90,37 @@ pub enum Work {
     },
 }
 
-/// What this server asks an OpenID provider at which it is a client.
+/// An HTTP request from this server, as a client, to an upstream OpenID provider.
 #[derive(Clone)]
 pub struct Call {
     /// The URL.
     pub address: String,
     /// The `Authorization` header, if the call has one.
     pub authorization: Option<Zeroizing<String>>,
-    /// The form that is sent. Without one a document is read.
+    /// The form to post. Without a form, the call fetches a document.
     pub form: Option<Zeroizing<String>>,
     /// Whether the document is read again, though a cached copy is still valid.
     pub anew: bool,
 }
 
-/// What the directory is asked about somebody.
+/// A query to the directory about one person.
 #[derive(Clone)]
 pub enum Inquiry {
-    /// Whether it knows somebody with this name and password.
+    /// Whether the directory has somebody with this name and password.
     Password {
         /// The login name as it was typed.
         username: String,
         /// The password as it was typed; never empty.
         password: Zeroizing<String>,
     },
-    /// Who has this login name. No password is checked.
+    /// Look up the person with this login name. No password is checked.
     Named {
         /// The name as it was typed.
         username: String,
     },
-    /// Whether it still knows this person.
+    /// Whether the directory still has this person.
     Person {
-        /// The identifier that it gave them for ever.
+        /// The permanent identifier that the directory gave the person.
         subject: String,
     },
 }
@@ -128,7 +128,7 @@ pub enum Inquiry {
 /// What the directory answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Attested {
-    /// It knows them, and the password is right if there was one.
+    /// The directory has the person, and the password is right if one was given.
     Person {
         /// The identifier that the directory gives this person for ever.
         subject: String,
@@ -148,7 +148,7 @@ pub enum Worked {
     Verified {
         /// The hash.
         hash: String,
-        /// Whether the password belongs to it.
+        /// Whether the password matches the hash.
         matches: bool,
     },
     /// The hash of a new password.
@@ -157,18 +157,18 @@ pub enum Worked {
     Fetched {
         /// The URL.
         address: String,
-        /// What it says, if it could be read.
+        /// The content of the document, if it could be fetched.
         text: Option<Arc<str>>,
-        /// Whether it was read just now, or as lately as its owner may be asked.
+        /// Whether the document was fetched just now, or so recently that its publisher may not be asked again yet.
         is_fresh: bool,
     },
     /// An OpenID provider was asked.
     Called {
         /// The URL.
         address: String,
-        /// What it answered, if it did what it was asked for.
+        /// The provider's response, if the call succeeded.
         text: Option<Arc<str>>,
-        /// Whether it answered just now. Otherwise this is a cached answer.
+        /// Whether the provider answered just now. Otherwise this is a cached answer.
         is_new: bool,
     },
     /// The answer of the directory.
@@ -190,7 +190,7 @@ pub enum Unavailable {
     /// Too much is waiting.
     #[error("too many requests are waiting")]
     Busy,
-    /// This node takes no changes now.
+    /// This node accepts no changes now.
     #[error("unavailable: {0}")]
     Down(Arc<str>),
     /// A peer may know the answer, and none could be asked.
@@ -213,17 +213,17 @@ impl From<Vec<Worked>> for Known {
 }
 
 impl Known {
-    /// Takes in the result of slow work.
+    /// Records the result of slow work.
     pub fn learn(&mut self, worked: Worked) {
         self.worked.push(worked);
     }
 
-    /// Remembers that no peer has this.
+    /// Records that no peer has the wanted item.
     pub fn learn_nowhere(&mut self, wanted: Wanted) {
         self.nowhere.push(wanted);
     }
 
-    /// Whether peers were asked for this, and none of them has it.
+    /// Whether peers were asked for the wanted item, and none of them has it.
     pub fn is_nowhere(&self, wanted: &Wanted) -> bool {
         self.nowhere.contains(wanted)
     }
@@ -238,7 +238,7 @@ impl Known {
         self.waits_since
     }
 
-    /// Whether a password belongs to this hash, if that was found out.
+    /// Whether a password matches this hash, if that was checked already.
     pub fn verified(&self, hash: &str) -> Option<bool> {
         self.worked.iter().find_map(|worked| match worked {
             Worked::Verified { hash: known, matches } if known == hash => Some(*matches),
@@ -283,7 +283,8 @@ impl Known {
         })
     }
 
-    /// What an OpenID provider answered at an address, and whether it did so just now, if it was asked.
+    /// The response of an OpenID provider at an address, and whether it is new rather than cached; `None` if the
+    /// provider was not called yet.
     pub fn called(&self, wanted: &str) -> Option<(Option<&str>, bool)> {
         self.worked.iter().rev().find_map(|worked| match worked {
             Worked::Called { address, text, is_new } if address == wanted => Some((text.as_deref(), *is_new)),
@@ -308,7 +309,7 @@ impl<A> Outcome<A> {
         Outcome::Done { answer, changes: Vec::new() }
     }
 
-    /// The same outcome with another form of its answer.
+    /// Converts the answer in this outcome, and leaves the rest unchanged.
     pub fn map<B>(self, form: impl FnOnce(A) -> B) -> Outcome<B> {
         match self {
             Outcome::Done { answer, changes } => Outcome::Done { answer: form(answer), changes },

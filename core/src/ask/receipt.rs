@@ -9,7 +9,7 @@ use crate::crdt::NodeId;
 pub struct WriteConcern {
     /// The peers.
     pub holders: Holders,
-    /// After this time the answer goes out anyway, and names those that hold the change.
+    /// After this time the answer goes out anyway, and names the peers that hold the change.
     pub within: Duration,
 }
 
@@ -18,11 +18,11 @@ pub struct WriteConcern {
 pub enum Holders {
     /// At least so many.
     AtLeast(usize),
-    /// So many that a majority of all nodes holds the change.
+    /// Enough peers that a majority of all nodes holds the change.
     Majority,
     /// All of them.
     All,
-    /// All that answered when they were last asked.
+    /// All peers that answered when they were last asked.
     Reachable,
 }
 
@@ -31,7 +31,7 @@ pub enum Holders {
 pub struct Receipt {
     /// Whether anything changed at all.
     pub changed: bool,
-    /// The peers that acknowledged it, of those that were waited for.
+    /// The peers that acknowledged the change, of those that were waited for.
     pub held_by: Vec<NodeId>,
     /// How many peers this node has.
     pub peers: usize,

@@ -27,7 +27,7 @@ enum Selection<K> {
     /// These cells, sorted by key: the peer's vector does not cover their contexts.
     Listed(Vec<K>),
     /// Every cell (a full sync). The peer has not seen some removals whose cells were dropped here since, so the
-    /// changed cells alone would not tell it.
+    /// changed cells alone would not convey these removals.
     Everything,
 }
 
@@ -60,9 +60,9 @@ pub struct Delta<K, V> {
 pub struct Changes<K> {
     /// Keys whose cell is new or has changed, each once. These rows must be written.
     pub put: Vec<K>,
-    /// Those of `put` that had no sibling before and have one now.
+    /// The keys of `put` that had no sibling before and have one now.
     pub born: Vec<K>,
-    /// Those of `put` that had a sibling before and have none now.
+    /// The keys of `put` that had a sibling before and have none now.
     pub died: Vec<K>,
     /// True if the version vector or the GC floor rose.
     pub advanced: bool,
@@ -75,8 +75,8 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
         Cut { view, choice, base: peer.clone(), ends: Vec::new() }
     }
 
-    /// The peer's vector that this was cut for. The cut leaves out every op that this vector covers. A receiver that
-    /// no longer holds all of them, for example because its disk was restored, must not merge the cut.
+    /// The peer's vector that this delta was cut for. The cut leaves out every op that this vector covers. A receiver
+    /// that no longer holds all of them, for example because its disk was restored, must not merge the cut.
     pub fn base(&self) -> &VersionVector {
         &self.base
     }

@@ -13,7 +13,7 @@ use crate::time::Wall;
 
 /// The width of an epoch, the span by which two replicas compare their entries: ten minutes.
 pub const EPOCH_MS: u64 = 600_000;
-/// The most arrivals that are remembered; older ones are found by comparing epochs.
+/// The most arrivals (added or changed entries) that are remembered; older ones are found by comparing epochs.
 pub const MAX_ARRIVALS: usize = 65_536;
 /// The most arrivals that one call returns.
 pub const MAX_ARRIVALS_AT_ONCE: usize = 1024;
@@ -150,7 +150,7 @@ impl<T: Entry> ExpiringMap<T> {
         self.entries.get(name).map(|(expiry, _)| *expiry)
     }
 
-    /// Entries in the order of their names, from these bounds.
+    /// The entries whose names lie in this range, sorted by name.
     pub fn range(&self, names: std::ops::RangeInclusive<T>) -> impl Iterator<Item = (&T, Wall)> + '_ {
         self.entries.range(names).map(|(name, (expiry, _))| (name, *expiry))
     }

@@ -1,4 +1,4 @@
-//! Builds a store from the cells that a disk gives back, one by one.
+//! Builds a store from the cells that are read from disk, one by one.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -26,7 +26,7 @@ impl<K: Ord + Clone, V: Clone> Default for Loading<K, V> {
 }
 
 impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> Loading<K, V> {
-    /// Takes one cell. Cells that come sorted by key take the least memory.
+    /// Adds one cell. Cells that come sorted by key take the least memory.
     pub fn take(&mut self, key: K, cell: Cell<V>) {
         for dot in cell.context() {
             self.dots.entry(dot.replica).or_default().push((dot.seq, key.clone()));
@@ -45,7 +45,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> Loading<K, V> {
         self.store.len() + self.order.late.len()
     }
 
-    /// Returns true if no cell was taken yet.
+    /// Returns true if no cell was added yet.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -110,7 +110,7 @@ impl<T> Default for Filling<T> {
 }
 
 impl<T> Filling<T> {
-    /// More than a leaf of [`imbl::OrdMap`] holds.
+    /// How many items are held back: more than a leaf of [`imbl::OrdMap`] holds.
     const BEHIND: usize = 24;
 
     /// Takes the next item in sorted order, and returns the item to insert now, if any.

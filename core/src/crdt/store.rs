@@ -147,7 +147,7 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
 }
 
 impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
-    /// Puts back a cell that a disk held, without its dots. Returns false if the key had one.
+    /// Restores a cell from disk, without its dots. Returns false if the key already had a cell.
     pub(super) fn restore(&mut self, key: K, cell: Cell<V>) -> bool {
         self.count_in(&KeyHash::of(&key), &cell, |_| true);
         if !cell.is_live() {
@@ -156,12 +156,12 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         self.cells.insert(key, cell).is_none()
     }
 
-    /// Puts back the ops of one replica, each with the key that it changed.
+    /// Restores to the index the ops of one replica, each with the key that it changed.
     pub(super) fn restore_index(&mut self, replica: ReplicaId, ops: impl Iterator<Item = (u64, K)>) {
         self.index.fill(replica, ops);
     }
 
-    /// Puts back what was seen and dropped.
+    /// Restores the version vector and the GC floor.
     pub(super) fn restore_vector(&mut self, vector: &VersionVector, floor: &VersionVector) {
         self.raise(vector, Some(floor));
     }

@@ -1,4 +1,5 @@
-//! Keys of others: of clients that sign their assertions and requests, and of other issuers. Here they verify, and sign nothing.
+//! Keys of others: of clients that sign their assertions and requests, and of other issuers. This server only verifies
+//! signatures with these keys.
 
 use super::{Crypto, PublicPoint, Signature, normalize_s};
 

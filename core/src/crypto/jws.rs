@@ -45,9 +45,9 @@ pub enum JwsPublicKey {
 /// The private half of a signing key, parsed.
 #[derive(Clone)]
 pub enum JwsPrivateKey {
-    /// It also signs access tokens and sealed values.
+    /// An ES256 key, which also signs access tokens and sealed values.
     Es256(Arc<dyn SigningKey>),
-    /// It signs what clients verify, and nothing else.
+    /// A key of another algorithm, which signs what clients verify, and nothing else.
     Further(Arc<dyn JwsSigning>),
 }
 
@@ -56,14 +56,15 @@ pub enum JwsPrivateKey {
 pub enum JwsVerifier {
     /// Of an ES256 key.
     Es256(Arc<dyn VerifyingKey>),
-    /// Of a key of another algorithm.
+    /// The verifier for a key of an algorithm other than ES256.
     Further(Arc<dyn JwsVerifying>),
 }
 
 /// Makes and parses keys of the algorithms beyond ES256. An implementation may lack any of them.
 pub trait JwsKeys: Send + Sync {
-    /// A new private key, in the encoding that [`JwsKeys::signing_key`] reads. It returns at once. A key that takes long to make is made
-    /// in the background: until it is ready this is `None`, and the caller asks again later.
+    /// A new private key, in the encoding that [`JwsKeys::signing_key`] reads. The call returns at once. A key that
+    /// takes long to make is made in the background: until it is ready the result is `None`, and the caller asks again
+    /// later.
     fn generate(&self, algorithm: JwsAlgorithm, random: &dyn super::Random) -> Option<Zeroizing<Vec<u8>>>;
     /// Parses a private key, or returns `None` if it is none of this algorithm.
     fn signing_key(&self, algorithm: JwsAlgorithm, private: &[u8]) -> Option<Arc<dyn JwsSigning>>;
@@ -98,7 +99,7 @@ impl JwsAlgorithm {
     /// The algorithms beside ES256. A node has keys for them only if its configuration names them.
     pub const FURTHER: [JwsAlgorithm; 3] = [JwsAlgorithm::Rs256, JwsAlgorithm::EdDsa, JwsAlgorithm::MlDsa44];
 
-    /// Its registered name: the value of `alg`.
+    /// The algorithm's registered name: the value of `alg`.
     pub fn name(self) -> &'static str {
         match self {
             JwsAlgorithm::Es256 => "ES256",
@@ -234,7 +235,7 @@ impl Crypto {
         }
     }
 
-    /// What verifies signatures of this key, or `None` if it is no valid one or of an algorithm that is not known here.
+    /// The verifier for this public key, or `None` if the key is invalid or this node does not support its algorithm.
     pub fn jws_verifier(&self, public: &JwsPublicKey) -> Option<JwsVerifier> {
         match public {
             JwsPublicKey::Es256(point) => self.ecdsa.verifying_key(point).map(JwsVerifier::Es256),

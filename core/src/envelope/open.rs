@@ -71,7 +71,7 @@ impl VerifiedFrame<'_> {
     /// Decrypts the packet.
     ///
     /// # Errors
-    /// [`Reject::NotForUs`] if it is encrypted to another key or does not decrypt, [`Reject::Malformed`] or
+    /// [`Reject::NotForUs`] if the frame is encrypted to another key or does not decrypt, [`Reject::Malformed`] or
     /// [`Reject::Version`] if the plaintext is not a packet.
     pub fn open(self, crypto: &Crypto, key: &dyn DecapsulationKey) -> Result<Packet, Reject> {
         let VerifiedFrame(inner) = self;

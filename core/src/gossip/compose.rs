@@ -29,7 +29,7 @@ pub struct Local<'a> {
     pub record_digest: Digest,
     /// The kinds of expiring entries that this build knows, a bit each.
     pub kinds: u64,
-    /// The digest of all entries of these kinds above the purge mark.
+    /// The digest of all entries of the kinds in `kinds` above the purge mark.
     pub expiring: Digest,
     /// A mark for every entry of the view's vector.
     pub marks: &'a OrdMap<ReplicaId, Mark>,
@@ -42,7 +42,7 @@ pub struct Local<'a> {
 /// What the peer holds once a message has arrived, besides cells.
 #[derive(Clone, Debug, Default)]
 pub struct Sent {
-    /// The peer's position in the arrivals of our expiring entries.
+    /// The peer's position in this node's log of added or changed expiring entries.
     pub arrivals: Cursor,
     /// The position at which this message starts. Earlier arrivals may still be on their way.
     pub since: Cursor,
@@ -53,7 +53,7 @@ pub struct Sent {
 }
 
 impl Peer {
-    /// The next message to this peer, and what it will hold once the message has arrived.
+    /// The next message to this peer, and what the peer will hold once the message has arrived.
     pub fn compose(&mut self, local: &Local<'_>) -> (Message, Sent) {
         self.refresh_outgoing(local);
         let most_cells = local.view.config.gossip.part_cells.min(self.part_cells);
@@ -130,7 +130,7 @@ impl Peer {
             }
         }
         if self.known.records.len() > MAX_PEERS * (1 + MAX_FORMER_INCARNATIONS) {
-            self.known.records.clear(); // It named more nodes than there can be; what it holds is asked anew.
+            self.known.records.clear(); // The peer named more nodes than can exist, so ask for its list again.
         }
     }
 
@@ -208,7 +208,7 @@ impl Peer {
         let entries = &local.view.entries;
         let (items, cursor) = entries.arrivals_since(self.known.arrivals);
         if cursor > self.known.arrivals {
-            self.idle_continuations = 0; // This comes to an end; what is owed by epoch may be refused again and again.
+            self.idle_continuations = 0; // New arrivals are finite; entries owed by epoch may be refused for ever.
         }
         let mut bytes: usize = items.iter().map(|(_, name, value)| name.size(value)).sum();
         let mut arrivals: Vec<Arrival> =

@@ -39,7 +39,7 @@ pub(super) struct Knowledge {
     pub record_digest: Option<Digest>,
     /// The version of our own record that the peer says it has.
     pub our_record: u64,
-    /// The peer has received our expiring sets up to this point, if our last reply has arrived.
+    /// The peer has received our expiring sets up to this cursor, if our last reply has arrived.
     pub arrivals: Cursor,
     /// The peer has certainly received our expiring sets up to this point.
     pub arrivals_held: Cursor,

@@ -28,7 +28,7 @@ pub struct Peer {
     pub address: Arc<str>,
     /// The incarnation that sent the last message.
     pub(super) incarnation: Option<Incarnation>,
-    /// What is known of this incarnation.
+    /// What this replica knows about the peer's current incarnation.
     pub(super) known: Knowledge,
     /// The number of cells in one part of a delta, adapted to what the peer's link can carry within a round.
     pub(super) part_cells: usize,
@@ -50,9 +50,9 @@ pub struct Peer {
     pub urgent: bool,
     /// True if something changed during the open round, so that another round must follow it.
     pub(super) push_again: bool,
-    /// The number of consecutive rounds that made no progress although something was left to say.
+    /// The number of consecutive rounds that made no progress although something was left to send.
     pub(super) idle_continuations: u32,
-    /// Whether it can be reached, and takes part in rounds.
+    /// Whether the peer can be reached, and takes part in rounds.
     pub(super) reach: Reach,
     /// The number of the peer's frames that were accepted and whose replies still wait for the disk.
     pub(super) unanswered: u32,
@@ -71,7 +71,7 @@ pub struct Flight {
     pub sent: Tick,
     /// The time when the round counts as failed. It has no limit while a received reply waits for the disk.
     pub until: Tick,
-    /// The nonce that its reply must name.
+    /// The nonce that the reply to this request must echo.
     pub nonce: Nonce,
     /// The data that the peer has once the round has succeeded.
     pub(super) carries: Sent,
@@ -98,7 +98,8 @@ impl LastCut {
         (view << LastCut::BITS) | if self.view == view { self.count } else { 0 }
     }
 
-    /// The number of a delta cut from `view` for `base`, in parts of this size. It stays the same if all are those of the last cut.
+    /// The number of a delta cut from `view` for `base`, in parts of this size. The number is reused if view, base and
+    /// part size are those of the last cut.
     pub(super) fn cut(&mut self, view: u64, base: &VersionVector, part_cells: usize) -> u64 {
         let most = (1 << LastCut::BITS) - 1;
         let count = match self.view == view {
@@ -183,7 +184,7 @@ impl Peer {
         self.unanswered >= MAX_FRAMES_OF_PEER
     }
 
-    /// Records that a frame of the peer was taken in, and waits for its answer.
+    /// Records that a frame of the peer was accepted, and waits for its answer.
     pub fn note_question(&mut self) {
         self.unanswered += 1;
     }

@@ -14,11 +14,11 @@ const LOST_AFTER: u32 = 3;
 
 /// How the latest rounds with one peer went.
 pub(super) struct Reach {
-    /// The time when this replica first heard of the peer.
+    /// The time when this replica first learned of the peer.
     met: Tick,
     /// Rounds that failed since the last message from the peer.
     failures_unheard: u32,
-    /// The time of its last message, while the peer counts as lost.
+    /// The time of the peer's last message, set while the peer counts as lost.
     silent_since: Option<Tick>,
     /// True if the peer was able to answer the last round, even if the round failed.
     answers: bool,
@@ -55,7 +55,7 @@ impl Reach {
 }
 
 impl Peer {
-    /// Attempts that failed since the peer was last heard.
+    /// Attempts that failed since the last message from the peer.
     pub fn failures_unheard(&self) -> u32 {
         self.reach.failures_unheard
     }
@@ -70,8 +70,8 @@ impl Peer {
         self.stats.round_trip.is_some() && self.reach.refused_since.is_none() && self.reach.failures_unheard <= 1
     }
 
-    /// Returns true if the peer refuses this node, because it does not know this node or does not admit it. This
-    /// takes [`INTRODUCTION`], because a peer may hear of this node a moment later than this node hears of it.
+    /// Returns true if the peer refuses this node, because it does not know this node or does not admit it. This takes
+    /// [`INTRODUCTION`], because a peer may learn of this node a moment later than this node learns of the peer.
     pub fn shuts_us_out(&self, now: Tick) -> bool {
         self.reach.refused_since.is_some_and(|since| now.since(since) >= INTRODUCTION)
     }
@@ -92,7 +92,7 @@ impl Peer {
     /// node, causes no alternating reports.
     pub fn note_failure(&mut self, reason: Option<Reject>, heartbeat: Duration, now: Tick) -> Option<Duration> {
         let reach = &mut self.reach;
-        // A peer whose store has failed says so, but it can take no part in a round.
+        // A peer whose store has failed reports the failure, but it can take no part in a round.
         reach.answers = reason.is_some_and(|reason| !matches!(reason, Reject::Unavailable | Reject::Busy));
         let is_refusal = matches!(reason, Some(Reject::UnknownSender | Reject::NotAdmitted | Reject::LinkSecret));
         reach.has_other_secret = reason == Some(Reject::LinkSecret);
@@ -129,7 +129,7 @@ impl Peer {
         self.reach.clock_refused
     }
 
-    /// Returns true if the peer has taken our clock for right since it was last in doubt.
+    /// Returns true if the peer has accepted our clock as right since the clock was last in doubt.
     pub fn confirms_clock(&self) -> bool {
         self.has_spoken_since_doubt() && !self.reach.clock_refused
     }

@@ -42,17 +42,17 @@ pub struct Heard {
 pub struct Comparison {
     /// The sender's root digest, and the vector that it belongs to.
     root: Option<(VersionVector, Digest)>,
-    /// Its digests by bucket, if it sent them.
+    /// The sender's digests by bucket, if it sent them.
     buckets: Vec<Digest>,
-    /// Its digest of the expiring sets.
+    /// The sender's digest of the expiring sets.
     expiring: Digest,
-    /// The kinds of expiring entries that it knows.
+    /// The kinds of expiring entries that the sender knows.
     kinds: u64,
     /// It sent no expiring entries.
     brought_nothing: bool,
     /// Its purge mark.
     purge_mark: Wall,
-    /// Its epochs, if it sent them.
+    /// The sender's digests by epoch, if it sent them.
     epochs: Option<Vec<(Span, Digest)>>,
 }
 
@@ -60,8 +60,8 @@ impl Peer {
     /// Takes a message in.
     ///
     /// # Errors
-    /// [`Reject::Forged`] or [`Reject::Oversized`] if the message contradicts itself. What it said about the sender's own state is
-    /// kept.
+    /// [`Reject::Forged`] or [`Reject::Oversized`] if the message contradicts itself. What the message reported about
+    /// the sender's own state is kept.
     pub fn receive(&mut self, incoming: Incoming) -> Result<Heard, Reject> {
         let Incoming { incarnation, own, mut message, now } = incoming;
         // The peer is reachable, so the pause after a failed round ends now. If it refused this node before, it may admit it by
@@ -101,7 +101,7 @@ impl Peer {
             (Some(_), None) | (None, Some(_)) | (None, None) => None,
         };
         if !ahead && self.known.staging.as_ref().is_some_and(|staging| staging.number <= message.number) {
-            self.unstage(); // Its sender has let go of it.
+            self.unstage(); // The sender has abandoned the staged delta.
         }
         let after = Comparison {
             root,
@@ -181,7 +181,7 @@ impl Peer {
         news || self.idle_continuations <= 3
     }
 
-    /// Whether this round left something to say, in either direction.
+    /// Whether this round left something to send, in either direction.
     fn owes(&self, round: &Flight, view: &View) -> bool {
         self.known.resync
             || self.known.staging.is_some()
@@ -195,7 +195,7 @@ impl Peer {
             || (round.carries.listed && self.shows_records(view))
     }
 
-    /// Records that data was merged. This tells a long exchange from one that makes no progress.
+    /// Records that data was merged. This distinguishes a long exchange from one that makes no progress.
     pub fn progressed(&mut self) {
         self.idle_continuations = 0;
     }

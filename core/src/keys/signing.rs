@@ -26,8 +26,8 @@ pub struct OwnKey {
     pub private: Zeroizing<Vec<u8>>,
     /// The parsed private key, ready to sign.
     pub key: JwsPrivateKey,
-    /// Since when every answering peer has known it without a break. On the monotonic clock, since a wall clock that jumps
-    /// must not cut the caches' time short; so it is not kept over a boot, and the wait begins anew.
+    /// Since when every answering peer has had this key without a break. On the monotonic clock, since a wall clock
+    /// that jumps must not cut the caches' time short; so it is not kept over a boot, and the wait begins anew.
     pub acknowledged: Option<Tick>,
 }
 
@@ -36,17 +36,17 @@ pub struct OwnKey {
 pub enum KeyStep {
     /// Generate an upcoming key of this algorithm and publish it.
     Mint(JwsAlgorithm),
-    /// Remember since when every answering peer knows a key; `None`: one does not.
+    /// Record since when every answering peer has had a key; `None` if some peer lacks the key.
     Acknowledge(Arc<str>, Option<Tick>),
-    /// It signs no more; it verifies until this instant.
+    /// The key stops signing, and still verifies tokens until this instant.
     Retire(Arc<str>, Wall),
     /// It signs from now on.
     Activate(Arc<str>),
-    /// Its last token has expired, or it was withdrawn: drop it, private half and all.
+    /// The key's last token has expired, or the key was withdrawn: drop it, including its private half.
     Forget(Arc<str>),
 }
 
-/// What the plan depends on besides the keys.
+/// The inputs for planning key rotation, besides the keys themselves.
 pub struct Surroundings<'a> {
     /// The algorithm whose keys are planned. Keys of different algorithms are planned independently.
     pub algorithm: JwsAlgorithm,
@@ -102,7 +102,7 @@ pub fn max_keys(algorithm: JwsAlgorithm) -> usize {
     match algorithm {
         JwsAlgorithm::Es256 => MAX_TOKEN_KEYS,
         JwsAlgorithm::Rs256 | JwsAlgorithm::EdDsa => MAX_FURTHER_KEYS,
-        // One key signs, and another one is upcoming or retiring. These keys are long, and a record has a limit.
+        // One key signs, and another one is upcoming or retiring. ML-DSA keys are long, and a record has a limit.
         JwsAlgorithm::MlDsa44 => 2,
     }
 }
@@ -139,7 +139,7 @@ fn revive(keys: &mut [OwnKey]) -> bool {
     old.map(|old| old.published.stage = KeyStage::Upcoming).is_some()
 }
 
-/// What signs with an algorithm: the active key, if there is one.
+/// The key that signs with an algorithm: the active key, if there is one.
 pub fn signing(keys: &[OwnKey], algorithm: JwsAlgorithm) -> Option<&OwnKey> {
     let standing = of(keys, algorithm).collect::<Vec<_>>();
     active(&standing)
@@ -167,14 +167,14 @@ impl OwnKey {
         belongs.then_some(OwnKey { published, private, key, acknowledged: None })
     }
 
-    /// What signs access tokens with this key; `None` unless it is of ES256.
+    /// The signer of access tokens for this key; `None` unless it is an ES256 key.
     pub fn signer(&self) -> Option<Signer> {
         let JwsPrivateKey::Es256(key) = &self.key else { return None };
         let kid = self.kid();
         Some(Signer { access_header: access_header(&kid).into(), kid, key: key.clone() })
     }
 
-    /// What signs with this key for clients.
+    /// The signer that uses this key for tokens that clients verify.
     pub fn jws_signer(&self) -> JwsSigner {
         JwsSigner { kid: self.kid(), algorithm: self.published.algorithm(), key: self.key.clone() }
     }

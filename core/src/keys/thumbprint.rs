@@ -8,7 +8,7 @@ use crate::crypto::JwsPublicKey;
 
 /// The exponent of all RSA keys, 65537.
 const EXPONENT: [u8; 3] = [1, 0, 1];
-/// Bytes of the text that is hashed, for most keys.
+/// The length of the JSON that is hashed for a thumbprint, enough for most keys.
 const MEMBERS_CHARS: usize = 128;
 
 /// The members that make a public key, in the order of their names: those that RFC 7638, section 3.2 wants hashed.

@@ -28,9 +28,9 @@ pub enum Status {
     ClusterMismatch,
     /// The node ids in the hello are not those that TLS proved, or the node with the higher id opened the link.
     DirectionalRule,
-    /// The other side sent no code, although the secret is required.
+    /// The other side sent no MAC, although the secret is required.
     AuthRequired,
-    /// The other side's code was made with another secret.
+    /// The other side's MAC was made with another secret.
     MacMismatch,
 }
 
@@ -68,7 +68,7 @@ impl fmt::Display for Status {
     }
 }
 
-/// What the calling side says of itself.
+/// The first frame of the handshake, in which the calling side identifies itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Hello {
     pub cluster: [u8; 16],
@@ -78,7 +78,7 @@ pub(super) struct Hello {
 }
 
 impl Hello {
-    /// The frame of this hello, still without a code.
+    /// The frame of this hello, still without a MAC.
     pub fn to_frame(self) -> HandshakeFrame {
         let mut frame = [0; FRAME_BYTES];
         frame[0] = VERSION;
@@ -98,7 +98,7 @@ impl Hello {
     }
 }
 
-/// An answer, still without a code.
+/// The frame that answers a hello, still without a MAC.
 pub(super) fn answer(status: Status, incarnation: Incarnation) -> HandshakeFrame {
     let mut frame = [0; FRAME_BYTES];
     frame[0] = VERSION;
@@ -107,7 +107,7 @@ pub(super) fn answer(status: Status, incarnation: Incarnation) -> HandshakeFrame
     frame
 }
 
-/// The status in an answer. Whatever this build does not know is a refusal.
+/// The status in an answer. A status that this build does not know is a refusal.
 pub(super) fn status_in(answer: &HandshakeFrame) -> Status {
     let known = Status::ALL.into_iter().find(|status| status.byte() == answer[1]);
     known.filter(|_| answer[0] == VERSION).unwrap_or(Status::UnknownCommand)
@@ -117,7 +117,7 @@ pub(super) fn incarnation_in(frame: &HandshakeFrame) -> Incarnation {
     Incarnation(u64::from_be_bytes(std::array::from_fn(|i| frame[56 + i])))
 }
 
-/// The bytes that a code covers, and the code.
+/// Splits a frame into the bytes that the MAC covers, and the MAC.
 pub(super) fn split(frame: &HandshakeFrame) -> (&[u8; FRAME_BYTES - MAC_BYTES], &Mac) {
     let (said, mac) = frame.split_first_chunk().expect("a frame is longer than its code");
     (said, mac.try_into().expect("the code is the rest"))

@@ -18,7 +18,7 @@ pub struct Party<'a> {
     pub incarnation: Incarnation,
     /// The node whose identity TLS proved.
     pub peer: NodeId,
-    /// The keying material exporter of the TLS session (RFC 8446, section 7.5). It binds the codes to this session, so a
+    /// The keying material exporter of the TLS session (RFC 8446, section 7.5). It binds the MACs to this session, so a
     /// frame cannot be replayed in another one.
     pub exporter: [u8; 32],
 }
@@ -51,7 +51,7 @@ impl<'a> Party<'a> {
     }
 
     /// Checks a hello. Returns the answer to send, and the peer or the reason for the refusal. A refusal carries no
-    /// code.
+    /// MAC.
     pub fn answer(self, hello: &HandshakeFrame) -> (HandshakeFrame, Result<Met, Status>) {
         match self.judge(hello) {
             Ok((incarnation, secret)) => {

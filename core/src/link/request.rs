@@ -10,14 +10,15 @@ use super::secret::{Direction, Mode, Secret, Secrets};
 /// Length of the request header: the SHA-256 of the body, then the message authentication code.
 pub const HEADER_BYTES: usize = 32 + MAC_BYTES;
 
-/// Over HTTP the code is not bound to a TLS session. A captured request is harmless, because its body is signed and accepted only once.
+/// Over HTTP the MAC is not bound to a TLS session. A captured request is harmless, because its body is signed and
+/// accepted only once.
 const NO_EXPORTER: [u8; 32] = [0; 32];
 
 /// Stands for the receiving node while a new node does not know the id of any member: when it joins with a Kerberos ticket, or as a
 /// Kubernetes pod.
 pub const NO_NAME: [u8; 16] = [0; 16];
 
-/// The destination of a request. The code covers it, so it is valid for no other node or path.
+/// The destination of a request. The MAC covers the destination, so it is valid for no other node or path.
 #[derive(Clone, Copy, Debug)]
 pub struct Place<'a> {
     /// The id of the receiving node. A node that joins knows no ids yet, and uses the fingerprint in its invitation, or [`NO_NAME`].
@@ -41,14 +42,14 @@ pub struct Admitted {
 }
 
 impl Place<'_> {
-    /// The bytes that the code covers. All parts but the last have a fixed length, so they are unambiguous.
+    /// The bytes that the MAC covers. All parts but the last have a fixed length, so they are unambiguous.
     fn with(&self, digest: &[u8; 32]) -> Vec<u8> {
         [&digest[..], &self.to, self.path.as_bytes()].concat()
     }
 }
 
 impl Secrets {
-    /// The proof for a request with this body; `None` if this node shows no secret.
+    /// The proof for a request with this body; `None` if this node uses no link secret.
     pub fn asks(&self, place: Place<'_>, body: &[u8]) -> Option<Asked> {
         let digest = Sha256::digest(body).into();
         let mac = self.known().next()?.mac(Direction::Request, &NO_EXPORTER, &place.with(&digest));

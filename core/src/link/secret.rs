@@ -15,7 +15,7 @@ pub const MIN_SECRET_BYTES: usize = 32;
 const KEY: &str = "symbolon 2026 secret of the replica link";
 const NAME: &[u8] = b"symbolon link name of a key";
 
-/// A secret that all members share. Only the key that follows from it is kept, and wiped in the end.
+/// A secret that all members share. Only the key that is derived from it is kept, and wiped when dropped.
 #[derive(Clone)]
 pub struct Secret(Zeroizing<[u8; 32]>);
 
@@ -54,7 +54,7 @@ pub enum SecretFlaw {
     Same,
 }
 
-/// The kinds of messages. The code covers the kind, so a frame cannot be reflected to its sender.
+/// The kinds of messages. The MAC covers the kind, so a frame cannot be reflected to its sender.
 #[derive(Clone, Copy)]
 pub(super) enum Direction {
     Hello,
@@ -63,7 +63,7 @@ pub(super) enum Direction {
     Response,
 }
 
-/// By which secret a peer proved itself, if by any. It tells whether a link may stay when the secrets change.
+/// Identifies the secret that a peer proved, if any. This decides whether a link may stay open when the secrets change.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct SecretProof(Option<[u8; 16]>);
 
@@ -91,7 +91,7 @@ impl Secret {
         *blake3::Hasher::new_keyed(&self.0).update(tag).update(exporter).update(said).finalize().as_bytes()
     }
 
-    /// Puts a code into the frame.
+    /// Puts a MAC into the frame.
     pub(super) fn sign(&self, direction: Direction, exporter: &[u8; 32], frame: HandshakeFrame) -> HandshakeFrame {
         let (said, _) = frame::split(&frame);
         frame::with_mac(frame, &self.mac(direction, exporter, said))
@@ -155,7 +155,7 @@ impl Secrets {
         }
     }
 
-    /// Puts a code into the frame, made with the current secret. Changes nothing if there is none.
+    /// Puts a MAC into the frame, made with the current secret. Changes nothing if there is no secret.
     pub(super) fn sign(&self, direction: Direction, exporter: &[u8; 32], frame: HandshakeFrame) -> HandshakeFrame {
         match self.known().next() {
             Some(secret) => secret.sign(direction, exporter, frame),
@@ -163,7 +163,7 @@ impl Secrets {
         }
     }
 
-    /// Checks the code of a frame. Returns the secret that made it, or `None` if the frame has no code and needs none.
+    /// Checks the MAC of a frame. Returns the secret that made it, or `None` if the frame has no MAC and needs none.
     pub(super) fn judge(
         &self,
         direction: Direction,
@@ -181,7 +181,7 @@ impl Secrets {
         self.prover(direction, exporter, said, shown).map(Some).ok_or(Status::MacMismatch)
     }
 
-    /// The secret that made this code, if it is a known one.
+    /// The secret that made this MAC, if it is a known one.
     pub(super) fn prover(
         &self,
         direction: Direction,

@@ -1,5 +1,6 @@
-//! What users change about their own sign-in: password, authenticator app, passkeys, recovery codes. It takes a full sign-in within the last
-//! minutes. Each change ends everything else that the user has open, and the browser that made it goes on with a session of its own.
+//! What users change about their own sign-in: password, authenticator app, passkeys, recovery codes. A change requires
+//! a full sign-in within the last minutes. Each change ends the user's other sessions and tokens, and the browser that
+//! made it goes on with a session of its own.
 
 use data_encoding::BASE32_NOPAD;
 use minicbor::{Decode, Encode};
@@ -22,7 +23,7 @@ use crate::state::{
 };
 use crate::time::Wall;
 
-/// After a sign-in, changes are possible for this long.
+/// After a sign-in, a user may change their password and factors for this long.
 const FRESH_MS: u64 = 5 * 60 * 1000;
 /// Characters of a new password.
 pub const MIN_PASSWORD_CHARS: usize = 12;
@@ -62,7 +63,7 @@ pub struct SetUpAuthenticator {
     pub session: Session,
 }
 
-/// What a user needs to set up an app.
+/// What a user needs to set up an authenticator app.
 pub struct SetUpStarted {
     /// The secret, as people type it.
     pub secret: Zeroizing<String>,
@@ -78,7 +79,7 @@ pub struct NewAuthenticator {
     pub session: Session,
     /// [`SetUpStarted::hidden`].
     pub hidden: Zeroizing<String>,
-    /// The code that the app shows.
+    /// The code that the authenticator app shows.
     pub code: String,
 }
 
@@ -126,8 +127,8 @@ pub struct UntieUpstream {
     pub account: String,
 }
 
-/// Opens a new session for a browser whose user has just changed something, which ended the former one. It does not judge the former session, so it
-/// is for this purpose only.
+/// Opens a new session for a browser whose user has just changed something, which ended the former one. It does not
+/// validate the former session, so it is for this purpose only.
 pub struct ContinueSession {
     /// The former session.
     pub session: Session,
@@ -166,7 +167,7 @@ impl Session {
         is_full && now.0 < self.authenticated.0.saturating_add(FRESH_MS)
     }
 
-    /// Judges the session again: on the newest state it may have ended.
+    /// Validates the session again: on the newest state it may have ended.
     fn permit(&self, on: &Context<'_>) -> Result<(), AccountFault> {
         let is_open = session::flaw(on.state, self, on.now.wall).is_none()
             && on.state.user(&self.user).is_some_and(|user| user.sub == self.sub && !user.is_disabled);
@@ -174,7 +175,7 @@ impl Session {
         if may { Ok(()) } else { Err(AccountFault::SignInAgain) }
     }
 
-    /// These changes, and the end of everything that the user has open.
+    /// Adds to `changes` the changes that end all sessions and tokens of the user.
     fn and_end_all(&self, on: &Context<'_>, mut changes: Vec<Change>) -> Vec<Change> {
         let ends = Change::end_all_of(&self.user, on.state).into_iter();
         changes.extend(ends.filter(|_| !mutants::on(Mutant::NewPasswordEndsNothing)));
@@ -252,14 +253,14 @@ impl Decision for SetUpAuthenticator {
     }
 }
 
-/// The address from which apps read an account (the "Key Uri Format" that all of them share).
+/// The `otpauth` URI from which authenticator apps read an account (the "Key Uri Format" that all of them share).
 fn address(issuer: &str, user: &str, secret: &str) -> String {
     let place = issuer.split_once("://").map_or(issuer, |(_, place)| place);
     let (issuer, user) = (escaped(place), escaped(user));
     format!("otpauth://totp/{issuer}:{user}?secret={secret}&issuer={issuer}")
 }
 
-/// Percent-encoding (RFC 3986, section 2.1). Apps do not read a plus sign as a space.
+/// Percent-encoding (RFC 3986, section 2.1). Authenticator apps do not read a plus sign as a space.
 fn escaped(text: &str) -> String {
     let one = |byte: u8| match byte {
         b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => char::from(byte).to_string(),

@@ -7,7 +7,7 @@ use super::upstream::Vouched;
 use crate::ask::{Attested, Change, Context, Inquiry, Outcome, Question, Work};
 use crate::state::Credential;
 
-/// What the directory says of a user who signs in without their password.
+/// What the directory reports about a user who signs in without their password.
 pub(super) enum DirectoryStatus {
     /// The user does not belong to the directory.
     Free,
@@ -24,7 +24,7 @@ pub(super) enum DirectoryStatus {
 pub(super) fn standing(on: &Context<'_>, user: &str) -> DirectoryStatus {
     let subject = on.state.credential(user).and_then(Credential::directory_subject);
     let Some(subject) = subject else { return DirectoryStatus::Free };
-    // A node without a directory in its configuration cannot tell whether it still knows the user.
+    // A node without a directory in its configuration cannot tell whether the directory still has the user.
     let Some(directory) = &on.state.config.directory else { return DirectoryStatus::Silent };
     match on.known.attested() {
         None => DirectoryStatus::Ask(Work::AskDirectory(Inquiry::Person { subject: subject.to_owned() })),
@@ -66,13 +66,13 @@ impl Question for HasEnded {
     }
 }
 
-/// What the directory says of somebody who never signed in here.
+/// What the directory reports about somebody who never signed in here.
 pub(crate) enum Newcomer {
     /// The directory knows nobody of this name, or there is no directory.
     Nobody,
     /// Their account there has ended.
     Ended,
-    /// The groups that they would get at their first sign-in.
+    /// The groups that the person would get at their first sign-in.
     In(BTreeSet<String>),
     /// The directory has to be asked first.
     Ask(Work),

@@ -24,13 +24,13 @@ const LABEL: &[u8] = b"symbolon way in by a link v1";
 /// Both kinds of link can set a new password.
 const ANY: [LinkPurpose; 2] = [LinkPurpose::Invitation, LinkPurpose::Reset];
 const DAY_MS: u64 = 24 * 3600 * 1000;
-/// If a link is younger than this, this node may not know yet that its maker has become an administrator.
+/// Until a link reaches this age, this node may not know yet that its maker has become an administrator.
 const NEWS_MS: u64 = 60 * 1000;
 
 /// What a link is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum LinkPurpose {
-    /// Somebody gets in for the first time.
+    /// An invitation, with which a user signs in for the first time.
     #[n(0)]
     Invitation,
     /// Somebody gets a new password.
@@ -40,9 +40,9 @@ pub enum LinkPurpose {
 
 /// A link that was made.
 pub struct Link {
-    /// The address that people open: that of the issuer, with the hidden value at its end.
+    /// The URL that people open: the issuer's URL, with the encrypted value at its end.
     pub address: Zeroizing<String>,
-    /// When it ends, unless it is used before.
+    /// When the link expires, unless it is used first.
     pub expires: Wall,
 }
 
@@ -62,7 +62,7 @@ struct Letter {
     /// The cutoffs that were known when the link was made: of everybody, and of the user.
     #[n(5)]
     known: [ByteVec; 2],
-    /// The address to which alone the link was mailed; `None` if somebody hands it over.
+    /// The only address to which the link was mailed; `None` if somebody hands it over.
     #[n(6)]
     mailed_to: Option<String>,
 }
@@ -93,12 +93,12 @@ pub struct MakeLink {
     pub user: String,
     /// What it is for.
     pub purpose: LinkPurpose,
-    /// Who makes it: the operator, an administrator, or a helper.
+    /// Who makes the link: the operator, an administrator, or a helper.
     pub maker: Actor,
 }
 
-/// Makes a link like another one that goes to the user by mail, and that nobody else sees. Whoever uses it has shown that the address is theirs, which
-/// is then confirmed.
+/// Makes a link as `like` would, but one that is mailed to the user and that nobody else sees. Using the link proves
+/// that the address is the user's, so the address is then confirmed.
 #[derive(Debug)]
 pub struct MakeMailedLink {
     /// The other one.
@@ -120,7 +120,7 @@ pub struct ForgotPassword {
 pub struct Forgotten {
     /// The login name.
     pub user: String,
-    /// Their address, as it is stored.
+    /// The user's e-mail address, as it is stored.
     pub email: String,
     /// The link.
     pub link: Link,
@@ -143,7 +143,7 @@ pub struct Opened {
     pub purpose: LinkPurpose,
     /// When it ends.
     pub expires: Wall,
-    /// The ticket for the second factor, if it has to be shown first. Afterwards there is a session.
+    /// The ticket for the second factor, if the user has to present that factor first. Afterwards there is a session.
     pub ticket: Option<Ticket>,
 }
 
@@ -187,19 +187,19 @@ pub struct AddPasskeyByLink {
 /// Why a link opens nothing.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LinkFault {
-    /// It is no link of this cluster, or not a whole one.
+    /// The link was not made by this cluster, or is incomplete.
     #[error("the link is not whole, or it is too old")]
     Damaged,
     /// Its time is over.
     #[error("the link has ended")]
     Ended,
-    /// It was used, or what it was made for has changed since.
+    /// The link was used, or what it was made for has changed since.
     #[error("the link was used before, or something changed since it was made")]
     Void,
     /// The second factor comes first.
     #[error("show your second factor first")]
     SecondFactorFirst,
-    /// This node does not know enough yet.
+    /// This node does not yet have the state that it needs to check the link.
     #[error("this node is not ready")]
     NotReady,
     /// The new password or the passkey is refused.
@@ -208,7 +208,7 @@ pub enum LinkFault {
 }
 
 impl LinkPurpose {
-    /// For how long a link is good.
+    /// How long a link with this purpose is valid.
     pub fn ttl_ms(self) -> u64 {
         match self {
             LinkPurpose::Invitation => 7 * DAY_MS,
@@ -241,7 +241,8 @@ impl Letter {
         Wall(self.made.0.saturating_add(self.purpose.ttl_ms()))
     }
 
-    /// A session id that follows from the link, so it is the same in each step. The challenge for a passkey is bound to it.
+    /// A session id that is derived from the link, so it is the same in each step. The challenge for a passkey is bound
+    /// to it.
     fn sid(&self) -> [u8; 16] {
         // Nodes of older builds do not read the address, and have to find the same id.
         let read_by_all = Letter { mailed_to: None, ..self.clone() };
@@ -253,7 +254,7 @@ impl Letter {
         KnownCutoffs(self.known.iter().map(|names| Names::from_bytes(names).unwrap_or_default()).collect())
     }
 
-    /// Reads a link, and judges it by the state as it is now.
+    /// Decrypts a link, and validates it against the current state.
     fn read(on: &Context<'_>, link: &str) -> Result<Letter, Stop<LinkFault>> {
         let view = on.state;
         if !view.is_caught_up {
@@ -372,7 +373,7 @@ impl MakeLink {
 }
 
 impl Decision for MakeLink {
-    /// `None` while this node has no key to hide it with.
+    /// The link; `None` while this node has no wrapping key to encrypt it with.
     type Value = Option<Link>;
     type Fault = Refusal;
 
@@ -439,7 +440,7 @@ impl Decision for ReadLink {
 }
 
 impl Decision for UseLink {
-    /// What the browser goes on with, after [`ContinueSession`](super::ContinueSession).
+    /// The session with which the browser continues, after [`ContinueSession`](super::ContinueSession).
     type Value = Session;
     type Fault = LinkFault;
 

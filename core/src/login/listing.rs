@@ -1,4 +1,4 @@
-//! Adds a session to the list of what a person has open, after it was opened.
+//! Adds a session that was just opened to the list of its owner's sessions.
 
 use core::net::IpAddr;
 
@@ -6,14 +6,15 @@ use super::Session;
 use crate::ask::{Change, Context, Outcome, Question};
 use crate::state::{ListedSession, list_of, listed_until};
 
-/// Lists a session for its owner. The session is valid without this, so nobody waits for it, and it may fail.
+/// Lists a session for its owner. The session is valid even if it is not listed, so nobody waits for the listing, which
+/// may fail.
 #[derive(Debug)]
 pub struct ListSession {
     /// The session.
     pub session: Session,
-    /// Its browser, by the number that nodes give it; 0 if it is unknown.
+    /// The session's browser, as a numeric code that nodes assign; 0 if the browser is unknown.
     pub browser: u8,
-    /// The network address from which it was opened, if this node knows the addresses of callers.
+    /// The network address from which the session was opened, if this node knows the addresses of callers.
     pub address: Option<IpAddr>,
 }
 

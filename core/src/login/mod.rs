@@ -1,5 +1,6 @@
-//! Signing in: a caller shows evidence, such as a password or a passkey, and becomes a user. Users also change their passwords and factors here.
-//! Sessions are in encrypted cookies, so every node accepts them at once, and judges them by the current state of the user.
+//! Signing in: a caller presents evidence, such as a password or a passkey, and becomes a user. Users also change their
+//! passwords and factors here. Sessions are in encrypted cookies, so every node accepts them at once, and validates
+//! them against the current state of the user.
 
 mod account;
 mod directory;

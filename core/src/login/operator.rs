@@ -1,5 +1,6 @@
-//! Requests of the operator at the machine itself: whoever can read the node's identity file may administer the node. Each request is
-//! signed with the gossip key in that file, so nothing that a listener hears can be used again or elsewhere.
+//! Requests of the operator at the machine itself: whoever can read the node's identity file may administer the node.
+//! Each request is signed with the gossip key in that file, so nothing that an eavesdropper captures can be used again
+//! or elsewhere.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -21,7 +22,7 @@ const SIGNATURE_BYTES: usize = 64;
 /// A request as it is signed.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
-    /// The node that it is meant for.
+    /// The node that the request is meant for.
     pub node: [u8; 16],
     /// The HTTP method.
     pub method: &'a str,
@@ -36,7 +37,7 @@ pub struct Request<'a> {
 pub struct OperatorProof {
     /// When it was signed.
     pub signed: Wall,
-    /// Its random number. The node takes none twice.
+    /// The request's nonce. The node accepts each nonce only once.
     pub nonce: [u8; NONCE_BYTES],
 }
 
@@ -48,10 +49,10 @@ pub fn sign(request: &Request<'_>, key: &dyn SigningKey, now: Wall, nonce: [u8; 
     format!("{SCHEME} {}", URL_SAFE_NO_PAD.encode(bytes))
 }
 
-/// Judges an `Authorization` header of this scheme.
+/// Verifies an `Authorization` header of the `Symbolon-Operator` scheme.
 ///
 /// # Errors
-/// What is wrong with it.
+/// What is wrong with the header.
 pub fn verify(
     header: &str,
     request: &Request<'_>,

@@ -18,7 +18,7 @@ use crate::ask::{Change, Context, Decided, Decision, Stop};
 use crate::state::{Passkey, Thing};
 use crate::time::Wall;
 
-/// A challenge may be answered for so long.
+/// A challenge may be answered for this long.
 const CHALLENGE_TTL_MS: u64 = 5 * 60 * 1000;
 
 /// Asks a browser for a passkey: for any one, or after a password for one of that user.
@@ -45,7 +45,7 @@ struct Challenge {
     expires: Wall,
 }
 
-/// What a challenge is for. One for signing in is never answered by making a passkey, or the other way round.
+/// What a challenge is for. A challenge for signing in is never answered by making a passkey, or the other way round.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Ceremony {
     SignIn,
@@ -104,7 +104,7 @@ pub(super) fn party(on: &Context<'_>) -> Result<RelyingParty, LoginFault> {
     RelyingParty::of(&on.state.config.issuer).ok_or(LoginFault::Passkey(why))
 }
 
-/// Bytes as browsers read and write them.
+/// Encodes bytes as base64url, as WebAuthn in browsers expects.
 pub(super) fn text(bytes: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
@@ -181,7 +181,8 @@ impl LogInWithPasskey {
         let opened = match Halfway::read(on, &self.browser) {
             Ok(halfway) if halfway.user != *owner => return Err(refused("it belongs to somebody else").into()),
             Ok(halfway) => second::open(on, owner, *sub, &[&halfway.first, way, amr::SEVERAL])?,
-            // A passkey alone counts as two factors: the device, and the PIN or fingerprint that its owner showed to it.
+            // A passkey alone counts as two factors: the device, and the PIN or fingerprint that its owner presented to
+            // it.
             Err(_) if shown.is_verified => second::open(on, owner, *sub, &[way, amr::SEVERAL])?,
             Err(_) => return Err(refused("the device did not make sure who you are").into()),
         };

@@ -12,11 +12,12 @@ use crate::ask::{Attested, Context, Decided, Decision, Inquiry, Stop, Work};
 use crate::config::Upstream;
 use crate::state::{Credential, Sub, Thing, View};
 
-/// Checked when there is no such user, so that it costs the same: Argon2id with the parameters of real hashes.
+/// The hash that is checked when there is no such user, so that the attempt takes as long as for a real user: Argon2id
+/// with the parameters of real hashes.
 const NOBODY: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$c3ltYm9sb24tbm9ib2R5$2a6nN3BqAv0JM6xWc1o3n0kkRkVqkfR9rgvPTu4JtCQ";
 
-/// Checks a password. It opens a session, unless the user has to show a second factor.
+/// Checks a password. It opens a session, unless the user has to present a second factor.
 pub struct LogIn {
     /// The login name or a verified e-mail address, as it was typed.
     pub username: String,
@@ -76,7 +77,8 @@ impl Decision for LogIn {
         let is_ours = |name: &Arc<str>| password_of(state, name).is_some();
         let named = state.find_named(typed);
         let (user, directory) = match &state.config.directory {
-            // People of the directory may sign in with their e-mail addresses there. A user with the same address and a password here goes first.
+            // People of the directory may sign in with the e-mail address that the directory has. A user with the same
+            // address and a password here takes precedence.
             Some(directory) if !named.as_ref().is_some_and(is_ours) => {
                 (state.find_by_address(typed).filter(is_ours), Some(directory))
             }

@@ -23,7 +23,7 @@ const TAG_BYTES: usize = 16;
 /// Bytes of the longest value that can be hidden.
 const MAX_BYTES: usize = MAX_CHARS / 4 * 3 - NONCE_END - TAG_BYTES;
 
-/// Hides values after a decision, on the caller's core.
+/// Encrypts values after a decision, on the caller's CPU core.
 #[derive(Clone)]
 pub(crate) struct Hider {
     keys: WrappingKeys,
@@ -31,28 +31,29 @@ pub(crate) struct Hider {
     crypto: Crypto,
 }
 
-/// Why a value does not open.
+/// Why an encrypted value cannot be decrypted.
 #[derive(Debug)]
 pub(crate) enum UnsealFault {
-    /// No node can open it: it is not genuine, or its key is gone.
+    /// No node can decrypt the value: it is not genuine, or its key is gone.
     Void,
     /// A peer may have the key that is missing here.
     Missing(Thing),
 }
 
 impl Hider {
-    /// What hides a value of this many bytes. `None` while there is no wrapping key, and for a value that is too long.
+    /// Prepares to encrypt a value of this many bytes. `None` while there is no wrapping key, and for a value that is
+    /// too long.
     pub fn new(on: &Context<'_>, bytes: usize) -> Option<Hider> {
         let keys = Some(&on.state.wrapping).filter(|keys| keys.sealing().is_some() && bytes <= MAX_BYTES)?;
         Some(Hider { keys: keys.clone(), config: on.state.config.clone(), crypto: on.crypto.clone() })
     }
 
-    /// The cluster whose nodes can show the value again.
+    /// The cluster whose nodes can decrypt the value.
     pub fn cluster(&self) -> &str {
         &self.config.cluster
     }
 
-    /// Hides a value. It opens under the same label alone.
+    /// Encrypts a value. Decrypting it requires the same label.
     pub fn hide(&self, label: &[u8], content: &[u8]) -> String {
         let key = self.keys.sealing().expect("without a key there is no hider");
         let mut out = Vec::with_capacity(NONCE_END + content.len() + TAG_BYTES);
@@ -66,12 +67,12 @@ impl Hider {
     }
 }
 
-/// Hides a value at once. `None` while there is no wrapping key, and for a value that is too long.
+/// Encrypts a value at once. `None` while there is no wrapping key, and for a value that is too long.
 pub(crate) fn hide(on: &Context<'_>, label: &[u8], content: &[u8]) -> Option<String> {
     Some(Hider::new(on, content.len())?.hide(label, content))
 }
 
-/// Shows what [`hide`] hid, on any node of the cluster.
+/// Decrypts what [`hide`] encrypted, on any node of the cluster.
 pub(crate) fn show(on: &Context<'_>, label: &[u8], hidden: &str) -> Result<Zeroizing<Vec<u8>>, UnsealFault> {
     let bytes = Some(hidden).filter(|hidden| hidden.len() <= MAX_CHARS);
     let bytes = bytes.and_then(|hidden| URL_SAFE_NO_PAD.decode(hidden).ok()).ok_or(UnsealFault::Void)?;
@@ -87,7 +88,7 @@ pub(crate) fn show(on: &Context<'_>, label: &[u8], hidden: &str) -> Result<Zeroi
     on.crypto.aead.open(&subkey(key, label), nonce, &aad, content).ok_or(UnsealFault::Void)
 }
 
-/// Hides a value that has an encoding.
+/// Encodes a value as CBOR and encrypts it.
 pub(super) fn hide_value(on: &Context<'_>, label: &[u8], value: &impl Encode<()>) -> Option<Zeroizing<String>> {
     hide(on, label, &Zeroizing::new(codec::bytes_of(value))).map(Zeroizing::new)
 }

@@ -22,16 +22,16 @@ pub const TRUST_TTL_MS: u64 = CUTOFF_TTL.as_millis() as u64;
 const TICKET: &[u8] = b"symbolon second factor v1";
 const TRUSTED: &[u8] = b"symbolon trusted browser v1";
 
-/// How far somebody came with the first factor.
+/// The result of a correct first factor: a session, or a ticket for the second factor.
 #[derive(Debug)]
 pub enum Passed {
     /// They are signed in.
     In(LoggedIn),
-    /// They have to show a second factor.
+    /// The user has to present a second factor.
     Half(Ticket),
 }
 
-/// What a browser carries from the first factor to the second.
+/// The encrypted value that a browser carries from the first factor to the second.
 pub struct Ticket(pub Zeroizing<String>);
 
 impl FactorProof {
@@ -50,7 +50,7 @@ fn characters(typed: &str) -> Zeroizing<String> {
     typed.chars().filter(|char| char.is_ascii_alphanumeric()).collect::<String>().into()
 }
 
-/// Whether it has the form of a code of an authenticator app. All others are recovery codes.
+/// Whether the input has the form of a code of an authenticator app. All other inputs are recovery codes.
 fn is_app_code(characters: &str) -> bool {
     characters.len() == 6 && characters.bytes().all(|byte| byte.is_ascii_digit())
 }
@@ -72,7 +72,7 @@ pub(super) struct Halfway {
     pub user: String,
     #[n(1)]
     pub sub: Sub,
-    /// When the first factor was right.
+    /// The time when the first factor was accepted.
     #[n(2)]
     pub since: Wall,
     /// The first factor, by the names of RFC 8176.
@@ -105,18 +105,18 @@ pub struct ReadTicket {
     pub ticket: Zeroizing<String>,
 }
 
-/// Somebody who has to show a second factor.
+/// Somebody who has to present a second factor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Awaited {
     /// The login name.
     pub user: String,
-    /// Whether they have an authenticator app.
+    /// Whether the user has an authenticator app.
     pub has_app: bool,
     /// Whether they have a passkey.
     pub has_passkey: bool,
 }
 
-/// Makes the cookie that lets a user's browser be trusted: no second factor is asked for there.
+/// Makes the cookie that lets a user's browser be trusted: no second factor is asked for in that browser.
 pub struct TrustBrowser {
     /// The login name of the user who signed in.
     pub user: String,
@@ -133,8 +133,8 @@ struct Trusted {
     known: String,
 }
 
-/// Signs somebody in who has shown a first factor, or asks them for the second. All ways to sign in come through here, except passkeys, which count
-/// as two factors.
+/// Signs somebody in who has presented a first factor, or asks them for the second. All ways to sign in come through
+/// here, except passkeys, which count as two factors.
 ///
 /// # Errors
 /// If this node opens no sessions now.
@@ -148,7 +148,7 @@ pub fn admit(on: &Context<'_>, user: &str, sub: Sub, first: &str) -> Result<Pass
     Ok(Passed::Half(Ticket(ticket)))
 }
 
-/// Opens a session for somebody who has shown enough factors.
+/// Opens a session for somebody who has presented enough factors.
 pub(super) fn open(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Result<LoggedIn, LoginFault> {
     let opened =
         Some(on.state).filter(|state| state.readiness.is_ready()).and_then(|_| session::seal(on, user, sub, amr));
@@ -156,7 +156,7 @@ pub(super) fn open(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Resu
 }
 
 impl Halfway {
-    /// Reads a ticket, and judges it by the user as they are now.
+    /// Decrypts a ticket, and validates it against the current state of the user.
     pub fn read(on: &Context<'_>, ticket: &str) -> Result<Halfway, Stop<LoginFault>> {
         let view = on.state;
         if !view.is_caught_up {

@@ -16,9 +16,9 @@ use crate::time::Wall;
 
 /// The cookie's name over plain HTTP.
 pub const COOKIE: &str = "symbolon_session";
-/// The cookie's name over TLS: browsers then hold it to `Secure`, `Path=/` and this host.
+/// The cookie's name over TLS: browsers then enforce `Secure`, `Path=/` and a single host.
 pub const COOKIE_OVER_TLS: &str = "__Host-symbolon_session";
-/// Characters of a cookie value, within what browsers keep.
+/// The most characters in a cookie value, within the limit of browsers.
 pub const MAX_COOKIE_CHARS: usize = 3800;
 
 /// Ways of authenticating (RFC 8176, section 2).
@@ -44,23 +44,23 @@ const NONCE_END: usize = 29;
 /// A session that somebody opened by signing in.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Session {
-    /// Its id, by which it can be ended.
+    /// The session id, by which the session can be ended.
     pub sid: [u8; 16],
     /// The login name.
     pub user: String,
-    /// The subject identifier. It tells the user from a later one who gets the same login name.
+    /// The subject identifier. It distinguishes the user from a later one who gets the same login name.
     pub sub: Sub,
     /// When the user authenticated.
     pub authenticated: Wall,
     /// When it ends.
     pub expires: Wall,
-    /// The cutoffs that were known when it was opened: of everybody, and of the user.
+    /// The cutoffs that were known when the session was opened: of everybody, and of the user.
     pub known: KnownCutoffs,
     /// How the user authenticated, by the names of RFC 8176: `pwd`, `otp`, `hwk`, `swk`, `mfa`.
     pub amr: Vec<String>,
 }
 
-/// A session as it lies in its cookie.
+/// A session as it is encoded in its cookie.
 #[derive(Encode, Decode)]
 struct SessionCookie<'a> {
     #[n(0)]
@@ -104,7 +104,8 @@ pub fn cookie_name(over_tls: bool) -> &'static str {
     if over_tls { COOKIE_OVER_TLS } else { COOKIE }
 }
 
-/// Opens a session for a user who authenticated just now, in these ways. `None` while there is no wrapping key to seal with.
+/// Opens a session for a user who authenticated just now, with the methods in `amr`. `None` while there is no wrapping
+/// key to seal with.
 pub fn seal(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zeroizing<String>, Session)> {
     let (view, now) = (on.state, on.now.wall);
     let session = Session {

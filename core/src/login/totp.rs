@@ -5,7 +5,7 @@ use sha1::Sha1;
 
 use crate::time::Wall;
 
-/// A new code appears after this time.
+/// An authenticator app displays a new code after this many seconds.
 pub const STEP_S: u64 = 30;
 /// Codes of this many steps before and after the present one are accepted, since phones have clocks of their own.
 const LEEWAY_STEPS: u64 = 1;

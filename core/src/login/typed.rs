@@ -1,10 +1,12 @@
-//! What the audit trail says of a name that somebody typed. People type passwords there, and the trail has many readers.
+//! How the audit trail records a login name that somebody typed. People type passwords into that field by mistake, and
+//! the trail has many readers.
 
 use crate::crypto::hkdf32;
 use crate::state::View;
 
-/// The login name of the user who is meant. Text that names no user becomes a fingerprint. That is the same on every node, so that repeated attempts
-/// can be recognised, and it reveals nothing about the text without a wrapping key of the cluster.
+/// The login name of the user who is meant. Text that names no user becomes a fingerprint. The fingerprint is the same
+/// on every node, so that repeated attempts can be recognised, and it reveals nothing about the text without a wrapping
+/// key of the cluster.
 pub fn name_in_trail(state: &View, typed: &str) -> String {
     if let Some(user) = state.find_user(typed) {
         return user.to_string();

@@ -1,5 +1,6 @@
-//! People whom an upstream OpenID provider vouches for. An account there belongs to one user here: a new one, or one who is signed in here and links
-//! it to their own. An equal name or e-mail address never links an account to an existing user.
+//! People whom an upstream OpenID provider vouches for. An account at the provider belongs to one user here: a new one,
+//! or one who is signed in here and links it to their own. An equal name or e-mail address never links an account to an
+//! existing user.
 
 mod groups;
 
@@ -18,13 +19,13 @@ use crate::state::{
 };
 use crate::time::Wall;
 
-/// Bytes of a claim that is taken into a profile.
+/// The most bytes of an upstream claim that is copied into a profile.
 const MAX_CLAIM_BYTES: usize = 256;
-/// Bytes of a login name before its number.
+/// The most bytes of a generated login name, not counting its numeric suffix.
 const MAX_STEM_BYTES: usize = 100;
-/// Accounts at other providers that one user adds.
+/// The most upstream accounts that one user may link.
 pub const MAX_ACCOUNTS: usize = 20;
-/// Numbers that are tried behind a login name that is taken.
+/// The highest numeric suffix that is tried when a login name is taken.
 const MAX_NUMBER: u32 = 99;
 
 /// Somebody whom another provider vouches for.
@@ -34,13 +35,14 @@ pub struct Vouched {
     pub upstream: String,
     /// The person's subject identifier there.
     pub subject: String,
-    /// All that it says of them.
+    /// All claims that the provider sent about the person.
     pub claims: Map<String, Value>,
-    /// When they authenticated there, if it says so.
+    /// When the person authenticated at the provider, if the provider reports it.
     pub authenticated: Option<Wall>,
 }
 
-/// Signs somebody in whom another provider vouches for. It opens a session, unless the user has to show a second factor here.
+/// Signs somebody in whom another provider vouches for. This opens a session, unless the user has to present a second
+/// factor here.
 #[derive(Debug)]
 pub struct LogInFromUpstream(pub Vouched);
 
@@ -59,22 +61,22 @@ pub enum UpstreamFault {
     /// No provider has this name.
     #[error("People do not sign in that way here.")]
     Unknown,
-    /// The request to go on with cannot be read.
+    /// The request that should continue after the sign-in cannot be read.
     #[error("The address of this page is damaged. Begin anew at the app.")]
     Damaged,
-    /// The answer belongs to nothing that this browser began, or came too late.
+    /// The provider's response belongs to no sign-in that this browser began, or came too late.
     #[error("This sign-in was begun in another browser, or too long ago. Begin anew.")]
     Stale,
-    /// The provider says that the person did not sign in.
+    /// The provider reports that the person did not sign in.
     #[error("You were not signed in there.")]
     Declined,
     /// The provider cannot be reached, or refuses this server.
     #[error("That provider does not answer as it should. Try again, or sign in another way.")]
     Unreachable,
-    /// What the provider says is not true, or not meant for us.
+    /// The provider's response is invalid, or not meant for this server.
     #[error("The answer of that provider cannot be trusted: {0}.")]
     Untrue(&'static str),
-    /// Nobody here has this account, and the provider brings no new users.
+    /// No local user is linked to the upstream account, and the provider is not configured to add new users.
     #[error("Nobody here has that account yet. Ask an administrator, or sign in another way.")]
     Stranger,
     /// The user is disabled.
@@ -91,13 +93,13 @@ pub enum UpstreamFault {
     /// The password is right, but the account in the directory is locked, or has ended.
     #[error("Your account in the directory of your organisation is locked, or has ended.")]
     Ended,
-    /// A fresh sign-in is wanted, and the provider does not say when the person signed in.
+    /// A fresh sign-in is required, and the provider does not report when the person signed in.
     #[error("That provider cannot prove when you signed in, and this takes a fresh sign-in. Sign in another way.")]
     Unproven,
     /// Somebody else has this account.
     #[error("That account belongs to another user here.")]
     Taken,
-    /// The user has as many accounts as anybody may have.
+    /// The user has already linked the maximum number of upstream accounts.
     #[error("You have {MAX_ACCOUNTS} accounts: remove one first.")]
     TooMany,
     /// A user has to have signed in lately to add a way to sign in.
@@ -142,7 +144,8 @@ pub(super) fn let_in(
     }
     let known = on.state.upstream_identity(&id);
     if is_directory(on.state, upstream) {
-        // An administrator gave this user a password here. Since then that one counts, and the one in the directory does not.
+        // An administrator gave this user a password here. Since then the local password counts, and the one in the
+        // directory does not.
         if known.is_some_and(|known| has_password(on.state, &known.user)) {
             return Err(UpstreamFault::Unknown.into());
         }
@@ -229,11 +232,11 @@ impl Decision for TieUpstream {
 impl Vouched {
     /// The claim with the groups that have the same names here as in the directory. It counts only if the directory sends it, and no other provider.
     pub const OWN_GROUPS: &str = "symbolon:groups";
-    /// The claim in which the directory says why somebody with the right password is not let in.
+    /// The claim in which the directory reports why somebody with the right password is not let in.
     pub const STAYS_OUT: &str = "symbolon:stays_out";
-    /// They have to change their password first.
+    /// The person has to change their password first.
     pub const MUST_CHANGE: &str = "must_change";
-    /// Their account is disabled, or over.
+    /// The person's account in the directory is disabled, or has expired.
     pub const HAS_ENDED: &str = "has_ended";
 
     fn provider<'a>(&self, state: &'a View) -> Option<&'a Upstream> {
@@ -264,7 +267,8 @@ impl Vouched {
         Ok((user, sub, changes))
     }
 
-    /// The changes that link this account to a user. One in the directory is not listed among the user's accounts, since nobody can remove it.
+    /// The changes that link this account to a user. An account in the directory is not listed among the user's
+    /// accounts, since nobody can remove it.
     fn belongs_to(
         &self,
         on: &Context<'_>,

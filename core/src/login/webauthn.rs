@@ -1,5 +1,6 @@
-//! Web Authentication, as far as a relying party needs it: what browsers answer is read and verified. Most authenticators have keys for ES256,
-//! some only for Ed25519 or, as Windows Hello does, for RSA. None of them has to say of which make it is (attestation "none").
+//! Web Authentication, as far as a relying party needs it: what browsers answer is read and verified. Most
+//! authenticators have keys for ES256, some only for Ed25519 or, as Windows Hello does, for RSA. No authenticator has
+//! to prove its make (attestation "none").
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -11,7 +12,7 @@ use subtle::ConstantTimeEq;
 
 use crate::crypto::{Crypto, JwsAlgorithm, JwsPublicKey, signature_from_der};
 
-/// Who asks for passkeys: the host of the issuer, whatever address a request came to.
+/// The WebAuthn relying party: the host of the issuer, whatever address a request came to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RelyingParty {
     /// The relying party id: the host's name.
@@ -30,7 +31,7 @@ pub struct Answer {
     pub response: Response,
 }
 
-/// What an authenticator says, about a new credential or with an old one.
+/// An authenticator's response: to the creation of a credential, or to a sign-in with an existing one.
 #[derive(Clone, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[allow(missing_docs, reason = "each field is the member of its name")]
@@ -65,9 +66,9 @@ pub(super) struct Made {
     pub is_synced: bool,
 }
 
-/// What the authenticator tells of an answer that it signed.
+/// The authenticator data of a signed WebAuthn response.
 pub(super) struct AuthenticatorData {
-    /// Whether it made sure that its owner is there: by a PIN, a fingerprint or a face.
+    /// Whether the authenticator verified its owner: by a PIN, a fingerprint or a face.
     pub is_verified: bool,
 }
 
@@ -130,8 +131,8 @@ impl RelyingParty {
 
     /// Verifies the answer to [`super::AskForPasskey`].
     ///
-    /// The signature count is not looked at. Passkeys that are copied between devices have none; and a node may hear of a greater count
-    /// after a smaller one, so that a clone could not be told from the delay.
+    /// The signature count is not looked at. Passkeys that are copied between devices have none; and a node may receive
+    /// a greater count after a smaller one, so that a clone could not be distinguished from the delay.
     pub(super) fn shown(
         &self,
         crypto: &Crypto,

@@ -22,7 +22,7 @@ const AHEAD_S: u64 = 30;
 /// Bytes of its `jti`.
 const MAX_NAME_BYTES: usize = 256;
 
-/// Endpoints whose URLs are accepted as `aud`, like the issuer (RFC 7523, section 3; RFC 9126, section 2).
+/// Endpoints whose URLs are accepted as `aud`, besides the issuer (RFC 7523, section 3; RFC 9126, section 2).
 const ENDPOINTS: [&str; 5] = ["/token", "/par", "/introspect", "/revoke", "/device_authorization"];
 
 /// A parsed client assertion. Its signature is not verified yet.

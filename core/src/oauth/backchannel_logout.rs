@@ -44,8 +44,8 @@ impl Question for NotifyApps {
             let address = client.and_then(|client| client.backchannel_logout_uri.clone());
             let address = address.filter(|_| !mutants::on(Mutant::VisitedAppUntold));
             let heard = match address {
-                // An app without a logout address, or one that was deleted, needs no token. If this node does not know the app yet, another node
-                // tells it, or this one does so later.
+                // An app without a logout address, or one that was deleted, needs no token. If this node does not know
+                // the app yet, another node notifies the app, or this one does so later.
                 None => client.is_some() || on.state.is_denied(status::CLIENTS, app),
                 Some(address) => match on.known.posted(app) {
                     Some(heard) => heard,

@@ -37,9 +37,9 @@ const CURVES: [(ObjectIdentifier, &str); 3] = [
 pub struct ClientCertificate {
     /// SHA-256 of the whole certificate, in base64url.
     thumbprint: String,
-    /// The JWK thumbprint of its public key (RFC 7638).
+    /// The JWK thumbprint of the certificate's public key (RFC 7638).
     key: Option<String>,
-    /// Its subject, as RFC 4514 writes it.
+    /// The certificate's subject, as RFC 4514 writes it.
     subject: String,
     names: Vec<GeneralName>,
     begins: Wall,

@@ -60,11 +60,11 @@ pub(super) fn fills_id_tokens(client: &Client) -> bool {
 /// The claims for one app.
 pub(super) struct ClaimsFor<'a> {
     pub view: &'a View,
-    /// The app; `None` if this node does not know it. It gets no groups then.
+    /// The app; `None` if this node does not know it. An unknown app gets no groups.
     pub client: Option<&'a Client>,
-    /// The scopes that it was granted.
+    /// The scopes that the app was granted.
     pub scopes: &'a [&'a str],
-    /// The claims that it asked for by name.
+    /// The claims that the app asked for by name.
     pub named: &'a [String],
 }
 
@@ -105,7 +105,8 @@ impl ClaimsFor<'_> {
         claims
     }
 
-    /// The names of a user's groups, and the values of the custom claim `groups` that these groups have. That claim of the user does not count.
+    /// The names of a user's groups, and the values of the custom claim `groups` that these groups have. The user's own
+    /// custom claim `groups` does not count.
     fn groups(&self, client: &Client, user: &str) -> BTreeSet<String> {
         let own = self.view.own_claims(user).filter(|own| own.group.is_some_and(|group| client.hears_of(group)));
         let own = own.filter_map(|own| own.values.get(GROUPS)).flatten().cloned();

@@ -22,7 +22,7 @@ use crate::mutants::{self, Mutant};
 use crate::state::{Client, ClientAuthMethod, ClientSecret, REDEMPTION_BYTES, Thing};
 use crate::time::Wall;
 
-/// Bytes of an `Authorization` header that is read.
+/// The most bytes of an `Authorization` header that is accepted.
 pub const MAX_AUTHORIZATION_BYTES: usize = 4096;
 
 /// A request as a client presents it.
@@ -38,7 +38,7 @@ pub struct Presentation {
     pub(super) certificate: Option<Arc<ClientCertificate>>,
     /// Whether the client assertion is used for the first time.
     assertion: Once,
-    /// The code or the token in the form.
+    /// Caches the decrypted code or token from the request's form.
     pub(super) opened: UnsealCache,
     /// A random id of this request. It stays the same when the request is decided several times.
     tag: OnceLock<[u8; REDEMPTION_BYTES]>,
@@ -70,7 +70,7 @@ impl Presentation {
 }
 
 impl Presentation {
-    /// Eight random bytes that are this request's own.
+    /// Eight random bytes that identify this request.
     pub(super) fn tag(&self, on: &Context<'_>) -> [u8; REDEMPTION_BYTES] {
         *self.tag.get_or_init(|| *on.crypto.bytes())
     }
@@ -87,7 +87,7 @@ impl std::fmt::Debug for AuthorizationHeader {
     }
 }
 
-/// A client that proved to be itself, or a public one that only said so.
+/// An authenticated client, or a public client that only sent its id.
 pub(super) struct Caller<'a> {
     pub(super) id: Cow<'a, str>,
     pub(super) client: &'a Client,
@@ -101,8 +101,8 @@ struct Credentials<'a> {
     assertion: Option<Assertion<'a>>,
 }
 
-/// Authenticates the client of a request. If that fails, a peer may know better: the client may have been created, or its secret changed, there a
-/// moment ago.
+/// Authenticates the client of a request. If that fails, a peer may have newer data: the client may have been created,
+/// or its secret changed, on that peer a moment ago.
 pub(super) fn authenticate<'a>(
     on: &Context<'a>,
     presentation: &'a Presentation,
@@ -139,7 +139,7 @@ pub(super) fn authenticate<'a>(
     }
 }
 
-/// Whether this is the hash of a secret that is good now.
+/// Whether this is the hash of a secret that is valid now.
 pub(super) fn secret_matches(registered: Option<&ClientSecret>, presented: &[u8; 32], now: Wall) -> Choice {
     let nothing = ([0; 32], Wall(0));
     let current = registered.map_or(&nothing.0, |secret| &secret.current);

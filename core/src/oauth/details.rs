@@ -1,4 +1,5 @@
-//! Rich authorization requests (RFC 9396): an app asks for one thing, such as a payment, and its tokens say exactly that.
+//! Rich authorization requests (RFC 9396): an app asks for one thing, such as a payment, and its tokens authorize
+//! exactly that.
 
 use serde_json::Value;
 
@@ -8,7 +9,7 @@ use crate::state::Client;
 
 /// The parameter, and the claim.
 const NAME: &str = "authorization_details";
-/// Bytes of all details of a request. They stand in each token.
+/// The most bytes of all authorization details in a request. They are copied into each token.
 const MAX_BYTES: usize = 2048;
 const MAX_ENTRIES: usize = 16;
 /// Control characters that change the direction of the text beside them, and could disguise what a person allows.
@@ -17,7 +18,7 @@ const TURNING: [char; 12] = [
     '\u{2067}', '\u{2068}', '\u{2069}',
 ];
 
-/// The details that a request names: each of a type that the client's profile allows.
+/// The authorization details that a request names: each of a type that the client's profile allows.
 pub(super) fn read(client: &Client, form: &Form) -> Result<Vec<Value>, &'static str> {
     let Some(text) = form.get(NAME) else { return Ok(Vec::new()) };
     if text.len() > MAX_BYTES {
@@ -35,8 +36,8 @@ pub(super) fn read(client: &Client, form: &Form) -> Result<Vec<Value>, &'static 
     }
 }
 
-/// The details that a client asks for itself, without a person. A client that signs people in gets none this way: services could not tell whether a
-/// person allowed them.
+/// The authorization details that a client requests for itself, without a person. A client that signs people in gets
+/// none this way: services could not tell whether a person allowed them.
 pub(super) fn own(client: &Client, form: &Form) -> Result<Vec<Value>, &'static str> {
     let asks_people = client.grants.iter().any(|name| Grant::parse(name).is_some_and(|grant| grant.for_people));
     match read(client, form)? {
@@ -50,7 +51,8 @@ fn is_allowed(client: &Client, entry: &Value) -> bool {
     kind.is_some_and(|kind| client.authorization_details_types.iter().any(|known| known == kind))
 }
 
-/// The details of a token: what was granted and is still for this client, or the part of it that the request names.
+/// The authorization details of a token: what was granted and is still allowed for this client, or the part of it that
+/// the request names.
 pub(super) fn narrowed(client: &Client, form: &Form, granted: &[Value]) -> Result<Vec<Value>, OAuthError> {
     let named = read(client, form).map_err(refused)?;
     if !named.iter().all(|entry| granted.contains(entry)) {
@@ -60,7 +62,7 @@ pub(super) fn narrowed(client: &Client, form: &Form, granted: &[Value]) -> Resul
     Ok(granted.iter().filter(|entry| is_allowed(client, entry)).filter(is_named).cloned().collect())
 }
 
-/// The error of this parameter (section 5).
+/// The error for an invalid `authorization_details` parameter (section 5).
 pub(super) fn refused(problem: &'static str) -> OAuthError {
     OAuthError::of(REFUSED, problem)
 }
@@ -68,7 +70,8 @@ pub(super) fn refused(problem: &'static str) -> OAuthError {
 /// The `error` for wrong authorization details.
 pub(super) const REFUSED: &str = "invalid_authorization_details";
 
-/// An entry as people read it: its type, and its other fields. Values keep their JSON quotes, so that one value cannot look like several.
+/// One authorization detail in readable form: its type, and its other fields. Values keep their JSON quotes, so that
+/// one value cannot look like several.
 pub(super) fn words(entry: &Value) -> (String, String) {
     let kind = entry.get("type").and_then(Value::as_str).unwrap_or_default().to_owned();
     let plain = |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-');

@@ -24,11 +24,11 @@ use crate::time::Wall;
 
 /// The device code and the user code expire after this time.
 const TTL_S: u64 = 600;
-/// A device asks no more often than this.
+/// The minimum interval between two polls of a device, in seconds.
 pub const POLL_INTERVAL_S: u64 = 5;
-/// Bytes of what a device asks for: half of what an entry may hold, so that there is room for the answer.
+/// The most bytes of a device's request: half of what an entry may hold, so that there is room for the person's answer.
 const MAX_ASKED_BYTES: usize = MAX_ENTRY_BYTES / 2;
-/// Codes that are drawn until one is free. Of 25 billion, few are taken.
+/// The most attempts to draw a user code that is free. Of 25 billion codes, few are taken.
 const MAX_DRAWS: usize = 8;
 
 /// `POST /device_authorization`.
@@ -50,7 +50,7 @@ pub struct DeviceAuthorization {
     pub user_code: String,
     /// The page where a person types the user code.
     pub verification_uri: String,
-    /// For how many seconds both codes are good.
+    /// For how many seconds the device code and the user code are valid.
     pub expires_in: u64,
     /// The seconds between two polls.
     pub interval: u64,
@@ -58,22 +58,22 @@ pub struct DeviceAuthorization {
 
 /// Finds the device that shows a code.
 pub struct FindDevice {
-    /// The code as somebody typed it.
+    /// The user code as somebody typed it.
     pub typed: String,
 }
 
-/// A device that waits for an answer.
+/// A device that waits for a person to approve or refuse its request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WaitingDevice {
     /// The client's id.
     pub client: String,
     /// The client's name.
     pub app: String,
-    /// The code as the device shows it.
+    /// The user code as the device shows it.
     pub user_code: String,
-    /// The scopes that it wants, each with its description.
+    /// The scopes that the device requests, each with its description.
     pub scopes: Vec<(String, String)>,
-    /// The audience of its tokens; empty if neither the request nor the client's profile names one.
+    /// The audience of the device's tokens; empty if neither the request nor the client's profile names one.
     pub resources: Vec<String>,
     /// When it asked.
     pub asked: Wall,
@@ -83,9 +83,9 @@ pub struct WaitingDevice {
 
 /// Allows or refuses what a device asked for.
 pub struct AnswerDevice {
-    /// The code as somebody typed it.
+    /// The user code as somebody typed it.
     pub typed: String,
-    /// The client that the page showed.
+    /// The client that the approval page showed.
     pub client: String,
     /// The session of the person who answers.
     pub session: Session,
@@ -99,7 +99,7 @@ pub enum DeviceFault {
     /// No device has this user code, or it has expired.
     #[error("no device shows this code, or its time is over")]
     Unknown,
-    /// It was allowed or refused before.
+    /// The device's request was allowed or refused before.
     #[error("this code was answered already")]
     Answered,
     /// The person may not use the app.
@@ -110,7 +110,7 @@ pub enum DeviceFault {
     TooLong,
 }
 
-/// A request that nobody has answered.
+/// A device authorization request that nobody has answered.
 struct PendingRequest<'a> {
     entry: EntryId,
     expiry: Wall,
@@ -176,7 +176,8 @@ impl Decision for AuthorizeDevice {
 }
 
 impl<'a> PendingRequest<'a> {
-    /// The request behind a code. A node that does not have it asks its peers: the device may have asked there a moment ago.
+    /// The device authorization request for a user code. A node that lacks the request asks its peers: the device may
+    /// have sent it to one of them a moment ago.
     fn find(on: &Context<'a>, typed: &str) -> Result<PendingRequest<'a>, Stop<DeviceFault>> {
         let (view, unknown) = (on.state, DeviceFault::Unknown);
         let entry = UserCode::parse(typed).ok_or(unknown)?.entry();

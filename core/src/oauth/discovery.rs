@@ -8,7 +8,7 @@ use crate::config::{Config, Registration};
 use crate::crypto::JwsAlgorithm;
 use crate::state::ClientAuthMethod;
 
-/// Endpoints that clients call themselves, and so can show a certificate to (RFC 8705, section 5).
+/// Endpoints that clients call themselves, and so can present a certificate to (RFC 8705, section 5).
 const ALIASED: [&str; 6] = [
     "token_endpoint",
     "revocation_endpoint",

@@ -1,4 +1,5 @@
-//! Proofs of possession (RFC 9449): a client signs each request with a key, and its tokens are good for nobody who lacks that key.
+//! Proofs of possession (RFC 9449): a client signs each request with a key, and its tokens are useless to anybody who
+//! lacks that key.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -14,35 +15,35 @@ use crate::crypto::Crypto;
 use crate::state::View;
 use crate::time::{Now, Wall};
 
-/// A proof is accepted for this long after its nonce was made.
+/// A DPoP proof is accepted for this long after its nonce was made.
 const NONCE_AGE_S: u64 = 300;
-/// Without a nonce, a proof is good for so long after and before the time that it names.
+/// Without a nonce, a DPoP proof is valid for this long before and after its `iat`.
 const AGE_S: u64 = 60;
 /// Bytes of its `jti`.
 const MAX_NAME_BYTES: usize = 256;
 
-/// A proof as a request brings it.
+/// A DPoP proof from a request, not verified yet.
 #[derive(Debug)]
 pub struct KeyProof {
     text: String,
     once: Once,
 }
 
-/// The request that a proof has to name.
+/// The HTTP request that a DPoP proof has to name.
 pub(super) struct ProofTarget<'a> {
     pub method: &'a str,
     /// The path below the issuer.
     pub path: &'a str,
-    /// The access token that comes with it.
+    /// The access token that comes with the DPoP proof.
     pub token: Option<&'a str>,
 }
 
-/// A proof that is no good.
+/// Why a DPoP proof is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BadProof {
     /// What is wrong with it.
     Invalid(&'static str),
-    /// It has an old nonce. The answer brings a fresh one.
+    /// The proof's nonce is stale. The response carries a fresh one.
     StaleNonce,
     /// This node remembers too many proofs to accept another one.
     Full,
@@ -108,7 +109,7 @@ fn ends(on: &Context<'_>, jws: &Jws<'_>) -> Result<u64, BadProof> {
     }
 }
 
-/// A nonce for the next proofs of a client, good on every node. `None` while there is no key to seal it with.
+/// A nonce for the next DPoP proofs of a client, valid on every node. `None` while there is no key to seal it with.
 pub fn fresh_nonce(state: &View, now: Now, crypto: &Crypto) -> Option<String> {
     let on = Context { state, known: &Known::default(), now, crypto };
     sealed::hide(&on, SealedKind::Nonce, &now.wall.seconds().to_be_bytes())

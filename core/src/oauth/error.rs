@@ -2,7 +2,7 @@
 
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 
-/// Seconds after which a client may try again when this node cannot issue.
+/// Seconds after which a client may try again when this node cannot issue tokens.
 const RETRY_AFTER_S: u32 = 2;
 
 const PENDING: &str = "authorization_pending";
@@ -16,8 +16,8 @@ pub struct OAuthError {
     pub description: String,
     /// The HTTP status.
     pub status: u16,
-    /// Whether a `WWW-Authenticate` header goes with it, see [`OAuthError::www_authenticate`]. True for every 401 of
-    /// `invalid_client`, whatever the client tried: RFC 9110, section 15.5.2 knows no 401 without a challenge.
+    /// Whether a `WWW-Authenticate` header goes with the error, see [`OAuthError::www_authenticate`]. True for every
+    /// 401 of `invalid_client`, whatever the client tried: RFC 9110, section 15.5.2 allows no 401 without a challenge.
     pub challenge: bool,
     /// Seconds for a `Retry-After` header.
     pub retry_after_s: Option<u32>,
@@ -29,12 +29,12 @@ impl OAuthError {
         OAuthError { error, description, status, challenge: false, retry_after_s: None }
     }
 
-    /// An error of the authorization endpoint (RFC 6749, section 4.1.2.1), told to the app itself.
+    /// An error of the authorization endpoint (RFC 6749, section 4.1.2.1), sent to the app itself.
     pub(crate) fn of(error: &'static str, description: &str) -> OAuthError {
         OAuthError::new(error, 400, description)
     }
 
-    /// A parameter is missing, malformed, or there twice; or more than one way to authenticate was used.
+    /// A parameter is missing, malformed, or repeated; or more than one way to authenticate was used.
     pub fn invalid_request(description: &str) -> OAuthError {
         OAuthError::new("invalid_request", 400, description)
     }
@@ -44,7 +44,7 @@ impl OAuthError {
         OAuthError { challenge: true, ..OAuthError::new("invalid_client", 401, description) }
     }
 
-    /// A grant or token was issued to another client, or is no good any more.
+    /// A grant or token was issued to another client, or is no longer valid.
     pub fn invalid_grant(description: &str) -> OAuthError {
         OAuthError::new("invalid_grant", 400, description)
     }
@@ -69,7 +69,7 @@ impl OAuthError {
         OAuthError::new("access_denied", 400, description)
     }
 
-    /// The time of a device code is over.
+    /// The device code has expired.
     pub fn expired_token(description: &str) -> OAuthError {
         OAuthError::new("expired_token", 400, description)
     }
@@ -94,7 +94,7 @@ impl OAuthError {
         OAuthError::new("invalid_target", 400, description)
     }
 
-    /// This node cannot issue now; another one may.
+    /// This node cannot issue tokens now; another one may.
     pub fn temporarily_unavailable(description: &str) -> OAuthError {
         OAuthError {
             retry_after_s: Some(RETRY_AFTER_S),
@@ -113,7 +113,7 @@ impl OAuthError {
     }
 }
 
-/// A realm as it can stand between quotation marks.
+/// A realm in a form that is safe inside a quoted header value.
 pub fn quotable(realm: &str) -> String {
     realm.chars().filter(|c| matches!(c, ' '..='~') && !matches!(c, '"' | '\\')).collect()
 }

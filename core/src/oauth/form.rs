@@ -1,5 +1,5 @@
-//! Forms as OAuth endpoints take them (`application/x-www-form-urlencoded`): bounded, strict, and never shown, since they
-//! carry secrets.
+//! Forms as OAuth endpoints take them (`application/x-www-form-urlencoded`): bounded, strict, and never printed, since
+//! they carry secrets.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ pub const MAX_FORM_BYTES: usize = 16 << 10;
 /// Parameters of a form.
 pub const MAX_PARAMETERS: usize = 32;
 
-/// Parameters that may be there several times (RFC 8707, section 2; RFC 8693, section 2.1).
+/// Parameters that may occur several times (RFC 8707, section 2; RFC 8693, section 2.1).
 const REPEATABLE: [&str; 2] = ["resource", "audience"];
 
 /// A parsed form. All names and values lie decoded in one buffer, which is wiped when the form is dropped.
@@ -23,7 +23,7 @@ pub struct Form {
     len: usize,
 }
 
-/// A name from `start` to `middle`, its value from there to `end`.
+/// The offsets of one parameter in the buffer: its name from `start` to `middle`, its value from `middle` to `end`.
 #[derive(Clone, Copy, Default)]
 struct PairOffsets {
     start: u16,
@@ -42,7 +42,8 @@ impl Form {
         Ok(form)
     }
 
-    /// Reads a form in which parameters may be there twice. Of these the first one counts, and [`Form::doubled`] names them.
+    /// Reads a form in which parameters may occur twice. The first value counts, and [`Form::doubled`] names such
+    /// parameters.
     pub(super) fn read(body: &[u8]) -> Result<Form, OAuthError> {
         if body.len() > MAX_FORM_BYTES {
             return Err(OAuthError::invalid_request("the form is longer than 16384 bytes"));
@@ -68,17 +69,18 @@ impl Form {
         self.pairs().find(|(n, value)| *n == name && !value.is_empty()).map(|(_, value)| value)
     }
 
-    /// All values of a parameter that may be there several times, in their order.
+    /// All values of a parameter that may occur several times, in their order.
     pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.pairs().filter(move |(n, value)| *n == name && !value.is_empty()).map(|(_, value)| value)
     }
 
-    /// Parameters that have a value twice, and may not.
+    /// Parameters that have two values although only one is allowed.
     pub(super) fn doubled(&self) -> impl Iterator<Item = &str> {
         self.repeated(|value| !value.is_empty())
     }
 
-    /// Parameters that are there twice, though only one is allowed. Those whose value does not satisfy `counts` are ignored.
+    /// Parameters that occur twice, though only one is allowed. Those whose value does not satisfy `counts` are
+    /// ignored.
     fn repeated(&self, counts: fn(&str) -> bool) -> impl Iterator<Item = &str> {
         let is_earlier = move |place: usize, name: &str| {
             self.pairs().take(place).any(|(earlier, value)| earlier == name && counts(value))
@@ -121,7 +123,7 @@ impl Form {
     }
 }
 
-/// Writes text so that [`decode`] gives it back.
+/// Escapes text so that [`decode`] restores it.
 fn escape(text: &str, out: &mut String) {
     for character in text.chars() {
         match character {

@@ -1,4 +1,5 @@
-//! Introspection (RFC 7662). Callers who did not authenticate hear nothing, and nobody hears anything of a token that is not active.
+//! Introspection (RFC 7662). Unauthenticated callers learn nothing, and no details of an inactive token are returned to
+//! anybody.
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
@@ -15,7 +16,7 @@ use crate::ask::{Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
 use crate::state::{Client, Thing};
 
-/// The answer. It serialises to the JSON of RFC 7662, section 2.2.
+/// The introspection response. It serialises to the JSON of RFC 7662, section 2.2.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Introspection {
     /// The token is good.
@@ -78,12 +79,12 @@ pub struct Introspect {
     proof: Proof,
 }
 
-/// Introspection with a signed answer, a JWT that the caller can show to others (RFC 9701).
+/// Introspection with a signed answer, a JWT that the caller can present to others (RFC 9701).
 #[derive(Debug)]
 pub struct IntrospectSigned(pub Introspect);
 
 impl IntrospectSigned {
-    /// The answer as a token for this caller, to be signed.
+    /// The introspection response as a JWT for this caller, to be signed.
     fn signed(&self, on: &Context<'_>, told: &Introspection) -> Result<UnsignedJwt, OAuthError> {
         let caller = self.0.presentation.names();
         let profile = on.state.get::<Client>(&caller);
@@ -181,7 +182,7 @@ impl Question for Introspect {
         self.presentation.names()
     }
 
-    /// A node answers also while it is not ready: that bars writing and issuing.
+    /// A node answers introspection even while it is not ready, which only prevents writes and issuing tokens.
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
         self.answer(on).unwrap_or_else(|stop| stop.outcome(Err))
     }

@@ -1,5 +1,5 @@
-//! JSON Web Signatures of others (RFC 7515): client assertions, proofs of possession, tokens of other issuers. Which algorithms, types and
-//! claims count is for each reader to say.
+//! JSON Web Signatures of others (RFC 7515): client assertions, proofs of possession, tokens of other issuers. Each
+//! caller decides which algorithms, types and claims it accepts.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use crate::ask::Context;
 use crate::crypto::{ForeignKey, RsaPublicKey};
 
-/// Algorithms under which others may sign. RS256 is for those who know nothing better.
+/// Algorithms under which others may sign. RS256 is for signers that support nothing better.
 pub(crate) const ALGORITHMS: [&str; 4] = ["ES256", "PS256", "EdDSA", "RS256"];
 /// The algorithms that FAPI 2.0 allows, which are all but RS256.
 pub(super) const STRONG_ALGORITHMS: [&str; 3] = ["ES256", "PS256", "EdDSA"];
@@ -18,12 +18,12 @@ pub(super) const STRONG_ALGORITHMS: [&str; 3] = ["ES256", "PS256", "EdDSA"];
 pub(crate) const BY_SECRET: &str = "HS256";
 /// Bytes of a signed text.
 const MAX_BYTES: usize = 16 << 10;
-/// Keys of one set that are tried.
+/// The most keys of one JWK Set that are tried on a signature.
 const MAX_KEYS: usize = 32;
 /// Bytes of the modulus of an RSA key: 2048 to 8192 bits.
 const RSA_MODULUS_BYTES: std::ops::RangeInclusive<usize> = 256..=1024;
 
-/// A signed text taken apart, nothing of it verified.
+/// A parsed JWS, not verified yet.
 #[derive(Debug)]
 pub(super) struct Jws<'a> {
     /// One of [`ALGORITHMS`], or [`BY_SECRET`].
@@ -35,7 +35,8 @@ pub(super) struct Jws<'a> {
 }
 
 impl<'a> Jws<'a> {
-    /// Reads the compact form. `None` for anything else, for other algorithms, and if there are critical extensions, of which we know none.
+    /// Reads the compact form. `None` for anything else, for other algorithms, and if there are critical extensions,
+    /// none of which is supported.
     pub fn read(text: &'a str) -> Option<Jws<'a>> {
         Jws::read_any(text).filter(|jws| jws.algorithm != BY_SECRET)
     }
@@ -47,7 +48,7 @@ impl<'a> Jws<'a> {
         let (header, claims) = signed.split_once('.')?;
         let header = object(header)?;
         let algorithm = match header.get("alg")?.as_str()? {
-            // The same algorithm by its newer name (RFC 9864).
+            // EdDSA by its newer name (RFC 9864).
             "Ed25519" => "EdDSA",
             name => ALGORITHMS.into_iter().chain([BY_SECRET]).find(|known| *known == name)?,
         };
@@ -56,7 +57,7 @@ impl<'a> Jws<'a> {
         is_plain.then_some(Jws { algorithm, header, claims: object(claims)?, signed: signed.as_bytes(), signature })
     }
 
-    /// Whether the owner of this key signed it.
+    /// Whether the owner of this key signed the JWS.
     pub fn is_signed_with(&self, on: &Context<'_>, key: &Value) -> bool {
         foreign_key(self.algorithm, key).is_some_and(|key| on.crypto.is_signed_by(&key, self.signed, &self.signature))
     }
@@ -67,7 +68,7 @@ impl<'a> Jws<'a> {
         self.algorithm == BY_SECRET && mac.chain_update(self.signed).verify_slice(&self.signature).is_ok()
     }
 
-    /// Whether the owner of one of these keys signed it (RFC 7517, section 5). The header may name the key.
+    /// Whether the owner of one of these keys signed the JWS (RFC 7517, section 5). The header may name the key.
     pub fn is_signed_by_one_of(&self, on: &Context<'_>, keys: &Value) -> bool {
         let named = self.header.get("kid").and_then(Value::as_str);
         let keys = keys.get("keys").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();

@@ -28,7 +28,7 @@ pub fn jwks_is_complete(view: &View) -> bool {
     !view.token_keys.is_empty() && (view.readiness.is_ready() || further.all(has_own))
 }
 
-/// For how long a resource server may keep the set: a rotated key waits for it before it signs.
+/// For how long a resource server may cache the JWK Set: a rotated key waits this long before it signs.
 pub fn jwks_max_age(view: &View) -> Duration {
     view.config.tokens.jwks_max_age
 }

@@ -1,5 +1,5 @@
-//! JSON Web Tokens that clients verify themselves: ID tokens, signed userinfo, logout tokens. A decision chooses the key and the claims; the
-//! signature is made later, on the caller's core, since it may take long.
+//! JSON Web Tokens that clients verify themselves: ID tokens, signed userinfo, logout tokens. A decision chooses the
+//! key and the claims; the signature is made later, on the caller's CPU core, since it may take long.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -55,12 +55,12 @@ impl UnsignedJwt {
 }
 
 impl View {
-    /// The claims of a token of this `typ` that a node of the cluster signed for a client. Keys that no longer sign count until the last
-    /// access token of their time has expired, which is a day. Everything else that the claims say is for the caller to judge, expiry
-    /// too: an `id_token_hint` is good long after it.
+    /// The claims of a token of this `typ` that a node of the cluster signed for a client. Keys that no longer sign
+    /// count until the last access token of their time has expired, which is a day. The caller checks all claims,
+    /// including the expiry: an `id_token_hint` is valid long after it has expired.
     ///
     /// # Errors
-    /// What speaks against it. After [`Flaw::UnknownKey`] a peer may know better.
+    /// Why the token is refused. After [`Flaw::UnknownKey`] a peer may have the key.
     pub fn verify_jws(&self, typ: &str, token: &str, now: Wall) -> Result<Value, Flaw> {
         let Parts { algorithm, kid, claims, signed, signature } = Parts::read(typ, token).ok_or(Flaw::Malformed)?;
         if claims.get("iss").and_then(Value::as_str) != Some(&*self.config.issuer) {
@@ -77,7 +77,7 @@ impl View {
     }
 }
 
-/// A token taken apart, nothing of it verified.
+/// A parsed JWT, not verified yet.
 struct Parts<'a> {
     algorithm: JwsAlgorithm,
     kid: String,
@@ -87,7 +87,7 @@ struct Parts<'a> {
 }
 
 impl Parts<'_> {
-    /// `None` unless it has exactly the form of ours.
+    /// Parses a JWT; `None` unless it has exactly the form of this cluster's tokens.
     fn read<'a>(typ: &str, token: &'a str) -> Option<Parts<'a>> {
         let token = Some(token).filter(|token| token.len() <= MAX_TOKEN_BYTES)?;
         let (signed, signature) = token.rsplit_once('.')?;

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::crypto::{JwsAlgorithm, Signature, SigningKey};
 use crate::mutants::{self, Mutant};
 
-/// Bytes of a token that is read.
+/// The most bytes of a token that is parsed.
 pub const MAX_TOKEN_BYTES: usize = 8 << 10;
 
 const TYPE: &str = "at+jwt";
@@ -34,7 +34,7 @@ struct JoseHeader<'a> {
 pub struct AccessTokenClaims {
     /// The issuer.
     pub iss: String,
-    /// The subject: of client credentials, the client itself.
+    /// The subject. With the client credentials grant, it is the client itself.
     pub sub: String,
     /// The audience.
     pub aud: Audience,
@@ -42,7 +42,7 @@ pub struct AccessTokenClaims {
     pub client_id: String,
     /// When it expires, a NumericDate.
     pub exp: u64,
-    /// When it was issued, a NumericDate.
+    /// When the token was issued, a NumericDate.
     pub iat: u64,
     /// The token is not valid before this time, a NumericDate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -52,7 +52,7 @@ pub struct AccessTokenClaims {
     /// Its scopes, with spaces between.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scope: Option<String>,
-    /// The cutoffs that were known when the token was issued. A later one that concerns it voids it.
+    /// The cutoffs that were known when the token was issued. A later cutoff that applies to the token voids it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cut: Option<String>,
     /// The grant of a person's token, 16 bytes in base64url.
@@ -113,7 +113,7 @@ pub enum Audience {
     Many(Vec<String>),
 }
 
-/// A token taken apart, nothing of it verified.
+/// A parsed access token, not verified yet.
 pub(super) struct Unverified<'a> {
     pub(super) kid: String,
     pub(super) claims: AccessTokenClaims,
@@ -121,7 +121,7 @@ pub(super) struct Unverified<'a> {
     pub(super) signature: Signature,
 }
 
-/// These claims under an encoded header: a token without its signature.
+/// Encodes the claims and appends them to an encoded header, which gives a token without its signature.
 pub(super) fn unsigned(header: &str, claims: &impl Serialize) -> String {
     let mut json = Vec::with_capacity(TYPICAL_CLAIMS_BYTES);
     serde_json::to_writer(&mut json, claims).expect("claims are strings and numbers");
@@ -145,7 +145,7 @@ pub(super) fn joined(mut token: String, signature: &[u8]) -> String {
     token
 }
 
-/// Takes a token apart; `None` unless it has exactly the form of ours.
+/// Parses a token; `None` unless it has exactly the form of this cluster's access tokens.
 pub(super) fn decode(token: &str) -> Option<Unverified<'_>> {
     if token.len() > MAX_TOKEN_BYTES {
         return None;
@@ -185,7 +185,8 @@ fn kid(header: &str) -> Option<String> {
     (typ == TYPE && known && is_kid(kid)).then(|| kid.to_owned())
 }
 
-/// The algorithm and the key that the header of a token names; `None` unless it is a header as ours are, of this type.
+/// The algorithm and the key that the header of a token names; `None` unless the header has this cluster's form and the
+/// wanted `typ`.
 pub(super) fn named_key(wanted: &str, header: &str) -> Option<(JwsAlgorithm, String)> {
     let header = URL_SAFE_NO_PAD.decode(header).ok()?;
     let JoseHeader { typ, alg, kid } = serde_json::from_slice(&header).ok()?;

@@ -1,4 +1,5 @@
-//! Apps in the list of what a person has open: each app that gets a refresh token is listed, whether it needed a consent or not.
+//! Apps in a person's list of active sessions and apps: each app that gets a refresh token is listed, whether it needed
+//! a consent or not.
 
 use super::claims::OFFLINE_ACCESS;
 use super::grants::SignIn;

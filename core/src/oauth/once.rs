@@ -15,7 +15,8 @@ use crate::time::Wall;
 pub(super) struct Once(OnceLock<Seen>);
 
 impl Once {
-    /// Whether this node sees a `jti` for the first time; it is remembered until this time. `whose` keeps those of different clients or keys apart.
+    /// Whether this node sees a `jti` for the first time; it is remembered up to `until`. `whose` keeps the values of
+    /// different clients or keys apart.
     pub fn is_first(&self, on: &Context<'_>, whose: &str, name: &str, until: Wall) -> Result<bool, OAuthError> {
         let show = || {
             let hash = Sha256::new().chain_update(whose).chain_update([0]).chain_update(name).finalize();

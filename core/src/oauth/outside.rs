@@ -11,7 +11,7 @@ use crate::state::TrustedIssuer;
 /// `iat` and `nbf` may be this far in the future, since the clocks of other issuers may run fast.
 const AHEAD_S: u64 = 30;
 
-/// A good token of an outside issuer.
+/// A valid token of an outside issuer.
 pub(super) struct Outside<'a> {
     pub issuer: &'a TrustedIssuer,
     pub claims: Map<String, Value>,

@@ -22,12 +22,12 @@ use crate::time::Wall;
 
 /// Renewals after one log-in.
 const MAX_TURNS: u32 = 1024;
-/// Bytes of all claims in one token.
+/// The most bytes of all claims in one token.
 const MAX_CLAIMS_BYTES: usize = 2048;
 /// Claims that only access tokens of this cluster have. A user's claim with such a name is left out of the token.
 const OWN_CLAIMS: [&str; 4] = ["cut", "grant", "person", "authorization_details"];
 
-/// What the caller wants of the user's claims.
+/// The user's claims that the caller requires, and those that it wants in the token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ClaimWish {
     /// The user must have all claims of at least one of these maps; an empty value accepts any. Without maps, nothing is required.
@@ -49,7 +49,7 @@ pub struct IssueForLogin {
 
 /// Asks for the next tokens.
 pub struct RenewLogin {
-    /// The renewal that came with the last tokens.
+    /// The renewal (single-use refresh token) that came with the last tokens.
     pub renewal: String,
 }
 
@@ -68,7 +68,7 @@ struct Renewal {
     /// How many renewals went before.
     #[n(4)]
     turn: u32,
-    /// A random id. Two renewals of the same turn differ in it.
+    /// A random id, which distinguishes two renewals at the same step of the rotation.
     #[n(5)]
     #[cbor(with = "minicbor::bytes")]
     tag: [u8; REDEMPTION_BYTES],

@@ -1,4 +1,5 @@
-//! Persons behind access tokens. A token of a person is good for as long as the person may use it, whatever its signature and its expiry say.
+//! Persons behind access tokens. A token of a person is valid for as long as the person may use it, whatever its
+//! signature and its expiry say.
 
 use minicbor::{Decode, Encode};
 

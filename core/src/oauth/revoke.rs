@@ -22,15 +22,17 @@ impl Revoke {
         Revoke { presentation, proof: Proof::default() }
     }
 
-    /// Another client's request "is refused and the client is informed of the error" (section 2.1): `invalid_grant`, whose definition
-    /// names a token that "was issued to another client" (RFC 6749, section 5.2). That is said of every such token, good or not, so
-    /// that nobody learns whether it is good. `token_type_hint` is not needed: access tokens have dots, and refresh tokens have none.
+    /// Another client's request "is refused and the client is informed of the error" (section 2.1): `invalid_grant`,
+    /// whose definition names a token that "was issued to another client" (RFC 6749, section 5.2). This error is
+    /// returned for every such token, valid or not, so that nobody learns whether it is valid. `token_type_hint` is not
+    /// needed: access tokens have dots, and refresh tokens have none.
     fn answer(&self, on: &Context<'_>) -> Result<Outcome<Result<(), OAuthError>>, Stop<OAuthError>> {
         let caller = authenticate(on, &self.presentation)?;
         let token = self.presentation.form.get("token");
         let token = token.ok_or_else(|| OAuthError::invalid_request("token is missing"))?;
         let void = |changes| Ok(Outcome::Done { answer: Ok(()), changes });
-        // Only when every node says that it does not know the key, the token is not from this cluster, and nothing has to be remembered.
+        // A token is treated as not from this cluster only if every node reports that it lacks the key. Then no
+        // revocation has to be stored.
         let unknown = |thing| Ok(Outcome::Missing(Wanted { of_all: true, ..on.state.newer(thing) }, Ok(())));
         if !token.contains('.') {
             return match refresh_token::revoke(on, &caller, token)? {
@@ -44,7 +46,8 @@ impl Revoke {
         }
         match verify(on.state, token, on.now.wall, &self.proof) {
             Ok(verified) => {
-                // A client that voids too many of one person's tokens ends all that it has of that person, and nothing else.
+                // A client that revokes too many of one person's tokens loses all its tokens for that person, and no
+                // others.
                 let owner = match person(on, &verified.claims) {
                     Ok(Some(person)) => Subject::Access { user: &person.name, client: &caller.id }.entry(),
                     Ok(None) | Err(_) => Subject::Client(&caller.id).entry(),

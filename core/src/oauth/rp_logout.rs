@@ -17,7 +17,7 @@ use crate::state::{Client, Thing, Wanted};
 pub struct SignOut {
     /// The query.
     pub query: String,
-    /// Its session, if it has one.
+    /// The browser's session cookie, if it has one.
     pub cookie: Option<Zeroizing<String>>,
 }
 
@@ -31,11 +31,11 @@ pub struct FindLogoutRedirect {
 /// What happens to the browser.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Leaving {
-    /// The session ends, if there is one, and the browser goes back to the app, if that is known.
+    /// The session ends, if there is one, and the browser goes back to the app, if its address is known.
     AtOnce(Option<Session>, Option<LogoutRedirect>),
     /// The person is asked first.
     Ask(Session),
-    /// This node cannot tell yet which sessions ended.
+    /// This node does not know yet which sessions ended.
     NotYet,
 }
 
@@ -96,7 +96,7 @@ impl Question for SignOut {
 }
 
 impl Question for FindLogoutRedirect {
-    /// An address that the app registered for this.
+    /// A post-logout redirect URI that the app registered.
     type Answer = Option<LogoutRedirect>;
 
     const NAME: &'static str = "find_way_back";

@@ -1,5 +1,6 @@
-//! Sealed values: what a browser or an app carries, so that any node accepts it at once and nobody waits for gossip. The node that seals a
-//! value signs it. So the wrapping key, which all nodes have, hides what is inside and forges nothing.
+//! Sealed values: what a browser or an app carries, so that any node accepts it at once and nobody waits for gossip.
+//! The node that seals a value signs it. So the wrapping key, which all nodes have, only encrypts the content and is
+//! not enough to forge a value.
 
 use std::sync::OnceLock;
 
@@ -15,7 +16,7 @@ use crate::login::sealed::Hider;
 pub(super) use crate::login::sealed::UnsealFault;
 use crate::state::{Signer, Thing, TokenKey};
 
-/// What a value is for. A value of one purpose never opens for another.
+/// What a sealed value is for. A value of one purpose never opens for another.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum SealedKind {
     /// An authorization code.
@@ -36,18 +37,18 @@ pub(super) enum SealedKind {
     Login,
     /// A nonce for DPoP proofs.
     Nonce,
-    /// A sign-in that goes on at another provider.
+    /// A sign-in that is in progress at an upstream provider.
     Journey,
 }
 
 /// Bytes that the signature of a node and the id of its key add to a long value.
 const SIGNED_BYTES: usize = 115;
 
-/// A value that a decision grants, and that is sealed after it: once, and on the caller's core.
+/// A value that a decision grants, and that is sealed after the decision: once, and on the caller's CPU core.
 pub(super) struct Unsealed {
     purpose: SealedKind,
     content: Vec<u8>,
-    /// Who signs it. A value without a signature is only hidden.
+    /// The key that signs the value. Without a signer, the value is only encrypted.
     signer: Option<Signer>,
     hider: Hider,
 }
@@ -73,7 +74,8 @@ struct Signed {
 }
 
 impl Unsealed {
-    /// A value that will be signed and hidden. `None` while there is no wrapping key to seal with, and for a value that is too long.
+    /// A value that will be signed and encrypted. `None` while there is no wrapping key to seal with, and for a value
+    /// that is too long.
     pub fn signed(
         on: &Context<'_>,
         purpose: SealedKind,
@@ -85,13 +87,13 @@ impl Unsealed {
         Some(Unsealed { purpose, content, signer: Some(signer.clone()), hider })
     }
 
-    /// A value that will be hidden, and not signed.
+    /// A value that will be encrypted, and not signed.
     pub fn hidden(on: &Context<'_>, purpose: SealedKind, content: &impl Encode<()>) -> Option<Unsealed> {
         let content = codec::bytes_of(content);
         Some(Unsealed { purpose, hider: Hider::new(on, content.len())?, content, signer: None })
     }
 
-    /// Signs the value if it has a signer, and hides it.
+    /// Signs the value if it has a signer, and encrypts it.
     pub fn seal(self) -> String {
         let Unsealed { purpose, content, signer, hider } = self;
         let content = match signer {
@@ -105,7 +107,8 @@ impl Unsealed {
     }
 }
 
-/// Signs and hides a value at once. `None` while there is no wrapping key to seal with, and for a value that is too long.
+/// Signs and encrypts a value at once. `None` while there is no wrapping key to seal with, and for a value that is too
+/// long.
 pub(super) fn seal(
     on: &Context<'_>,
     purpose: SealedKind,

@@ -22,9 +22,9 @@ const PATH: &str = "/token";
 #[derive(Debug)]
 pub struct IssueToken(pub Presentation);
 
-/// Tokens that were granted. They are signed and sealed after the decision: once, and on the caller's core.
+/// Tokens that were granted. They are signed and sealed after the decision: once, and on the caller's CPU core.
 pub struct Issued {
-    /// What the access token says, but for the person.
+    /// The claims of the access token, except the claim `person`.
     pub(super) claims: AccessTokenClaims,
     /// The person of the access token.
     pub(super) person: Option<Unsealed>,
@@ -139,7 +139,8 @@ fn unsupported() -> OAuthError {
     OAuthError::unsupported_grant_type(&format!("the grant types here: {}", names.join(", ")))
 }
 
-/// The key that signs here. There is none while the node is not ready, and from the instant that its clock jumps.
+/// The key that signs tokens on this node. There is none while the node is not ready, and from the instant that its
+/// clock jumps.
 pub(super) fn signer(view: &View, now: Now) -> Result<&Signer, OAuthError> {
     if !view.readiness.is_ready() {
         return Err(OAuthError::temporarily_unavailable("this node is not ready"));

@@ -1,4 +1,4 @@
-//! Userinfo (OpenID Connect Core, section 5.3): who the person of an access token is, as far as its scopes tell.
+//! Userinfo (OpenID Connect Core, section 5.3): who the person of an access token is, as far as its scopes allow.
 
 use std::sync::Arc;
 
@@ -24,16 +24,16 @@ pub struct UserInfo {
     certificate: Option<Arc<ClientCertificate>>,
 }
 
-/// What is told of a person.
+/// The userinfo response: the claims about a person.
 #[derive(Debug)]
 pub enum UserInfoReply {
     /// As JSON.
     Plain(Value),
-    /// As a JWT, to be signed.
+    /// The claims as a JWT, to be signed.
     Signed(UnsignedJwt),
 }
 
-/// Why nothing is told (RFC 6750, section 3.1).
+/// Why a userinfo request is refused (RFC 6750, section 3.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BearerError {
     /// The token is no good.
@@ -48,7 +48,7 @@ pub enum BearerError {
     /// The DPoP proof is not valid.
     #[error("{}", OAuthError::from(*.0).description)]
     BadProof(BadProof),
-    /// This node cannot judge tokens yet.
+    /// This node cannot validate tokens yet.
     #[error("this node has just begun, and does not know yet which tokens were revoked")]
     NotYet,
 }

@@ -20,18 +20,18 @@ pub struct VerifiedToken {
     pub expires: Wall,
 }
 
-/// Why a token is not good.
+/// Why a token is not valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Flaw {
-    /// It does not have the form of this cluster's access tokens.
+    /// The token does not have the form of this cluster's access tokens.
     Malformed,
     /// Another issuer's.
     ForeignIssuer,
-    /// It has expired: by the clock, or because revocations from its time have been purged.
+    /// The token has expired: by the clock, or because revocations from its time have been purged.
     Expired,
-    /// It comes from further in the future than clocks may differ, or ends before it begins.
+    /// The token is dated further in the future than clocks may differ, or expires before it begins.
     NotYetValid,
-    /// No admitted node that is known here publishes this key; a peer may know better.
+    /// No admitted node that is known here publishes the token's key; a peer may have it.
     UnknownKey(String),
     /// An administrator withdrew the key.
     WithdrawnKey,
@@ -39,7 +39,7 @@ pub enum Flaw {
     RetiredKey,
     /// The signature is wrong.
     BadSignature,
-    /// It was revoked, or everything of its client was.
+    /// The token was revoked, alone or with all tokens of its client.
     Revoked,
     /// Its client was deleted.
     DeletedClient,
@@ -52,14 +52,14 @@ pub struct Proof(OnceLock<bool>);
 /// Verifies an access token of any node of the cluster.
 ///
 /// # Errors
-/// What speaks against it.
+/// Why the token is refused.
 pub fn verify(view: &View, token: &str, now: Wall, proof: &Proof) -> Result<VerifiedToken, Flaw> {
     let presented = Presented::read(token)?;
     presented.judge(view, now, proof)?;
     Ok(VerifiedToken { claims: presented.token.claims, id: presented.id, expires: presented.expires })
 }
 
-/// A parsed access token, which can be judged against several views.
+/// A parsed access token, which can be validated against several views.
 pub struct Presented<'a> {
     token: Unverified<'a>,
     id: EntryId,
@@ -77,7 +77,7 @@ impl<'a> Presented<'a> {
         Ok(Presented { expires: Wall::from_seconds(token.claims.exp), id, token })
     }
 
-    /// Judges the token against a view of the state and a clock.
+    /// Validates the token against a view of the state and a clock.
     ///
     /// # Errors
     /// Why the token is refused.
@@ -106,7 +106,8 @@ impl<'a> Presented<'a> {
         Ok(())
     }
 
-    /// Whether the token itself, or everything of its client, was revoked. A token whose list of known cutoffs cannot be read knew none.
+    /// Whether the token itself, or every token of its client, was revoked. An unreadable list of known cutoffs counts
+    /// as empty.
     fn is_revoked(&self, view: &View) -> bool {
         let Unverified { claims, .. } = &self.token;
         let known = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
@@ -122,7 +123,8 @@ impl<'a> Presented<'a> {
     }
 }
 
-/// Whether tokens of this key are no longer accepted. Those of an upcoming key are: its owner may have activated it since.
+/// Whether tokens of this key are no longer accepted. Tokens of an upcoming key are accepted: its owner may have
+/// activated it since.
 pub(super) fn is_retired(view: &View, stage: KeyStage, now: Wall) -> bool {
     match stage {
         KeyStage::Upcoming | KeyStage::Active => false,

@@ -37,13 +37,13 @@ pub(super) struct OpenQuestion {
     delays: usize,
 }
 
-/// What changes concern, as the audit trail tells it.
+/// The things that a question's changes affect, as the audit trail records them.
 struct Touched {
     /// Members of collections.
     entries: Vec<String>,
-    /// Whether the first of them was not there before.
+    /// Whether the first affected item did not exist before.
     is_new: bool,
-    /// What the question says of them.
+    /// The details of the changes that the question gives for the audit trail.
     details: Details,
 }
 
@@ -140,7 +140,7 @@ impl Replica {
     pub(super) fn looked_up(&mut self, call: CallId, mut asked: OpenQuestion, wanted: Wanted, found: PullResult) {
         match found {
             PullResult::Newer => self.decide(call, asked),
-            // A consent is the exception: if no peer can tell what a person allowed, the person is asked again.
+            // A consent is the exception: if no peer can report what a person allowed, the person is asked again.
             PullResult::Unheard
                 if !matches!(wanted.thing, Thing::Consent(_)) && !mutants::on(Mutant::UnheardIsNo) =>
             {

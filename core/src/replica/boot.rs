@@ -20,7 +20,7 @@ pub enum BootError {
     /// The data does not match its own digest. The node must come back empty, and catches up from its peers.
     #[error("the data in the store does not match its own digest")]
     Unsound,
-    /// A build with another form of the store wrote it.
+    /// A build with another form of the store wrote the data on disk.
     #[error("the store has rows of version {found}, and this build reads version {known}")]
     OtherStore {
         /// The version found.
@@ -73,7 +73,7 @@ impl Replica {
         Replica::boot_with((Arc::new(Cms), crypto), config, keys, recovered, seed, now)
     }
 
-    /// The same with another encoding of frames. Only simulated nodes use one.
+    /// Starts a replica like `boot`, but with another encoding of frames. Only simulated nodes need this.
     ///
     /// # Errors
     /// See [`BootError`]; nothing was written then.

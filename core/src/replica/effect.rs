@@ -11,11 +11,11 @@ use crate::state::View;
 /// A request of the replica to its environment.
 #[derive(Debug)]
 pub enum Effect {
-    /// Make this batch durable, then say [`super::Event::Written`].
+    /// Make this batch durable, then report [`super::Event::Written`].
     Write {
         /// Its number.
         id: WriteId,
-        /// Atomic: all of it or nothing.
+        /// The rows to write atomically: all of them or none.
         batch: Vec<Row>,
     },
     /// Publish this view: everything in it is durable.
@@ -54,7 +54,7 @@ pub enum Effect {
         /// The counters.
         stats: Box<Stats>,
     },
-    /// Do slow work off the replica's task, then say [`super::Event::Worked`].
+    /// Do slow work off the replica's task, then report [`super::Event::Worked`].
     Work {
         /// For which question.
         call: CallId,
@@ -100,14 +100,14 @@ pub enum Table {
     Pinned,
     /// Private keys, sealed under a key of the identity file.
     Secrets,
-    /// Floor, digest, purge mark, incarnation, clock.
+    /// The GC floor, the digest, the purge mark, the incarnation and the clock.
     Meta,
     /// The audit trail, which no boot reads.
     Audit,
 }
 
 impl Table {
-    /// All that hold the state of a replica.
+    /// All tables that hold the state of a replica.
     pub const ALL: [Table; 7] =
         [Table::Cells, Table::Marks, Table::Records, Table::Expiring, Table::Pinned, Table::Secrets, Table::Meta];
 

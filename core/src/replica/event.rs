@@ -41,7 +41,7 @@ pub enum Event {
         /// A stable reason name, if the peer gave one that is known.
         reason: Option<crate::fault::Reject>,
     },
-    /// A caller of this node asks.
+    /// A caller asks this node a question.
     Ask {
         /// Names the question.
         call: CallId,
@@ -61,7 +61,7 @@ pub enum Event {
     },
     /// Slow work came back.
     Worked {
-        /// The question that it was done for.
+        /// The question that the slow work was done for.
         call: CallId,
         /// The result; `None` if too much was waiting, and the work was not begun.
         outcome: Option<Worked>,

@@ -12,7 +12,7 @@ use crate::time::{Tick, Wall};
 use crate::wire::message::{self, Body, FrameRefusal, Message, Nonce};
 
 impl Replica {
-    /// A frame of a peer: a round, or a request for wrapping keys.
+    /// Handles a frame from a peer: a round, or a request for wrapping keys.
     pub(super) fn frame(&mut self, call: CallId, bytes: &[u8]) {
         // An incarnation takes part in gossip only once its number is durable.
         if !self.speaks() {
@@ -61,7 +61,7 @@ impl Replica {
             return self.wrapping_keys_returned(exchange, bytes);
         }
         let Some((peer, nonce, sent)) = self.gossip.replied(exchange) else {
-            return; // It came after its time, and was given up.
+            return; // The reply arrived after its round had timed out.
         };
         if let Err(rejected) = self.take_reply(exchange, peer, nonce, sent, bytes) {
             self.count_reject(&rejected);
@@ -202,7 +202,7 @@ impl Replica {
         });
         self.after_comparison(node);
         if self.questions.awaits_holders() {
-            // The peer confirms what this reply tells only in its next message, so a round with it is opened soon.
+            // The peer confirms the data in this reply only in its next message, so a round with it is opened soon.
             self.gossip.push_within(self.journal.durable().config.gossip.debounce, self.clock.tick());
         }
         let frame = reply.and_then(|message| self.seal_message(node, Purpose::SyncReply, &message));
@@ -265,7 +265,7 @@ impl Replica {
 
     fn open_round(&mut self, node: NodeId) {
         if !self.journal.durable().pinned.contains_key(&node) {
-            return; // Its pin is on the way to the disk; it was not asked, so it did not fail.
+            return; // The peer's pin is not durable yet. No request is sent, so no round has failed.
         }
         let half = self.with_local(|replica, local| Some(replica.gossip.peers.get_mut(&node)?.compose(local)));
         let Some((message, carries)) = half else {

@@ -10,7 +10,7 @@ use crate::crdt::{Incarnation, NodeId};
 use crate::fault::Reject;
 use crate::time::Wall;
 
-/// Something that happened and is worth telling. Recordings keep it without the people and things that it concerned.
+/// Something that happened and is worth reporting. Recordings keep it without the people and things that it concerned.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Fact {
@@ -67,7 +67,7 @@ pub enum Fact {
         /// Which.
         node: NodeId,
     },
-    /// A node is no member any more: it left, or was put out.
+    /// A node is no member any more: it left, or was expelled.
     Parted {
         /// Which.
         node: NodeId,
@@ -97,22 +97,22 @@ pub enum Fact {
     PeerLost {
         /// Its id.
         peer: NodeId,
-        /// Its name, or its address while the name is unknown.
+        /// The peer's name, or its address while the name is unknown.
         #[serde(with = "recording::text")]
         name: Arc<str>,
         /// The reason that the peer gave for refusing the last round. `None` if it did not answer.
         reason: Option<Reject>,
-        /// The time since its last message, in milliseconds.
+        /// The time since the peer's last message, in milliseconds.
         silent_ms: u64,
     },
     /// A round with a lost peer succeeded.
     PeerBack {
         /// Its id.
         peer: NodeId,
-        /// Its name, or its address while the name is unknown.
+        /// The peer's name, or its address while the name is unknown.
         #[serde(with = "recording::text")]
         name: Arc<str>,
-        /// The time between its last message before the loss and now, in milliseconds.
+        /// The time between the peer's last message before the loss and now, in milliseconds.
         away_ms: u64,
     },
     /// A signing key changed its stage.
@@ -130,7 +130,7 @@ pub enum Fact {
         /// How it came.
         how: &'static str,
     },
-    /// Empty cells were dropped; the floor rose.
+    /// Empty cells were dropped; the GC floor rose.
     Dropped {
         /// How many.
         cells: usize,
@@ -149,11 +149,12 @@ pub enum Fact {
         /// Ops that were lost here.
         ops: u64,
     },
-    /// The store was put back from a backup, and this is the first boot since.
+    /// The store was restored from a backup, and this is the first boot since.
     PutBack {
         /// When the backup was made.
         made: Wall,
-        /// Whether there is no peer that remembers more. Then all sessions and grants have ended.
+        /// Whether there is no peer that could send what changed since the backup. Then all sessions and grants have
+        /// ended.
         is_alone: bool,
     },
     /// Somebody else signed something in this node's name while this process ran: they have its identity.
@@ -172,17 +173,17 @@ pub enum Fact {
     },
     /// Readiness changed.
     Readiness {
-        /// The reasons now; empty means ready.
+        /// The current reasons why the node is not ready; empty means ready.
         #[serde(borrow)]
         reasons: Vec<&'static str>,
     },
-    /// This node does not take part in its cluster, or does so again.
+    /// This node has stopped taking part in its cluster, or takes part again.
     Apart {
-        /// `not_admitted` or `not_joined`; `None` if it is part of its cluster, or alone.
+        /// `not_admitted` or `not_joined`; `None` if the node is part of its cluster, or alone.
         #[serde(borrow)]
         reason: Option<&'static str>,
     },
-    /// The store failed; nothing is promised any more.
+    /// The store failed; no write is acknowledged any more.
     StoreFailed {
         /// For people.
         reason: String,

@@ -47,7 +47,7 @@ impl Replica {
         self.seal_for(to, record.map_or(&pinned.kem_key, |record| &record.kem_key), purpose, body)
     }
 
-    /// The same for a node that need not be pinned, given its KEM key.
+    /// Seals a message like `seal`, but to a given KEM key, so the receiver need not be pinned.
     pub(super) fn seal_for(
         &self,
         to: NodeId,

@@ -17,7 +17,7 @@ use crate::wire::row;
 /// Length of an encoded identity: the gossip scalar, the KEM seed and the storage secret.
 pub const IDENTITY_BYTES: usize = 128;
 
-/// What tells rows of cells from private keys.
+/// The prefix that distinguishes encrypted rows of cells from encrypted private keys.
 const CELL: &[u8] = b"cell/";
 
 /// The parsed private keys of a node.

@@ -25,13 +25,13 @@ use crate::wire::record;
 
 /// The interval between two runs of maintenance: keys, purges and other slow duties.
 const UPKEEP: Duration = Duration::from_secs(2);
-/// The same interval while keys are being distributed or the node does not serve.
+/// The maintenance interval while keys are being distributed or the node does not serve.
 const HURRIED_UPKEEP: Duration = Duration::from_secs(1);
 /// The clock readings in the published view are renewed at least this often. Otherwise a wall clock that is corrected
 /// gradually would in time look like one that has jumped.
 const READING: Duration = Duration::from_secs(60);
 
-/// The view of a node that knows nothing.
+/// The view of a node that has no state yet.
 fn empty_view(config: Arc<Config>, identity: Identity, now: Now) -> View {
     View {
         read: now,
@@ -253,7 +253,8 @@ impl Replica {
         }
     }
 
-    /// A node has caught up when a peer held the same since it began, or when no peer can be reached.
+    /// A node has caught up when a peer has held the same data at some time since the node started, or when no peer can
+    /// be reached.
     fn catch_up(&mut self) {
         if self.journal.head().is_caught_up || self.journal.number() == 0 {
             return;

@@ -111,14 +111,14 @@ impl Replica {
         taken
     }
 
-    /// Publishes a new key of each algorithm, unless one is on its way already. Returns whether it does.
+    /// Publishes a new key of each algorithm, unless one is on its way already. Returns whether a rotation was started.
     pub(super) fn rotate_signing_keys(&mut self) -> bool {
         let config = self.journal.head().config.clone();
         let wanted = JwsAlgorithm::ALL.into_iter().filter(|algorithm| config.tokens.signs_with(*algorithm));
         wanted.filter(|algorithm| self.rotate(*algorithm)).count() > 0
     }
 
-    /// The same for one algorithm. A key that takes long to make follows later.
+    /// Rotates the signing key of one algorithm. A key that takes long to make follows later.
     fn rotate(&mut self, algorithm: JwsAlgorithm) -> bool {
         let step = self.signing.rotation(algorithm);
         let is_due = step.is_some();
@@ -152,7 +152,7 @@ impl Replica {
         self.journal.set_signers(signer, further);
     }
 
-    /// What the parts may read of each other.
+    /// The state that the parts of the replica may read from each other.
     pub(super) fn situation(&self) -> Situation<'_> {
         let (head, durable, gossip) = (self.journal.head(), self.journal.durable(), &self.gossip);
         Situation { now: self.clock.now(), woke: self.clock.woke(), head, durable, gossip }

@@ -1,5 +1,5 @@
-//! The last word to a node that is no longer a member: the statements of the cluster key that expelled it. They prove themselves, so a node
-//! that stops its service because of them was certainly expelled by the cluster key.
+//! The final message to a node that is no longer a member: the statements of the cluster key that expelled it. They are
+//! signed, so a node that stops its service because of them was certainly expelled by the cluster key.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,16 +13,16 @@ use crate::mutants::{self, Mutant};
 use crate::state::{EntryKind, PinnedPeer, Word};
 use crate::wire::message::{self, Arrival, Message, Nonce};
 
-/// A node that was expelled, and is told so once that is durable here.
+/// A node that was expelled, and is notified once the expulsion is durable here.
 pub(super) struct Parting {
     pub peer: Arc<PinnedPeer>,
     pub to: Destination,
 }
 
 impl Replica {
-    /// Tells a node that the cluster key expelled it, without waiting for a request. Nodes that lost their membership only because the
-    /// member that invited them was expelled are told when they ask, since another member may already have signed them in again. A node
-    /// that is no member itself tells nobody.
+    /// Notifies a node that the cluster key expelled it, without waiting for a request. Nodes that lost their
+    /// membership only because the member that invited them was expelled are notified when they ask, since another
+    /// member may already have vouched for them again. A node that is no member itself notifies nobody.
     pub(super) fn say_last_word(&mut self, Parting { peer, to }: Parting) {
         if !self.journal.durable().roster.is_out(to.node) || !self.speaks() || mutants::on(Mutant::LastWordUnsaid) {
             return;
@@ -35,8 +35,8 @@ impl Replica {
         }
     }
 
-    /// Answers a frame of a former member with the reason for its exclusion. Returns false if it must be refused like any unknown sender.
-    /// That includes a node that was told a moment ago.
+    /// Answers a frame of a former member with the reason for its exclusion. Returns false if the sender must be
+    /// refused like any unknown sender. That includes a node that was notified a moment ago.
     pub(super) fn answer_outsider(&mut self, call: CallId, bytes: &[u8]) -> bool {
         let (now, heartbeat) = (self.clock.tick(), self.journal.durable().config.gossip.heartbeat);
         self.members.forget_told(heartbeat, now);
@@ -82,7 +82,7 @@ impl Replica {
         arrivals.take(MAX_ARRIVALS_PER_FRAME).collect()
     }
 
-    /// Returns true if the cluster key expelled this node, or a node through which it became a member.
+    /// Returns true if the cluster key expelled `node`, or a node through which it became a member.
     fn is_put_out(&self, node: NodeId) -> bool {
         let roster = &self.journal.durable().roster;
         let Some(key) = roster.key().filter(|_| !roster.is_member(node)) else { return false };

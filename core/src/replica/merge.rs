@@ -18,7 +18,7 @@ use crate::wire::mark::Mark;
 use crate::wire::message::{Arrival, RawRecord};
 use crate::wire::record;
 
-/// A delta that may be merged.
+/// A delta that passed all checks and may be merged.
 pub(super) struct Judged {
     delta: Delta<CellId, Value>,
     believed: Vec<Mark>,
@@ -46,7 +46,7 @@ impl Replica {
         admission::judge(record, &*key, self.frames.cluster())
     }
 
-    /// Takes records in that were judged.
+    /// Stores received records that have passed the checks.
     pub(super) fn take_records(&mut self, from: NodeId, records: Vec<Arc<NodeRecord>>) {
         let before = self.journal.head().nodes.clone();
         for record in records {
@@ -105,7 +105,7 @@ impl Replica {
         }
     }
 
-    /// A peer shows a record of ours: of this incarnation, of another one, or of a clone.
+    /// Handles a record of this node that a peer sent: of this incarnation, of another one, or of a clone.
     fn meet_own_record(&mut self, from: NodeId, record: &NodeRecord) {
         self.note_own_record(from, record);
         let incarnation = self.journal.head().identity.incarnation;
@@ -160,7 +160,7 @@ impl Replica {
         Ok(Some(Judged { delta, believed }))
     }
 
-    /// Merges a whole delta, after it was judged.
+    /// Merges a whole delta, after it was checked.
     pub(super) fn take_delta(&mut self, from: NodeId, judged: Judged) -> Result<(), Reject> {
         let Judged { delta, believed } = judged;
         let before = self.journal.head().cells.vector().clone();

@@ -51,7 +51,7 @@ use parts::{Clock, Frames, Journal, Members, Questions, Signing, Upkeep, Wrappin
 pub struct Replica {
     crypto: Crypto,
     keys: IdentityKeys,
-    /// The state, and its way to the disk.
+    /// The replicated state, and the writes that make it durable.
     journal: Journal,
     clock: Clock,
     frames: Frames,

@@ -1,6 +1,6 @@
-//! Detects data that is signed in this node's name but unknown here. Either the database was restored from an older copy, and the node's
-//! own changes come back from its peers. Or somebody else has the node's identity. Data that was signed since this process began proves the
-//! second.
+//! Detects data that is signed in this node's name but unknown here. Either the database was restored from an older
+//! copy, and the node's own changes come back from its peers. Or somebody else has the node's identity. Data that was
+//! signed since this process began proves that somebody else has the identity.
 
 use super::parts::Held;
 use super::{Fact, Replica};
@@ -34,7 +34,7 @@ impl Replica {
         }
     }
 
-    /// Looks at a record of this node that a peer shows.
+    /// Examines a record of this node that a peer sent.
     pub(super) fn note_own_record(&mut self, from: NodeId, record: &NodeRecord) {
         let replica = ReplicaId { node: record.node, incarnation: record.incarnation };
         let is_news = self.members.is_latest_foreign(record.signed);
@@ -44,7 +44,8 @@ impl Replica {
         }
     }
 
-    /// Returns true if an entry that a peer brings is a statement about members that somebody else made in this node's name.
+    /// Returns true if an entry that a peer sent is a statement about members that somebody else made in this node's
+    /// name.
     pub(super) fn is_foreign_statement(&self, kind: EntryKind, id: [u8; 16], value: &EntryValue) -> bool {
         if !matches!(kind, EntryKind::STATEMENT | EntryKind::INVITATION) {
             return false;

@@ -1,5 +1,5 @@
-//! Looks for newer state at peers when a question misses something here, before its caller is refused. So callers read their own writes
-//! on any node.
+//! Looks for newer state at peers when a question needs data that this node lacks, before its caller is refused. So
+//! callers read their own writes on any node.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use crate::mutants::{self, Mutant};
 use crate::state::{Thing, Wanted};
 
 impl Replica {
-    /// Asks a few peers, or all, for the data that a question misses.
+    /// Asks a few peers, or all, for the data that a question lacks.
     pub(super) fn look_up(&mut self, call: CallId, wanted: Wanted, asked: OpenQuestion) {
         let now = self.clock.tick();
         let is_bare = !matches!(wanted.thing, Thing::WrappingKey(_));
@@ -37,7 +37,8 @@ impl Replica {
     /// The nodes that have to answer before something counts as missing everywhere.
     fn choose_informants(&mut self, wanted: &Wanted) -> BTreeSet<NodeId> {
         match &wanted.thing {
-            // Here the question waits for the fetch of the key, which stands under this node's own id, and not for a peer.
+            // Here the question waits for the fetch of the key, which is tracked under this node's own id, and not for
+            // a peer.
             Thing::WrappingKey(id) if self.fetch_wrapping_key(*id) => BTreeSet::from([self.keys.node()]),
             Thing::WrappingKey(_) => BTreeSet::new(),
             Thing::Client(_)
@@ -54,7 +55,7 @@ impl Replica {
         }
     }
 
-    /// Goes on with the questions whose thing came, whose peers have all answered, or whose time is over.
+    /// Resumes the questions whose missing data has arrived, whose peers have all answered, or whose time is over.
     pub(super) fn settle_pulls(&mut self) {
         let (view, now) = (self.journal.durable().clone(), self.clock.tick());
         for pull in self.questions.take_looked_up(now) {

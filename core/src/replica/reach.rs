@@ -9,7 +9,7 @@ use crate::fault::Reject;
 use crate::gossip::Peer;
 
 impl Replica {
-    /// Records how a round failed, and tells if the peer counts as lost from now on.
+    /// Records how a round failed, and reports if the peer counts as lost from now on.
     pub(super) fn note_failure(&mut self, node: NodeId, reason: Option<Reject>) {
         let (heartbeat, now) = (self.journal.head().config.gossip.heartbeat, self.clock.tick());
         let peer = self.gossip.peers.get_mut(&node);
@@ -19,7 +19,7 @@ impl Replica {
         }
     }
 
-    /// Records that a round with this peer succeeded, and tells if it was lost before.
+    /// Records that a round with this peer succeeded, and reports if the peer was lost before.
     pub(super) fn note_success(&mut self, node: NodeId) {
         let now = self.clock.tick();
         if let Some(away) = self.gossip.peers.get_mut(&node).and_then(|peer| peer.note_success(now)) {
@@ -28,8 +28,8 @@ impl Replica {
         }
     }
 
-    /// Returns true if every peer that answers refuses this node, because it is not pinned there or not on the
-    /// allowlist.
+    /// Returns true if every peer that answers refuses this node, because this node is not pinned at that peer or not
+    /// on the allowlist.
     pub(super) fn is_shut_out(&self) -> bool {
         self.gossip.peers.values().any(|peer| peer.shuts_us_out(self.clock.tick()))
             && !self.gossip.peers.values().any(Peer::takes_us)
@@ -40,8 +40,8 @@ impl Replica {
         self.gossip.peers.values().any(Peer::has_other_secret)
     }
 
-    /// Returns true if some peer answers, but no message was ever taken from any peer in this incarnation, which began
-    /// at least a heartbeat ago.
+    /// Returns true if some peer answers, but no message was ever accepted from any peer in this incarnation, which
+    /// began at least a heartbeat ago.
     pub(super) fn is_unjoined(&self) -> bool {
         let had_time = self.clock.tick().since(self.clock.woke()) >= self.journal.head().config.gossip.heartbeat;
         had_time && self.gossip.peers.values().any(Peer::answers) && !self.gossip.peers.values().any(Peer::has_spoken)

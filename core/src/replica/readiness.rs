@@ -102,7 +102,7 @@ impl Replica {
         self.judge_clock();
         let against = self.obstacles();
         if !self.upkeep.note_obstacles(against) {
-            return; // The descriptions would be the same.
+            return; // The obstacles to serving are unchanged, and so are their descriptions.
         }
         let reasons = against.reasons(self.journal.failure().map_or("", |reason| &**reason));
         let readiness = Readiness { reasons, apart: against.apart(), alarms: against.alarms() };
@@ -168,11 +168,11 @@ impl Replica {
     fn mend_after_clock_error(&mut self) {
         let latest = self.journal.head().latest_stamp();
         if self.gossip.peers.is_empty() {
-            return; // Nobody could give anything back: the operator has to vouch for the clock.
+            return; // No peer could send purged entries back: the operator has to vouch for the clock.
         }
         if self.journal.head().entries.mark() > latest {
             self.journal.lower_purge_mark(self.clock.wall());
-            self.journal.fall_behind(); // Until a peer holds the same, a revoked token might look good.
+            self.journal.fall_behind(); // Until this node is in sync with a peer, a revoked token might pass.
             self.gossip.peers.values_mut().for_each(Peer::forget_agreement);
         }
         self.journal.forget_entries_beyond(latest.after(MAX_ENTRY_AHEAD));

@@ -14,7 +14,7 @@ use crate::time::Wall;
 /// The version of recordings that this build writes and reads.
 pub const VERSION: u32 = 1;
 
-/// A line of a recording. Whoever reads one keeps its text for as long as the program runs.
+/// A line of a recording. A caller that parses a line must keep its text for as long as the program runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct Line {
@@ -32,12 +32,12 @@ pub struct Line {
 pub enum What {
     /// The first line of each file, and of each incarnation.
     Recording(Head),
-    /// The digest of the node's cells is this one from now on.
+    /// The digest of the node's cells has changed to this value.
     Digest(String),
     /// The replica noted something.
     Fact(Fact),
-    /// How far the clocks of peers are ahead of this node's clock, in milliseconds, less the time that a message took. It also shows that the
-    /// node runs.
+    /// How far the clocks of peers are ahead of this node's clock, in milliseconds, less the time that a message took.
+    /// This line also shows that the node runs.
     Clocks(BTreeMap<NodeId, i64>),
     /// The node stopped, and nothing is missing before this line.
     Stopped,
@@ -54,12 +54,12 @@ pub struct Head {
     pub name: String,
     /// The digest of its cells.
     pub digest: String,
-    /// True if an incarnation goes on that began in the former file.
+    /// True if an incarnation that began in the previous file continues in this one.
     pub goes_on: bool,
 }
 
 impl Head {
-    /// The head of an incarnation that begins with this view.
+    /// The header line for an incarnation that begins with this view.
     pub fn of(view: &View) -> Head {
         let identity = &view.identity;
         let (name, digest) = (identity.name.to_string(), view.cells.root().to_string());
@@ -67,12 +67,12 @@ impl Head {
     }
 }
 
-/// Stands in facts that were read for whoever asked, which no recording says.
+/// The placeholder for the actor in facts that are read from a recording, since recordings never name the caller.
 pub(super) fn unnamed() -> Actor {
     Actor::Anonymous(String::new())
 }
 
-/// Shared texts, as JSON has them.
+/// Serializes shared strings as plain JSON strings.
 pub(super) mod text {
     use serde::{Deserializer, Serializer};
 

@@ -38,7 +38,7 @@ pub struct Recovered {
     problem: Option<BootError>,
 }
 
-/// The same, in the types that a replica works with.
+/// The state that was read from disk, in the types that a replica works with.
 pub(super) struct Loaded {
     pub cells: DottedStore<CellId, Value>,
     pub marks: OrdMap<ReplicaId, Mark>,
@@ -60,7 +60,7 @@ enum RowContent {
     /// Key and value of a cell that only this node's identity can read.
     Sealed(Vec<u8>, Vec<u8>),
     Mark(ReplicaId, u64, Option<(u64, Signature)>),
-    /// A record, and whether it is the one that counts.
+    /// A record, and whether it is the current record of its node.
     Record(Arc<NodeRecord>, bool),
     Statement(Vec<u8>),
     Pinned(Arc<PinnedPeer>),
@@ -100,7 +100,7 @@ impl Row {
     /// store is.
     ///
     /// # Errors
-    /// If it is no meta row.
+    /// If the row is not the meta row.
     pub fn put_back(self, made: Wall) -> Result<Row, BootError> {
         let Row { table, key, value } = self;
         let meta = row::read_meta(value.as_deref().unwrap_or_default()).map_err(|fault| bad_row(table, fault))?;
@@ -241,7 +241,7 @@ impl fmt::Debug for Recovered {
     }
 }
 
-/// The digest over everything that a store promises to give back unchanged: the root over its cells, and its vector.
+/// The digest over everything that a store must return unchanged: the root over its cells, and its vector.
 pub(super) fn store_digest(root: Digest, vector: &VersionVector) -> Digest {
     let mut text = Vec::with_capacity(16 + 32 * vector.len());
     text.extend_from_slice(&root.0);
@@ -272,7 +272,7 @@ pub struct Audit {
 }
 
 impl Auditor {
-    /// For the disk of the node with this identity.
+    /// An auditor for the disk of the node with this identity.
     pub fn new(crypto: Crypto, keys: IdentityKeys) -> Auditor {
         Auditor { crypto, keys }
     }
@@ -294,7 +294,7 @@ impl Audit {
     /// Takes one more row.
     ///
     /// # Errors
-    /// If no replica could read it.
+    /// If no replica could read the row.
     pub fn take(&mut self, row: Row) -> Result<(), BootError> {
         match Content::of(row).0? {
             RowContent::Cell(id, cell) => self.cells.add(&id, &cell),

@@ -46,7 +46,7 @@ impl Replica {
         }
     }
 
-    /// What can no longer become durable is refused.
+    /// Refuses something that waited for a write which can no longer become durable.
     pub(super) fn refuse(&mut self, held: Held) {
         let reason = self.journal.failure().cloned().unwrap_or_else(|| "the store failed".into());
         match held {

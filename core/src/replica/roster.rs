@@ -1,5 +1,5 @@
-//! Applies the roster: this node talks to all members and to nobody who was expelled, and takes over the members that a leaving node had
-//! signed in.
+//! Applies the roster: this node talks to all members and to nobody who was expelled, and takes over the members that a
+//! leaving node had vouched for.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -212,7 +212,7 @@ impl Replica {
         self.note(Fact::Parted { node });
     }
 
-    /// Signs in the members that a leaving node had signed in, and renews statements before they expire.
+    /// Vouches for the members that a leaving node had vouched for, and renews statements before they expire.
     pub(super) fn keep_roster(&mut self) {
         let own = self.keys.node();
         if self.journal.head().roster.key().is_none() || self.journal.head().roster.is_out(own) {

@@ -11,7 +11,7 @@ use crate::crypto::Crypto;
 use crate::keys::thumbprint;
 use crate::state::{KeyStage, NodeRecord, PublishedKey, TokenKey, View};
 
-/// The keys that verify tokens on this view; `None` if they are those that it has already.
+/// The keys that verify tokens on this view; `None` if the view already has exactly these keys.
 pub(super) fn changed(view: &View, crypto: &Crypto) -> Option<OrdMap<Arc<str>, Arc<TokenKey>>> {
     let mut union: Vec<Arc<TokenKey>> = Vec::with_capacity(view.token_keys.len() + 1);
     let counts = |record: &&Arc<NodeRecord>| admission::may_sign_tokens(view, record);

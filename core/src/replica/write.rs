@@ -18,7 +18,7 @@ impl Replica {
         self.journal.remove(key, self.clock.stamp())
     }
 
-    /// Removes a pinned peer, and tells it why. Returns false if it was not pinned.
+    /// Removes a pinned peer, and sends it the reason. Returns false if it was not pinned.
     pub(super) fn drop_pinned(&mut self, node: NodeId) -> bool {
         let Some(peer) = self.journal.drop_pinned(node) else { return false };
         if let Some(to) = self.destination(node) {

@@ -17,7 +17,7 @@ use crate::time::Wall;
 
 /// Groups of one rule.
 const MAX_GROUPS: usize = 128;
-/// Stands between person and client in the id of a denial.
+/// Separates person and client in the id of a denial.
 const BETWEEN: char = '\u{1f}';
 
 /// The collections that restrict access. A build that does not know one lets everybody in, so the record of each node lists the ones that
@@ -65,7 +65,7 @@ pub struct AppDenial {
     /// The login name that the person had.
     #[n(0)]
     pub user: String,
-    /// Who decided it, as the audit trail names them.
+    /// The actor who made the denial, as the audit trail names them.
     #[n(1)]
     pub by: String,
 }
@@ -77,13 +77,13 @@ pub enum Barred {
     Unknown,
     /// They are disabled.
     Disabled,
-    /// They never signed in here, and their account in the directory has ended.
+    /// The person never signed in here, and their account in the directory has ended.
     Ended,
     /// The person never signed in here, and the directory does not answer.
     DirectorySilent,
     /// The person has a denial for this app.
     Denied {
-        /// Who decided it, as the audit trail names them; empty if this build cannot tell.
+        /// The actor who made the denial, as the audit trail names them; empty if this build cannot read the denial.
         by: String,
         /// When.
         since: Wall,
@@ -92,12 +92,12 @@ pub enum Barred {
     Unreadable,
     /// The person is in none of these groups. If the list is empty, nobody may use the app.
     InNoGroup(BTreeSet<String>),
-    /// The app takes a second factor, and they have none.
+    /// The app requires a second factor, and the person has none.
     NoSecondFactor,
 }
 
 impl AppRule {
-    /// The rule that takes the place of this one, and still knows for whom the app was before nobody might use it.
+    /// The rule that replaces this one. If `next` lets nobody in, it records the groups that could use the app before.
     #[must_use]
     pub fn followed_by(&self, next: AppRule) -> AppRule {
         let is_for_nobody = |rule: &AppRule| rule.groups.as_ref().is_some_and(BTreeSet::is_empty);
@@ -172,17 +172,17 @@ impl Member for AppDenial {
 }
 
 impl View {
-    /// Checks that a user may use an app now. This is asked before an app gets anything of a person.
+    /// Checks that a user may use an app now. This is checked before an app gets any token or claim of a person.
     ///
     /// # Errors
-    /// The first reason why they may not.
+    /// The first reason why the user may not use the app.
     pub fn may_use(&self, user: &str, client: &str) -> Result<(), Barred> {
         let sub = self.may_use_apps(user)?;
         self.app_denial(sub, client).map_or(Ok(()), Err)?;
         self.rules_admit(user, client)
     }
 
-    /// The same for many apps. What depends on the user alone is checked once.
+    /// Checks for many apps whether a user may use them. What depends on the user alone is checked once.
     pub fn may_use_each<'a>(&'a self, user: &'a str) -> impl Fn(&str) -> Result<(), Barred> + use<'a> {
         let sub = self.may_use_apps(user);
         let is_denied = sub.as_ref().is_ok_and(|sub| self.denials_of(*sub).next().is_some());
@@ -207,7 +207,7 @@ impl View {
     /// Checks that somebody who never signed in here might use an app, if they belonged to these groups.
     ///
     /// # Errors
-    /// The first reason why they may not.
+    /// The first reason why the person may not use the app.
     pub fn newcomer_may_use(&self, groups: &BTreeSet<String>, client: &str) -> Result<(), Barred> {
         self.obey_rules(client, |group| groups.contains(group), || false)
     }

@@ -1,8 +1,8 @@
-//! An index for those who ask who uses an app, or who is signed in. The lists of what people have open are kept by person, so without it each of
-//! them would be read.
-//! Who is found is read from the lists, so the index may know too much, but never too little.
+//! An index of who uses each app, and who is signed in. Sessions and connected apps are listed by person, so without
+//! the index a query would read every person's list. Each match is checked against that list, so the index may contain
+//! too many people, but never too few.
 //!
-//! Nothing of it is stored, and no replica needs it. Whoever makes one keeps it up with the views that follow.
+//! The index is not stored, and no replica needs it. Its owner updates it with each new view.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use crate::codec;
 use crate::crdt::{Cell, Cursor, MAX_ARRIVALS, VersionVector};
 use crate::time::Wall;
 
-/// The index. It takes some 60 bytes for each person, and some 6 for each app that one of them uses.
+/// The index of people by app. It takes some 60 bytes for each person, and some 6 for each app that one of them uses.
 pub struct AppIndex {
-    /// The changes that it knows, and the entries that it heard of.
+    /// The cell changes (`seen`) and the expiring entries (`heard`) that the index already includes.
     seen: VersionVector,
     heard: Cursor,
-    /// Login names. Elsewhere their places here stand for them.
+    /// Login names. The other fields refer to people by their position in this list.
     people: Vec<Arc<str>>,
     places: BTreeMap<Sub, u32>,
     clients: BTreeMap<ShortId, Arc<str>>,
@@ -27,11 +27,11 @@ pub struct AppIndex {
     signed_in: BTreeSet<u32>,
 }
 
-/// What is known of one app.
+/// The people who use one app, and the latest sign-in to it.
 #[derive(Default)]
 struct Uses {
     people: BTreeSet<u32>,
-    /// When somebody signed in there last.
+    /// When somebody last signed in to the app.
     latest: Wall,
 }
 
@@ -51,14 +51,15 @@ impl AppIndex {
         index
     }
 
-    /// Takes in what is new in a view. That costs as much as there is new.
+    /// Updates the index to a newer view. The cost depends on the number of changes.
     pub fn keep_up(&mut self, view: &View, now: Wall) {
         let (seen, heard) = (view.cells.vector(), view.entries.arrivals_end());
         let is_older = self.seen.covers(seen) && self.heard >= heard;
         if is_older {
             return;
         }
-        // A disk was lost since, or more came at once than is remembered.
+        // Rebuilds the index if a disk was lost since the last update, or if more entries arrived than the log of
+        // arrivals keeps.
         if !seen.covers(&self.seen) || heard.0 > self.heard.0 + MAX_ARRIVALS as u64 {
             *self = AppIndex::of(view, now);
             return;
@@ -80,8 +81,8 @@ impl AppIndex {
         }
     }
 
-    /// Login names of people who have something open at one of these clients, or allowed it something: so many at most, after this one. The
-    /// clients exist.
+    /// The login names of people for whom one of these clients has a refresh token or a consent: at most `most`,
+    /// starting after the person `after`. The clients must exist.
     pub fn people_of(
         &mut self,
         (view, now): (&View, Wall),
@@ -108,7 +109,8 @@ impl AppIndex {
         found
     }
 
-    /// Login names of people who are signed in in some browser, and whom the caller wants: so many at most, after this one.
+    /// The login names of people who have a browser session and satisfy `is_wanted`: at most `most`, starting after the
+    /// person `after`.
     pub fn signed_in(
         &mut self,
         (view, now): (&View, Wall),
@@ -134,17 +136,19 @@ impl AppIndex {
         found
     }
 
-    /// The first place after this person, or of all.
+    /// The position in the index that follows this user, or 0 if the user is not in the index.
     fn place_after(&self, view: &View, user: &str) -> u32 {
         subs_of(view, user).find_map(|sub| self.places.get(&sub)).map_or(0, |place| place + 1)
     }
 
-    /// Whether the index knows no more than a view. What an older view does not know yet is not over.
+    /// Whether the index is at exactly this view. An older view may lack a session or a grant that has not ended, so it
+    /// must not be used to prune the index.
     fn is_current(&self, view: &View) -> bool {
         self.seen == *view.cells.vector() && self.heard == view.entries.arrivals_end()
     }
 
-    /// How many people use one of these clients. Somebody is counted until a reader finds that it is over.
+    /// How many people use one of these clients. Somebody is counted until a query finds that their use of the app has
+    /// ended.
     pub fn count(&self, clients: &[&str]) -> usize {
         let mut people = clients.iter().filter_map(|client| Some(&self.apps.get(&short(client))?.people));
         match (people.next(), people.next()) {
@@ -157,7 +161,7 @@ impl AppIndex {
         }
     }
 
-    /// When somebody signed in last at one of these clients, as far as their lists tell.
+    /// When somebody signed in last at one of these clients, according to people's lists of connected apps.
     pub fn latest(&self, clients: &[&str]) -> Option<Wall> {
         let known = clients.iter().filter_map(|client| Some(self.apps.get(&short(client))?.latest));
         known.max().filter(|latest| *latest > Wall(0))
@@ -169,7 +173,7 @@ impl AppIndex {
                 self.places.insert(sub, u32::try_from(self.people.len()).expect("a person takes more than a byte"));
                 self.people.push(user.clone());
             }
-            // The list may have come before the person, and so may what they allowed.
+            // A person's list of sessions and apps, and their consents, may have arrived before the user did.
             if let Some(list) = view.entries.get(&list_of(sub)) {
                 self.note_list(view, now, sub, list);
             }
@@ -179,7 +183,7 @@ impl AppIndex {
         allowed.for_each(|id| self.note_consent(view, id));
     }
 
-    /// Reads no profile: all of them would stay in memory.
+    /// Indexes one person's sessions and apps. It decodes no profile, because decoded profiles stay in memory.
     fn note_list(&mut self, view: &View, now: Wall, sub: Sub, list: &EntryValue) {
         let Some(place) = self.places.get(&sub) else { return };
         let user = &self.people[*place as usize];
@@ -189,7 +193,7 @@ impl AppIndex {
         for (app, line) in apps_in(list) {
             let uses = self.apps.entry(app).or_default();
             uses.latest = uses.latest.max(line.since);
-            // A client may be heard of after the people who use it.
+            // A client may be replicated to this node after the people who use it.
             if self.clients.get(&app).is_none_or(|client| view.is_good(&line, user, client, now)) {
                 uses.people.insert(*place);
             }
@@ -204,7 +208,8 @@ impl AppIndex {
     }
 }
 
-/// Whoever has a login name. Of concurrent values each counts: a clock says later which of them is read.
+/// The subject identifiers under a login name. All concurrent values are returned, because which of them counts depends
+/// on the clock at the time of a read.
 fn subs_of<'a>(view: &'a View, user: &str) -> impl Iterator<Item = Sub> + use<'a> {
     let siblings = view.cell(Sub::COLLECTION, user).into_iter().flat_map(Cell::siblings);
     siblings.filter_map(|sibling| codec::value_of(sibling.value.raw()).ok())

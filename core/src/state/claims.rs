@@ -14,11 +14,11 @@ pub type Claims = BTreeMap<String, Vec<String>>;
 /// The types of claims that are not lists: `text`, `number` or `boolean`.
 pub type ClaimTypes = BTreeMap<String, String>;
 
-/// Claims of one user or group.
+/// The most custom claims of one user or group.
 const MAX_CLAIMS: usize = 64;
 /// Values of one claim.
 const MAX_CLAIM_VALUES: usize = 64;
-/// Bytes of the name of a claim.
+/// The most bytes of the name of a claim.
 const MAX_NAME_BYTES: usize = 128;
 
 const TYPES: [&str; 3] = ["text", "number", "boolean"];
@@ -51,7 +51,7 @@ pub const TOKEN_CLAIMS: [&str; 20] = [
 /// The custom claims of a user, or of a group to which the user belongs.
 #[derive(Clone, Copy, Debug)]
 pub struct OwnClaims<'a> {
-    /// The group; `None` if they are the user's.
+    /// The group that has these claims; `None` if they are the user's own.
     pub group: Option<&'a str>,
     /// The values.
     pub values: &'a Claims,

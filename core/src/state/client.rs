@@ -14,9 +14,9 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
 
-/// Entries of each list in a client's profile.
+/// The most entries in each list in a client's profile.
 const MAX_ENTRIES: usize = 128;
-/// Bytes of a client's own key set.
+/// The most bytes of a client's own key set.
 const MAX_JWKS_BYTES: usize = 16 << 10;
 /// Seconds that an access token may live at most.
 pub const MAX_ACCESS_TTL_S: u32 = 24 * 3600;
@@ -263,12 +263,12 @@ impl Client {
         self.tls_client_certificate_bound_access_tokens == Some(true) || self.fapi2 == Some(true)
     }
 
-    /// Whether its tokens are always bound to a key or a certificate.
+    /// Whether the client's tokens are always bound to a key or a certificate.
     pub fn binds_tokens(&self) -> bool {
         self.dpop_bound_access_tokens == Some(true) || self.binds_to_certificate()
     }
 
-    /// Returns true if the client is told that a user is in this group.
+    /// Returns true if the client may learn from its claims that a user is in this group.
     pub fn hears_of(&self, group: &str) -> bool {
         let heard = self.token_groups.as_ref().filter(|_| !mutants::on(Mutant::GroupsUnfiltered));
         let Some(heard) = heard else { return true };

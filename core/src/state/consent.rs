@@ -11,7 +11,7 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
 
-/// Stands between user and client in the id. No login name has it.
+/// Separates user and client in the id of a consent. No login name contains this character.
 const BETWEEN: char = '\u{1f}';
 /// The most entries in each set. Beyond it, the user is asked again each time.
 const MAX_ENTRIES: usize = 256;
@@ -32,8 +32,8 @@ pub struct Consent {
     /// Where browsers went back to.
     #[n(3)]
     pub addresses: BTreeSet<String>,
-    /// The cutoffs that were known at that time: for everybody, the client, the user, and the client's access to the
-    /// user's data.
+    /// The cutoffs that were known when the consent was given: for everybody, the client, the user, and the client's
+    /// access to the user's data.
     #[n(4)]
     pub known: String,
     /// When it was given last.
@@ -77,7 +77,7 @@ impl Consent {
             .all(|(shown, allowed)| shown.is_subset(allowed) || mutants::on(Mutant::ConsentCoversMore))
     }
 
-    /// Together with what was allowed before.
+    /// This consent, combined with what the user allowed before.
     pub fn with(mut self, before: Option<&Consent>) -> Consent {
         let Some(before) = before else { return self };
         self.scopes.extend(before.scopes.iter().cloned());
@@ -89,7 +89,7 @@ impl Consent {
 }
 
 impl View {
-    /// What a user allowed a client, unless something ended it.
+    /// What a user allowed a client, unless the consent has ended.
     pub fn consent(&self, user: &str, client: &str) -> Option<&Consent> {
         let consent = self.of_user::<Consent>(user, &Consent::id(user, client))?;
         let known = KnownCutoffs::parse(&consent.known)?;

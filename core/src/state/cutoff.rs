@@ -1,5 +1,6 @@
-//! Cutoffs end everything at once that a subject has: sessions, grants, access tokens. A cutoff is a name and not a time, so clocks
-//! decide nothing: whatever is issued carries the names that its node knew, and is void wherever another one is known.
+//! Cutoffs end all that a subject has at once: sessions, grants, access tokens. A cutoff is a name and not a time, so
+//! clocks decide nothing: every session or token carries the names of the cutoffs that its issuing node had, and is
+//! void on any node that has a further cutoff for one of its subjects.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -13,11 +14,11 @@ use crate::crdt::ReplicaId;
 pub enum Subject<'a> {
     /// Those of everybody.
     Everybody,
-    /// Those of a user, by login name.
+    /// The sessions and tokens of a user, by login name.
     User(&'a str),
-    /// Those of a client, by id.
+    /// The grants and tokens of a client, by id.
     Client(&'a str),
-    /// Those that a client has of a user.
+    /// The grants and tokens that one client holds for one user.
     Access {
         /// The login name.
         user: &'a str,
@@ -90,7 +91,8 @@ impl View {
         })
     }
 
-    /// Adds the last cutoff that this node wrote for a user to `known`. So a user who ended all their other sessions keeps this one.
+    /// Adds the last cutoff that this node wrote for a user to `known`. So a user who ended all their other sessions
+    /// keeps the current session.
     pub fn knowing_own_cutoff(&self, user: &str, known: &KnownCutoffs) -> KnownCutoffs {
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
         let [everybody, of_user] = [0, 1].map(|place| known.0.get(place).cloned().unwrap_or_default());

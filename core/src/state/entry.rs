@@ -23,7 +23,8 @@ impl EntryKind {
     pub const TOKEN: EntryKind = EntryKind(1);
     /// A session that ended, by its id.
     pub const SESSION: EntryKind = EntryKind(2);
-    /// The cutoffs of a subject. Whatever was issued without knowing them is void. The id is a hash of the subject.
+    /// The cutoffs of a subject. A session or token that does not list them as known is void. The id is a hash of the
+    /// subject.
     pub const CUTOFF: EntryKind = EntryKind(3);
     /// The redemption of a grant's code.
     pub const REDEMPTION: EntryKind = EntryKind(4);
@@ -35,7 +36,8 @@ impl EntryKind {
     pub const SESSION_CLIENTS: EntryKind = EntryKind(7);
     /// A pushed authorization request that gave a code, by its id.
     pub const PUSHED: EntryKind = EntryKind(8);
-    /// A code of an authenticator app, or the answer of a passkey, that was used. The id is a hash of it.
+    /// A code of an authenticator app, or the answer of a passkey, that was used. The id is a hash of the code or
+    /// answer.
     pub const USED_FACTOR: EntryKind = EntryKind(9);
     /// A signed statement about a member of the cluster. The id is a hash of it.
     pub const STATEMENT: EntryKind = EntryKind(10);
@@ -120,7 +122,7 @@ impl EntryId {
         EntryId { kind, id, slot: if known { 0 } else { slot() } }
     }
 
-    /// What tells values of an unknown kind apart; 0 for known kinds.
+    /// The number that distinguishes several values of an entry of an unknown kind; 0 for known kinds.
     pub(crate) fn slot(self) -> u64 {
         self.slot
     }
@@ -213,7 +215,7 @@ impl Fingerprint for EntryValue {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names(pub VersionVector);
 
-/// A name takes the node, its incarnation and a number.
+/// The length of a cutoff's name, which consists of the node id, the incarnation and a number.
 const NAME_BYTES: usize = 32;
 
 impl Names {
@@ -250,7 +252,7 @@ impl Names {
         self.0.iter().flat_map(name).collect()
     }
 
-    /// The value of an entry that holds them.
+    /// The value of an entry that holds these cutoff names.
     pub fn write(&self) -> EntryValue {
         EntryValue::new(&self.to_bytes())
     }

@@ -23,9 +23,10 @@ pub const AUTHENTICATOR_SECRET_BYTES: usize = 20;
 pub const MAX_PASSKEYS: usize = 20;
 /// Recovery codes of one person.
 pub const MAX_RECOVERY_CODES: usize = 16;
-/// Bytes of a credential id (Web Authentication, section 4).
+/// The most bytes of a credential id (Web Authentication, section 4).
 const MAX_CREDENTIAL_BYTES: usize = 1023;
-/// Stands between user and credential in the id of a passkey. No login name can have it, since they are free of control characters.
+/// Separates user and credential in the id of a passkey. No login name can contain it, since login names are free of
+/// control characters.
 const BETWEEN: char = '\u{1f}';
 
 /// An authenticator app. Its cell has the login name as its id.
@@ -49,7 +50,7 @@ pub struct Authenticator {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct Passkey {
-    /// The login name of its owner.
+    /// The login name of the passkey's owner.
     #[n(0)]
     pub owner: String,
     /// The subject identifier of the owner, which authenticators store as the user handle.
@@ -69,7 +70,7 @@ pub struct Passkey {
     /// When it was added.
     #[n(5)]
     pub added: Wall,
-    /// Whether it may be copied to other devices of its owner.
+    /// Whether the passkey may be copied to other devices of its owner.
     #[n(6)]
     #[cbor(default)]
     pub is_synced: bool,
@@ -83,12 +84,13 @@ pub struct RecoveryCodes {
     /// The person.
     #[n(0)]
     pub sub: Sub,
-    /// Their hashes. A code has 80 random bits, so nobody finds it from its hash.
+    /// The hashes of the recovery codes. A code has 80 random bits, so nobody finds it from its hash.
     #[n(1)]
     pub hashes: Vec<ByteArray<16>>,
 }
 
-/// Encodes a public key as its bytes. The length tells the algorithm, because keys of different algorithms have different lengths.
+/// Encodes a public key as its bytes. The length identifies the algorithm, because keys of different algorithms have
+/// different lengths.
 mod key_bytes {
     use minicbor::decode::Error;
     use minicbor::encode::{self, Write};
@@ -129,7 +131,7 @@ impl Passkey {
 }
 
 impl RecoveryCodes {
-    /// The hash of a code of this person.
+    /// The hash of a recovery code of this person.
     pub fn hash(sub: Sub, code: &str) -> [u8; 16] {
         let hash = Sha256::new().chain_update(b"symbolon recovery code 1\0").chain_update(sub.0).chain_update(code);
         let hash = hash.finalize();
@@ -188,7 +190,7 @@ impl View {
         own
     }
 
-    /// The passkey with this credential, if its owner is still there and still has it.
+    /// The passkey with this credential, if its owner still exists and still has it.
     pub fn passkey(&self, credential: &[u8]) -> Option<&Passkey> {
         let owner = &self.get::<Passkey>(&Passkey::finder(credential))?.owner;
         let listed = self.get::<Passkey>(&Passkey::id(owner, credential))?;
@@ -208,7 +210,7 @@ impl View {
         hashes.reduce(|one: BTreeSet<[u8; 16]>, other| one.intersection(&other).copied().collect())
     }
 
-    /// Whether a user has to show a second factor after the password.
+    /// Whether a user has to present a second factor after the password.
     pub fn has_second_factor(&self, user: &str) -> bool {
         let has = self.authenticator(user).is_some() || self.recovery_codes(user).is_some();
         has && !mutants::on(Mutant::SecondFactorUnasked)

@@ -22,7 +22,7 @@ use crate::crdt::{Cell, DottedStore};
 #[derive(Clone, Default)]
 pub struct Aliases(OrdMap<Shelf, Arc<[Arc<str>]>>);
 
-/// The numbers of two fields of [`Profile`].
+/// The CBOR keys of two fields of [`Profile`].
 const EMAIL: u32 = 8;
 const EMAIL_VERIFIED: u32 = 9;
 
@@ -105,7 +105,7 @@ impl View {
         alone(candidates.filter(|user| self.user(user).is_some_and(has_it)))
     }
 
-    /// A user whose login name has the same form.
+    /// A user whose login name has the same normalized form as `name`.
     pub fn namesake(&self, name: &str) -> Option<Arc<str>> {
         self.find_named(name).or_else(|| self.namesakes(&form(name)).next().cloned())
     }
@@ -126,7 +126,7 @@ impl View {
         listed.filter(move |user| form(user) == wanted && self.user(user).is_some())
     }
 
-    /// Keeps the index of other names up with a cell that changed.
+    /// Updates the index of users' alternative names after a cell changed.
     pub fn note_aliases(&mut self, changed: &CellId) {
         self.aliases.note(&self.cells, changed);
     }

@@ -12,7 +12,7 @@ pub struct GrantId(pub [u8; 16]);
 /// Length of the random value that identifies a redemption.
 pub const REDEMPTION_BYTES: usize = 8;
 
-/// Stands for two redemptions or more, and for a grant that was revoked.
+/// The redemption value that stands for two redemptions or more, and for a grant that was revoked.
 const OVER: [u8; REDEMPTION_BYTES] = [0xff; REDEMPTION_BYTES];
 
 impl GrantId {
@@ -21,7 +21,7 @@ impl GrantId {
         EntryId::new(EntryKind::REDEMPTION, self.0)
     }
 
-    /// The value of that entry when the grant is over.
+    /// The value of a grant's redemption entry when the grant is over.
     pub fn over() -> EntryValue {
         EntryValue::new(&OVER)
     }

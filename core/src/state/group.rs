@@ -10,7 +10,8 @@ use super::text::check_text;
 use super::{Collection, Member, Sub};
 use crate::fault::Invalid;
 
-/// Stands between user and group in the id of a membership. Neither name can have it, since both are free of control characters.
+/// Separates user and group in the id of a membership. Neither name can contain it, since both are free of control
+/// characters.
 const BETWEEN: char = '\u{1f}';
 
 /// A group of users.

@@ -17,7 +17,8 @@ const MAX_LINE_BYTES: usize = 62;
 /// The kinds of lines. The kind is the first byte of a line's name.
 const BROWSER: u8 = 1;
 const APP: u8 = 2;
-/// A line begins with the second in which it ends, so that lines sort by it. Its name follows.
+/// Each line of a person's list begins with its expiry in seconds, so that lines sort by expiry. The line's name
+/// follows.
 const ENDS_BYTES: usize = 4;
 const NAME_END: usize = ENDS_BYTES + 17;
 /// Length of the part of an app's name that identifies the client. The rest is the beginning of the session id.
@@ -37,14 +38,14 @@ pub struct ListedSession {
     pub since: Wall,
     /// When it ends by itself.
     pub expires: Wall,
-    /// The browser, by the number that nodes give it; 0 if it is unknown.
+    /// The browser, as a numeric code that nodes assign; 0 if the browser is unknown.
     pub browser: u8,
-    /// The network address from which it was opened, if nodes know the addresses of callers.
+    /// The network address from which the session was opened, if nodes know the addresses of callers.
     pub address: Option<IpAddr>,
 }
 
-/// An app that has access to a person's data: it holds a refresh token, or the person's consent lets it get tokens again without a
-/// question.
+/// An app that has access to a person's data: it holds a refresh token, or the person's consent lets it get tokens
+/// again without a consent page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListedApp {
     /// The client's id.
@@ -53,30 +54,30 @@ pub struct ListedApp {
     pub name: String,
     /// The time since which the app has had access, as far as the lists show.
     pub since: Wall,
-    /// When the person signed in there last, or allowed it something.
+    /// When the person last signed in to the app, or gave it their consent.
     pub latest: Wall,
-    /// The scopes that the person allowed; empty for an app that need not ask.
+    /// The scopes that the person allowed; empty for an app that needs no consent.
     pub scopes: BTreeSet<String>,
-    /// Whether it is a device without a browser.
+    /// Whether the app is a device without a browser.
     pub is_device: bool,
     /// Whether the app keeps its access after the person signs out (`offline_access`).
     pub stays_connected: bool,
 }
 
-/// A refresh token that an app gets, as far as the list tells of it.
+/// The details of an app's refresh token that a person's list records.
 #[derive(Clone, Copy, Debug)]
 pub struct AppLine<'a> {
     /// The client's id.
     pub client: &'a str,
-    /// The session from which it came.
+    /// The session in which the refresh token was issued.
     pub sid: [u8; 16],
-    /// Whether it is a device without a browser.
+    /// Whether the app is a device without a browser.
     pub is_device: bool,
     /// Whether the app keeps its access after the person signs out (`offline_access`).
     pub stays_connected: bool,
 }
 
-/// The fields that all lines have.
+/// The fields that all lines in a person's list of sessions and apps have.
 pub(super) struct ListLine<'a> {
     ends: Wall,
     about: u8,
@@ -146,7 +147,7 @@ impl<'a> ListLine<'a> {
         Some(ListLine { ends, about: *about, name: *name, since, cutoff, more })
     }
 
-    /// A list of this line alone.
+    /// Encodes a list that contains only this line.
     fn write(&self) -> EntryValue {
         // The end is rounded up. If the session or token is revoked, the revocation is kept until then, and must not expire first.
         let (since, ends) = (seconds(self.since), seconds(self.ends).saturating_add(1));
@@ -218,7 +219,7 @@ pub(super) fn short(client: &str) -> ShortId {
     std::array::from_fn(|at| hash.as_bytes()[at])
 }
 
-/// The apps in a list. Some of it may be over.
+/// The apps in a person's list, including those whose access has ended.
 pub(super) fn apps_in(list: &EntryValue) -> impl Iterator<Item = (ShortId, ListLine<'_>)> {
     let apps = lines_of(list).filter_map(ListLine::read).filter(|line| line.about == APP);
     apps.filter_map(|line| Some((*line.name.first_chunk()?, line)))
@@ -244,10 +245,11 @@ impl View {
         sessions
     }
 
-    /// Whether a user is signed in in some browser, as [`View::sessions_of`] tells it.
+    /// Whether a user is signed in in some browser, according to [`View::sessions_of`].
     pub fn is_signed_in(&self, user: &str, now: Wall) -> bool {
         let list = self.get::<Sub>(user).and_then(|sub| self.entries.get(&list_of(*sub)));
-        // Most lists are enough to know, and profiles that were read stay in memory.
+        // The list is checked first, and usually settles the answer. `sessions_of` also decodes the user's profile,
+        // which then stays in memory.
         list.is_some_and(|list| self.has_session(list, user, now)) && !self.sessions_of(user, now).is_empty()
     }
 
@@ -257,7 +259,7 @@ impl View {
         sessions.any(|line| !self.has_expired(line.ends, now) && self.is_open(&line, user))
     }
 
-    /// Whether nothing ended the session of which a line tells.
+    /// Whether the session in this line has not been ended by a logout or a cutoff.
     fn is_open(&self, line: &ListLine<'_>, user: &str) -> bool {
         let is_over = self.entries.contains(&EntryId::session(line.name));
         !is_over && !self.cuts(&[Subject::Everybody, Subject::User(user)], line.cutoff)
@@ -279,7 +281,7 @@ impl View {
         apps.into_iter().filter_map(|(client, app)| self.named(client, app)).collect()
     }
 
-    /// What one app has of a user; `None` if it has nothing.
+    /// The access that one app has to a user's data; `None` if it has none.
     pub fn access_of(&self, user: &str, client: &str, now: Wall) -> Option<ListedApp> {
         let (mut app, id) = (self.allowed(user, client), short(client));
         for line in self.lines(user, APP, now).filter(|line| line.name.starts_with(&id)) {
@@ -290,20 +292,21 @@ impl View {
         self.named(client, app?)
     }
 
-    /// Whether an app that exists has anything of a user, as [`View::access_of`] tells it.
+    /// Whether an existing app has any access to a user's data, according to [`View::access_of`].
     pub(super) fn is_used(&self, client: &str, user: &str, now: Wall) -> bool {
         let id = short(client);
         let mut lines = self.lines(user, APP, now).filter(|line| line.name.starts_with(&id));
         lines.any(|line| self.counts(&line, user, client)) || self.consent(user, client).is_some()
     }
 
-    /// When a user signed in last, here or at an app. It is known while anything lasts of what they had open.
+    /// When a user signed in last, here or at an app. The time is known only while one of their sessions or apps is
+    /// still listed.
     pub fn last_sign_in(&self, user: &str) -> Option<Wall> {
         let list = self.entries.get(&list_of(*self.get::<Sub>(user)?))?;
         lines_of(list).filter_map(ListLine::read).map(|line| line.since).max()
     }
 
-    /// What a user allowed an app, in the form of the list.
+    /// A user's consent for an app, as an item in their list of connected apps.
     fn allowed(&self, user: &str, client: &str) -> Option<ListedApp> {
         let consent = self.consent(user, client)?;
         let (given, scopes) = (consent.given, consent.scopes.clone());
@@ -314,12 +317,12 @@ impl View {
         Some(ListedApp { client: client.to_owned(), name: self.get::<Client>(client)?.name.clone(), ..app })
     }
 
-    /// Whether the refresh token of which a line tells has neither expired nor ended.
+    /// Whether the refresh token in this line has neither expired nor been revoked.
     pub(super) fn is_good(&self, line: &ListLine<'_>, user: &str, client: &str, now: Wall) -> bool {
         !self.has_expired(line.ends, now) && self.counts(line, user, client)
     }
 
-    /// Whether nothing ended the refresh token of which a line tells.
+    /// Whether the refresh token in this line has not been revoked.
     fn counts(&self, line: &ListLine<'_>, user: &str, client: &str) -> bool {
         let stays_connected = line.more.first().is_some_and(|more| more & STAYS_CONNECTED != 0);
         !self.cuts(&Consent::subjects(user, client), line.cutoff) && (stays_connected || !self.is_left(line))

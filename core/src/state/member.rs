@@ -72,8 +72,8 @@ pub trait Member: Encode<()> + for<'b> Decode<'b, ()> + PartialEq + Any + Send +
     /// Whether values are encrypted in the database, as private keys are.
     const IS_SECRET: bool = false;
 
-    /// Checks the bounds of a value. They hold for requests and for what peers bring: a merged value beyond its bounds is kept and
-    /// passed on, and not read.
+    /// Checks the bounds of a value. They hold for requests and for values from peers: a merged value beyond its bounds
+    /// is kept and passed on, and not read.
     ///
     /// # Errors
     /// The field that is wrong, and what would be right.
@@ -94,9 +94,9 @@ pub trait Member: Encode<()> + for<'b> Decode<'b, ()> + PartialEq + Any + Send +
 /// Which of several concurrent values counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConflictRule {
-    /// The one that was written last.
+    /// The value that was written last.
     Latest,
-    /// The one that was written first: for names that must not change once they were given.
+    /// The value that was written first: for names that must not change once they were given.
     Earliest,
 }
 
@@ -108,7 +108,7 @@ pub trait Plain: Member + Serialize + DeserializeOwned + JsonSchema {
     /// Checks an id.
     ///
     /// # Errors
-    /// What would be right.
+    /// If the id is invalid; the error describes a valid one.
     fn check_id(id: &str) -> Result<(), Invalid>;
 
     /// A sample value for simulations. Different numbers give different values.
@@ -139,7 +139,7 @@ pub struct PlainKind {
     pub parse: fn(serde_json::Value) -> Result<Value, Invalid>,
     /// Replaces a member by an edited one, and keeps the fields that this build does not know.
     pub edit: fn(&Value, &Value) -> Result<Value, Invalid>,
-    /// Shows a member; `null` if this build cannot read it.
+    /// Renders a member of the collection as JSON; `null` if this build cannot read it.
     pub render: fn(&Value) -> serde_json::Value,
     /// A member for simulations.
     pub sample: fn(u64) -> serde_json::Value,
@@ -166,7 +166,7 @@ impl Kind {
         TABLE.iter().find(|kind| kind.collection == collection)
     }
 
-    /// The plain collections, each with its line.
+    /// The plain collections, each with its line in the table of collections.
     pub fn plain() -> impl Iterator<Item = (&'static Kind, &'static PlainKind)> {
         TABLE.iter().filter_map(|kind| Some((kind, kind.plain.as_ref()?)))
     }

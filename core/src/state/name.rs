@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 use super::text::check_name;
 use crate::fault::Invalid;
 
-/// Bytes of an e-mail address (RFC 5321, section 4.5.3.1.3, without the angle brackets).
+/// The most bytes of an e-mail address (RFC 5321, section 4.5.3.1.3, without the angle brackets).
 const MAX_EMAIL_BYTES: usize = 254;
 /// The most rounds of normalization. One rule can make another one apply, but not many times; a test checks this for all characters.
 const MAX_STEPS: usize = 8;
@@ -47,7 +47,7 @@ pub fn spelled(typed: &str) -> String {
 /// The login name for a new user.
 ///
 /// # Errors
-/// If it has invisible characters between others, or is beyond the bounds of names.
+/// If the name has invisible characters between others, or is beyond the bounds of names.
 pub fn new_login_name(typed: &str) -> Result<String, Invalid> {
     let inner = typed.trim_matches(|char: char| char.is_whitespace() || is_invisible(char));
     if let Some(hidden) = inner.chars().find(|char| is_invisible(*char)) {

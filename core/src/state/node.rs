@@ -16,27 +16,27 @@ pub struct NodeRecord {
     pub node: NodeId,
     /// Of two valid records the higher version wins.
     pub version: u64,
-    /// A name for people; unique only by convention.
+    /// The node's human-readable name; unique only by convention.
     pub name: Arc<str>,
-    /// The incarnation under which it writes now.
+    /// The incarnation under which the node writes now.
     pub incarnation: Incarnation,
-    /// Where its peers reach it: an origin such as `https://10.0.0.1:8443`.
+    /// Where peers reach the node: an origin such as `https://10.0.0.1:8443`.
     pub address: Arc<str>,
-    /// Where its peers open the replica link: host and port; empty if it has none.
+    /// Where peers open the replica link: host and port; empty if the node has none.
     pub link: Arc<str>,
-    /// Verifies its frames, records and marks.
+    /// The public key that verifies the node's frames, records and marks.
     pub gossip_key: PublicPoint,
     /// The KEM key to which content for this node is encrypted.
     pub kem_key: Box<KemPublicKey>,
-    /// Its token signing keys, published before they sign and kept until their last token has expired.
+    /// The node's token signing keys, published before they sign and kept until their last token has expired.
     pub token_keys: Vec<PublishedKey>,
-    /// The wrapping keys that it holds.
+    /// The wrapping keys that the node holds.
     pub wrapping: Vec<WrappingKeyId>,
     /// The collections of access restrictions that the node's build enforces.
     pub obeys: BTreeSet<Collection>,
-    /// When its author signed it; 0 if it does not say.
+    /// When the node signed this record; 0 if the record has no such time.
     pub signed: Wall,
-    /// The author's bytes, over which the signature goes.
+    /// The record as its author encoded it: the bytes that the signature covers.
     pub raw: Arc<[u8]>,
     /// The author's signature.
     pub signature: Signature,
@@ -51,7 +51,7 @@ pub struct PublishedKey {
     pub public: JwsPublicKey,
     /// When it was published.
     pub published: Wall,
-    /// What its owner does with it.
+    /// The key's stage in its life cycle: upcoming, active or retiring.
     pub stage: KeyStage,
 }
 
@@ -62,7 +62,8 @@ pub enum KeyStage {
     Upcoming,
     /// Signs.
     Active,
-    /// Signs no more; verifies until this instant, when its last token has expired by every clock in budget.
+    /// The key no longer signs. It verifies until this instant, when its last token has expired by every clock within
+    /// the allowed drift.
     Retiring(Wall),
 }
 

@@ -16,11 +16,12 @@ const PEOPLE: usize = 32;
 /// The lengths at which beginnings of words are indexed.
 const LENGTHS: [usize; 14] = [1, 2, 3, 4, 5, 6, 7, 8, 10, 12, 14, 16, 20, 24];
 
-/// The index. It takes some 40 bytes for each person with a name and an e-mail address, and less for others.
+/// The search index of people. It takes some 40 bytes for each person with a name and an e-mail address, and less for
+/// others.
 pub struct PeopleIndex {
     /// The changes that it knows.
     seen: VersionVector,
-    /// The blocks, in the order of the list.
+    /// The blocks of the index, in the order of the sorted list of users.
     blocks: Vec<Block>,
     /// How many people are in each group.
     sizes: Arc<Sizes>,
@@ -33,11 +34,11 @@ type Sizes = BTreeMap<Arc<str>, usize>;
 
 /// Neighbours in the list.
 struct Block {
-    /// The last name; `None` for the end of the list.
+    /// The last login name in this block; `None` if the block reaches the end of the list.
     until: Option<Arc<str>>,
-    /// Hashes of the beginnings of these people's names, and of their groups, sorted.
+    /// Hashes of the beginnings of the names of the people in this block, and of their groups, sorted.
     marks: Vec<ShortHash>,
-    /// How many of these people are in each group.
+    /// How many people of this block are in each group.
     sizes: Box<[(Arc<str>, usize)]>,
     /// The number of changes since the block was read.
     news: usize,
@@ -165,7 +166,7 @@ fn count_out(sizes: &mut Sizes, block: &Block) {
     }
 }
 
-/// The blocks of a part of the list.
+/// Builds the index blocks for a part of the list of users.
 fn read(view: &View, part: &PeopleSlice) -> Vec<Block> {
     let mut people = view.profiles(part).peekable();
     let (mut blocks, mut after) = (Vec::new(), part.after.clone());
@@ -207,7 +208,7 @@ fn marks_of(text: &[u8]) -> impl Iterator<Item = ShortHash> {
 }
 
 fn mark_of_group(group: &str) -> ShortHash {
-    // A zero byte in front tells groups from names, which never contain one.
+    // A zero byte in front distinguishes groups from names, which never contain one.
     short(group.bytes().fold(mixed(BASIS, 0), mixed))
 }
 

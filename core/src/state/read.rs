@@ -20,7 +20,7 @@ static UNKNOWN: LazyLock<Profile> = LazyLock::new(Profile::default);
 pub struct TokenKey {
     /// The key as its node published it.
     pub published: PublishedKey,
-    /// The node that signs with it.
+    /// The node that signs with this key.
     pub owner: NodeId,
     /// The parsed key.
     pub verifier: JwsVerifier,
@@ -55,7 +55,7 @@ impl View {
         self.cells.get(&(collection, id) as &dyn CellName)
     }
 
-    /// The value of a cell that counts, without decoding it.
+    /// The winning value of a cell, without decoding it.
     pub fn value(&self, collection: Collection, id: &str) -> Option<&Value> {
         Some(latest(self.cell(collection, id)?.siblings(), self.latest_stamp())?.value)
     }
@@ -204,7 +204,7 @@ impl View {
         own.into_iter().chain(self.groups_of(user).filter_map(of_group))
     }
 
-    /// The same, with the values of each claim put together.
+    /// The custom claims of a user and of their groups, with the values of each claim combined.
     pub fn claims_of(&self, user: &str) -> Claims {
         let mut all = Claims::new();
         for (name, values) in self.own_claims(user).flat_map(|own| own.values) {

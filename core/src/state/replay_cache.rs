@@ -6,10 +6,10 @@ use std::sync::{Mutex, PoisonError};
 
 use crate::time::Wall;
 
-/// Names that are remembered at one time.
+/// The most `jti` values that the replay cache holds at one time.
 const MAX_NAMES: usize = 1 << 17;
 
-/// The values, each with the time until which it is remembered.
+/// The used `jti` values, each with the time until which it is remembered.
 #[derive(Debug, Default)]
 pub struct ReplayCache(Mutex<UsedValues>);
 

@@ -19,27 +19,27 @@ use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey};
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
 
-/// The most statements of one member that count. That is enough to sign in every other node.
+/// The most statements of one member that count. That is enough to vouch for every other node.
 const MAX_OF_ONE_MEMBER: usize = MAX_MEMBERS + MAX_OUT;
-/// The number of members that sign in the nodes which a leaving member had signed in.
+/// The number of members that vouch for the nodes which a leaving member had vouched for.
 const HEIRS: usize = 3;
-/// Members that leave at one time.
+/// The most leaving members that are handled at one time.
 const MAX_LEAVERS: usize = 8;
 const TAG: &[u8] = b"symbolon/roster/v1\0";
 
 /// What a statement says of its subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Word {
-    /// It is a member. The author is the cluster key, or any member.
+    /// The subject is a member. The author is the cluster key, or any member.
     #[n(0)]
     In,
-    /// It is out, for ever. The author is the cluster key, or the node itself.
+    /// The subject has left or is expelled, for ever. The author is the cluster key, or the node itself.
     #[n(1)]
     Out,
-    /// The author is about to leave, and asks another member to sign the subject in.
+    /// The author is about to leave, and asks another member to vouch for the subject.
     #[n(2)]
     TakeOver,
-    /// What was said before counts no more. The author is the cluster key, which then signs all members in anew.
+    /// All earlier statements stop counting. The author is the cluster key, which then vouches for all members again.
     #[n(3)]
     Anew,
     /// The owner of the key with this id may join once. The author is a member.
@@ -58,11 +58,11 @@ pub struct Statement {
     #[n(1)]
     #[cbor(with = "minicbor::bytes")]
     pub subject: [u8; 16],
-    /// Who says it: the cluster key, or the gossip key of a node.
+    /// The key that signed the statement: the cluster key, or the gossip key of a node.
     #[n(2)]
     #[cbor(with = "minicbor::bytes")]
     pub author: PublicPoint,
-    /// The invitation through which the subject came.
+    /// The invitation through which the subject joined.
     #[n(3)]
     #[cbor(with = "minicbor::bytes")]
     pub invitation: Option<[u8; 16]>,
@@ -78,7 +78,7 @@ pub struct Statement {
 /// All statements that count for one cluster key, and what follows from them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roster {
-    /// The cluster key, if this node was told one.
+    /// The cluster key, if this node was given one.
     key: Option<PublicPoint>,
     /// The time of the last [`Word::Anew`]. Earlier statements no longer count.
     since: Wall,
@@ -92,7 +92,7 @@ pub struct Roster {
     unsigned: BTreeSet<[u8; 16]>,
 }
 
-/// The nodes that each member signed in. `None` stands for the cluster key.
+/// The nodes that each member vouched for. `None` stands for the cluster key.
 type Brought = BTreeMap<Option<NodeId>, BTreeSet<NodeId>>;
 
 impl Statement {
@@ -111,7 +111,7 @@ impl Statement {
         statement
     }
 
-    /// Whether its author signed it for this cluster.
+    /// Whether the statement's author signed it for this cluster.
     pub fn is_signed(&self, crypto: &Crypto, cluster_key: &PublicPoint) -> bool {
         let key = crypto.ecdsa.verifying_key(&self.author);
         key.is_some_and(|key| key.verify(&self.signed_bytes(cluster_key), &self.signature))
@@ -127,7 +127,7 @@ impl Statement {
         (self.author != *cluster_key).then(|| NodeId(node_id(&self.author)))
     }
 
-    /// The bytes of a statement, as it travels.
+    /// The wire encoding of a statement.
     pub fn to_bytes(&self) -> Vec<u8> {
         codec::bytes_of(self)
     }
@@ -179,7 +179,7 @@ impl Roster {
         Roster { key, ..Roster::default() }
     }
 
-    /// The cluster key, if this node was told one. Without it only pinned peers are members.
+    /// The cluster key, if this node was given one. Without it only pinned peers are members.
     pub fn key(&self) -> Option<&PublicPoint> {
         self.key.as_ref()
     }
@@ -289,12 +289,12 @@ impl Roster {
         self.doubled
     }
 
-    /// The members that would remain without this node. Those who are missing must be signed in by another member before it leaves.
+    /// The members that would remain without `leaver`. Another member must vouch for all others before `leaver` leaves.
     pub fn without(&self, leaver: NodeId) -> BTreeSet<NodeId> {
         follow(&self.brought, |node| node == leaver || self.is_out(node))
     }
 
-    /// Whether the cluster key itself signed this node in.
+    /// Whether the cluster key itself vouched for `node`.
     pub fn is_by_key(&self, node: NodeId) -> bool {
         self.brought.get(&None).is_some_and(|brought| brought.contains(&node))
     }
@@ -305,7 +305,7 @@ impl Roster {
         by_key.map(|(id, said)| (*id, &**said))
     }
 
-    /// Nodes that were not expelled themselves, but were signed in only by nodes that are no longer members.
+    /// Nodes that were not expelled themselves, but were vouched for only by nodes that are no longer members.
     pub fn fallen(&self) -> impl Iterator<Item = NodeId> {
         let all = follow(&self.brought, |_| false);
         let fallen = all.into_iter().filter(|node| !self.is_member(*node) && !self.is_out(*node));
@@ -333,13 +333,13 @@ impl Roster {
         self.out.iter().copied().filter(|node| self.has_left(*node))
     }
 
-    /// The invitation through which a member came, if it came so.
+    /// The invitation through which a member joined, if it used one.
     pub fn invitation_of(&self, node: NodeId) -> Option<[u8; 16]> {
         let mut brought = self.statements().filter(|said| said.word == Word::In && said.subject() == node);
         brought.find_map(|said| said.invitation)
     }
 
-    /// Returns true if `leaver` has asked other members to sign in `node`.
+    /// Returns true if `leaver` has asked other members to vouch for `node`.
     pub fn is_asked_for(&self, leaver: NodeId, node: NodeId) -> bool {
         let Some(key) = &self.key else { return false };
         let asks = |said: &Statement| said.word == Word::TakeOver && said.author(key) == Some(leaver);
@@ -352,7 +352,8 @@ impl Roster {
         self.statements().filter(by_key).map(|statement| statement.made).max().unwrap_or(Wall(0))
     }
 
-    /// The members that this node must sign in, because a leaving member asked for it, and they would not remain members otherwise.
+    /// The members that this node must vouch for, because a leaving member asked for it, and they would not remain
+    /// members otherwise.
     pub fn asked_to_take_over(&self, own: NodeId) -> BTreeSet<NodeId> {
         let Some(key) = &self.key else { return BTreeSet::new() };
         let mut asked: BTreeMap<NodeId, BTreeSet<NodeId>> = BTreeMap::new();
@@ -363,7 +364,7 @@ impl Roster {
         }
         let of_leaver = |(leaver, resting): (NodeId, BTreeSet<NodeId>)| {
             let standing = self.without(leaver);
-            // Several members do this, since some may be unreachable.
+            // Several members take over from a leaving member, since some may be unreachable.
             let is_heir = standing.iter().take(HEIRS).any(|node| *node == own);
             let is_left = |node: &NodeId| is_heir && self.is_member(*node) && !standing.contains(node);
             resting.into_iter().filter(is_left).collect::<Vec<_>>()

@@ -9,7 +9,7 @@ use crate::time::Wall;
 /// Length of the random value that distinguishes two tokens with the same index.
 pub const TAG_BYTES: usize = 8;
 
-/// Stands for two different tokens with the same index, which means that two holders use the grant.
+/// The tag that stands for two different tokens with the same index, which means that two holders use the grant.
 const FORK: [u8; TAG_BYTES] = [0xff; TAG_BYTES];
 
 /// The last token of a grant that was used, as far as is known.

@@ -11,7 +11,7 @@ use super::name::form;
 use super::{CellId, Member, Membership, Profile, Value, View, status};
 use crate::crdt::Cell;
 
-/// The numbers of two fields of [`Profile`].
+/// The CBOR keys of two fields of [`Profile`].
 const NAME: u32 = 0;
 const EMAIL: u32 = 8;
 
@@ -20,7 +20,7 @@ const EMAIL: u32 = 8;
 pub struct PeopleSlice {
     /// The last name before it.
     pub after: Arc<str>,
-    /// Its own last name; `None` if it goes to the end of the list.
+    /// The last login name in this part; `None` if the part reaches the end of the list.
     pub until: Option<Arc<str>>,
 }
 
@@ -88,7 +88,7 @@ impl View {
         self.sizes_in(&PeopleSlice::after(""))
     }
 
-    /// The same for a part of the list.
+    /// The number of people in each group, within a part of the list of users.
     pub(super) fn sizes_in(&self, part: &PeopleSlice) -> BTreeMap<Arc<str>, usize> {
         let mut sizes: BTreeMap<&str, usize> = BTreeMap::new();
         for (_, group) in self.memberships(part) {
@@ -147,7 +147,7 @@ fn begins(text: &str, wanted: &str) -> bool {
     }
 }
 
-/// A text from each of its words on.
+/// The suffixes of a text that begin at each of its words.
 pub(super) fn from_words(text: &str) -> impl Iterator<Item = &str> {
     std::iter::once(text).chain(text.match_indices(' ').map(|(at, blank)| &text[at + blank.len()..]))
 }

@@ -1,5 +1,5 @@
-//! The clients that were used in a session, which get a logout token when it ends (OpenID Connect Back-Channel Logout). There is one entry
-//! for each session, and it says which clients have been told.
+//! The clients that were used in a session, which get a logout token when it ends (OpenID Connect Back-Channel Logout).
+//! There is one entry for each session, and it records which clients have been notified.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,8 @@ use super::entry::{EntryId, EntryKind, EntryValue};
 use super::{KnownCutoffs, Sub, Subject, View};
 use crate::codec;
 
-/// Clients of one session that get a logout token. At any further one a person is signed out when its tokens end.
+/// The most clients of one session that get a logout token. At any further client a person is signed out when that
+/// client's tokens expire.
 pub const MAX_SESSION_CLIENTS: usize = 64;
 
 /// The clients that somebody used in a session.
@@ -25,7 +26,7 @@ pub struct SessionClients {
     /// The cutoffs that were known when the session began.
     #[n(2)]
     pub known: String,
-    /// The apps by id, and whether each was told that the session is over.
+    /// The apps by id, and whether each was notified that the session is over.
     #[n(3)]
     pub apps: BTreeMap<String, bool>,
 }
@@ -47,8 +48,8 @@ impl SessionClients {
     }
 }
 
-/// Joins two values. A client counts as told if either value says so. Beyond the limit, the first ids stay, so the order of joins does not
-/// matter.
+/// Joins two values. A client counts as notified if either value says so. Beyond the limit, the first ids stay, so the
+/// order of joins does not matter.
 pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
     let (Some(mut joined), Some(more)) = (SessionClients::read(one), SessionClients::read(other)) else {
         return if one.bytes() >= other.bytes() { one } else { other }.clone();
@@ -71,7 +72,7 @@ impl View {
         SessionClients::read(self.entries.get(&SessionClients::entry(sid))?)
     }
 
-    /// Sessions that are over, and of which an app was not told yet.
+    /// Sessions that have ended, and for which some app has not received its logout token yet.
     pub fn untold(&self) -> Vec<[u8; 16]> {
         let all = SessionClients::entry([0; 16])..=SessionClients::entry([0xff; 16]);
         let sids = self.entries.range(all).map(|(entry, _)| entry.id);
@@ -79,7 +80,7 @@ impl View {
             .collect()
     }
 
-    /// Whether a session is over, and an app was not told.
+    /// Whether a session has ended, and some app has not received its logout token yet.
     pub fn is_to_be_told(&self, sid: [u8; 16], clients: &SessionClients) -> bool {
         let known = KnownCutoffs::parse(&clients.known).unwrap_or_default();
         let is_out = || self.user(&clients.user).is_none_or(|user| user.is_disabled || user.sub != Sub(clients.sub));

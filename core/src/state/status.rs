@@ -25,7 +25,7 @@ pub fn reinstated() -> Value {
     Value::from_bytes(REINSTATED)
 }
 
-/// Whether a value denies. A value of a newer build that says something else counts as a denial: closed is the safe side.
+/// Whether a value denies. An unknown value from a newer build counts as a denial, so that the check fails closed.
 pub(super) fn denies(value: &Value) -> bool {
     value.raw() != REINSTATED
 }

@@ -3,7 +3,7 @@
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 
-/// Bytes of a login name and of a group's name.
+/// The most bytes of a login name and of a group's name.
 pub const MAX_NAME_BYTES: usize = 120;
 /// Bytes of a URI.
 pub const MAX_URI_BYTES: usize = 1024;

@@ -11,9 +11,10 @@ use crate::crdt::{Sibling, earliest, latest};
 use crate::fault::Invalid;
 use crate::time::Wall;
 
-/// Stands between login name and account in the id of the cell that lists it. No login name can have it.
+/// Separates login name and account in the id of the cell that lists the account. No login name can contain this
+/// character.
 const BETWEEN: char = '\u{1f}';
-/// Bytes of the name of an account. Longer ones are cut.
+/// The most bytes of the name of an upstream account. Longer ones are cut.
 const MAX_ACCOUNT_NAME_BYTES: usize = 256;
 
 /// The user to whom an account at another provider belongs. It counts as long as the login name still belongs to the same person.
@@ -55,7 +56,7 @@ pub struct UpstreamIdentity {
 }
 
 impl UpstreamIdentity {
-    /// The id of an account: a hash of the provider's issuer identifier and of the subject there.
+    /// The id of an account: a hash of the provider's issuer identifier and of the subject at that provider.
     pub fn id(issuer: &str, subject: &str) -> String {
         let mut hash = blake3::Hasher::new_derive_key("symbolon 2026 account at another provider");
         hash.update(&(issuer.len() as u64).to_be_bytes()).update(issuer.as_bytes()).update(subject.as_bytes());

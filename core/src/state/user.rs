@@ -134,7 +134,8 @@ pub struct Sub(
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct Credential {
-    /// The password's hash, Argon2id in PHC string form; or [`Credential::IN_DIRECTORY`] and who they are there.
+    /// The password's hash, Argon2id in PHC string form; or [`Credential::IN_DIRECTORY`] and the person's identifier in
+    /// the directory.
     #[n(0)]
     pub password: String,
     /// When it was set.

@@ -1,5 +1,6 @@
-//! User codes (RFC 8628): a device shows one, and the user types it in a browser to approve the device. An entry tells all nodes what the
-//! device asked for, and then the answer. It does not contain the code itself, only a hash.
+//! User codes (RFC 8628): a device shows one, and the user types it in a browser to approve the device. An entry
+//! replicates to all nodes what the device asked for, and then the answer. It does not contain the code itself, only a
+//! hash.
 
 use std::fmt;
 
@@ -21,9 +22,9 @@ pub struct UserCode([u8; LENGTH]);
 pub enum DeviceRequest<'a> {
     /// Nobody has answered it yet.
     Pending(&'a [u8]),
-    /// Somebody allowed it: the request, and by whom.
+    /// A person approved the request. Holds the request, and who approved it.
     Allowed(&'a [u8], &'a [u8]),
-    /// Somebody refused it, or two answers disagree, or two devices had one code.
+    /// Somebody refused the request, or two answers disagree, or two devices had one code.
     Denied,
 }
 

@@ -23,7 +23,7 @@ impl Value {
     /// Encodes a value.
     ///
     /// # Errors
-    /// If it is beyond its bounds, or too long.
+    /// If the value is beyond its bounds, or too long.
     pub fn of<T: Member>(value: &T) -> Result<Value, Invalid> {
         value.check()?;
         Value::bounded(T::NAME, codec::bytes_of(value))
@@ -56,7 +56,7 @@ impl Value {
         &self.raw
     }
 
-    /// The meaning; `None` if this build cannot read it, or if it is beyond its bounds.
+    /// The decoded value; `None` if this build cannot read it, or if it is beyond its bounds.
     pub fn read<T: Member>(&self) -> Option<&T> {
         let read = self.read.get_or_init(|| {
             let value: T = codec::value_of(&self.raw).ok()?;
@@ -66,7 +66,7 @@ impl Value {
     }
 }
 
-/// The length alone: a value may be a secret.
+/// Prints only the length: a value may be a secret.
 impl fmt::Debug for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Value({} bytes)", self.raw.len())

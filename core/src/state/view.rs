@@ -29,13 +29,13 @@ pub struct View {
     pub cells: DottedStore<CellId, Value>,
     /// An index that finds users by other names than their login names. It is derived from the cells.
     pub aliases: Aliases,
-    /// The signed records, one for each node ever heard of.
+    /// The signed records, one for each node that this node has ever learned of.
     pub nodes: OrdMap<NodeId, Arc<NodeRecord>>,
     /// The last records of former incarnations, for keys that the current records lack.
     pub former: OrdMap<(NodeId, Incarnation), Arc<NodeRecord>>,
     /// The peers that an operator pinned here.
     pub pinned: OrdMap<NodeId, Arc<PinnedPeer>>,
-    /// Who belongs to the cluster, as far as its cluster key says.
+    /// The members of the cluster, according to the statements that lead back to its cluster key.
     pub roster: Arc<Roster>,
     /// Expiring entries: revoked tokens, ended sessions, cutoffs.
     pub entries: ExpiringMap<EntryId>,
@@ -49,9 +49,10 @@ pub struct View {
     pub wrapping: WrappingKeys,
     /// Whether this node may serve, and if not, why.
     pub readiness: Readiness,
-    /// Whether this node knows what was revoked while it was away. Until then it judges no token.
+    /// Whether this node has received the revocations that were made while it was away. Until then it validates no
+    /// token.
     pub is_caught_up: bool,
-    /// The values of client assertions and DPoP proofs that this node has accepted.
+    /// The `jti` values of client assertions and DPoP proofs that this node has accepted.
     pub replay_cache: Arc<ReplayCache>,
 }
 
@@ -82,7 +83,7 @@ pub struct Signer {
 pub struct JwsSigner {
     /// Its RFC 7638 thumbprint.
     pub kid: Arc<str>,
-    /// The only algorithm that it signs with.
+    /// The only algorithm that this key signs with.
     pub algorithm: JwsAlgorithm,
     /// The key.
     pub key: JwsPrivateKey,
@@ -91,10 +92,11 @@ pub struct JwsSigner {
 /// Whether a node may serve. Ready when there are no reasons against it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Readiness {
-    /// Stable names of what is missing, each with a sentence for people.
+    /// The reasons why the node is not ready, each with a stable name and a readable description.
     pub reasons: Vec<(&'static str, String)>,
-    /// The reason why this node does not take part in its cluster, if so. `/readyz` reports it, which keeps clients away. But the node
-    /// answers those who come, because an administrator must be able to sign in and repair it.
+    /// The reason why this node does not take part in its cluster, if so. `/readyz` reports it, which keeps clients
+    /// away. But the node answers requests that still arrive, because an administrator must be able to sign in and
+    /// repair it.
     pub apart: Option<(&'static str, String)>,
     /// Problems that need a person at once although the node continues to serve, each with a description.
     pub alarms: Vec<(&'static str, String)>,

@@ -16,7 +16,7 @@ use crate::time::Wall;
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct WrappingKeyId(pub [u8; 16]);
 
-/// What the cluster knows of a wrapping key: never the key itself.
+/// The replicated metadata of a wrapping key: never the key itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct WrappingKeyMeta {
@@ -49,7 +49,7 @@ pub struct WrappingKey {
 /// The wrapping keys that this node holds, newest first by (created, id).
 #[derive(Clone, Debug, Default)]
 pub struct WrappingKeys {
-    /// Newest first. Views share them, so that few copies of a secret lie in memory.
+    /// The wrapping keys, newest first. Views share them, so that few copies of a secret lie in memory.
     pub keys: Arc<Vec<WrappingKey>>,
     /// The index in `keys` of the key that encrypts new values: the newest one that all reachable peers have too.
     pub sealing: Option<usize>,

@@ -8,15 +8,16 @@ use serde_json::{Map, Value};
 
 use crate::time::Wall;
 
-/// Members of collections that one line names.
+/// The most changed collection members that one line of the audit trail names.
 pub const MAX_ENTRIES: usize = 32;
 
 /// One line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditEntry {
-    /// Who asked for it, such as `user ada`, `client 5f…`, `operator`, or the node that it came from, such as `node n2`.
+    /// Who asked for the action, such as `user ada`, `client 5f…`, `operator`, or the node that the change came from,
+    /// such as `node n2`.
     pub actor: String,
-    /// What was asked for, such as `create_client`; or `changed` and `removed`, for a change that a peer brought.
+    /// What was asked for, such as `create_client`; or `changed` and `removed`, for a change that a peer sent.
     pub action: Cow<'static, str>,
     /// What it was about.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -27,16 +28,16 @@ pub struct AuditEntry {
     /// The reason for a refusal. Absent if the request was carried out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
-    /// When its author wrote a change that a peer brought, in milliseconds since 1970.
+    /// For a change received from a peer: when its author wrote it, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub written_ms: Option<u64>,
-    /// For a change that a peer brought: the id of the node that wrote it. That node chose the name in `actor` itself.
+    /// For a change received from a peer: the id of the node that wrote it. That node chose the name in `actor` itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     /// Members of collections that changed, such as `clients/5f…`: the first [`MAX_ENTRIES`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub entries: Vec<String>,
-    /// Whether the first of them was not there before.
+    /// Whether the first item in `entries` did not exist before.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub new: bool,
     /// More about what was done, such as `{"for": ["staff"]}` for the new rule of an app, or `{"user": "ada"}` for the person of a token.

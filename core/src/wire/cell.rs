@@ -14,7 +14,7 @@ const MAX_OPS: usize = 65_536;
 /// The table of replica ids, as it grows while cells are written.
 #[derive(Default)]
 pub(super) struct ReplicaTable {
-    /// Sorted by id. Ids arrive in nearly this order.
+    /// The index of each replica in the table, sorted by id. Ids arrive in nearly this order.
     places: Vec<(ReplicaId, u32)>,
     order: Vec<ReplicaId>,
 }

@@ -35,7 +35,7 @@ pub fn value(bytes: &[u8]) -> Result<Vec<u8>, WireFault> {
 /// Upgrades the row of a revocation to that of an expiring entry, key and value.
 ///
 /// # Errors
-/// If it is no row of a revocation.
+/// If the row does not hold a revocation.
 pub fn revocation(key: &[u8], value: &[u8]) -> Result<(Vec<u8>, Vec<u8>), WireFault> {
     let fault = WireFault("a revocation has a kind and 16 bytes");
     let (kind, id) = key.split_first().ok_or(fault)?;

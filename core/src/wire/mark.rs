@@ -19,7 +19,7 @@ pub struct Mark {
     pub replica: ReplicaId,
     /// It has written this far.
     pub seq: u64,
-    /// By the gossip key of the replica's node.
+    /// The signature of the mark, by the gossip key of the replica's node.
     pub signature: Signature,
 }
 

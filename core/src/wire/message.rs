@@ -27,15 +27,15 @@ const MAX_VERSIONS: usize = MAX_PEERS * (1 + MAX_FORMER_INCARNATIONS);
 /// Epochs of the expiring sets.
 const MAX_EPOCHS: usize = 65_536;
 
-/// One half of a round. It describes one view of its sender. An empty message says nothing.
+/// One half of a round. It describes one view of its sender. An empty message carries no information.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
     /// The number of the sender's version vector. It grows with the vector, and starts anew with each incarnation.
     pub number: u64,
     /// The number of the earlier vector to which `changes` are relative; 0 for the empty vector.
     pub base: u64,
-    /// The incarnation of the receiver that the sender last heard from. If it is not the current one, the receiver ignores all
-    /// references to its own numbers.
+    /// The incarnation of the receiver that the sender last received a message from. If it is not the current one, the
+    /// receiver ignores all references to its own numbers.
     pub your_incarnation: Incarnation,
     /// The number of the receiver's latest vector that the sender knows exactly; 0 for none.
     pub heard: u64,
@@ -55,7 +55,8 @@ pub struct Message {
     pub records: Vec<RawRecord>,
     /// The digest of the (node, version) pairs of all records that the sender has.
     pub record_digest: Digest,
-    /// These (node, version) pairs, including those of former incarnations. Sent while the digests differ.
+    /// The (node, version) pairs of the sender's records, including those of former incarnations. Sent while the
+    /// digests differ.
     pub record_versions: Vec<(NodeId, u64)>,
     /// The version of the receiver's own record that the sender holds.
     pub your_record: u64,
@@ -63,7 +64,7 @@ pub struct Message {
     pub arrivals: Vec<Arrival>,
     /// The kinds of expiring entries that the sender knows, a bit each.
     pub kinds: u64,
-    /// The digest of all entries of these kinds above the sender's purge mark.
+    /// The digest of all entries of the kinds in `kinds` above the sender's purge mark.
     pub expiring: Digest,
     /// The sender's purge mark.
     pub purge_mark: Wall,
@@ -73,10 +74,10 @@ pub struct Message {
     pub answers: Option<Nonce>,
 }
 
-/// An expiring entry as it travels.
+/// An expiring entry in a gossip message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Arrival {
-    /// Its kind, which the receiver may not know.
+    /// The entry's kind, which the receiver may not know.
     pub kind: EntryKind,
     /// Which of the kind.
     pub id: [u8; 16],
@@ -95,7 +96,7 @@ pub type RawRecord = (Arc<[u8]>, Signature);
 /// carries it is the vector of the view that the delta was cut from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// Its place in the delta, from 0.
+    /// The position of this part in the delta, from 0.
     pub index: u32,
     /// Whether it ends the delta.
     pub last: bool,

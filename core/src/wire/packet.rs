@@ -1,5 +1,5 @@
 //! The encoding of a packet, which is the decrypted content of a frame: a versioned CBOR array. This module does not
-//! judge what a packet says.
+//! validate the content of a packet.
 
 use std::fmt;
 
@@ -22,15 +22,15 @@ const ROOM: usize = 256;
 pub struct Packet {
     /// What the body is.
     pub purpose: Purpose,
-    /// The cluster that both belong to.
+    /// The cluster that sender and receiver belong to.
     pub cluster: [u8; 16],
     /// The node that wrote it.
     pub sender: [u8; 16],
-    /// The node that it is for.
+    /// The node that the packet is addressed to.
     pub receiver: [u8; 16],
     /// The sender's incarnation.
     pub incarnation: u64,
-    /// The sender's wall clock when it wrote.
+    /// The sender's wall clock when it wrote the packet.
     pub sent: Wall,
     /// A random value that the sender never uses twice.
     pub nonce: [u8; 16],
@@ -45,7 +45,7 @@ pub enum Purpose {
     Sync,
     /// The second half of a round.
     SyncReply,
-    /// A wrapping key, or the question for one.
+    /// A wrapping key, or the request for one.
     WrappingKey,
     /// A query of one member to another.
     Query,
@@ -78,7 +78,7 @@ impl Purpose {
     }
 }
 
-/// The body may be a key, so only its length shows.
+/// The body may be a key, so only its length is printed.
 impl fmt::Debug for Packet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Packet")

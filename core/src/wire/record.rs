@@ -36,7 +36,7 @@ pub fn verify(record: &NodeRecord, key: &dyn VerifyingKey, cluster: &[u8; 16]) -
 /// Decodes a record. Its signature is not verified yet.
 ///
 /// # Errors
-/// If they are no record.
+/// If the bytes are not a record.
 pub fn decode(raw: &Arc<[u8]>, signature: Signature) -> Result<NodeRecord, WireFault> {
     if raw.len() > MAX_RECORD_BYTES {
         return Err(WireFault("a record is too long"));

@@ -264,7 +264,7 @@ pub fn read_meta(bytes: &[u8]) -> Result<Meta, WireFault> {
     })
 }
 
-/// The version of any row. It tells a store of a newer build from a damaged one.
+/// The version of any row. It distinguishes a store of a newer build from a damaged one.
 pub fn version(bytes: &[u8]) -> Option<u32> {
     let mut d = Decoder::new(bytes);
     d.array().ok()??;

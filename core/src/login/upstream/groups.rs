@@ -11,8 +11,8 @@ use crate::state::text::check_name;
 use crate::state::{Group, Membership, Sub, UpstreamIdentity, View};
 
 impl Vouched {
-    /// The changes that put a user into the groups that the provider names, and take them out of its others. If there are too many groups for the
-    /// provider to name, nothing changes.
+    /// The changes that put a user into the groups that the provider names, and take them out of the other groups that
+    /// the provider manages. If there are too many groups for the provider to name, nothing changes.
     pub(in crate::login) fn memberships(
         &self,
         state: &View,
@@ -30,7 +30,8 @@ impl Vouched {
 
         let account = UpstreamIdentity::id(&upstream.issuer, &self.subject);
         let given = sub.map(|sub| state.groups_through(&account, user, sub)).unwrap_or_default();
-        // A user who was in such a group before the directory named it stays there when the directory does not name it any more.
+        // A user who was in one of the directory's groups before the directory listed it for them stays a member when
+        // the directory stops listing it.
         let is_new = |group: &str| !belongs(group) || mutants::on(Mutant::DirectoryTakesAll);
         let gives = |group: &&String| !mapped.contains(group.as_str()) && (given.contains(*group) || is_new(group));
         let gives: BTreeSet<String> = own.iter().filter(gives).cloned().collect();
@@ -48,7 +49,7 @@ impl Vouched {
         let leaves = mine.filter(|group| !wanted.contains(*group) && belongs(group));
         changes.extend(leaves.map(|group| Change::remove::<Membership>(&Membership::id(user, group))));
         if gives != given {
-            // Without a record of what the directory gave, it could never be taken away.
+            // Without a record of the memberships that the directory added, they could never be removed.
             let Some(mark) = sub.and_then(|sub| marks(upstream, &account, user, sub, gives)) else {
                 return Vec::new();
             };

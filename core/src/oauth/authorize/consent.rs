@@ -1,4 +1,5 @@
-//! Consent: a person is asked whether an app may have what it wants. A consent covers what its page showed, and any node may ask.
+//! Consent: a person is asked whether an app may have what it wants. A consent covers what its page showed, and any
+//! node may show that page.
 
 use std::collections::BTreeSet;
 
@@ -30,13 +31,13 @@ pub struct Asking {
     pub claims: BTreeSet<String>,
     /// The authorization details (RFC 9396): the type of each, and its other fields in words.
     pub details: Vec<(String, String)>,
-    /// The query that the answer has to bring back. It proves that this person saw the page.
+    /// The query that the consent form has to send back. It proves that this person saw the consent page.
     pub request: String,
 }
 
 /// A person allows what the consent page showed.
 pub struct Allow {
-    /// The query that came with the page.
+    /// The query that came with the consent page.
     pub request: String,
     /// The person's session.
     pub cookie: Zeroizing<String>,
@@ -172,8 +173,8 @@ impl Question for TakeBack {
             if !on.known.is_nowhere(&wanted) {
                 return Outcome::Missing(wanted, ());
             }
-            // Without a consent the app may still have tokens: because it needs none, or because no node that can be reached has heard of the
-            // consent. Only an app that does not exist has no tokens.
+            // Without a consent the app may still have tokens: because it needs none, or because no node that can be
+            // reached has received the consent. Only an app that does not exist has no tokens.
             if on.state.get::<Client>(client).is_none() {
                 // Every peer has to answer: one that cannot be reached may know the client and the consent.
                 let wanted = on.state.newer(Thing::Client(client.clone()));

@@ -16,8 +16,8 @@ pub(in crate::oauth) struct Reauthentication {
 }
 
 impl Reauthentication {
-    /// Reads the demand from the query of a request. A query without `client_id` leads to one of the server's own pages. These give power over the
-    /// account, so they want a fresh sign-in.
+    /// Reads the demand from the query of a request. A query without `client_id` leads to one of the server's own
+    /// pages. These pages give power over the account, so they require a fresh sign-in.
     ///
     /// # Errors
     /// Something has to be found out first, or the request is broken.

@@ -37,7 +37,7 @@ use crate::time::Wall;
 pub(super) use self::fresh::Reauthentication;
 pub(super) use self::params::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, granted};
 
-/// A code is good for this long.
+/// An authorization code is valid for this long.
 const CODE_TTL_MS: u64 = 50_000;
 /// How long an app with the scope `offline_access` can refresh its tokens. The last access token ends up to a day later, when cutoffs are still
 /// remembered.
@@ -48,7 +48,7 @@ const PUSHED_MEMORY_MS: u64 = 3600 * 1000;
 /// The `error_description` for an app that the person may not use.
 const MAY_NOT_USE: &str = "the person may not use this app";
 
-/// A request that a browser brings.
+/// An authorization request that a browser sends.
 pub struct Authorize {
     /// The query, without the sealed progress behind it.
     query: String,
@@ -82,7 +82,7 @@ pub enum Authorization {
     },
     /// The person is asked whether the app may have what it wants.
     Consent(Box<Asking>),
-    /// The person may not use the app, and reads why.
+    /// The person may not use the app, and sees a page that explains why.
     Barred(Box<Turned>),
     /// The client or its redirect URI is unknown or invalid, so the browser is not redirected (RFC 6749, section 4.1.2.1).
     Broken {
@@ -104,7 +104,7 @@ pub struct Turned {
     pub app: App,
     /// Their login name.
     pub user: String,
-    /// Why they may not use it.
+    /// Why the person may not use the app.
     pub why: Barred,
     /// The query with which the request begins anew.
     pub request: String,
@@ -112,7 +112,7 @@ pub struct Turned {
     pub back: String,
 }
 
-/// All that a decision reads of a request.
+/// Everything that a decision reads from an authorization request.
 struct AuthorizationRequest<'a> {
     on: &'a Context<'a>,
     /// The query without its progress.
@@ -163,7 +163,8 @@ impl Authorize {
             Ok(params) => params,
             Err(fault) => return Ok(Outcome::answer(redirect.refuse(on, fault.error, &fault.description))),
         };
-        // The sealed progress is bound to the query in front of it, which must not change any more. It got its `ui_locales` before.
+        // The sealed progress is bound to the query in front of it, which must not change any more. The query got its
+        // `ui_locales` before.
         let query = if progress.is_none() { sent.with_languages(&self.query) } else { self.query.as_str().into() };
         let asked = AuthorizationRequest { on, query: &query, sent: &sent, redirect, params, progress };
         let Some(cookie) = self.cookie.clone() else { return Ok(asked.answer(None)) };

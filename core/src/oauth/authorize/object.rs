@@ -13,12 +13,12 @@ use crate::state::Client;
 const AHEAD_S: u64 = 30;
 /// With `fapi2`, `nbf` is at most this old, and `exp` at most this long after it (FAPI 2.0 Message Signing, section 5.3.1).
 const MAX_AGE_S: u64 = 3600;
-/// Claims about the signed text itself, which are no parameters.
+/// Claims that describe the request object itself, and are not authorization parameters.
 const OWN_CLAIMS: [&str; 6] = ["iss", "aud", "exp", "iat", "nbf", "jti"];
 /// Parameters that would lead to yet another request (RFC 9101, section 4).
 const LEADING_ON: [&str; 2] = ["request", "request_uri"];
 
-/// The parameters that were signed, or what is wrong with the text.
+/// The parameters that were signed, or what is wrong with the request object.
 pub(super) type RequestObject = Result<Form, &'static str>;
 
 /// Verifies a request object. A request that is under way may continue after the object has expired. `None` if this node does not know the app.

@@ -1,5 +1,5 @@
-//! The parameters of an authorization request (RFC 6749, section 4.1.1), each checked. One table for requests that a browser brings and for pushed
-//! ones.
+//! The parameters of an authorization request (RFC 6749, section 4.1.1), each checked. The same checks apply to
+//! requests that a browser brings and to pushed ones.
 
 use serde_json::{Map, Value};
 
@@ -11,15 +11,15 @@ use crate::oauth::grants::RequestedClaims;
 use crate::oauth::{Form, OAuthError, details, jwt};
 use crate::state::{Client, Scope};
 
-/// Bytes of `state`. Gateways put whole requests of their own into it.
+/// The most bytes of `state`. Gateways put whole requests of their own into it.
 const MAX_STATE_BYTES: usize = 4096;
-/// Bytes of `nonce`, which travels within the code.
+/// The most bytes of `nonce`, which travels within the authorization code.
 const MAX_NONCE_BYTES: usize = 1024;
-/// Bytes of all scopes of a code.
+/// The most bytes of all scopes in an authorization code.
 pub(in crate::oauth) const MAX_SCOPE_BYTES: usize = 1024;
 /// Claims that one request names.
 const MAX_CLAIMS: usize = 64;
-/// Bytes of the name of a claim.
+/// The most bytes of the name of a claim.
 const MAX_CLAIM_BYTES: usize = 128;
 /// Resources that one request names.
 const MAX_RESOURCES: usize = 16;
@@ -29,7 +29,7 @@ const MAX_RESOURCES: usize = 16;
 pub(in crate::oauth) const UNKNOWN_SCOPES: &str =
     "none of these scopes is known here and for this client: they stand with spaces between, as in openid email";
 
-/// Parameters that can be answered with a code.
+/// The validated parameters of an authorization request, for which a code can be issued.
 pub(super) struct Params<'a> {
     pub scope: String,
     pub nonce: Option<&'a str>,
@@ -144,7 +144,7 @@ fn check_kind(sent: &RawParams, client: &Client) -> Result<(), OAuthError> {
             }
         });
     }
-    // For a pushed request this was checked when the app pushed it.
+    // For a pushed request the need for a signature was checked when the app pushed it.
     if client.require_signed_request_object == Some(true) && !sent.is_signed && sent.pushed.is_none() {
         return wrong(UNSIGNED);
     }
@@ -204,7 +204,7 @@ fn claims(form: &Form) -> Result<(RequestedClaims, Option<String>), OAuthError> 
     Ok((RequestedClaims { userinfo: names(userinfo), id_token: names(id_token) }, named.map(str::to_owned)))
 }
 
-/// The scopes that an app gets. Those that nobody knows are passed over (OpenID Connect Core, section 3.1.2.1).
+/// The scopes that an app gets. Unknown scopes are ignored (OpenID Connect Core, section 3.1.2.1).
 pub(in crate::oauth) fn granted(on: &Context<'_>, client: &Client, asked: Option<&str>) -> String {
     let may_refresh = client.grants.contains("refresh_token");
     let is_grantable = |name: &&str| {

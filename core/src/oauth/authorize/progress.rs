@@ -29,13 +29,13 @@ pub(super) struct Progress {
     #[n(2)]
     #[cbor(with = "minicbor::bytes")]
     sid: [u8; 16],
-    /// Whether that session was opened for this request.
+    /// Whether the session `sid` was opened for this request.
     #[n(3)]
     signed_in: bool,
     /// Whether the person saw the page that asks for their consent.
     #[n(4)]
     asked: bool,
-    /// Whether the person allowed what that page showed.
+    /// Whether the person allowed what the consent page showed.
     #[n(5)]
     allowed: bool,
 }
@@ -63,7 +63,7 @@ pub(super) fn barred(query: &str) -> String {
     format!("{query}{MARK}{BARRED}")
 }
 
-/// Why the app gets no code, if this mark says that the person refused, or may not use the app.
+/// Why the app gets no code, if the `progress` parameter states that the person refused, or may not use the app.
 pub(super) fn refusal(mark: &str) -> Option<&'static str> {
     match mark {
         REFUSED => Some("the person refused"),
@@ -120,7 +120,7 @@ impl Progress {
 }
 
 impl Question for ConfirmSignIn {
-    /// The query with the proof; `None` while this node cannot sign.
+    /// The query with the proof of the sign-in; `None` while this node cannot sign.
     type Answer = Option<String>;
 
     const NAME: &'static str = "confirm_sign_in";

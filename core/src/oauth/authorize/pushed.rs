@@ -17,7 +17,7 @@ use crate::oauth::{Form, OAuthError, Presentation};
 use crate::state::EntryId;
 use crate::time::Wall;
 
-/// Pairs each parameter with the error for a request in which it is there twice.
+/// Pairs each parameter with the error for a request in which it occurs twice.
 macro_rules! twice {
     ($($name:literal),+ $(,)?) => { [$(($name, concat!($name, " is there twice"))),+] };
 }
@@ -55,7 +55,7 @@ pub(super) struct RawParams {
     pub flaw: Option<OAuthError>,
 }
 
-/// Parameters that must not be there twice (RFC 6749, section 3.1), each with its error. Others may repeat.
+/// Parameters that must not occur twice (RFC 6749, section 3.1), each with its error. Others may repeat.
 const TWICE: [(&str, &str); 23] = twice![
     "client_id",
     "redirect_uri",
@@ -83,14 +83,15 @@ const TWICE: [(&str, &str); 23] = twice![
 ];
 /// The error for an unsigned request of an app that has to sign its requests (RFC 9101, section 10.5).
 pub(super) const UNSIGNED: &str = "this client has to sign its requests (require_signed_request_object)";
-/// If one of these is there twice, the server cannot know which app to send the error to, so it shows the error to the person.
+/// If one of these parameters occurs twice, the server cannot know which app to send the error to, so it shows the
+/// error to the person.
 const OF_THE_WAY: [&str; 2] = ["client_id", "redirect_uri"];
 
-/// `POST /par`: an app hands in its authorization request.
+/// `POST /par`: an app pushes its authorization request.
 #[derive(Debug)]
 pub struct PushRequest(pub Presentation);
 
-/// The answer (RFC 9126, section 2.2).
+/// The response to a pushed authorization request (RFC 9126, section 2.2).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Pushed {
     /// Stands for the request.
@@ -177,7 +178,7 @@ fn bound(sent: RawParams, key: Option<&str>) -> Result<(RawParams, String), OAut
     Ok((RawParams { form, ..sent }, query))
 }
 
-/// The error for the app, where a browser would get a page.
+/// The error response for an app that pushes a request for which a browser would get an error page.
 fn refused(answer: &Authorization) -> OAuthError {
     match answer {
         Authorization::Broken { problem, .. } => OAuthError::invalid_request(problem),

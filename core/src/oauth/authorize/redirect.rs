@@ -15,14 +15,14 @@ const SIGNED_TTL_S: u64 = 300;
 pub(super) const UNKNOWN_CLIENT: &str = "client_id names no client";
 pub(super) const UNKNOWN_ADDRESS: &str = "this redirect address is not registered (redirect_uri)";
 
-/// An app as pages show it.
+/// The details of an app that the server's pages display.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct App {
     /// Its client id.
     pub id: String,
     /// Its name.
     pub name: String,
-    /// The page about what it does with people's data.
+    /// The URL of the app's privacy policy.
     pub policy_uri: Option<String>,
     /// Its terms.
     pub tos_uri: Option<String>,
@@ -30,7 +30,7 @@ pub struct App {
     pub logo_uri: Option<String>,
 }
 
-/// The redirect URI of one request, and how the answer gets there.
+/// The redirect URI of one request, and its response mode.
 pub(super) struct Redirect<'a> {
     pub id: &'a str,
     pub client: &'a Client,
@@ -38,7 +38,7 @@ pub(super) struct Redirect<'a> {
     /// Whether the request had a `redirect_uri`. Without one, the only registered address is used.
     pub is_named: bool,
     state: Option<&'a str>,
-    /// Whether the browser brings the answer as a form, and not in the address.
+    /// Whether the browser posts the authorization response as a form, instead of carrying it in the URL.
     by_form: bool,
     /// Whether the answer is signed (JWT Secured Authorization Response Mode).
     is_signed: bool,
@@ -71,7 +71,7 @@ impl<'a> Redirect<'a> {
         Ok(Redirect { id, client, address, is_named, state, by_form, is_signed })
     }
 
-    /// The app as pages show it.
+    /// The details of the app that the server's pages display.
     pub fn app(&self) -> App {
         let Client { name, policy_uri, tos_uri, logo_uri, .. } = self.client;
         // A logo above a password field suggests that the app can be trusted. An app that registered itself has not earned that.

@@ -10,7 +10,7 @@ use crate::oauth::Form;
 
 /// Errors that tell an app what the person did, or that a page has to be shown. The request itself is correct.
 const OF_PEOPLE: [&str; 4] = ["access_denied", "login_required", "consent_required", "interaction_required"];
-/// Characters of a client id in a line for operators.
+/// The most characters of a client id in a line for operators.
 const MAX_CLIENT_CHARS: usize = 80;
 
 impl Authorization {
@@ -38,7 +38,7 @@ impl Authorization {
 }
 
 impl Authorize {
-    /// The client that the request names, for people.
+    /// The client that the request names, in readable form.
     pub(super) fn client(&self) -> String {
         let form = Form::read(self.query.as_bytes()).unwrap_or_default();
         form.get("client_id").unwrap_or_default().chars().take(MAX_CLIENT_CHARS).collect()

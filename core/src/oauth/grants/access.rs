@@ -15,7 +15,7 @@ use super::GrantRequest;
 use crate::ask::Stop;
 use crate::state::{Client, GrantId, KnownCutoffs, MAX_ACCESS_TTL_S, Subject, View};
 
-/// Targets (`resource`, `audience`) in one request.
+/// The most targets (`resource`, `audience`) in one request.
 const MAX_TARGETS: usize = 16;
 
 /// The audience of a token: one name, or a list.
@@ -51,7 +51,7 @@ pub(super) enum Owner<'a> {
     Service {
         /// Its subject.
         sub: &'a str,
-        /// The cutoffs that the new token carries as known.
+        /// The cutoffs that the new token lists as known, so that they do not revoke it.
         known: &'a KnownCutoffs,
     },
     /// A person's, under a grant.
@@ -81,7 +81,7 @@ pub(super) struct Extent<'a> {
     pub expires_in: u64,
     /// Who acts for its subject.
     pub act: Option<ActClaim>,
-    /// The client whose token was exchanged first.
+    /// The client of the first token in a chain of token exchanges.
     pub origin: Option<&'a str>,
     /// The authorization details (RFC 9396).
     pub details: Vec<Value>,
@@ -160,7 +160,7 @@ pub(super) fn issue_within(
     })
 }
 
-/// The cutoffs that the token knows, as a claim; most tokens have none.
+/// The cutoffs that were known when the token was issued, as a claim; most tokens have none.
 fn cutoffs(known: &KnownCutoffs) -> Option<String> {
     (!known.is_empty()).then(|| known.to_text())
 }

@@ -1,5 +1,6 @@
-//! `authorization_code` (RFC 6749, section 4.1; RFC 7636): an app exchanges the code that a browser brought for tokens of the person who signed
-//! in. Any node redeems a code, whichever node made it. A code counts once; one that comes twice ends its grant.
+//! `authorization_code` (RFC 6749, section 4.1; RFC 7636): an app exchanges the code that a browser brought for tokens
+//! of the person who signed in. Any node redeems a code, whichever node made it. A code is valid once; one that is
+//! presented twice ends its grant.
 
 use minicbor::{Decode, Encode};
 use sha2::{Digest, Sha256};

@@ -1,4 +1,5 @@
-//! `client_credentials` (RFC 6749, section 4.4): a confidential client gets a token for itself. Stateless: nothing of it is kept here.
+//! `client_credentials` (RFC 6749, section 4.4): a confidential client gets a token for itself. Stateless: the server
+//! stores nothing about the token.
 
 use super::super::OAuthError;
 use super::super::token::Issued;

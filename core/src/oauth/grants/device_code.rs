@@ -40,7 +40,7 @@ pub(in crate::oauth) struct DeviceCode {
     pub expires: Wall,
 }
 
-/// The request of a device. The entry of its user code brings it to all nodes.
+/// The request of a device. It is replicated to all nodes in the entry of its user code.
 #[derive(Debug, Encode, Decode)]
 #[cbor(map)]
 pub(in crate::oauth) struct DeviceParams {
@@ -56,7 +56,7 @@ pub(in crate::oauth) struct DeviceParams {
     pub resources: Vec<String>,
     #[n(4)]
     pub at: Wall,
-    /// The network address from which it asked.
+    /// The network address from which the device sent its request.
     #[n(5)]
     pub address: String,
 }
@@ -115,7 +115,8 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     Ok((issued, changes))
 }
 
-/// The request and the person's approval. While this node has no answer, the device is told to wait: the answer may be on its way here.
+/// The request and the person's approval. While this node has no decision of the person, the device is told to wait:
+/// the decision may be on its way here.
 fn answer(request: &GrantRequest<'_>, code: &DeviceCode) -> Result<(DeviceParams, Allowed), OAuthError> {
     let denied = || OAuthError::access_denied("the person did not allow it");
     let entry = EntryId::new(EntryKind::USER_CODE, code.user_code);

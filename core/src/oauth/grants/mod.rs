@@ -40,11 +40,11 @@ pub struct Grant {
     pub name: &'static str,
     /// Who uses it for what.
     pub about: &'static str,
-    /// Whether clients may use it that cannot authenticate.
+    /// Whether public clients, which cannot authenticate, may use this grant.
     pub for_public: bool,
-    /// Whether it is for apps that people sign in at.
+    /// Whether this grant is for apps that people sign in at.
     pub for_people: bool,
-    /// Whether a new client may use it if its profile names no grants. All others have to be named.
+    /// Whether a new client may use this grant if its profile names no grants. All other grants have to be named.
     pub by_default: bool,
     /// Decides a request of a client that was authenticated, and whose profile names this grant.
     pub(super) issue: fn(&GrantRequest<'_>) -> Decided<Issued, OAuthError>,
@@ -55,14 +55,14 @@ pub(super) struct GrantRequest<'a> {
     pub on: &'a Context<'a>,
     pub caller: &'a Caller<'a>,
     pub form: &'a Form,
-    /// The code or the token in the form.
+    /// Caches the decrypted code or token from the request's form.
     pub opened: &'a UnsealCache,
     pub signer: &'a Signer,
     /// The key or the certificate that the client proved to have.
     pub bound: Option<&'a Confirmation>,
     /// A random id of this request. It stays the same when the request is decided several times.
     pub tag: [u8; REDEMPTION_BYTES],
-    /// Takes the login name of the person whose sign-in was judged, for the audit trail.
+    /// Receives the login name of the person whose sign-in was validated, for the audit trail.
     pub person: &'a OnceLock<String>,
 }
 

@@ -49,7 +49,7 @@ struct Refresh {
     #[n(3)]
     #[cbor(with = "minicbor::bytes")]
     redemption: [u8; REDEMPTION_BYTES],
-    /// Its number in the rotation, from 1 on; 0 if the token is not rotated.
+    /// The refresh token's number in the rotation, from 1 on; 0 if the token is not rotated.
     #[n(4)]
     index: u32,
     #[n(5)]
@@ -60,7 +60,7 @@ struct Refresh {
     /// The thumbprint of the DPoP key to which the token of a public client is bound.
     #[n(7)]
     key: Option<String>,
-    /// The thumbprint of the client certificate to which it is bound instead.
+    /// The thumbprint of the client certificate to which the refresh token is bound instead of a DPoP key.
     #[n(8)]
     certificate: Option<String>,
 }
@@ -137,7 +137,8 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     Ok((issued, changes))
 }
 
-/// Opens a refresh token. If the key that signed it is gone, the redemption of its code proves that it is genuine: all nodes remember that.
+/// Opens a refresh token. If the key that signed it is gone, the redemption of its code proves that it is genuine: all
+/// nodes store the redemption.
 fn open(on: &Context<'_>, presented: &str, opened: &UnsealCache) -> Result<Refresh, UnsealFault> {
     let is_remembered = |refresh: &Refresh| {
         let known = on.state.entries.get(&GrantId(refresh.grant).entry());
@@ -146,7 +147,8 @@ fn open(on: &Context<'_>, presented: &str, opened: &UnsealCache) -> Result<Refre
     opened.open_vouched(on, SealedKind::Refresh, presented, is_remembered)
 }
 
-/// Uses a token that is good once. It may come again a little later, since its answer may have been lost.
+/// Marks a single-use refresh token as used. The client may present it again a little later, since the response may
+/// have been lost.
 fn spend(on: &Context<'_>, refresh: &Refresh) -> Result<Vec<Change>, Stop<OAuthError>> {
     let (grant, now) = (GrantId(refresh.grant), on.now.wall);
     let Refresh { index, tag, sign_in, .. } = refresh;
@@ -173,8 +175,8 @@ fn spend(on: &Context<'_>, refresh: &Refresh) -> Result<Vec<Change>, Stop<OAuthE
     }
 }
 
-/// Whether this request had to wait here, and the refresh token was used elsewhere after it came, as far as two clocks can tell. Then the app itself
-/// turned to another node, and no stolen copy was used.
+/// Whether this request had to wait here, and the refresh token was used elsewhere after the request arrived, as far as
+/// two clocks can tell. Then the app itself turned to another node, and no stolen copy was used.
 fn came_first(on: &Context<'_>, last: Wall) -> bool {
     let drift = on.state.config.gossip.max_clock_drift;
     on.known.waits_since().is_some_and(|asked| asked <= last.after(drift)) && !mutants::on(Mutant::RetryIsTheft)
@@ -192,8 +194,8 @@ fn successor(request: &GrantRequest<'_>, refresh: &Refresh) -> Option<Unsealed> 
     Unsealed::signed(on, SealedKind::Refresh, signer, &next)
 }
 
-/// The changes that end the grant of a refresh token, with all its tokens; none if no node of this cluster made it. The inner error is a key that is
-/// missing here and may open it.
+/// The changes that end the grant of a refresh token, with all its tokens; none if no node of this cluster made the
+/// token. The inner error names a key that this node lacks and that may open the token.
 pub(in crate::oauth) fn revoke(
     on: &Context<'_>,
     caller: &Caller<'_>,

@@ -31,18 +31,19 @@ pub(in crate::oauth) struct SignIn {
     pub sid: [u8; 16],
     #[n(3)]
     pub authenticated: Wall,
-    /// When it ends by itself: with the session, or later with the scope `offline_access`.
+    /// When the sign-in expires: with the session, or later with the scope `offline_access`.
     #[n(4)]
     pub ends: Wall,
     #[n(5)]
     pub scope: String,
-    /// The cutoffs that were known: of everybody, of the client, of the user, and of the client's access to the user.
+    /// The cutoffs that were known at sign-in: of everybody, of the client, of the user, and of the client's access to
+    /// the user.
     #[n(6)]
     pub known: String,
     /// Claims that the app asked for by name.
     #[n(7)]
     pub told: RequestedClaims,
-    /// The resources that its tokens are for; empty means those of the client.
+    /// The resources that the tokens of this sign-in are for; empty means those of the client.
     #[n(8)]
     pub resources: Vec<String>,
     /// How the person authenticated, by the names of RFC 8176.
@@ -86,17 +87,17 @@ struct IdClaims<'a> {
     told: Map<String, Value>,
 }
 
-/// Bytes of the claims about a person in an ID token. If there are more, userinfo alone has the groups: at logout an app sends its ID token back in
-/// a URL.
+/// The most bytes of the claims about a person in an ID token. If there are more, userinfo alone has the groups: at
+/// logout an app sends its ID token back in a URL.
 const MAX_TOLD_BYTES: usize = 4096;
 
-/// The classes of a sign-in (`acr`), by the number of factors that were shown.
+/// The classes of a sign-in (`acr`), by the number of factors that were presented.
 pub(in crate::oauth) const CLASSES: [&str; 2] = ["1", "2"];
 
 impl SignIn {
     /// The sign-in of a session at this client: without claims by name, and for all resources of the client.
     pub fn new(on: &Context<'_>, session: &Session, client: &str, scope: String) -> SignIn {
-        // The session may know of a cutoff that this node has not heard of yet.
+        // The session may list a cutoff that this node has not received yet.
         let [everybody, user] = [0, 1].map(|place| session.known.0.get(place).cloned().unwrap_or_default());
         let [client, access] = [Subject::Client(client), Subject::Access { user: &session.user, client }]
             .map(|subject| on.state.cutoffs(&[subject]).0);

@@ -1,6 +1,6 @@
-//! `urn:ietf:params:oauth:grant-type:token-exchange` (RFC 8693): a service that received a token gets another one, with which it calls the next
-//! service for the same subject. What it may get stands in the rule that an administrator made for it. The new token belongs to the grant of the
-//! first one, and ends no later.
+//! `urn:ietf:params:oauth:grant-type:token-exchange` (RFC 8693): a service that received a token gets another one, with
+//! which it calls the next service for the same subject. A rule that an administrator made for the service defines what
+//! it may get. The new token belongs to the grant of the first one, and ends no later.
 
 use super::super::claims::STANDARD_SCOPES;
 use super::super::introspect::concerns;
@@ -32,7 +32,7 @@ const MAX_ACTORS: usize = 8;
 /// A valid token in the request: the subject token or the actor token.
 struct PresentedToken {
     claims: AccessTokenClaims,
-    /// The person whose token it is.
+    /// The person to whom the presented token belongs.
     person: Option<Person>,
 }
 
@@ -76,7 +76,8 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     Ok((Issued { issued_token_type: Some(ACCESS_TOKEN), ..issued }, Vec::new()))
 }
 
-/// Checks that the person may use the calling app and the services in the audience. An exchange leads around no restriction.
+/// Checks that the person may use the calling app and the services in the audience. An exchange bypasses no
+/// restriction.
 fn check_person(
     request: &GrantRequest<'_>,
     person: &Person,
@@ -96,7 +97,7 @@ fn lifetime_s(request: &GrantRequest<'_>, subject: &PresentedToken, actor: Optio
     access::ttl_s(on.state, caller.client).min(ends.saturating_sub(on.now.wall.seconds()))
 }
 
-/// The client whose token was exchanged first.
+/// The client of the first token in a chain of token exchanges.
 fn first_client(claims: &AccessTokenClaims) -> &str {
     claims.origin.as_deref().unwrap_or(&claims.client_id)
 }
@@ -173,8 +174,8 @@ fn acting(actor: Option<PresentedToken>, subject: &AccessTokenClaims) -> Result<
     Ok(Some(ActClaim { sub: actor.claims.sub, act: before.map(Box::new) }))
 }
 
-/// The cutoffs that the new token knows. Those of everybody, of the user and of the first client come from the subject token; those of the calling
-/// client, and of its access to the user, from this node.
+/// The cutoffs that the new token lists as known. Those of everybody, of the user and of the first client come from the
+/// subject token; those of the calling client, and of its access to the user, from this node.
 fn known(request: &GrantRequest<'_>, subject: &PresentedToken) -> KnownCutoffs {
     let PresentedToken { claims, person } = subject;
     let had = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();

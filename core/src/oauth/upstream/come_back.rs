@@ -1,4 +1,4 @@
-//! The way back from another provider: the browser brings a code, which is redeemed once.
+//! The callback from an upstream provider: the browser brings a code, which is redeemed once.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -19,11 +19,11 @@ const UNPROVEN_MS: u64 = 3600 * 1000;
 
 /// Continues the sign-in of a person who comes back from an upstream provider.
 pub struct ComeBack {
-    /// The provider, by its name in the address.
+    /// The provider, by its name in the callback URL.
     pub upstream: String,
     /// What the browser brings: `code` or `error`, `state`, and perhaps `iss`.
     pub answer: Form,
-    /// The cookie that the browser got when it left.
+    /// The cookie that the browser got when it was redirected to the provider.
     pub cookie: Option<Zeroizing<String>>,
 }
 
@@ -66,7 +66,8 @@ impl ComeBack {
     fn journey(&self, on: &Context<'_>) -> Result<Journey, Stop<UpstreamFault>> {
         let stale = UpstreamFault::Stale;
         let (Some(state), Some(cookie)) = (self.answer.get("state"), &self.cookie) else { return Err(stale.into()) };
-        // If the sealed sign-in is too long for `state`, the cookie carries it, and `state` only says which one it is.
+        // If the sealed sign-in is too long for `state`, the cookie carries it, and `state` only identifies the
+        // sign-in.
         let (cookie, carried) = cookie.split_once('.').unwrap_or((cookie, ""));
         let sealed = if carried.is_empty() { state } else { carried };
         let journey: Journey = sealed::open(on, SealedKind::Journey, sealed).map_err(|flaw| match flaw {
@@ -111,7 +112,7 @@ impl ComeBack {
     }
 }
 
-/// When the person authenticated there. The app may demand that they did so lately.
+/// When the person authenticated at the upstream provider. The app may demand that they did so recently.
 fn authenticated(
     on: &Context<'_>,
     journey: &Journey,

@@ -10,7 +10,7 @@ use crate::oauth::jose::Jws;
 
 /// The `iat` of an ID token may be this old.
 const MAX_AGE_S: u64 = 600;
-/// Characters of a subject identifier (OpenID Connect Core, section 2).
+/// The most characters of a subject identifier (OpenID Connect Core, section 2).
 const MAX_SUBJECT_CHARS: usize = 255;
 
 /// What an ID token is checked against.

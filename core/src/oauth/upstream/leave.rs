@@ -11,9 +11,9 @@ use crate::login::{Session, UpstreamFault};
 use crate::oauth::authorize::{Reauthentication, challenge};
 use crate::oauth::sealed::{self, SealedKind};
 
-/// Characters of an address that every provider takes. Entra ID refuses those of some 2,000 (AADSTS90015).
+/// The URL length that every provider accepts. Entra ID refuses URLs of some 2,000 characters (AADSTS90015).
 const MAX_ADDRESS_CHARS: usize = 1500;
-/// Characters of a cookie. Browsers keep 4,096 bytes with its name and attributes (RFC 6265, section 6.1).
+/// The most characters of a cookie. Browsers keep 4,096 bytes with its name and attributes (RFC 6265, section 6.1).
 const MAX_COOKIE_CHARS: usize = 3800;
 
 /// Sends somebody to another provider to sign in there.
@@ -21,9 +21,10 @@ const MAX_COOKIE_CHARS: usize = 3800;
 pub struct LeaveFor {
     /// The provider, by its name in the configuration.
     pub upstream: String,
-    /// The query of the request with which they go on afterwards.
+    /// The query of the request with which the person continues after the sign-in.
     pub request: String,
-    /// The session of a user who wants to link the upstream account to their own. It has to be a fresh one, as for any new way to sign in.
+    /// The session of a user who wants to link the upstream account to their own. The session has to be fresh, as for
+    /// any new way to sign in.
     pub ties: Option<Session>,
 }
 

@@ -1,6 +1,6 @@
-//! Signing in at another OpenID provider, where this server is a client (OpenID Connect Core, section 3.1). The browser carries all that is
-//! needed on the way back, sealed in `state` or in its cookie, so any node takes it up; the cookie ties it to this browser. Nothing is asked
-//! twice: a failure ends the sign-in.
+//! Signing in at another OpenID provider, where this server is a client (OpenID Connect Core, section 3.1). The browser
+//! carries all that is needed on the way back, sealed in `state` or in its cookie, so any node can continue the
+//! sign-in; the cookie ties it to this browser. No call is retried: a failure ends the sign-in.
 
 mod come_back;
 mod id_token;
@@ -80,12 +80,12 @@ struct Metadata {
     issuer: String,
     authorization_endpoint: String,
     token_endpoint: String,
-    /// Without this endpoint, the ID token has all claims.
+    /// Without a userinfo endpoint, the ID token has all claims.
     userinfo_endpoint: Option<String>,
     jwks_uri: String,
-    /// Values of `prompt` that it takes; `None` if it does not say.
+    /// The values of `prompt` that the provider supports; `None` if its metadata do not list them.
     prompt_values_supported: Option<Vec<String>>,
-    /// Whether it names itself in each answer (RFC 9207).
+    /// Whether the provider sends `iss` in each authorization response (RFC 9207).
     #[serde(default)]
     authorization_response_iss_parameter_supported: bool,
 }
@@ -126,7 +126,7 @@ impl Metadata {
     }
 }
 
-/// What a provider answered, or that it has to be asked first.
+/// The provider's response to a call. If the call was not made yet, the decision stops and asks for it.
 fn asked<'a>(on: &Context<'a>, call: Call) -> Result<&'a str, Stop<UpstreamFault>> {
     match on.known.called(&call.address) {
         Some((Some(text), _)) => Ok(text),

@@ -9,7 +9,7 @@ use crate::time::{Now, Tick, Wall};
 
 /// The clocks of this node.
 pub struct Clock {
-    /// The reading of this event. Everything in one event happens at this instant.
+    /// The clock reading of the current event. Everything in one event happens at this instant.
     now: Now,
     /// When this incarnation began.
     woke: Tick,
@@ -61,7 +61,7 @@ impl Clock {
         self.woke
     }
 
-    /// Takes the reading of a new event. Returns true if the wall clock has jumped since the previous one.
+    /// Takes the clock reading of a new event. Returns true if the wall clock has jumped since the previous one.
     pub fn pass(&mut self, now: Now, budget: Duration) -> bool {
         let expected = self.now.wall.after(now.tick.since(self.now.tick));
         let jumps = now.wall.distance(expected) > budget;
@@ -85,7 +85,7 @@ impl Clock {
         self.hybrid.stamp(self.now.wall)
     }
 
-    /// A timestamp was merged: later ones are greater.
+    /// Records a merged timestamp, so that all timestamps issued later are greater.
     pub fn observe(&mut self, stamp: Hlc) {
         self.hybrid.observe(stamp);
     }
@@ -116,7 +116,7 @@ impl Clock {
         self.vouched = self.is_vouched(gossip);
         let (peers, is_confirmed) = (gossip.peers.len(), is_confirmed(gossip));
         if peers > 0 && is_confirmed {
-            self.stamped = self.stamped.min(self.now.wall); // It was wrong then, and is right now.
+            self.stamped = self.stamped.min(self.now.wall); // Later stamps came from a clock since corrected.
         }
         let refused = gossip.peers.values().filter(|peer| peer.refuses_clock()).count();
         self.doubts = Doubts {

@@ -16,7 +16,7 @@ use crate::state::{NodeRecord, View};
 use crate::time::Wall;
 use crate::wire::message::Nonce;
 
-/// What opens and seals the frames of this node.
+/// The part of the replica that opens and seals the frames of this node.
 pub struct Frames {
     envelope: Arc<dyn Envelope>,
     crypto: Crypto,
@@ -69,7 +69,7 @@ pub struct Outbound {
 }
 
 impl Frames {
-    /// For frames in this encoding between the nodes of this cluster.
+    /// Prepares to open and seal frames in this encoding between the nodes of this cluster.
     pub fn new(
         envelope: Arc<dyn Envelope>,
         crypto: Crypto,

@@ -1,5 +1,5 @@
-//! What this process remembers about members besides the replicated statements: records that somebody else signed in this node's
-//! name, and former members that were told of their exclusion. Nothing here judges a statement.
+//! What this process remembers about members besides the replicated statements: records that somebody else signed in
+//! this node's name, and former members that were notified of their exclusion. Nothing here validates a statement.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -42,7 +42,7 @@ impl Members {
         signed > self.foreign_record
     }
 
-    /// Somebody else signed a record in this node's name.
+    /// Records that somebody else signed a record in this node's name.
     pub fn note_foreign_record(&mut self, signed: Wall) {
         self.foreign_record = signed;
     }
@@ -53,17 +53,17 @@ impl Members {
         self.superseded > 1
     }
 
-    /// Forgets the nodes that were told of their exclusion longer ago than `age`.
+    /// Forgets the nodes that were notified of their exclusion longer ago than `age`.
     pub fn forget_told(&mut self, age: Duration, now: Tick) {
         self.told.retain(|_, told| now.since(*told) < age);
     }
 
-    /// Returns true if this node was recently told of its exclusion.
+    /// Returns true if `node` was recently notified of its exclusion.
     pub fn was_told(&self, node: NodeId) -> bool {
         self.told.contains_key(&node)
     }
 
-    /// Records that this node is told of its exclusion.
+    /// Records that `node` is notified of its exclusion.
     pub fn note_told(&mut self, node: NodeId, now: Tick) {
         self.told.insert(node, now);
     }

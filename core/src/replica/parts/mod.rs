@@ -26,7 +26,7 @@ use crate::gossip::{Gossip, Peer};
 use crate::state::{NodeRecord, View};
 use crate::time::{Now, Tick};
 
-/// What a part may read of the others when it plans.
+/// The state that one part of the replica may read from the other parts when it plans.
 pub struct Situation<'a> {
     /// The time of this event.
     pub now: Now,

@@ -1,5 +1,5 @@
-//! This node's signing keys, of all algorithms, and what decides whether they may sign. `keys::signing` plans the next steps; a step
-//! that is taken here says which row and which version of the node's record it needs.
+//! This node's signing keys, of all algorithms, and what decides whether they may sign. `keys::signing` plans the next
+//! steps; a step that is taken here reports which row and which version of the node's record it needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -38,20 +38,21 @@ pub struct Signing {
     signed: BTreeSet<Arc<str>>,
 }
 
-/// What a step changed, and what follows from it.
+/// What a step in the life cycle of a signing key changed, and what has to be written and published as a result.
 #[derive(Default)]
 pub struct Stepped {
-    /// The row of a private key, with its content; without one it is deleted.
+    /// The row of a private key, with its content; without content the row is deleted.
     pub row: Option<(Vec<u8>, Option<Zeroizing<Vec<u8>>>)>,
     /// The key that has another stage in this node's record now, and the name of the stage.
     pub stage: Option<(Arc<str>, &'static str)>,
-    /// Peers must hear soon of a new key, because it signs only once they know it, and of a retired one. The activation
-    /// of a key can wait: only this node depends on it.
+    /// Peers must learn soon of a new key, because it signs only once they have it, and of a retired one. The
+    /// activation of a key can wait: only this node depends on it.
     pub is_awaited: bool,
 }
 
 impl Signing {
-    /// The keys that were loaded from disk, and this node's record there. Published keys without a private half retire at `until`.
+    /// Restores the signing keys from the private keys and this node's record on disk. Published keys without a private
+    /// half retire at `until`.
     pub fn restore(own: Vec<OwnKey>, record: Option<&NodeRecord>, until: Wall) -> Signing {
         let held = |kid: &str| own.iter().any(|key| *key.published.kid == *kid);
         let published = record.into_iter().flat_map(|record| &record.token_keys);
@@ -93,7 +94,7 @@ impl Signing {
         let view = situation.head;
         let has_any = self.own.iter().any(|key| key.published.algorithm() == algorithm);
         if !has_any && !view.config.waits_for_key(algorithm) && !situation.durable.readiness.is_ready() {
-            return Vec::new(); // Making it would take time from a node that begins.
+            return Vec::new(); // Generating this key now would slow down a node that is starting.
         }
         let around = Surroundings {
             algorithm,
@@ -144,7 +145,7 @@ impl Signing {
         };
     }
 
-    /// Returns true while the new key of an administrator is still being made.
+    /// Returns true while a new key that an administrator asked for is still being made.
     pub fn is_rotating(&self, algorithm: JwsAlgorithm) -> bool {
         self.rotating.contains(&algorithm)
     }

@@ -11,12 +11,12 @@ pub struct Upkeep {
     judged: Option<Against>,
     /// The ops that this node and all peers were known to have when empty cells were last checked.
     forgotten_at: Option<VersionVector>,
-    /// True if an empty cell was merged since.
+    /// True if an empty cell was merged since empty cells were last checked.
     has_removed: bool,
 }
 
 impl Upkeep {
-    /// Schedules the first run at this time.
+    /// Schedules the first maintenance run at this time.
     pub fn new(at: Tick) -> Upkeep {
         Upkeep { at, judged: None, forgotten_at: None, has_removed: false }
     }
@@ -26,7 +26,7 @@ impl Upkeep {
         self.at
     }
 
-    /// Schedules the next run at this time.
+    /// Schedules the next maintenance run at this time.
     pub fn schedule(&mut self, at: Tick) {
         self.at = at;
     }

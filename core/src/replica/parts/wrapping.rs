@@ -1,4 +1,5 @@
-//! The cluster's wrapping keys, as far as this node has them, and its open requests for others. It asks nobody, and writes nothing.
+//! The cluster's wrapping keys, as far as this node has them, and its open requests for others. This module sends no
+//! requests, and writes nothing.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -45,7 +46,7 @@ pub struct Fetch {
 }
 
 impl Wrapping {
-    /// This node has a key from now on.
+    /// Adds a wrapping key to those that this node holds.
     pub fn hold(&mut self, id: WrappingKeyId, secret: Secret32) {
         self.held.insert(id, secret);
     }
@@ -100,12 +101,12 @@ impl Wrapping {
         self.unannounced.take_if(|since| now.since(*since) >= ANNOUNCEMENT).is_some()
     }
 
-    /// This node's record names all keys that it has.
+    /// Records that this node's record names all wrapping keys that it has.
     pub fn note_announced(&mut self) {
         self.unannounced = None;
     }
 
-    /// A key was fetched that this node's record does not name.
+    /// Records that a wrapping key was fetched that this node's record does not name.
     pub fn note_fetched(&mut self, now: Tick) {
         self.unannounced.get_or_insert(now);
     }
@@ -129,7 +130,7 @@ impl Wrapping {
         self.under_way.insert(exchange, fetch);
     }
 
-    /// The request of this exchange is over.
+    /// Removes and returns the request for wrapping keys that this exchange carried.
     pub fn end_fetch(&mut self, exchange: ExchangeId) -> Option<Fetch> {
         self.under_way.remove(&exchange)
     }
@@ -187,7 +188,7 @@ impl Wrapping {
     }
 }
 
-/// The key that encrypts new cookies, by its place: the newest one that every reachable peer has, or else the newest.
+/// The key that encrypts new cookies, by its index: the newest one that every reachable peer has, or else the newest.
 pub fn sealing(situation: &Situation<'_>) -> Option<usize> {
     let &Situation { head, gossip, .. } = situation;
     let answering = gossip.peers.values().filter(|peer| peer.is_reachable() && peer.has_spoken());

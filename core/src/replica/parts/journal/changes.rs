@@ -58,14 +58,14 @@ impl Journal {
         self.head.cells.merge(delta).map_err(|_| Reject::Forged)
     }
 
-    /// Cells and vector entries that a merge changed.
+    /// Records the cells and vector entries that a merge changed, so that they are written.
     pub fn touch_merged(&mut self, cells: Vec<CellId>, before: &VersionVector) {
         cells.iter().for_each(|key| self.note_kind(key));
         self.pending.cells.extend(cells);
         self.touch_vector(before, false);
     }
 
-    /// Vector entries that changed since. The rows of incarnations that were closed are deleted.
+    /// Records the vector entries that changed since `before`. The rows of incarnations that were closed are deleted.
     fn touch_vector(&mut self, before: &VersionVector, local: bool) {
         for (replica, seq) in self.head.cells.vector().changes_since(before) {
             self.pending.vector.insert(replica);
@@ -80,7 +80,7 @@ impl Journal {
         *(if local { &mut news.local } else { &mut news.merged }) = true;
     }
 
-    /// Closes this incarnation of this node, and all before it.
+    /// Closes this node's incarnation `last`, and all before it.
     pub fn close_incarnations(&mut self, last: ReplicaId) {
         let before = self.head.cells.vector().clone();
         self.head.cells.close(last);
@@ -194,14 +194,14 @@ impl Journal {
         *(if hurried { &mut news.local } else { &mut news.unhurried }) = true;
     }
 
-    /// Has this node's record signed again at the end of this event, with a version above `beyond` and above its own. Peers are
-    /// told soon.
+    /// Has this node's record signed again at the end of this event, with a version above `beyond` and above its own.
+    /// The new record is pushed to peers soon.
     pub fn rewrite_record(&mut self, beyond: u64) {
         let known = self.pending.rewrite.unwrap_or_default();
         self.pending.rewrite = Some(Rewrite { beyond: known.beyond.max(beyond), hurried: true });
     }
 
-    /// The same, for a change that no peer needs soon.
+    /// Has this node's record signed again, for a change that no peer needs soon.
     pub fn restate_record(&mut self) {
         self.pending.rewrite.get_or_insert_default();
     }
@@ -212,7 +212,7 @@ impl Journal {
         self.head.pinned.insert(peer.node, peer);
     }
 
-    /// Forgets a peer; `None` if it was none.
+    /// Unpins a peer; `None` if the node was not pinned.
     pub fn drop_pinned(&mut self, node: NodeId) -> Option<Arc<PinnedPeer>> {
         let peer = self.head.pinned.remove(&node)?;
         self.put(Table::Pinned, node.0.to_vec(), None);
@@ -225,7 +225,7 @@ impl Journal {
         self.marks.insert(mark.replica, mark);
     }
 
-    /// Keeps a private key, sealed; `None` forgets it.
+    /// Stores a private key, sealed; `None` deletes it.
     pub fn put_secret(&mut self, key: Vec<u8>, secret: Option<&[u8]>) {
         let mut sealed = secret.map(|secret| self.keys.seal_row(&self.crypto, &key, secret));
         if mutants::on(Mutant::SecretInRow) {

@@ -11,8 +11,8 @@ use crate::state::View;
 pub(super) struct Digests {
     /// The digest of the (node, version) pairs of all records, including those of former incarnations.
     pub records: Digest,
-    /// That of the expiring entries, once a round has asked for it. It takes time for each epoch that has entries, so a write alone does not
-    /// compute it.
+    /// The digest of the expiring entries, once a round has asked for it. It takes time for each epoch that has
+    /// entries, so a write alone does not compute it.
     expiring: OnceLock<Digest>,
 }
 

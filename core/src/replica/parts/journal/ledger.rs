@@ -23,9 +23,9 @@ pub enum Held {
     RoundReply { call: CallId, peer: NodeId, nonce: Nonce, comparison: Comparison },
     /// The end of a round that we opened.
     RoundEnd { peer: NodeId, exchange: ExchangeId, comparison: Comparison },
-    /// A fact that speaks of the change.
+    /// A fact that reports the change, for logs and metrics.
     Note(Fact),
-    /// The last word to a node that the change puts out.
+    /// The final message to a node that the change expels.
     LastWord(Parting),
 }
 
@@ -114,7 +114,7 @@ impl Ledger {
     }
 }
 
-/// The kinds of data that a change touched. A peer holds the change when it holds all of them.
+/// The kinds of data that a change touched. A peer holds the change when it holds its data of each kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Basis {
     /// Cells.
@@ -145,20 +145,20 @@ pub struct WaitingCaller {
     pub needed: Needed,
 }
 
-/// What a peer has to hold.
+/// The data that a peer must have acknowledged to count as holding a change.
 pub struct Needed {
     /// These operations.
     pub vector: VersionVector,
-    /// The expiring entries that arrived up to here.
+    /// The peer must hold the expiring entries up to this cursor.
     pub arrivals: Cursor,
-    /// This version of this node's record.
+    /// The peer must hold this version of this node's record.
     pub record: u64,
-    /// True if the peer must also have sent all of its own expiring entries: one of them may speak against the answer.
+    /// True if the peer must also have sent all of its own expiring entries: one of them may invalidate the answer.
     pub told: bool,
 }
 
 impl Needed {
-    /// The peers that acknowledged all of it.
+    /// The peers that acknowledged all of the needed data.
     pub fn holders(&self, gossip: &Gossip) -> Vec<NodeId> {
         let holds = |peer: &&Peer| {
             let holds = peer.acknowledged(&self.vector, self.arrivals) && peer.our_record() >= self.record;

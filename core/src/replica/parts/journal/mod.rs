@@ -27,7 +27,7 @@ use crate::wire::row::{self, Meta};
 use digests::Digests;
 use ledger::{Ledger, News};
 
-/// The state of a replica, and its way to the disk.
+/// The state of a replica, and the writes that make it durable.
 pub struct Journal {
     crypto: Crypto,
     keys: IdentityKeys,
@@ -38,7 +38,7 @@ pub struct Journal {
     durable: Arc<View>,
     /// The number of the durable view.
     number: u64,
-    /// The durable view was changed in what is not stored, and has to be published again.
+    /// True if a part of the durable view that is not stored has changed, so that the view has to be published again.
     republish: bool,
     /// Digests of the durable view.
     digests: Digests,
@@ -76,15 +76,15 @@ struct PendingChanges {
 pub struct Rewrite {
     /// The new version must be greater than this one.
     pub beyond: u64,
-    /// True if peers must be told soon.
+    /// True if the new record must be pushed to peers soon.
     pub hurried: bool,
 }
 
 /// What became of the changes of an event.
 pub enum Closed {
-    /// Nothing changed, and no write is open: these may happen now.
+    /// Nothing changed, and no write is open: the held actions may happen now.
     Free(Vec<Held>),
-    /// The disk has failed: these will never happen.
+    /// The disk has failed: the held actions will never happen.
     Refused(Vec<Held>),
     /// The changes become a write, once the state that is derived from them is up to date.
     Draft(Draft),
@@ -193,7 +193,7 @@ impl Journal {
         std::mem::take(&mut self.pending.roster)
     }
 
-    /// Returns how to sign this node's record again, if that is necessary. Resets that.
+    /// Returns how to sign this node's record again, if that is necessary. Clears the request.
     pub fn take_rewrite(&mut self) -> Option<Rewrite> {
         self.pending.rewrite.take()
     }

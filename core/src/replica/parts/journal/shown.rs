@@ -58,14 +58,14 @@ impl Journal {
         Some(former)
     }
 
-    /// This node knows what changed while it was away.
+    /// Records that this node has received the changes that it missed while it was away.
     pub fn catch_up(&mut self, now: Now) {
         self.head.is_caught_up = true;
         Arc::make_mut(&mut self.durable).is_caught_up = true;
         self.republish(now);
     }
 
-    /// This node may have forgotten something that peers still know.
+    /// Records that this node may have lost data that peers still have.
     pub fn fall_behind(&mut self) {
         self.head.is_caught_up = false;
     }

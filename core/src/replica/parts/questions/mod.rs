@@ -40,7 +40,7 @@ impl Questions {
         self.waiting.len() >= MAX_WAITING || self.working.len() >= MAX_WORKING
     }
 
-    /// The slow work of a question begins.
+    /// Records that the slow work of a question begins.
     pub fn begin_work(&mut self, call: CallId, asked: OpenQuestion) {
         self.working.insert(call, asked);
     }
@@ -50,12 +50,12 @@ impl Questions {
         self.working.remove(&call)
     }
 
-    /// Counts one more thing of an owner; false if it is beyond the quota.
+    /// Counts one more entry against an owner's quota; false if it is beyond the quota.
     pub fn affords(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
         self.quotas.affords(owner, quota, now)
     }
 
-    /// An answer waits until peers hold its changes.
+    /// Holds an answer back until peers hold its changes.
     pub fn wait(&mut self, waiting: WaitingCaller) {
         self.waiting.push(waiting);
     }

@@ -1,5 +1,5 @@
-//! Questions that miss some data here, and wait for what peers have. Peers are asked in ordinary rounds, and their data counts once
-//! it is merged.
+//! Questions that need data that this node lacks, and wait for peers to send it. Peers are asked in ordinary rounds,
+//! and their data counts once it is merged.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ pub struct Pull {
     heard: usize,
     /// Peers that cannot be reached.
     lost: usize,
-    /// True if one of these peers had data that is still missing here.
+    /// True if one of the peers whose rounds failed had data that is still missing here.
     lost_news: bool,
 }
 
@@ -47,11 +47,11 @@ pub enum PullResult {
 #[derive(Default)]
 pub(super) struct Pulls {
     open: Vec<Pull>,
-    /// What no peer had, and until when that is believed.
+    /// The negative cache: items that no peer had, each with the time when that result expires.
     negative: BTreeMap<Wanted, Tick>,
     /// The remaining lookups of each anonymous address, and the time of that count.
     budgets: BTreeMap<String, (u32, Tick)>,
-    /// A question may be decided again.
+    /// True if a waiting question may be ready to be decided again.
     has_news: bool,
 }
 
@@ -127,7 +127,7 @@ impl Questions {
         }
     }
 
-    /// A question waits on for its peers.
+    /// Puts back a question that has to keep waiting for peers.
     pub fn keep_looking(&mut self, pull: Pull) {
         self.pulls.open.push(pull);
     }
@@ -151,7 +151,7 @@ impl Questions {
         self.pulls.has_news = true;
     }
 
-    /// The search for this wrapping key is over, one way or the other.
+    /// Records that the search for this wrapping key is over, whether or not the key was found.
     pub fn note_wrapping_key(&mut self, id: WrappingKeyId) {
         let thing = Thing::WrappingKey(id);
         let pulls = self.pulls.open.iter_mut().filter(|pull| pull.wanted.thing == thing);
@@ -159,7 +159,7 @@ impl Questions {
         self.pulls.has_news = true;
     }
 
-    /// Returns true if no peer had this a moment ago.
+    /// Returns true if no peer had the wanted item a moment ago.
     pub fn is_nowhere(&mut self, wanted: &Wanted, now: Tick) -> bool {
         self.pulls.negative.retain(|_, until| *until > now);
         self.pulls.negative.contains_key(wanted)

@@ -6,7 +6,7 @@ use crate::keys::MAX_ACCESS_TTL;
 use crate::state::EntryId;
 use crate::time::Tick;
 
-/// Owners that are counted at one time; beyond it the counts begin anew.
+/// The most owners that are counted at one time; beyond this limit the counts are reset.
 const MAX_OWNERS: usize = 65_536;
 
 /// For each owner, the number of entries, and the start of the period in which they are counted.
@@ -14,7 +14,7 @@ const MAX_OWNERS: usize = 65_536;
 pub struct Quotas(BTreeMap<EntryId, (u32, Tick)>);
 
 impl Quotas {
-    /// Counts one more thing of an owner; false if it is beyond the quota.
+    /// Counts one more entry against an owner's quota; false if it is beyond the quota.
     pub fn affords(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
         if self.0.len() >= MAX_OWNERS && !self.0.contains_key(&owner) {
             self.0.clear();
