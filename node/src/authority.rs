@@ -1,5 +1,5 @@
-//! A certificate authority for the nodes of one cluster: two files in a directory that its operator keeps. It signs what nodes serve with, and
-//! nothing else.
+//! A certificate authority for the nodes of one cluster: two files in a directory that its operator keeps. It signs the
+//! nodes' server certificates, and nothing else.
 
 use std::fs;
 use std::path::Path;
@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 use crate::config::Settings;
 use crate::pem;
 
-/// The certificate of an authority, in its directory.
+/// The file name of a CA's certificate in the CA's directory.
 pub const CERTIFICATE: &str = "ca.pem";
 pub const KEY: &str = "ca.key";
 
@@ -39,9 +39,9 @@ pub struct Authority {
 /// When a certificate is good.
 #[derive(Clone, Copy, Debug)]
 pub enum Validity {
-    /// For twenty years, whatever the clock says: for development.
+    /// The certificate is valid for twenty years, regardless of the clock. For development.
     Long,
-    /// From the first time to the second.
+    /// The certificate is valid between these two times.
     Between(Wall, Wall),
 }
 

@@ -15,7 +15,7 @@ pub const MAX_LOGO_BYTES: u64 = 64 << 10;
 /// The branding of the pages. By default they look like Symbolon.
 #[derive(Clone, Debug, Default)]
 pub struct Branding {
-    /// The name of this server for people. If it is empty, pages show the host of the issuer.
+    /// The display name of this server. If it is empty, pages show the host of the issuer.
     pub name: String,
     /// A picture beside the name.
     pub logo: Option<Logo>,
@@ -23,16 +23,17 @@ pub struct Branding {
     pub accent: Option<Accent>,
     /// The words of the pages.
     pub languages: Languages,
-    /// Where people get help who cannot sign in: an address, or a few words. If it is empty, pages say nothing about it.
+    /// An address or a short text that tells people where to get help with signing in. If it is empty, pages offer no
+    /// help.
     pub help: String,
-    /// Where this node runs, for commands on the pages of administrators.
+    /// How this node is deployed, so that admin pages can show commands that work on its machine.
     pub home: Deployment,
 }
 
-/// A picture that every browser shows.
+/// A logo, in an image format that every browser supports.
 #[derive(Clone, Debug)]
 pub struct Logo {
-    /// Its type, found in its content.
+    /// The media type of the logo, detected from its content.
     pub content_type: &'static str,
     pub bytes: Bytes,
 }
@@ -69,7 +70,7 @@ impl Logo {
     /// Reads the file of a logo.
     ///
     /// # Errors
-    /// It cannot be read, is too long, or is of no type that browsers show.
+    /// The file cannot be read, is too long, or is of no type that browsers show.
     pub fn read(path: &Path) -> Result<Logo, Error> {
         let wrong = |why: String| Error::new(ErrorKind::InvalidData, why);
         let mut bytes = Vec::new();
@@ -82,7 +83,7 @@ impl Logo {
     }
 }
 
-/// The type of a picture by its first bytes. The name of its file says nothing.
+/// Detects the media type of an image from its first bytes. The file name is ignored.
 fn picture(bytes: &[u8]) -> Option<&'static str> {
     let is_webp = bytes.starts_with(b"RIFF") && bytes.get(8..12) == Some(b"WEBP");
     match bytes {
@@ -93,7 +94,8 @@ fn picture(bytes: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// The first element is `svg`. Before it there may be declarations and comments. Without the namespace browsers show nothing.
+/// Whether the text is an SVG image: its first element, after any declarations and comments, is `svg`. The namespace is
+/// required, since browsers render nothing without it.
 fn is_svg(text: &str) -> bool {
     if !text.contains("http://www.w3.org/2000/svg") {
         return false;

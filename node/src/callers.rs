@@ -9,11 +9,11 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 /// What version 2 begins with.
 const SIGNATURE: &[u8; 12] = b"\r\n\r\n\0\r\nQUIT\n";
-/// The header of a connection that a balancer opens for itself.
+/// The PROXY header of a connection that a load balancer opens for itself.
 pub const NOBODY_BEHIND: &[u8] = b"PROXY UNKNOWN\r\n";
-/// Bytes of a header of version 1, with the end of its line.
+/// The maximum length of a version 1 PROXY header in bytes, including the line ending.
 const MAX_LINE_BYTES: usize = 107;
-/// Bytes that follow the fixed part of version 2: addresses, and whatever else a balancer tells.
+/// The maximum number of bytes after the fixed part of a version 2 PROXY header: addresses and extensions.
 const MAX_REST_BYTES: usize = 4096;
 
 /// The load balancers and proxies in front of this node, as the configuration names them.
@@ -27,7 +27,7 @@ pub struct Callers {
     pub are_direct: bool,
 }
 
-/// Addresses that begin with the same bits.
+/// An IP network: all addresses that share a prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network {
     first: IpAddr,
@@ -35,7 +35,7 @@ pub struct Network {
 }
 
 impl Callers {
-    /// Whether their addresses are those of people and apps, and not of some proxy.
+    /// Whether the caller addresses that this node sees belong to people and apps, and not to an unknown proxy.
     pub(crate) fn are_known(&self) -> bool {
         self.are_direct || !self.balancers.is_empty() || !self.proxies.is_empty()
     }
@@ -147,7 +147,7 @@ pub fn named(header: &[u8]) -> Result<Option<SocketAddr>, &'static str> {
     }
 }
 
-/// Such as `PROXY TCP4 192.0.2.1 198.51.100.1 56324 443`.
+/// Parses a version 1 header, such as `PROXY TCP4 192.0.2.1 198.51.100.1 56324 443`.
 fn in_words(line: &[u8]) -> Option<Option<SocketAddr>> {
     let line = std::str::from_utf8(line).ok()?.strip_prefix("PROXY ")?.strip_suffix("\r\n")?;
     let words: Vec<&str> = line.split(' ').collect();
@@ -175,7 +175,7 @@ fn in_binary(header: &[u8]) -> Option<Option<SocketAddr>> {
         (LOCAL, _) => Some(None),
         (PROXIED, TCP4) => Some(Some((*rest.first_chunk::<4>()?, port(8)?).into())),
         (PROXIED, TCP6) => Some(Some((*rest.first_chunk::<16>()?, port(32)?).into())),
-        // Other families, such as sockets of one machine, name no address.
+        // Other address families, such as Unix sockets, carry no IP address.
         (PROXIED, _) => Some(None),
         _ => None,
     }

@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-/// The value that was typed: one, several with commas between, a list in brackets, or JSON. Nothing, and `null`, take the claim away.
+/// Parses a typed claim value: a single value, comma-separated values, a list in brackets, or JSON. Empty input and
+/// `null` remove the claim.
 pub(crate) fn read(typed: &str) -> Value {
     let typed = typed.trim();
     match serde_json::from_str(typed) {

@@ -1,4 +1,4 @@
-//! A client of nodes' own HTTP interface, for commands. One request on one connection; it keeps nothing.
+//! A client of the nodes' HTTP API, for commands. It opens one connection per request and keeps no state.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,7 +15,8 @@ use zeroize::Zeroizing;
 use crate::dial::{BalancerDial, Dialler, Target, TcpDial};
 use crate::tls;
 
-/// An answer is read this far. The longest one welcomes a new node to a cluster with as many members, and as many that left, as there can be.
+/// The maximum size of a response. The largest is the join response of a cluster with the maximum number of current and
+/// former members.
 const MAX_ANSWER_BYTES: usize = 4 << 20;
 /// Connecting, asking and reading together.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -41,9 +42,9 @@ pub struct NodeResponse {
 pub enum Trust<'a> {
     /// Nobody's.
     Nobody,
-    /// Any certificate: the answer has to prove its origin itself.
+    /// Trusts any certificate, so the response must authenticate itself.
     Anybody,
-    /// The certificate in this file, whatever host shows it.
+    /// Trusts the certificate in this file, whichever host presents it.
     Certificate(&'a Path),
 }
 
@@ -70,7 +71,7 @@ impl Client {
         Ok(Client { is_open: true, ..Client::trusting(Trust::Anybody, None)? })
     }
 
-    /// The same client on the machine of a load balancer, from which nodes expect a PROXY header.
+    /// Adapts the client to run on the machine of a load balancer, from which nodes expect a PROXY header.
     pub fn beside_a_balancer(self) -> Client {
         Client { dialler: self.dialler.through(Arc::new(BalancerDial)), ..self }
     }
@@ -100,10 +101,10 @@ impl Client {
         }
     }
 
-    /// Asks the node at this origin.
+    /// Sends a request to the node at this origin.
     ///
     /// # Errors
-    /// A message: no origin, a remote node without a CA to know it by, no connection, or no answer in time.
+    /// A message: no origin, a remote node without a CA to verify it with, no connection, or no answer in time.
     pub async fn ask(
         &self,
         origin: &str,
@@ -115,7 +116,7 @@ impl Client {
         self.send(origin, endpoint, right.as_slice(), body).await
     }
 
-    /// Asks the node at this origin with any headers that authenticate the caller.
+    /// Sends a request to the node at this origin with any headers that authenticate the caller.
     ///
     /// # Errors
     /// The errors of [`Client::ask`].
@@ -160,7 +161,7 @@ impl Client {
 }
 
 impl Client {
-    /// The certificates that the node at this origin shows to anybody, its own one in front; none over plain HTTP.
+    /// The certificates that the node at this origin presents to any caller, leaf first; none over plain HTTP.
     ///
     /// # Errors
     /// A message: no origin, no connection, or no answer in time.

@@ -1,5 +1,6 @@
-//! The file beside the identity that says whose cluster this node belongs to: the public half of the cluster key, and the statements with which
-//! the node begins. No call over the network changes it. If it was lost, the node writes it again from what lies on its own disk.
+//! The file beside the identity that records which cluster this node belongs to: the public half of the cluster key,
+//! and the statements with which the node begins. No call over the network changes the file. If it was lost, the node
+//! writes it again from the data on its own disk.
 
 use std::io;
 use std::path::Path;

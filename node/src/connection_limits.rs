@@ -1,5 +1,6 @@
-//! Limits the connections of a server. When all are taken, a new caller gets an idle connection of the network that has most. A network that has
-//! half of all connections, and holds up the server with them, gets no more.
+//! Limits the connections of a server. When all are taken, a new caller replaces an idle connection from the network
+//! with the most connections. A network that has half of all connections, and holds up the server with them, gets no
+//! more.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -87,8 +88,8 @@ impl ConnectionLimits {
         self.free.acquire_many(self.most).await.map(drop).unwrap_or_default();
     }
 
-    /// Closes the connection that has been idle for longest, of the network that has most. If none is idle, the new caller has to wait. Returns
-    /// false if the new caller gets no slot.
+    /// Closes the connection that has been idle for longest, from the network with the most connections. If none is
+    /// idle, the new caller has to wait. Returns false if the new caller gets no slot.
     fn make_room(&self, newcomer: IpAddr) -> bool {
         let (taken, now) = (self.taken(), self.now());
         let most = taken.values().map(BTreeMap::len).max().unwrap_or_default();
@@ -119,7 +120,7 @@ impl ConnectionLimits {
 }
 
 impl Activity {
-    /// Whether the caller asks nothing, and has every answer.
+    /// Whether the connection has no request in progress and no unread response.
     fn is_idle(&self) -> bool {
         !self.is_asking.load(Ordering::Relaxed) && !self.is_stuck.load(Ordering::Relaxed)
     }
@@ -157,7 +158,7 @@ impl ConnectionSlot {
         self.activity.is_stuck.clone()
     }
 
-    /// The caller has sent a request, so the connection is not idle until the answer is there.
+    /// The caller has sent a request, so the connection is not idle until the response is ready.
     pub(crate) fn begin_answer(&self) {
         self.turn(true);
     }
@@ -182,7 +183,7 @@ impl ConnectionSlot {
     }
 }
 
-/// The network of a caller: a single address of IPv4, or the 48 bits that one site has of IPv6.
+/// The network of a caller: a single IPv4 address, or the /48 prefix of an IPv6 site.
 fn site_network(caller: IpAddr) -> IpAddr {
     match caller.to_canonical() {
         IpAddr::V4(address) => IpAddr::V4(address),

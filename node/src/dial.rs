@@ -45,7 +45,7 @@ impl Dial for TcpDial {
     }
 }
 
-/// Connects from a machine that the server knows as a load balancer, and says that nobody is behind it.
+/// Connects from a machine that the server treats as a load balancer, and sends a PROXY header that names no caller.
 pub struct BalancerDial;
 
 impl Dial for BalancerDial {
@@ -80,7 +80,7 @@ impl Dialler {
         self.tls.store(tls);
     }
 
-    /// Connects to an origin only to see its certificates, as this TLS configuration takes them; none without TLS.
+    /// Connects to an origin only to fetch its certificates, using this TLS configuration; none without TLS.
     ///
     /// # Errors
     /// The errors of [`Dialler::connect`].

@@ -27,7 +27,7 @@ const ALIASES: &[(&str, &str)] = &[
     ("domaincomponent", "dc"),
 ];
 
-/// The name of an entry, from the entry up to the root. Each step has one attribute, or a few.
+/// A distinguished name, as its RDNs from the entry up to the root. Each RDN has one or more attributes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Dn(Vec<BTreeSet<(String, String)>>);
 
@@ -49,18 +49,18 @@ impl Dn {
         }
     }
 
-    /// Whether the entry is this one, or below it.
+    /// Whether this entry is `base`, or is below `base`.
     pub fn is_within(&self, base: &Dn) -> bool {
         self.0.ends_with(&base.0)
     }
 
-    /// Whether the name has several steps. A text such as `a = b` is a name of one.
+    /// Whether the DN has several RDNs. A text such as `a = b` is a DN with only one.
     pub fn is_deep(&self) -> bool {
         self.0.len() > 1
     }
 }
 
-/// The entry above this one, as it is written. `None` for a name of one step, and for what is no name.
+/// The DN of the parent entry, spelled as in `name`. `None` if `name` has only one RDN, or is not a DN.
 pub fn parent(name: &str) -> Option<&str> {
     let mut rest = name;
     loop {
@@ -72,7 +72,7 @@ pub fn parent(name: &str) -> Option<&str> {
     }
 }
 
-/// The common name in the first step of a name, as the directory writes it.
+/// The common name in the first RDN of a DN, as the directory writes it.
 pub fn common_name(name: &str) -> Option<String> {
     let mut rest = name;
     loop {
@@ -117,7 +117,7 @@ fn value(text: &str) -> Option<(String, Option<char>, &str)> {
     Some((String::from_utf8_lossy(&bytes).into_owned(), end, rest))
 }
 
-/// Takes what follows a backslash: two hexadecimal digits of a byte, or a character that stands for itself.
+/// Decodes what follows a backslash: two hexadecimal digits of a byte, or a character that stands for itself.
 fn unescape<'a>(text: &'a str, bytes: &mut Vec<u8>) -> Option<&'a str> {
     let digits = text.get(..2).filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()));
     if let Some(byte) = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {

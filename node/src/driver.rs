@@ -19,9 +19,9 @@ use crate::ports::{NetFault, Outgoing, Payload, Ports, Report, Store};
 use crate::shutdown::stopped;
 use crate::task;
 
-/// Inputs that are taken at once, so that their writes share a transaction.
+/// The maximum number of inputs handled in one batch, so that their writes share a transaction.
 const BATCH: usize = 64;
-/// Writes on their way to the disk; beyond it no further input is taken.
+/// The maximum number of pending disk writes. Beyond this limit the driver accepts no input.
 const MAX_OPEN_WRITES: u64 = 1024;
 /// The most callers and peers that may wait for an answer. Further ones are refused as busy.
 const MAX_OPEN_CALLS: usize = 16_384;
@@ -34,15 +34,15 @@ const MAX_CLOSE: Duration = Duration::from_secs(10);
 pub enum End {
     /// It was asked to stop.
     Stopped,
-    /// The disk failed: boot anew from it.
+    /// The disk failed, so the replica must reboot from the stored data.
     StoreFailed(String),
-    /// The data fails its own digest: boot anew from nothing.
+    /// The stored data does not match its digest, so the replica must reboot empty.
     Unsound,
-    /// A clone of this node runs: give up.
+    /// A clone of this node is running, so this node must stop.
     Superseded,
 }
 
-/// Owns a replica and the channels of its correspondents.
+/// Owns a replica, and the channels that connect the replica to the store, to peers and to callers.
 pub struct Driver {
     replica: Replica,
     store: Box<dyn Store>,
@@ -96,13 +96,14 @@ impl Driver {
         }
     }
 
-    /// The same driver after a restart of the replica. It begins with the `kept` inputs. The first `missed` inputs in the queue came before the
-    /// restart, too, and whoever waits for one of them hears that there is no answer.
+    /// Prepares the driver for running after a restart of the replica. It begins with the `kept` inputs. The first
+    /// `missed` inputs in the queue came before the restart, too, and callers that wait for one of them get an error.
     pub fn after_fault(self, kept: Vec<Input>, missed: usize) -> Driver {
         Driver { kept, missed, ..self }
     }
 
-    /// Runs until an end; `first` are the effects of booting. What was submitted is durable when this returns.
+    /// Runs until the node stops or the replica fails; `first` are the effects of booting. All submitted writes are
+    /// durable when this returns.
     pub async fn run(
         mut self,
         first: Effects,

@@ -26,7 +26,7 @@ use crate::tls::{self, TlsError};
 const MAX_BYTES: usize = 64 << 10;
 /// Connecting, asking and reading together.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// A document that was read within this time counts as new.
+/// A document that was fetched within this time counts as fresh.
 const LATELY: Duration = Duration::from_secs(10);
 /// A document of a provider is kept at least this long, whatever its headers say.
 const LEAST_AGE: Duration = Duration::from_secs(1);
@@ -34,7 +34,7 @@ const LEAST_AGE: Duration = Duration::from_secs(1);
 const MOST_AGE: Duration = Duration::from_secs(24 * 3600);
 /// Documents that are remembered.
 const MAX_DOCUMENTS: usize = 1024;
-/// Documents that are read at one time.
+/// The maximum number of documents that are fetched concurrently.
 const AT_ONCE: usize = 16;
 
 /// Reads documents of others.
@@ -69,7 +69,7 @@ impl Fetcher {
         })
     }
 
-    /// The document at an address, as the core asks for it.
+    /// Fetches the document at a URL on behalf of the core.
     pub async fn document(&self, address: String, max_age: Duration) -> Worked {
         let known = self.known.lock().unwrap_or_else(PoisonError::into_inner).get(&address).cloned();
         if let Some(kept) = known.filter(|kept| kept.read.elapsed() < max_age) {
@@ -201,7 +201,8 @@ impl Fetcher {
     }
 }
 
-/// How long a document may be kept, by its `Cache-Control` header (RFC 9111, section 5.2.2): the least time if the header allows none.
+/// How long a document may be kept, by its `Cache-Control` header (RFC 9111, section 5.2.2): the minimum cache time if
+/// the header forbids caching.
 fn allowed_age(headers: &HeaderMap) -> Duration {
     let directives = headers.get_all(header::CACHE_CONTROL).iter().filter_map(|value| value.to_str().ok());
     let directives: Vec<&str> = directives.flat_map(|all| all.split(',')).map(str::trim).collect();

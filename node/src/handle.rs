@@ -18,13 +18,13 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::telemetry::{Facts, Load};
 
-/// Questions and frames that wait for the driver; beyond it callers hear "busy" and peers 429.
+/// The capacity of the driver's queue of questions and frames. When it is full, callers get "busy" and peers get 429.
 pub const QUEUE: usize = 1024;
 
 /// How long a reader of the audit trail waits for its latest lines.
 const MAX_NOTED: Duration = Duration::from_secs(1);
 
-/// The answer of the replica, whose type the question knows, and the peers that hold its changes.
+/// The replica's type-erased answer to a question, and the peers that hold the question's changes.
 pub type ReplicaAnswer = (Result<AnyAnswer, Unavailable>, Receipt);
 
 /// Something for the driver.
@@ -32,7 +32,7 @@ pub enum Input {
     Frame {
         /// Unopened.
         bytes: Vec<u8>,
-        /// Where the answer goes; dropped when there is no room.
+        /// The channel for the reply to the frame. It is dropped if the node is overloaded.
         reply: oneshot::Sender<Result<Vec<u8>, Reject>>,
     },
     /// A caller's question.
@@ -46,7 +46,7 @@ pub enum Input {
     },
     /// A request for the statistics of gossip.
     Report {
-        /// Where the answer goes; dropped when there is no room.
+        /// The channel for the statistics. It is dropped if the node is overloaded.
         answer: oneshot::Sender<Box<Stats>>,
     },
     /// Somebody watches the cluster.
@@ -65,7 +65,7 @@ pub enum Input {
 }
 
 impl Input {
-    /// Returns true if somebody waits for what the replica says.
+    /// Returns true if somebody waits for the replica's answer to this input.
     pub(crate) fn is_awaited(&self) -> bool {
         matches!(self, Input::Ask { .. } | Input::Frame { .. } | Input::Report { .. })
     }
@@ -95,7 +95,7 @@ pub struct Shared {
     pub facts: Facts,
 }
 
-/// A way to the driver, cheap to clone.
+/// A handle for sending inputs to the driver, cheap to clone.
 #[derive(Clone)]
 pub struct Handle {
     shared: Arc<Shared>,
@@ -180,7 +180,7 @@ impl Handle {
         }
     }
 
-    /// Asks the replica, and gives the answer its type back.
+    /// Sends a question to the replica, and downcasts the answer to the question's answer type.
     ///
     /// # Errors
     /// If the question was not decided.
@@ -201,8 +201,8 @@ impl Handle {
         question: Box<dyn AnyQuestion>,
         concern: Option<WriteConcern>,
     ) -> Result<(AnyAnswer, Receipt), Unavailable> {
-        // The question is refused at once, so that the caller turns to another node. An answer after the next boot could contradict what the caller
-        // did there.
+        // The question is refused at once, so that the caller turns to another node. An answer after the next boot
+        // could contradict what the caller did at that node.
         if self.shared.is_down() {
             return Err(down("the node lost its store"));
         }
@@ -222,7 +222,8 @@ impl Handle {
         report.await.ok()
     }
 
-    /// Tells the replica that somebody watches the cluster. If the queue is full, the message is dropped, which does no harm.
+    /// Notifies the replica that somebody watches the cluster. If the queue is full, the message is dropped, which does
+    /// no harm.
     pub fn watched(&self) {
         self.inputs.try_send(Input::Watched).ok();
     }
@@ -233,7 +234,8 @@ impl Handle {
         self.inputs.try_send(Input::Note(row)).ok();
     }
 
-    /// Waits until earlier lines of the audit trail can be read. The wait is short, so that a disk that hangs keeps nobody from reading the others.
+    /// Waits until earlier lines of the audit trail can be read. The wait is short, so that a disk that hangs keeps
+    /// nobody from reading the lines already written.
     pub async fn noted(&self) {
         let (answer, noted) = oneshot::channel();
         if self.inputs.try_send(Input::Noted { answer }).is_ok() {
@@ -257,7 +259,8 @@ impl Handle {
         self.inputs.send(Input::Reconfigure(config)).await.ok();
     }
 
-    /// How long a peer's frame may wait for its answer here. The peer waits a little longer, so that it hears why there is none.
+    /// How long a peer's frame may wait for its answer here. The peer waits a little longer, so that it receives the
+    /// reason if there is no answer.
     pub fn patience(&self) -> Duration {
         self.view().config.gossip.round_timeout * 3 / 4
     }

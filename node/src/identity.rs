@@ -1,5 +1,6 @@
-//! The identity file, which contains a node's private keys. `symbolon init` creates it, and afterwards it is only read, unless its operator
-//! protects it by a key that lies elsewhere, or takes that protection away. A damaged file is an error and is never replaced.
+//! The identity file, which contains a node's private keys. `symbolon init` creates it, and afterwards it is only read,
+//! unless its operator protects it by a key that is stored elsewhere, or takes that protection away. A damaged file is
+//! an error and is never replaced.
 
 use std::fmt;
 use std::fs::{self, OpenOptions};
@@ -66,7 +67,7 @@ pub enum IdentityError {
     Key(String),
 }
 
-/// What protects an identity file: a passphrase, or the content of a file of random letters.
+/// The key that protects an identity file: a passphrase, or the content of a file of random letters.
 #[derive(Clone)]
 pub struct ProtectionKey {
     meant: Zeroizing<Vec<u8>>,
@@ -75,10 +76,11 @@ pub struct ProtectionKey {
 }
 
 impl ProtectionKey {
-    /// Takes a key as it was typed or read. What an editor adds does not count: a byte order mark, and line ends behind it.
+    /// Takes a key as it was typed or read. A byte order mark and trailing line endings, which editors add, are
+    /// ignored.
     ///
     /// # Errors
-    /// It is empty or too long.
+    /// The key is empty or too long.
     pub fn new(mut bytes: Zeroizing<Vec<u8>>) -> Result<ProtectionKey, IdentityError> {
         let meant = secret_text::meant(&bytes);
         while bytes.last().is_some_and(|byte| b"\r\n".contains(byte)) {
@@ -111,7 +113,7 @@ impl fmt::Debug for ProtectionKey {
     }
 }
 
-/// Whether the file is protected by a key. One that cannot be read is not; [`load`] says what is wrong with it.
+/// Whether the identity file is protected by a key. False for an unreadable file; [`load`] reports that error.
 pub fn is_protected(path: &Path) -> bool {
     let mut begin = [0; PROTECTED.len()];
     fs::File::open(path).and_then(|mut file| file.read_exact(&mut begin)).is_ok() && begin == *PROTECTED.as_bytes()
@@ -122,7 +124,7 @@ pub fn is_protected_text(bytes: &[u8]) -> bool {
     bytes.starts_with(PROTECTED.as_bytes())
 }
 
-/// Reads the identity. The key counts only if the file is protected.
+/// Reads the identity. The key is used only if the file is protected.
 pub fn load(path: &Path, key: Option<&ProtectionKey>, crypto: &Crypto) -> Result<IdentityKeys, IdentityError> {
     let io = |source| IdentityError::Io { path: path.to_owned(), source };
     let metadata = fs::metadata(path).map_err(io)?;
@@ -173,7 +175,7 @@ pub fn create(path: &Path, keys: &IdentityKeys) -> Result<(), IdentityError> {
     write_new(path, text.as_bytes(), 0o600).map_err(|source| IdentityError::Io { path: path.to_owned(), source })
 }
 
-/// Writes the identity anew: protected by this key, or, without one, by nothing. At each moment the file is whole, as it was or as it shall be.
+/// Rewrites the identity file atomically: protected by the key if one is given, and unprotected otherwise.
 pub fn rewrite(
     path: &Path,
     keys: &IdentityKeys,
@@ -184,7 +186,7 @@ pub fn rewrite(
         Some(key) => protected(keys, key, crypto)?,
         None => plain(keys),
     };
-    // The new text must be readable before it replaces a file that is.
+    // Check that the new content can be read back before it replaces a working identity file.
     let read = parse(path, text.as_bytes(), key, crypto)?;
     assert!(read.to_bytes() == keys.to_bytes(), "the identity stays the same");
     write_over(path, text.as_bytes(), 0o600).map_err(|source| IdentityError::Io { path: path.to_owned(), source })

@@ -1,5 +1,5 @@
-//! A new node joins: it shows its invitation, or a ticket of its host, to a member, and learns who the others are. That happens before it serves
-//! for the first time, and leaves two files beside its identity.
+//! A new node joins: it presents its invitation, or its host's Kerberos ticket, to a member, and learns who the others
+//! are. Joining happens before the node serves for the first time, and leaves two files beside its identity.
 
 use std::fs;
 use std::io;
@@ -41,14 +41,16 @@ const JOIN: &str = "/api/gossip/join";
 const REGISTER: &str = "/api/gossip/register-kem";
 /// The endpoint that gives invitations to pods of Kubernetes.
 const POD: &str = "/api/gossip/pod";
-/// In place of an invitation, this prefix and the origin of a member: the node proves itself by a Kerberos ticket.
+/// The prefix that, followed by a member's origin, replaces an invitation. The node then authenticates with a Kerberos
+/// ticket.
 const BY_TICKET: &str = "kerberos:";
-/// In place of an invitation, this prefix and the origin of the members' Kubernetes service: the node proves itself as a pod.
+/// The prefix that, followed by the origin of the members' Kubernetes service, replaces an invitation. The node then
+/// authenticates as a pod.
 const BY_POD: &str = "kubernetes:";
 /// The longest invitation that is read from a file, in bytes: an address and a code.
 const MAX_INVITATION_BYTES: u64 = 4096;
 
-/// Joins the cluster that invited this node, or that takes its host in.
+/// Joins the cluster that invited this node, or that admits this node's host.
 ///
 /// # Errors
 /// A message: what is wrong with the invitation, the ticket, the answer or the configuration.
@@ -80,8 +82,8 @@ pub async fn join(settings: &Settings, string: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Installs the certificate that a member signed, so that clients that trust the other nodes trust this one, too. Without it the node keeps its
-/// present certificate.
+/// Installs the certificate that a member signed, so that clients that trust the other nodes trust this one, too. If
+/// none was issued, the node keeps its present certificate.
 fn take_certificate(settings: &Settings, issued: Option<&Issued>) {
     let Some(office) = CertificateFiles::of(settings).filter(|office| office.wish().is_some()) else { return };
     let Some(issued) = issued else {
@@ -121,7 +123,7 @@ pub fn forget_invitation(settings: &Settings) -> Result<(), String> {
     remove(&path).map_err(|e| format!("{}: {e}", path.display()))
 }
 
-/// Removes a file, if it is there.
+/// Removes a file, if it exists.
 fn remove(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
@@ -129,7 +131,7 @@ fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-/// This node, as it introduces itself.
+/// This node, as it introduces itself to the cluster that it joins.
 struct Newcomer<'a> {
     info: PeerInfo,
     keys: IdentityKeys,
@@ -220,7 +222,7 @@ impl Newcomer<'_> {
         welcome.map_err(|problem| format!("{origin}: {problem}"))
     }
 
-    /// Asks a member. Both sides prove the secret of the link, if there is one.
+    /// Sends a request to a member. Both sides prove the secret of the link, if there is one.
     async fn ask(
         &self,
         origin: &str,
@@ -250,7 +252,7 @@ impl Newcomer<'_> {
     }
 }
 
-/// Reads an invitation: where to ask, and what to show there.
+/// Parses an invitation into the origin of the member to contact, and the credential to present.
 pub fn read(string: &str) -> Option<(String, Invitation)> {
     let (address, code) = string.trim().rsplit_once('/')?;
     let code: [u8; 32] = URL_SAFE_NO_PAD.decode(code).ok()?.try_into().ok()?;
@@ -261,7 +263,7 @@ pub fn read(string: &str) -> Option<(String, Invitation)> {
     ))
 }
 
-/// The origin of the member that a new node asks with this string; `None` if it is no invitation.
+/// The origin of the member that this invitation names; `None` if the string is not an invitation.
 pub fn member(string: &str) -> Option<String> {
     let string = string.trim();
     match string.strip_prefix(BY_TICKET).or_else(|| string.strip_prefix(BY_POD)) {
@@ -270,7 +272,7 @@ pub fn member(string: &str) -> Option<String> {
     }
 }
 
-/// Whether this string is for all pods of a cluster, the one that begins it included.
+/// Whether this join string is shared by all pods of a cluster, including the pod that starts the cluster.
 pub fn is_for_pods(string: &str) -> bool {
     string.trim().starts_with(BY_POD)
 }
@@ -355,8 +357,8 @@ impl Welcome {
         Some(Welcome { file: ClusterFile { key, statements }, peers, certificate })
     }
 
-    /// Checks that the node that made the invitation signed the whole answer. Otherwise a machine in between could leave out which nodes were
-    /// expelled.
+    /// Checks that the node that made the invitation signed the whole answer. Otherwise an on-path attacker could leave
+    /// out which nodes were expelled.
     fn is_by_inviter(
         &self,
         invitation: &Invitation,
@@ -374,7 +376,8 @@ impl Welcome {
         }
     }
 
-    /// Checks that this node, and all peers that the answer names, are members by the statements in it.
+    /// Checks that this node, and all peers that the answer names, are members according to the answer's signed
+    /// statements.
     fn check(&self, keys: &IdentityKeys) -> Result<(), &'static str> {
         let ClusterFile { key, statements } = &self.file;
         let roster = Roster::of(*key, statements, &crypto::production());
@@ -384,7 +387,7 @@ impl Welcome {
         }
     }
 
-    /// Writes the peers first, because the node counts as a member as soon as the cluster file is there.
+    /// Writes the peers first, because the node counts as a member as soon as the cluster file exists.
     fn keep(&self, settings: &Settings) -> io::Result<()> {
         let rows = self.peers.iter().map(|peer| (peer.node.0.to_vec(), row::pinned(peer)));
         write_peers(&settings.peers_file(), rows)?;

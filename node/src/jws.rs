@@ -28,7 +28,7 @@ pub struct AwsJws {
     next: Arc<Mutex<NextRsaKey>>,
 }
 
-/// The RSA key that was asked for.
+/// The state of the RSA key that is generated in the background.
 #[derive(Default)]
 enum NextRsaKey {
     /// Nobody asked.
@@ -36,7 +36,7 @@ enum NextRsaKey {
     None,
     /// A thread makes it.
     UnderWay,
-    /// It waits to be fetched, in PKCS #8.
+    /// The generated key in PKCS #8, waiting to be fetched.
     Ready(Zeroizing<Vec<u8>>),
 }
 

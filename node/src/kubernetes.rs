@@ -1,5 +1,5 @@
-//! Authenticates Kubernetes pods that want to join. A new pod shows a token of its service account, and a member verifies it at the API server of
-//! Kubernetes.
+//! Authenticates Kubernetes pods that want to join. A new pod presents a token of its service account, and a member
+//! verifies it at the API server of Kubernetes.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub struct Interface {
 }
 
 impl Interface {
-    /// The API server as each pod finds it.
+    /// A client for the Kubernetes API server, located in the standard way for a pod.
     ///
     /// # Errors
     /// A message: this process does not run in a pod.
@@ -76,7 +76,7 @@ pub fn read_token(path: &Path) -> Result<Zeroizing<String>, String> {
     }
 }
 
-/// The name of the pod that a token review names, if it has this service account.
+/// The name of the pod that a token review names, if the pod has this service account.
 fn whose(status: &Value, account: &str) -> Result<String, String> {
     let is_for_us = || status["audiences"].as_array().is_some_and(|all| all.iter().any(|one| one == AUDIENCE));
     if status["authenticated"] != true || !is_for_us() {

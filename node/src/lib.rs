@@ -1,7 +1,7 @@
 //! The Symbolon node: network, disk and clocks around the pure replica of `symbolon-core`. It contains no rules of
 //! the protocol.
 
-// Nobody uses this as a library but the testbed and the tests beside it.
+// Only the testbed and the tests use this crate as a library.
 #![allow(missing_docs)]
 
 pub mod authority;

@@ -1,4 +1,4 @@
-//! Mails in the format that servers take, and their addresses. Text that people typed can begin neither a header nor a part of a mail.
+//! Formats mails and their addresses for mail servers. User input can inject neither a header nor a MIME part.
 
 use mail_builder::MessageBuilder;
 use mail_builder::headers::address::Address;
@@ -7,7 +7,7 @@ use symbolon_core::time::Wall;
 
 /// The longest address (RFC 5321, section 4.5.3.1.3, without the brackets).
 const MAX_ADDRESS_BYTES: usize = 254;
-/// Characters of a subject. What is longer is cut.
+/// The maximum length of a mail's subject, in characters. Longer subjects are truncated.
 const MAX_SUBJECT_CHARS: usize = 150;
 
 /// A mail to one person. It never appears in a log, since it may contain a link that signs people in.
@@ -15,7 +15,7 @@ const MAX_SUBJECT_CHARS: usize = 150;
 pub struct Message {
     /// The address of the person.
     pub to: String,
-    /// The name of this server for people. It is the name of the sender, unless `mail.from` has one.
+    /// The display name of this server. It is the name of the sender, unless `mail.from` has one.
     pub place: String,
     /// One line.
     pub subject: String,
@@ -71,7 +71,7 @@ pub fn is_address(text: &str) -> bool {
 }
 
 impl Message {
-    /// The mail as servers take it (RFC 5322).
+    /// Encodes the mail in the Internet Message Format (RFC 5322).
     pub(crate) fn bytes(&self, from: &Sender) -> Vec<u8> {
         let host = from.address.rsplit_once('@').map_or("localhost", |(_, host)| host);
         let name = from.name.as_deref().unwrap_or(&self.place);
@@ -89,7 +89,7 @@ impl Message {
     }
 }
 
-/// Text that fits into a header.
+/// Reduces text to one line that is safe in a mail header.
 fn one_line(text: &str) -> String {
     let line = text.split(|char: char| char.is_whitespace() || char.is_control()).filter(|word| !word.is_empty());
     line.collect::<Vec<_>>().join(" ").chars().take(MAX_SUBJECT_CHARS).collect()

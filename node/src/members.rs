@@ -21,10 +21,10 @@ use crate::ports::{Clock, Net, NetFault, Outgoing, Payload, Ports};
 
 /// A member has this long to answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The bytes of a reply beside the answer: its frame, and the kind of the question.
+/// The overhead of a reply in bytes: the frame around the answer, and the kind of the query.
 const ROOM: usize = MAX_OVERHEAD_BYTES + 256;
 
-/// The way to the other members.
+/// A client for queries to the other cluster members.
 pub struct Members {
     handle: Handle,
     net: Arc<dyn Net>,
@@ -35,7 +35,7 @@ pub struct Members {
     replay: Mutex<ReplayWindow>,
 }
 
-/// Why a member did not tell what it was asked for.
+/// Why a member did not answer a query.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Silence {
     /// The member runs an older build.
@@ -50,7 +50,7 @@ pub enum Silence {
 }
 
 impl Members {
-    /// Queries of the node that has this handle and these keys.
+    /// Creates the query client for the node with this handle and these keys.
     pub fn new(handle: Handle, ports: &Ports, keys: &IdentityKeys) -> Members {
         let replay = Mutex::new(ReplayWindow::new(FRAME_WINDOW, ports.clock.now().wall));
         let (net, clock, crypto) = (ports.net.clone(), ports.clock.clone(), ports.crypto.clone());
@@ -64,7 +64,7 @@ impl Members {
         others.map(|peer| peer.node).collect()
     }
 
-    /// Asks a member a question of this kind.
+    /// Sends a query of this kind to a member.
     ///
     /// # Errors
     /// Why there is no answer.

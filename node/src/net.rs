@@ -161,8 +161,8 @@ fn proves(request: &Outgoing, headers: &HeaderMap, answer: &[u8]) -> Result<(), 
 fn reason(refusal: &[u8]) -> Option<Reject> {
     let refusal: serde_json::Value = serde_json::from_slice(refusal).ok()?;
     let reason = Reject::parse(refusal.get("error")?.as_str()?)?;
-    // A node that does not prove the link secret is refused as not admitted. The message then begins with the status of the handshake, which tells
-    // this case from others.
+    // A node that does not prove the link secret is refused as not admitted. The message then begins with the status of
+    // the handshake, which distinguishes this case from others.
     let message = refusal.get("message").and_then(|message| message.as_str()).unwrap_or_default();
     let is_of_secret = |status: Status| message.strip_prefix(status.name()).is_some_and(|rest| rest.starts_with(':'));
     let lacks_secret = [Status::AuthRequired, Status::MacMismatch].into_iter().any(is_of_secret);

@@ -23,7 +23,7 @@ pub struct Basics<'a> {
     pub name: &'a str,
     /// Where it listens.
     pub listen: SocketAddr,
-    /// Where others reach the node, if that is not where it listens.
+    /// The address at which others reach the node, if it differs from the listen address.
     pub address: Option<&'a str>,
     /// Further lines of the section `http`.
     pub http: &'a str,

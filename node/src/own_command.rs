@@ -6,45 +6,45 @@ use std::path::{Path, PathBuf};
 use crate::kubernetes::ACCOUNT;
 use crate::recipes::quote::{Syntax, Within};
 
-/// The directories of a node that belongs to the whole machine. Commands find it there by themselves.
+/// The directories of a system-wide node. Commands search them by default.
 pub const OF_MACHINE: [&str; 2] = ["/etc/symbolon", "/var/lib/symbolon"];
-/// The files by which engines mark their containers.
+/// The files by which Docker and Podman mark their containers.
 const MARKS: [&str; 2] = ["/.dockerenv", "/run/.containerenv"];
-/// The program in the image, which has no shell.
+/// The path of the binary in the container image, which has no shell.
 const IN_IMAGE: &str = "/usr/bin/symbolon";
-/// Engines name the host of a container by so many digits of its id, unless somebody named it.
+/// The number of digits of a container's id that container engines use as its default host name.
 const ID_DIGITS: usize = 12;
 
-/// Prints the address at which others most likely reach the machine.
+/// A shell expression that prints the address at which others most likely reach the machine.
 const ADDRESS: &str = r#""$(hostname -I | cut -d' ' -f1)""#;
 
 /// Where a node runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Deployment {
-    /// As the service of its machine.
+    /// The node runs as a system service.
     #[default]
     Machine,
-    /// In a container, whose host has this name.
+    /// The node runs in a container with this host name.
     Container(String),
-    /// In a pod of this namespace, if it is known, and name.
+    /// The node runs in a Kubernetes pod with this namespace, if known, and this name.
     Pod(Option<String>, String),
-    /// Where somebody put it, with this configuration.
+    /// The node runs from a custom location, with this configuration file.
     Elsewhere(PathBuf),
 }
 
 /// How Symbolon was installed on a machine without a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Installed {
-    /// By the Debian package. Its service waits for a first start.
+    /// Installed from the Debian package, whose service waits for a first start.
     Package,
-    /// By the image and its `compose.yml`.
+    /// Installed as the container image with its `compose.yml`.
     Compose,
-    /// As a program that somebody starts.
+    /// Installed as a binary that is started by hand.
     Program,
 }
 
 impl Deployment {
-    /// The home of the node with this configuration, in this process.
+    /// Detects how this process's node is deployed, given its configuration file.
     pub fn of(config: &Path) -> Deployment {
         let config = std::path::absolute(config).unwrap_or_else(|_| config.to_owned());
         if !config.parent().is_some_and(|dir| OF_MACHINE.map(Path::new).contains(&dir)) {
@@ -77,7 +77,7 @@ impl Deployment {
         std::iter::once(program).chain(arguments.iter().map(|argument| word(argument))).collect::<Vec<_>>().join(" ")
     }
 
-    /// How Symbolon may be installed on another machine. It is most likely installed as here.
+    /// The ways in which Symbolon may be installed on another machine. The most likely is the one used on this machine.
     pub fn others(&self) -> [Installed; 3] {
         use Installed::{Compose, Package, Program};
         match self {
@@ -110,7 +110,7 @@ fn is_id(host: &str) -> bool {
     host.len() == ID_DIGITS && host.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// A text as one word of a command.
+/// Quotes text, if needed, as one argument of a shell command.
 fn word(text: &str) -> String {
     Syntax::Sh.quote(text, Within::Nothing)
 }

@@ -18,7 +18,7 @@ const MAX_BYTES: u64 = 16 << 20;
 struct OtherForm {
     is_it: fn(&[u8]) -> bool,
     name: &'static str,
-    /// The command that converts it to PEM.
+    /// The command that converts a file in this format to PEM.
     mend: &'static str,
 }
 
@@ -101,7 +101,7 @@ pub(crate) fn chain(
     Some(found)
 }
 
-/// The text of a file, without a byte order mark and from UTF-16, where an editor made it so.
+/// Reads a text file, dropping a byte order mark and decoding UTF-16 if an editor saved it that way.
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     let length = std::fs::metadata(path).map_err(|e| e.to_string())?.len();
     if length > MAX_BYTES {
@@ -119,7 +119,7 @@ fn has(text: &[u8], words: &str) -> bool {
     text.windows(words.len()).any(|window| window == words.as_bytes())
 }
 
-/// A sequence of ASN.1 whose length takes one or two bytes, and what it begins with.
+/// The content of an ASN.1 sequence whose length takes one or two bytes.
 fn content(bytes: &[u8]) -> Option<&[u8]> {
     match bytes {
         [0x30, 0x82, _, _, rest @ ..] | [0x30, 0x81, _, rest @ ..] => Some(rest),

@@ -23,16 +23,16 @@ use crate::handle::Handle;
 use crate::ports::{Clock, Observer, Ports};
 use crate::shutdown::stopped;
 
-/// Lines that may wait for the disk. With more of them the disk is too slow, and the recording stops.
+/// The maximum number of lines queued for the disk. If more pile up, the disk is too slow, and the recording stops.
 const QUEUE: usize = 8192;
 /// The clocks of peers are recorded this often.
 const BEAT: Duration = Duration::from_secs(10);
 /// Refused frames of unknown senders are recorded at most this often, so that strangers cannot fill the file.
 const STRANGERS_MS: u64 = 1000;
-/// A node that stops waits so long for the last lines.
+/// How long a stopping node waits for the last lines of the recording to be written.
 const MAX_END: Duration = Duration::from_secs(1);
 
-/// A recording under way. It ends with the first fault of its file, and the node goes on.
+/// A running recording of the node's events. It ends at the first file error, and the node keeps running.
 pub struct Recording {
     lines: SyncSender<Line>,
     clock: Arc<dyn Clock>,
@@ -53,7 +53,7 @@ impl Recording {
         Some(recording)
     }
 
-    /// Records into this file, and into one more beside it, which together have at most so many bytes.
+    /// Starts recording into this file and a second one beside it, which together hold at most `max_bytes`.
     pub fn begin(path: PathBuf, max_bytes: u64, clock: Arc<dyn Clock>) -> Arc<Recording> {
         let (lines, queue) = sync_channel(QUEUE);
         let written = Arc::new(Notify::new());
@@ -97,7 +97,7 @@ impl Recording {
         }
     }
 
-    /// Says that the node has stopped, and waits a moment until that is written.
+    /// Records that the node has stopped, and waits briefly for that line to be written.
     pub async fn end(&self) {
         self.tell(What::Stopped);
         tokio::time::timeout(MAX_END, self.written.notified()).await.ok();
@@ -131,7 +131,7 @@ impl Observer for Recording {
     }
 }
 
-/// The file that is written, and what the next one has to begin with.
+/// The current recording file, and the header with which the next file must begin.
 struct Files<'a> {
     path: &'a Path,
     max_bytes: u64,
@@ -176,7 +176,7 @@ impl Files<'_> {
     }
 }
 
-/// Opens a recording of this version to write on, or makes one that its owner alone can read.
+/// Opens a recording of this format version for appending, or creates one that only its owner can read.
 fn open(path: &Path) -> io::Result<(File, u64)> {
     let mut file = OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(path)?;
     let mut first = String::new();

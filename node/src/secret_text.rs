@@ -1,4 +1,5 @@
-//! Secrets as editors, pipes and containers hand them over. It takes away what these add to a secret, and never shows one.
+//! Reads secrets that come from editors, pipes and containers. It strips the bytes that those add, and never prints a
+//! secret.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -10,7 +11,7 @@ use crate::password::MAX_PASSWORD_BYTES;
 
 /// Where Docker mounts secrets.
 const MOUNTED: &str = "/run/secrets/";
-/// The folder behind the links with which Kubernetes mounts secrets.
+/// The directory to which the symlinks of a mounted Kubernetes secret point.
 const VERSIONED: &str = "..data/";
 
 /// Why a file holds no secret that can be used.
@@ -19,16 +20,16 @@ pub enum SecretFileError {
     /// The file cannot be read.
     #[error("{0}")]
     Io(#[from] std::io::Error),
-    /// Everybody on this machine may read it.
+    /// Everybody on this machine may read the secret's file.
     #[error("has mode {0:03o}: others can read the secret, run chmod 600 on it")]
     Mode(u32),
-    /// There is more than any secret has.
+    /// The file is too long to be a secret.
     #[error("is longer than {0} bytes")]
     Long(u64),
 }
 
-/// The secret in these bytes: without a byte order mark and without line ends behind it. Text in UTF-16, as the `>` of PowerShell writes it, becomes
-/// UTF-8.
+/// The secret in these bytes: without a byte order mark and without trailing line endings. Text in UTF-16, as the `>`
+/// of PowerShell writes it, becomes UTF-8.
 pub fn meant(bytes: &[u8]) -> Zeroizing<Vec<u8>> {
     let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let mut units: Vec<u16> = bytes.as_chunks().0.iter().map(|pair| unit(*pair)).collect();
@@ -49,8 +50,8 @@ pub fn meant(bytes: &[u8]) -> Zeroizing<Vec<u8>> {
     text
 }
 
-/// Reads a secret of at most so many bytes from a file that the user of this process or its group alone may read. A secret that a container gets from
-/// outside may have any mode, since nobody can change it there.
+/// Reads a secret of at most `most` bytes from a file that the user of this process or its group alone may read. A
+/// secret that a container gets from outside may have any mode, since nobody can change the mode inside the container.
 ///
 /// # Errors
 /// The file cannot be read, is too long, or can be read by everybody.
@@ -61,7 +62,7 @@ pub fn read(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileErro
 /// Reads a password by which this node signs in elsewhere.
 ///
 /// # Errors
-/// A message: what [`read`] says, or that there is no text in the file.
+/// A message: an error of [`read`], or the file contains no text.
 pub fn password(path: &Path) -> Result<Zeroizing<String>, String> {
     let secret = read(path, MAX_PASSWORD_BYTES as u64).map_err(|flaw| flaw.to_string())?;
     match std::str::from_utf8(&secret) {
@@ -88,7 +89,8 @@ pub fn saved(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileErr
     Ok(Zeroizing::new(fs::read(path)?))
 }
 
-/// Whether the file is a secret of a container: nobody can write it, or it lies where Docker and Kubernetes put them.
+/// Whether the file is a secret of a container: nobody can write it, or it is where Docker and Kubernetes mount
+/// secrets.
 fn is_mounted(path: &Path, mode: u32) -> bool {
     let leads_to: Option<PathBuf> = fs::read_link(path).ok();
     mode & 0o222 == 0 || path.starts_with(MOUNTED) || leads_to.is_some_and(|target| target.starts_with(VERSIONED))

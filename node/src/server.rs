@@ -35,8 +35,8 @@ use crate::write_timeout::WriteTimeout;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest time for receiving the head of a request. A connection that is idle for so long is closed.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(75);
-/// The same for known proxies. They keep connections for later requests, many of them for 600 s, and a request that they send on a connection
-/// which was just closed here is lost.
+/// The request head and idle timeout for known proxies. They keep connections for later requests, many of them for 600
+/// s, and a request that they send on a connection which was just closed here is lost.
 const PROXY_HEAD_TIMEOUT: Duration = Duration::from_secs(660);
 /// The longest time in which a client may leave an answer unread.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -72,7 +72,7 @@ impl Listen for TcpListener {
     }
 }
 
-/// One listener for two servers, of which the second goes on where the first stops.
+/// Lets two servers share one listener, so that the second takes over when the first stops.
 impl<L: Listen> Listen for Arc<L> {
     type Stream = L::Stream;
 
@@ -257,7 +257,7 @@ impl Inbound {
     }
 }
 
-/// Calls the router; it is always ready.
+/// Calls the router, which is always ready to take a request.
 pub(crate) async fn route(mut router: Router, request: Request<Incoming>) -> Response<Body> {
     match router.call(request.map(Body::new)).await {
         Ok(response) => response,
@@ -271,16 +271,16 @@ pub enum ListenError {
     /// Another process listens on the address.
     #[error("{address} is already in use{holder}; choose another with {key}")]
     InUse {
-        /// The configuration key that names it.
+        /// The configuration key that sets the address.
         key: &'static str,
         address: SocketAddr,
-        /// ` by name (pid n)`, or empty if that process cannot be determined.
+        /// The process that holds the port, as ` by name (pid n)`; empty if it cannot be determined.
         holder: String,
     },
     /// Any other error.
     #[error("cannot listen on {address} ({key}): {source}")]
     Other {
-        /// The configuration key that names it.
+        /// The configuration key that sets the address.
         key: &'static str,
         address: SocketAddr,
         /// The error of the operating system.
@@ -288,7 +288,7 @@ pub enum ListenError {
     },
 }
 
-/// Listens on an address, which stands under this key of the configuration.
+/// Listens on an address. `key` is the configuration key that sets the address.
 pub async fn listen(key: &'static str, address: SocketAddr) -> Result<TcpListener, ListenError> {
     TcpListener::bind(address).await.map_err(|source| match source.kind() {
         io::ErrorKind::AddrInUse => ListenError::InUse {

@@ -1,5 +1,5 @@
-//! The protocol by which systemd starts and watches a service: a socket that is open before the node, and datagrams that say how the node
-//! does. Where no service manager asks for it, nothing is sent.
+//! The protocol by which systemd starts and watches a service: a socket that is opened before the node starts, and
+//! datagrams that report the node's status. Without a service manager, nothing is sent.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -18,7 +18,7 @@ const LOOK: Duration = Duration::from_secs(1);
 /// The last writes, and the end of the process, may take this long.
 const MARGIN: Duration = Duration::from_secs(20);
 
-/// The way to the service manager, if there is one.
+/// The socket for notifying the service manager, if there is one.
 #[derive(Clone)]
 pub struct Manager(Option<Arc<(UnixDatagram, UnixAddr)>>);
 
@@ -40,7 +40,7 @@ impl Manager {
         Ok(Manager(Some(Arc::new((socket, to)))))
     }
 
-    /// The process serves the page of its first start.
+    /// Notifies systemd that the process is serving the setup page of a new node.
     pub fn waiting(&self) {
         self.tell("READY=1\nSTATUS=not set up yet: open the link that `symbolon setup` prints");
     }
@@ -50,18 +50,18 @@ impl Manager {
         self.tell("READY=1");
     }
 
-    /// The node reads its configuration again. [`Manager::ready`] ends that.
+    /// Notifies systemd that the node is reloading its configuration, until [`Manager::ready`] is called.
     pub fn reloading(&self) {
         let now = clock_gettime(ClockId::Monotonic);
         self.tell(&format!("RELOADING=1\nMONOTONIC_USEC={}", now.tv_sec * 1_000_000 + now.tv_nsec / 1000));
     }
 
-    /// The node ends within this time, more or less.
+    /// Notifies systemd that the node will stop within about this time.
     pub fn stopping(&self, within: Duration) {
         self.tell(&format!("STOPPING=1\nEXTEND_TIMEOUT_USEC={}", (within + MARGIN).as_micros()));
     }
 
-    /// Tells in a line how the node does, as often as that changes. `systemctl status` shows it.
+    /// Sends systemd a one-line status of the node whenever the status changes. `systemctl status` shows the line.
     pub async fn follow(self, handle: Handle) {
         let mut told = String::new();
         while self.0.is_some() {
@@ -99,11 +99,11 @@ fn standing(handle: &Handle) -> String {
     line
 }
 
-/// Takes the socket that the service manager opened for this process, if it did. It is called once, before there are threads, since it
-/// takes the variables away that name the socket.
+/// Takes the socket that the service manager opened for this process, if any. This function is called once, before
+/// there are threads, since it unsets the environment variables that name the socket.
 ///
 /// # Errors
-/// A message: there are several sockets, or it is not one of TCP.
+/// A message: there are several sockets, or the socket is not a TCP socket.
 pub fn socket() -> Result<Option<TcpListener>, String> {
     let mut given = ListenFd::from_env();
     if given.len() > 1 {

@@ -1,21 +1,22 @@
-//! Signatures that are known to be good: those that this node verified lately, and those that it made itself. To verify one again costs as
-//! much as everything else in an answer together, and most tokens come back to a node more than once. It never remembers what was refused.
+//! A cache of valid signatures: those that this node verified lately, and those that it made itself. To verify one
+//! again costs as much as everything else in an answer together, and most tokens come back to a node more than once.
+//! Invalid signatures are never cached.
 
 use std::sync::{Mutex, PoisonError};
 
 use aws_lc_rs::digest::{Context, SHA256};
 use symbolon_core::crypto::{PublicPoint, Signature};
 
-/// Places for signatures: 16,384, in half a megabyte.
+/// The number of rows in the cache. Together they hold 16,384 signatures in half a megabyte.
 const ROWS: usize = 4096;
 const PLACES: usize = 4;
-/// Longer messages are not remembered: frames of peers come once.
+/// The longest message whose signature is cached. Longer ones, such as peers' frames, arrive only once.
 const LONGEST_BYTES: usize = 8192;
 
-/// A table of hashes, each over key, signature and message. The oldest of a row gives way.
+/// A table of hashes, each over key, signature and message. A full row evicts its oldest hash.
 pub(crate) struct Verified(Box<[Mutex<CacheSet>]>);
 
-/// The name of a signature in the table.
+/// The cache key of a signature.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Name([u8; 32]);
 
@@ -32,7 +33,7 @@ impl Default for Verified {
 }
 
 impl Name {
-    /// The name under which the signature of this message is remembered. Only key, signature and message together have it.
+    /// Computes the cache key of a signature: a hash over the public key, the signature and the message.
     pub(crate) fn of(key: &PublicPoint, message: &[u8], signature: &Signature) -> Option<Name> {
         if message.len() > LONGEST_BYTES {
             return None;
@@ -45,7 +46,7 @@ impl Name {
 }
 
 impl Verified {
-    /// Whether this signature is known to be good.
+    /// Whether the signature is cached as valid.
     pub(crate) fn has(&self, name: Name) -> bool {
         self.row(name).lock().unwrap_or_else(PoisonError::into_inner).names.contains(&name)
     }

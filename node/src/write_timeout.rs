@@ -26,7 +26,7 @@ impl<S: Unpin> WriteTimeout<S> {
         WriteTimeout { stream, limit, stalled: None, is_stalled: Arc::default() }
     }
 
-    /// The same stream; `is_stalled` is true while the other side accepts nothing.
+    /// Makes the stream set `is_stalled` to true while the other side accepts no bytes.
     pub fn telling(self, is_stalled: Arc<AtomicBool>) -> WriteTimeout<S> {
         WriteTimeout { is_stalled, ..self }
     }

@@ -1,4 +1,4 @@
-//! The file itself: a tar archive with the manifest, the members, their hashes, and a signature over these.
+//! The backup file format: a tar archive with the manifest, the files, their hashes, and a signature over the hashes.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -21,7 +21,7 @@ const SIGNATURE: &str = "SHA256SUMS.signature";
 /// The prefix of the text that is signed. No other signature of a node is valid for a backup, because nothing else that a node signs begins like
 /// this.
 const CONTEXT: &[u8] = b"symbolon backup v1\n";
-/// The longest member that is read into memory, in bytes.
+/// The largest archive member that is read into memory, in bytes.
 const MAX_TEXT_BYTES: u64 = 16 << 20;
 
 /// Writes a backup.
@@ -100,7 +100,7 @@ fn line(hash: &[u8], name: &str) -> String {
     format!("{hash}  {name}\n")
 }
 
-/// Hashes what is read through it.
+/// A reader that hashes the bytes that pass through it.
 struct Hashing<R> {
     content: R,
     hash: Sha256,

@@ -1,11 +1,11 @@
-//! The files of a node: those that its configuration names, and those that lie beside them.
+//! The files of a node: those that its configuration names, and those that are stored beside them.
 
 use std::path::{Path, PathBuf};
 
 use crate::config::options::{self, Given, OptionKind};
 use crate::config::{self, Settings};
 
-/// The configuration, as backups name it.
+/// The name of the configuration file inside a backup.
 pub const CONFIGURATION: &str = "symbolon.toml";
 pub const IDENTITY: &str = "identity.key";
 /// The database, which comes last.
@@ -66,7 +66,7 @@ pub fn parts(place: &Path, settings: &Settings) -> Vec<NodeFile> {
     parts
 }
 
-/// Whether a secret stands in the configuration itself, such as that of an upstream provider.
+/// Whether a secret is written in the configuration file itself, such as the client secret of an upstream provider.
 fn holds_secrets(place: &Path) -> bool {
     fn has(value: &toml::Value, name: &str) -> bool {
         let is_secret = ["secret", "password", "token", "_key"].iter().any(|end| name.ends_with(end));

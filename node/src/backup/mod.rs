@@ -20,7 +20,7 @@ pub use files::{CONFIGURATION, DATABASE, IDENTITY, NodeFile, parts};
 pub use owner::FileOwner;
 pub use seal::Seal;
 
-/// The form of backups that this build writes, and the latest that it reads.
+/// The backup format version that this build writes, and the newest that it reads.
 pub const FORMAT: u32 = 1;
 
 /// The manifest of a backup. It is not encrypted, so everybody who has the file can read it.
@@ -29,7 +29,7 @@ pub struct Manifest {
     /// The form of the file.
     pub format: u32,
     pub build: String,
-    /// When it was made, in milliseconds since 1970.
+    /// When the backup was made, in milliseconds since 1970.
     pub made_ms: u64,
     pub node: String,
     pub name: String,
@@ -64,7 +64,7 @@ pub enum BackupError {
     /// A newer build wrote the file.
     #[error("{path} was made by a newer build, symbolon {build}: restore it with that one", path = path.display())]
     Newer { path: PathBuf, build: String },
-    /// The file is not as it was written.
+    /// The backup file has changed since it was written.
     #[error("{path} is damaged ({what}): take another copy of it, or another backup", path = path.display())]
     Damaged {
         path: PathBuf,

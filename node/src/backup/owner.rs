@@ -22,8 +22,8 @@ impl FileOwner {
         FileOwner { user: name(USERS, metadata.uid()), group: name(GROUPS, metadata.gid()) }
     }
 
-    /// Makes them the owner of a file. Returns false if this machine does not know the user. A process that is not root changes nothing and returns
-    /// true.
+    /// Makes this user and group the owner of a file. Returns false if this machine does not know the user. A process
+    /// that is not root changes nothing and returns true.
     ///
     /// # Errors
     /// An error of the file system.

@@ -1,15 +1,16 @@
-//! Seals a stream in chunks, each bound to its place, so that nothing is cut off, exchanged or moved without notice.
+//! Encrypts a stream in chunks. Each chunk is bound to its position, so truncation, substitution and reordering are
+//! detected.
 
 use std::io::{self, Read, Write};
 
 use symbolon_core::crypto::{Crypto, Secret32, hkdf32};
 
-/// Bytes of a chunk before it is sealed. The last one is shorter, perhaps empty.
+/// The plaintext size of a chunk, in bytes. The last chunk is shorter, and may be empty.
 const CHUNK: usize = 1 << 20;
 /// The bytes that sealing adds to each chunk: its authentication tag.
 const TAG: usize = 16;
 
-/// Seals and opens the members of one backup.
+/// Encrypts and decrypts the files in one backup.
 pub struct Seal {
     crypto: Crypto,
     secret: Secret32,
@@ -32,7 +33,8 @@ impl Seal {
         Sealing { plain, state, sealed: Vec::new(), given: 0, is_over: false }
     }
 
-    /// Opens the member of this name. The error is of the kind `InvalidData` if it was sealed under another secret, or is not whole.
+    /// Decrypts the archive member of this name. The error is of the kind `InvalidData` if the member was sealed under
+    /// another secret, or is incomplete.
     ///
     /// # Errors
     /// An error of either stream, or the one above.

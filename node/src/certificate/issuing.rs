@@ -23,7 +23,7 @@ pub const VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
 /// What a node wants signed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateRequest {
-    /// The public key of its certificate: a SubjectPublicKeyInfo in base64url.
+    /// The public key to be certified: a SubjectPublicKeyInfo in base64url.
     pub key: String,
     /// The authority that has to sign, by its key identifier in base64url; none if any will do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -57,12 +57,12 @@ pub struct Issued {
 pub struct CertificateOwner<'a> {
     /// The name for people.
     pub name: &'a str,
-    /// The origin at which members reach it.
+    /// The origin at which members reach the certificate's owner.
     pub address: &'a str,
     pub issuer: &'a str,
 }
 
-/// The files with which a node serves, and the authority that may lie beside them.
+/// A node's TLS certificate and key files, and the CA that may be stored beside them.
 #[derive(Clone, Debug)]
 pub struct CertificateFiles {
     cert: PathBuf,
@@ -145,7 +145,7 @@ impl CertificateFiles {
     /// than the former one.
     ///
     /// # Errors
-    /// A message: what is wrong with it, or the file that cannot be written.
+    /// A message: what is wrong with the certificate, or the file that cannot be written.
     pub(crate) fn take(&self, issued: &Issued, expected: &ExpectedCertificate<'_>, now: Wall) -> Result<(), String> {
         let (_, key) = tls::chain_of(&self.cert, &self.key).map_err(|e| e.to_string())?;
         let shown = pem::certificates_in(issued.certificate.as_bytes())?;

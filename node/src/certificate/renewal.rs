@@ -18,7 +18,8 @@ pub const QUERY_KIND: &str = "certificate";
 const PAUSE: Duration = Duration::from_secs(3600);
 /// The pause between two log lines about failed renewals.
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// A node requests its first certificate within this time after it joined. Later, apps may trust the authority that it has.
+/// A node requests its first certificate within this time after it joined. Later, apps may trust the node's own CA
+/// already.
 const NEW: Duration = Duration::from_secs(3600);
 /// The first pause between two checks after the start. Each further pause is twice as long, since other members must know this node before they
 /// sign for it.
@@ -38,7 +39,7 @@ pub struct Renewal {
 struct Due {
     office: CertificateFiles,
     former: JudgedCertificate,
-    /// The node has just joined, and the authority that `init` made for it signed what it serves with.
+    /// The node has just joined, and its certificate is still signed by the CA that `init` created for it.
     is_first: bool,
 }
 
@@ -50,7 +51,7 @@ impl Renewal {
         if looks < PATIENT_LOOKS { every.min(FIRST * 2_u32.pow(looks)) } else { every }
     }
 
-    /// Gets another certificate if it is time, and puts it in the place of the former one.
+    /// Replaces the node's certificate with a new one if renewal is due.
     pub async fn look(&mut self, settings: &Settings, members: &Members) {
         let (now, view) = (members.now(), members.view());
         let is_new = is_new(&view, now);
@@ -98,7 +99,7 @@ impl Due {
         (is_first || former.lacks_host() || former.is_due(now)).then_some(Due { office, former, is_first })
     }
 
-    /// Has the certificate signed, and says by whom.
+    /// Gets a new certificate signed, and returns who signed it.
     async fn renew(&self, settings: &Settings, members: &Members) -> Result<String, String> {
         let Due { office, former, is_first } = self;
         let mut expected = ExpectedCertificate::of(settings);

@@ -1,4 +1,5 @@
-//! Says in the log what callers find wrong with the certificate: at the start, when something changes, and once a day from then on.
+//! Logs the flaws that callers would find in the node's certificate: at startup, when something changes, and then
+//! daily.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,7 @@ const LOOK: Duration = Duration::from_secs(60);
 /// The pause between two log lines about the same flaws.
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// Looks each minute, until the node stops.
+/// Checks the certificate for flaws every minute, until the node stops.
 pub async fn keep_warning(serving: Arc<ArcSwap<ServerTls>>, clock: Arc<dyn Clock>, mut stop: watch::Receiver<bool>) {
     let mut told: Option<(Vec<&'static str>, Wall)> = None;
     if let Some(name) = serving.load().certificate.as_ref().and_then(|certificate| certificate.stranger()) {

@@ -34,8 +34,8 @@ pub(super) fn ask_new_password(prompt: &str) -> Result<Zeroizing<String>, Failur
     Ok(first)
 }
 
-/// Keeps the terminal from showing what is typed, until it is dropped. If a signal ends the command before that, the
-/// shell restores the terminal.
+/// Turns off terminal echo until this guard is dropped. If a signal ends the command before that, the shell restores
+/// the terminal.
 struct EchoGuard {
     before: Termios,
 }

@@ -1,4 +1,5 @@
-//! `symbolon backup`: one file with all that a node needs. Under the name that it gets, it is whole or not there.
+//! `symbolon backup`: writes one file with all that a node needs. The file gets its final name only once it is
+//! complete.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, IsTerminal, stdin};
@@ -149,7 +150,7 @@ impl Work {
         Failure::Failed(format!("{words}{hint}"))
     }
 
-    /// Gives the backup its name, and says how long it is.
+    /// Moves the backup to its final name, and returns its size.
     fn finish(self, target: &Path) -> Result<u64, Failure> {
         let directory = target.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let named = fs::rename(&self.file, target).and_then(|()| File::open(directory)?.sync_all());
@@ -173,7 +174,7 @@ fn remove(files: [&PathBuf; 2]) {
     }
 }
 
-/// Ctrl-C and other signals end the command from now on, and take these files along.
+/// Installs handlers for Ctrl-C and other signals that remove these files and exit.
 fn remove_at_signals(files: [PathBuf; 2]) -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let inside = runtime.enter();

@@ -1,4 +1,4 @@
-//! `symbolon certificate`: an authority where its operator wants it, and the certificates that it signs for nodes.
+//! `symbolon certificate`: creates a CA in a directory of the operator's choice, and signs node certificates with it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use crate::identity::{write_new, write_over};
 use crate::ports::Clock as _;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// Some browsers take no certificate that is good for longer.
+/// The longest validity of a certificate, in days. Some browsers reject longer ones.
 const MAX_DAYS: i64 = 825;
 
 #[derive(clap::Subcommand)]
@@ -60,7 +60,7 @@ fn unmade(e: rcgen::Error) -> Failure {
     Failure::Failed(format!("the certificate could not be made: {e}"))
 }
 
-/// Makes an authority. The key is written first, and that fails if there is one, so nothing is replaced.
+/// Creates a CA. The key is written first, which fails if a key exists, so nothing is overwritten.
 fn make(dir: &Path) -> Result<(), Failure> {
     let ca = Authority::generate().map_err(unmade)?;
     fs::create_dir_all(dir).map_err(failed(dir))?;

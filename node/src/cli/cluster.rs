@@ -1,4 +1,5 @@
-//! `symbolon cluster`: makes running nodes one cluster. It only asks them, as an administrator could with curl.
+//! `symbolon cluster`: joins running nodes into one cluster. It only calls their HTTP API, as an administrator could
+//! with curl.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -18,7 +19,7 @@ use crate::dial::Target;
 
 /// The pause between two checks whether all nodes are equal, or one of them has started.
 const POLL: Duration = Duration::from_millis(100);
-/// A node that was just started gets this long until it knows who it is.
+/// How long to wait for a newly started node to report its identity.
 const START: Duration = Duration::from_secs(10);
 
 #[derive(clap::Subcommand)]
@@ -49,7 +50,7 @@ pub(super) struct Bootstrap {
     timeout_s: u64,
 }
 
-/// A node as it presented itself.
+/// A node to be joined to the cluster, with the details that it reported about itself.
 struct BootstrapNode {
     id: String,
     origin: String,
@@ -98,8 +99,8 @@ impl Bootstrap {
         if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
     }
 
-    /// Adds the members that were not named, but are known to those already here. Returns a problem for each of them that
-    /// could not be reached.
+    /// Adds the members that were not named, but are known to the nodes contacted so far. Returns a problem for each of
+    /// them that could not be reached.
     async fn meet_others(
         &self,
         client: &Client,
@@ -143,7 +144,7 @@ impl Bootstrap {
         self.meet(client, address, password, Some(id)).await
     }
 
-    /// Asks a node who it is, and logs in. With an `id`, no other node gets the password.
+    /// Asks a node for its identity, and logs in. With an `id`, no other node gets the password.
     async fn meet(
         &self,
         client: &Client,
@@ -167,7 +168,7 @@ impl Bootstrap {
             "kem_public_key_der": field("kem_public_key_der")?,
             "gossip_signing_pub_key_der": field("gossip_signing_pub_key_der")?,
             "address": field("address")?,
-            // The other nodes compare these, and refuse a node with which they could never talk.
+            // Other nodes compare cluster name and issuer, and refuse a node with which they could never talk.
             "cluster": info["cluster"],
             "issuer": info["issuer"],
         });
@@ -196,7 +197,7 @@ impl Bootstrap {
 }
 
 impl BootstrapNode {
-    /// What the node tells an administrator about itself.
+    /// Fetches the statistics that the node reports to administrators.
     async fn stats(&self, client: &Client) -> Result<Value, String> {
         let stats = client.ask(&self.origin, ("GET", "/api/gossip/stats"), Some(&self.cookie), None).await?;
         Ok(stats.success(&self.origin)?.body)

@@ -1,4 +1,5 @@
-//! `symbolon config check`: reads every file that `serve` reads, and tells all that is wrong at once. It starts nothing and changes nothing.
+//! `symbolon config check`: reads every file that `serve` reads, and reports all problems at once. It starts nothing
+//! and changes nothing.
 
 use std::fmt::Display;
 use std::path::Path;
@@ -26,7 +27,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     print(&format!("{notices}{warnings}{}: {verdict}\n", path.display()))
 }
 
-/// What keeps a node with these settings from starting.
+/// The problems that keep a node with these settings from starting.
 fn problems(settings: &Settings) -> Vec<String> {
     let Settings { tls_cert, tls_key, identity_file, identity_key, outgoing_ca, .. } = settings;
     let serving = || (!settings.plain).then(|| tls::server(tls_cert, tls_key)).transpose();
@@ -59,7 +60,7 @@ fn flaws_of_certificate(settings: &Settings) -> Vec<String> {
     flaws.into_iter().map(|(_, detail)| detail).collect()
 }
 
-/// Warnings about settings with which a node starts, but which are hardly meant.
+/// Warnings about settings with which a node starts, but which are probably unintended.
 fn notices(settings: &Settings) -> Vec<String> {
     let mut notices = settings.notices.clone();
     let users = node::users(settings).unwrap_or_default();

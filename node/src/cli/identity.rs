@@ -13,7 +13,7 @@ use crate::{crypto, password, secret_text};
 
 /// The name of the systemd credential.
 const CREDENTIAL: &str = "symbolon-identity-key";
-/// The variable that holds the key itself.
+/// The environment variable that holds the key that protects the identity file.
 const VARIABLE: &str = "SYMBOLON_IDENTITY_KEY";
 
 #[derive(clap::Subcommand)]
@@ -29,7 +29,7 @@ pub(super) enum IdentityCommand {
     Unprotect,
 }
 
-/// These settings with the key of the identity, if it has one.
+/// Adds the identity file's protection key to the settings, if the file is protected.
 pub(super) fn unlocked(mut settings: Settings) -> Result<Settings, Failure> {
     if identity::is_protected(&settings.identity_file) {
         settings.identity_key = find(&settings)?;
@@ -37,14 +37,15 @@ pub(super) fn unlocked(mut settings: Settings) -> Result<Settings, Failure> {
     Ok(settings)
 }
 
-/// The identity in the content of an identity file, which may not be in its place yet.
+/// Parses the content of an identity file, which may not be at its final path yet.
 pub(super) fn opened(bytes: &[u8], settings: &Settings) -> Result<IdentityKeys, Failure> {
     let key = if identity::is_protected_text(bytes) { find(settings)? } else { None };
     let keys = identity::parse(&settings.identity_file, bytes, key.as_ref(), &crypto::production());
     keys.map_err(|problem| Failure::Failed(problem.to_string()))
 }
 
-/// `None` if there is no key anywhere: reading the identity then says what is missing.
+/// Looks for the identity file's protection key. `None` if there is none: loading the identity then reports what is
+/// missing.
 fn find(settings: &Settings) -> Result<Option<ProtectionKey>, Failure> {
     if let Some(path) = &settings.identity_key_file {
         return read("node.identity_key_file", path).map(Some);

@@ -1,4 +1,5 @@
-//! `symbolon init`: a directory that serves at once. It makes secrets, shows one password once, and replaces nothing.
+//! `symbolon init`: creates a node directory that is ready to serve. It generates secrets, prints one password once,
+//! and overwrites nothing.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -27,7 +28,7 @@ use crate::{crypto, password};
 
 /// The characters of a generated password: none that look alike.
 const LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
-/// The longest wait for the inviting member to tell the name of its cluster.
+/// The longest wait for the inviting member to report the name of its cluster.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// Of 5 bits each.
 const PASSWORD_LETTERS: usize = 20;
@@ -123,15 +124,15 @@ pub(super) fn run(args: &InitArgs) -> Result<(), Failure> {
     print(&Zeroizing::new(format!("Node {name} ({id}) lies in {dir}.\n{users}{cluster_key}{note}{next}")))
 }
 
-/// The cluster file of the new node, and a text about the cluster key. The first node of a cluster gets a new cluster key, which is printed and
-/// never saved. A node that is made like another one is signed in by that one.
+/// The cluster file of the new node, and a text about the cluster key. The first node of a cluster gets a new cluster
+/// key, which is printed and never saved. With `--like`, the existing node signs the new node's membership statement.
 fn belonging(
     args: &InitArgs,
     keys: &IdentityKeys,
     crypto: &Crypto,
 ) -> Result<(Option<ClusterFile>, Zeroizing<String>), Failure> {
     if args.join.is_some() {
-        return Ok((None, Zeroizing::default())); // It learns both when it joins.
+        return Ok((None, Zeroizing::default())); // The node learns its cluster when it joins.
     }
     let now = SystemClock::default().now().wall;
     let Some(other) = &args.like else {
@@ -156,7 +157,7 @@ fn belonging(
     Ok((Some(cluster), Zeroizing::default()))
 }
 
-/// The name that was given, or that of the new directory.
+/// The node's name: the one given on the command line, or else the name of the new directory.
 fn name(args: &InitArgs) -> Result<String, Failure> {
     if let Some(name) = &args.name {
         return Ok(name.clone());
@@ -174,15 +175,15 @@ fn refused(problems: Vec<Problem>) -> Failure {
     Failure::Usage(problems.iter().map(text).collect::<Vec<_>>().join("\n"))
 }
 
-/// What all nodes of a cluster have in common.
+/// The settings that all nodes of a cluster share.
 struct ClusterBasics {
     cluster: String,
     issuer: Option<String>,
     /// The users file.
     users: Option<Zeroizing<String>>,
-    /// A sentence about whose users these are.
+    /// A sentence that tells the operator where the new node's users come from.
     whose: String,
-    /// What the operator should know about it: lines, or nothing.
+    /// A note for the operator about the cluster's settings; may be empty.
     note: String,
 }
 

@@ -92,7 +92,7 @@ enum ConfigCommand {
     Texts,
 }
 
-/// What a command came to, when it did not succeed.
+/// The ways in which a command can fail.
 enum Failure {
     /// The caller's mistake: exit code 2.
     Usage(String),
@@ -100,7 +100,7 @@ enum Failure {
     Failed(String),
     /// A change is made, and fewer nodes hold it than was asked for: exit code 3.
     Lagging(String),
-    /// The answer is no, and was printed: exit code 4.
+    /// The command printed "no" as its answer to a question: exit code 4.
     No,
 }
 
@@ -130,7 +130,7 @@ pub fn run() -> ExitCode {
     finish(run_command(command, &reach))
 }
 
-/// Common verbs that can replace the special verb of a command: the command, its own verb, and the common one.
+/// Aliases such as `add` and `delete` for the verbs of subcommands, as (command, verb, alias).
 const COMMON_VERBS: [(&str, &str, &str); 5] = [
     ("node", "invite", "add"),
     ("node", "expel", "delete"),
@@ -199,7 +199,7 @@ fn report(message: &str, code: u8) -> ExitCode {
     ExitCode::from(code)
 }
 
-/// Writes to standard output. That a reader closed it early is no failure.
+/// Writes to standard output. A pipe that the reader closed early is not an error.
 fn print(text: &str) -> Result<(), Failure> {
     match io::stdout().lock().write_all(text.as_bytes()) {
         Err(e) if e.kind() != io::ErrorKind::BrokenPipe => Err(Failure::Failed(format!("standard output: {e}"))),
@@ -207,7 +207,7 @@ fn print(text: &str) -> Result<(), Failure> {
     }
 }
 
-/// The settings of the node whose configuration lies at `path`, as commands beside it see them.
+/// The settings of the node whose configuration is at `path`, as commands on its machine see them.
 fn settings(path: &Path) -> Result<Settings, Failure> {
     settings_in(path, place::environment(path)?)
 }
@@ -217,7 +217,7 @@ fn settings_in(path: &Path, environment: Vec<(String, String)>) -> Result<Settin
     config::read(path, environment).map_err(|problems| unusable(&problems))
 }
 
-/// The settings in the text of a configuration that will lie at `path`.
+/// The settings in the text of a configuration that will be stored at `path`.
 fn settings_of(path: &Path, text: &str) -> Result<Settings, Failure> {
     config::parse(path, text, place::environment(path)?).map_err(|problems| unusable(&problems))
 }

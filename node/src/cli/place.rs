@@ -1,4 +1,4 @@
-//! Where a node lies on this machine: its configuration, or the directory that waits for a first start.
+//! Locates a node on this machine: its configuration, or the directory that waits for a first start.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -13,7 +13,7 @@ use crate::own_command::OF_MACHINE;
 const NAMED: &str = "SYMBOLON_DIR";
 /// The variable in which systemd names the state directory of the service, or several.
 const STATE: &str = "STATE_DIRECTORY";
-/// The variables of the service that the Debian package brings.
+/// The environment file of the service that the Debian package installs.
 const OF_SERVICE: &str = "/etc/default/symbolon";
 
 /// What `serve` serves.
@@ -36,7 +36,7 @@ pub(super) fn of_server(config: Option<PathBuf>, dir: Option<PathBuf>) -> Result
     let is_there = |dir: &PathBuf| dir.join(CONFIG).exists();
     if let Some(state) = variable(STATE) {
         let state = PathBuf::from(state.split(':').next().unwrap_or_default());
-        // The configuration may lie in /etc/symbolon, while the state directory has only the data.
+        // The configuration may be in /etc/symbolon, while the state directory has only the data.
         let elsewhere = Some(PathBuf::from(OF_MACHINE[0])).filter(|dir| !is_there(&state) && is_there(dir));
         return Ok(elsewhere.map_or(ServeTarget::Home(state), |dir| ServeTarget::File(dir.join(CONFIG))));
     }
@@ -78,7 +78,8 @@ pub(super) fn of_commands(config: Option<&Path>) -> Result<PathBuf, Failure> {
     }))
 }
 
-/// The variables that set options of the node at `config`. Commands as root see those of its service too, so that they find it where it listens.
+/// The environment variables that set options of the node at `config`. Commands run as root also read the service's
+/// variables, so that they find the address on which the node listens.
 pub(super) fn environment(config: &Path) -> Result<Vec<(String, String)>, Failure> {
     let is_of_machine = config.parent().is_some_and(|dir| OF_MACHINE.map(Path::new).contains(&dir));
     let of_service = if is_of_machine { fs::read_to_string(OF_SERVICE).unwrap_or_default() } else { String::new() };
@@ -87,7 +88,7 @@ pub(super) fn environment(config: &Path) -> Result<Vec<(String, String)>, Failur
     Ok(all.into_iter().collect())
 }
 
-/// The command that prints another link to the page of a first start in this directory.
+/// The command that prints another link to the setup page of the new node in this directory.
 pub(super) fn command_for_link(dir: &Path) -> String {
     match directories().any(|usual| usual == dir) {
         true => "symbolon setup".to_owned(),
@@ -95,7 +96,7 @@ pub(super) fn command_for_link(dir: &Path) -> String {
     }
 }
 
-/// Prints another link to the page of a first start.
+/// Prints another link to the setup page of a new node.
 pub(super) fn print_link(dir: Option<PathBuf>) -> Result<(), Failure> {
     let places: Vec<PathBuf> = dir.map_or_else(|| directories().collect(), |dir| vec![dir]);
     if let Some(dir) = places.iter().find(|dir| waits(dir)) {
@@ -112,7 +113,8 @@ pub(super) fn print_link(dir: Option<PathBuf>) -> Result<(), Failure> {
     }))
 }
 
-/// Whether a directory waits for its first start. The files of a node may have come there by other ways meanwhile.
+/// Whether a directory waits for its first start. The files of a node may have been put into the directory by other
+/// means in the meantime.
 fn waits(dir: &Path) -> bool {
     dir.join(link::FILE).exists() && !dir.join("identity.key").exists()
 }
@@ -126,7 +128,7 @@ fn shown(dir: &Path) -> String {
     if dir.as_os_str().is_empty() { "this directory".to_owned() } else { dir.display().to_string() }
 }
 
-/// The directories in which a node is looked for if none is named, the present one first.
+/// The directories in which a node is looked for if none is named, the current directory first.
 fn directories() -> impl Iterator<Item = PathBuf> {
     let named = variable(NAMED).map(PathBuf::from);
     [PathBuf::new()].into_iter().chain(named).chain(OF_MACHINE.map(PathBuf::from)).chain(of_person())

@@ -1,4 +1,5 @@
-//! `symbolon restore`: a node as it was when `symbolon backup` wrote the file. Nothing is changed before everything was read and judged.
+//! `symbolon restore`: restores a node to its state when `symbolon backup` wrote the file. Nothing is changed before
+//! everything was read and validated.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
@@ -22,7 +23,7 @@ use crate::store::{self, Stopped};
 
 /// The suffix of a former file after a restored one took its place.
 const KEPT: &str = "before-restore";
-/// The suffix of a restored file until it takes its place.
+/// The suffix of a restored file until it is moved to its final path.
 const NEXT: &str = "restored";
 /// Files that a node writes by itself. Those on the disk are newer than any backup, so they stay.
 const NEWER: [&str; 4] = [IDENTITY, "identity.peers", "identity.cluster", "identity.hosts"];
@@ -46,7 +47,7 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure
     let seal = seal(args, &backup.manifest)?;
     let plan = Plan::new(&place(args, reach, &backup.manifest), &backup, seal.as_ref())?;
     let database = plan.settings.database();
-    // A node that is running is found before any question is asked, since the answer would be in vain.
+    // Detect a running node before prompting the operator, whose answer would otherwise be wasted.
     let running = |problem: StoreError| match problem {
         StoreError::Locked(path) => Failure::Failed(format!("a node runs with {}: stop it first", path.display())),
         other => failed(other),
@@ -62,7 +63,7 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure
     tell(&plan, &backup.manifest, &kept, &staged.strangers, peers)
 }
 
-/// Where the configuration lies from now on.
+/// The path of the configuration file after the restore.
 fn place(args: &RestoreArgs, reach: &live::Reach, manifest: &Manifest) -> PathBuf {
     let name = manifest.configuration.file_name().unwrap_or(CONFIGURATION.as_ref());
     match (&args.dir, reach.config()) {
@@ -72,7 +73,7 @@ fn place(args: &RestoreArgs, reach: &live::Reach, manifest: &Manifest) -> PathBu
     }
 }
 
-/// The key that opens the members, if they are sealed.
+/// The key that decrypts the backup's files, if they are encrypted.
 fn seal(args: &RestoreArgs, manifest: &Manifest) -> Result<Option<Seal>, Failure> {
     let Some(derivation) = &manifest.sealed else { return Ok(None) };
     let key = given(args.key_file.as_deref(), &format!("Passphrase of {}", args.file.display()))?;
@@ -84,11 +85,11 @@ struct Plan {
     place: PathBuf,
     settings: Settings,
     keys: IdentityKeys,
-    /// The files that are written, each with its member.
+    /// The files to restore, each with its entry in the archive.
     parts: Vec<(NodeFile, ArchiveEntry)>,
-    /// The files that exist with another content.
+    /// The existing files whose content differs from the backup.
     replaced: Vec<PathBuf>,
-    /// Whether the identity was not there before.
+    /// Whether the identity file was missing before the restore.
     is_new: bool,
 }
 
@@ -96,10 +97,11 @@ impl Plan {
     fn new(place: &Path, backup: &Backup, seal: Option<&Seal>) -> Result<Plan, Failure> {
         let member = |name: &str| backup.bytes(name, seal).map_err(failed);
         let is_whole = backup.members.iter().any(|member| member.name == IDENTITY);
-        // The first member that is opened tells whether the passphrase is right.
+        // Decrypting the first file reveals whether the passphrase is right.
         let identity = member(IDENTITY)?;
         let text = match (config::text(place), member(CONFIGURATION)?) {
-            // A backup without the identity can only be restored to the node that made it, with the configuration that is there.
+            // A backup without the identity can only be restored to the node that made it, with that node's existing
+            // configuration.
             (Ok(text), _) if !is_whole => text,
             (_, Some(bytes)) => String::from_utf8_lossy(&crate::secret_text::meant(&bytes)).into_owned(),
             (Err(_), None) => return Err(directory_first(&place.display().to_string())),
@@ -146,7 +148,7 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Whether the operator wants what is there to be replaced, if anything is.
+    /// Whether the operator agrees to replace existing files, if there are any.
     fn is_agreed(&self, file: &Path, manifest: &Manifest) -> Result<bool, Failure> {
         if self.replaced.is_empty() {
             return Ok(true);
@@ -164,7 +166,7 @@ impl Plan {
         Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
     }
 
-    /// Writes everything beside its place, and judges the database. Returns how many peers it names.
+    /// Writes each file beside its final path, and validates the database. Returns the number of peers in the database.
     fn stage(&self, backup: &Backup, seal: Option<&Seal>, staged: &mut Staged) -> Result<usize, Failure> {
         for (part, member) in &self.parts {
             staged.write(&part.path, member, |out| backup.extract(&member.name, seal, out).map_err(failed))?;
@@ -185,7 +187,8 @@ impl Plan {
         there.or_else(then).unwrap_or_default()
     }
 
-    /// Puts everything in its place: the configuration last, so that no node starts with half of it. Returns the new names of the former files.
+    /// Moves all files to their final paths. The configuration comes last, so that no node starts half restored.
+    /// Returns the new names of the former files.
     fn put_back(&self, stopped: &Stopped, staged: &mut Staged, manifest: &Manifest) -> Result<Vec<PathBuf>, Failure> {
         let mut kept = Vec::new();
         let (last, first): (Vec<_>, Vec<_>) = self.parts.iter().partition(|(part, _)| part.name == CONFIGURATION);
@@ -218,13 +221,13 @@ fn directory_first(missing: &str) -> Failure {
     ))
 }
 
-/// Restored files that are not in their places yet. Those that are left at the end are removed.
+/// Restored files that are not at their final paths yet. Those that are left at the end are removed.
 #[derive(Default)]
 struct Staged {
     files: Vec<PathBuf>,
     /// Whose the files are.
     owner: FileOwner,
-    /// Users whom this machine does not know.
+    /// File owners from the backup who have no account on this machine.
     strangers: BTreeSet<String>,
 }
 
@@ -254,7 +257,7 @@ impl Staged {
         Ok(())
     }
 
-    /// Gives a file to the user to whom the last one belonged.
+    /// Gives a file the same owner as the last staged file.
     fn give(&mut self, path: &Path) {
         if !self.owner.give(path).unwrap_or_default() {
             self.strangers.insert(self.owner.user.clone());
@@ -270,7 +273,7 @@ impl Drop for Staged {
     }
 }
 
-/// The name of a file before it takes its place.
+/// The temporary name of a restored file before it is moved to its final path.
 fn next(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".");

@@ -1,4 +1,4 @@
-//! `symbolon serve`: the production node, until a signal.
+//! `symbolon serve`: runs the production node until a signal stops it.
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -29,9 +29,9 @@ const INVITATION: &str = "SYMBOLON_JOIN";
 const LISTEN: &str = "SYMBOLON_HTTP__LISTEN";
 /// Blocking threads beside those for password hashes, for the file system calls of the runtime.
 const SPARE_BLOCKING_THREADS: usize = 2;
-/// An idle blocking thread, and the memory that its allocator keeps, goes after this.
+/// How long an idle blocking thread lives before it exits and frees its allocator's memory.
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
-/// The files of the certificate are looked at this often.
+/// How often the certificate files are checked for changes.
 const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(60);
 /// Stack of a worker, in bytes.
 const STACK_BYTES: usize = 1 << 20;
@@ -105,7 +105,8 @@ fn environment(dir: &Path, listen: Option<SocketAddr>) -> Result<Vec<(String, St
     Ok(environment)
 }
 
-/// Makes a node as `init --join` does. Returns false for the first of all pods, if there is no member yet that it could ask: it begins the cluster.
+/// Makes a node as `init --join` does. Returns false for the first of all pods, if there is no member yet that it could
+/// ask: that pod starts the cluster.
 fn prepare_to_join(vacant: &Vacant, invitation: &str) -> Result<bool, Failure> {
     let unread = "--join: that is no invitation: `symbolon cluster invite` prints one on a member";
     let member = join::member(invitation).ok_or_else(|| Failure::Usage(unread.to_owned()))?;
@@ -121,7 +122,7 @@ fn prepare_to_join(vacant: &Vacant, invitation: &str) -> Result<bool, Failure> {
     Ok(true)
 }
 
-/// What belongs to the whole process: its threads, its log and its signals, and the service manager with the socket that it opened.
+/// Process-wide resources: threads, log and signals, and the service manager with the socket that it opened.
 struct Process {
     runtime: Runtime,
     log_level: LogLevel,
@@ -165,7 +166,8 @@ impl Process {
         Ok(Process { runtime, log_level, signals: None, manager, socket })
     }
 
-    /// Serves the page of a first start. Returns the sockets, on which the node is served next, or `None` if the process has to end.
+    /// Serves the setup page of a new node. Returns the sockets, on which the node is served next, or `None` if the
+    /// process has to end.
     fn set_up(&mut self, mut vacant: Vacant, config: &Path) -> Result<Option<Listeners>, Failure> {
         let Process { runtime, manager, socket, signals, .. } = self;
         let signals = signals.insert(Signals::begin(runtime)?);
@@ -209,7 +211,7 @@ impl Process {
     }
 }
 
-/// Says where the page is. The log says it too, for whoever sees nothing else.
+/// Prints the link to the setup page, and logs it too, for operators who see only the log.
 fn announce(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
     let (dir, link, another) = (dir.display(), &*open.link, place::command_for_link(dir));
     let elsewhere = match &open.here {
@@ -242,8 +244,8 @@ fn opened_socket(settings: &Settings) -> Result<Option<Arc<TcpListener>>, String
     Ok(Some(Arc::new(socket)))
 }
 
-/// Joins before the first start, if somebody invited this node: by the string in the command, or else by the one that `init` kept. A node that was
-/// made to join never begins a cluster of its own.
+/// Joins before the first start, if somebody invited this node: with the invitation given to the command, or else with
+/// the one that `init` saved. A node that was made to join never begins a cluster of its own.
 async fn enter(settings: &Settings, given: Option<&str>) -> Result<(), String> {
     let kept = if given.is_some() { None } else { join::kept_invitation(settings)? };
     let Some(invitation) = given.or(kept.as_deref().map(String::as_str)) else { return check_belongs(settings) };
@@ -265,8 +267,8 @@ async fn enter(settings: &Settings, given: Option<&str>) -> Result<(), String> {
     join::forget_invitation(settings)
 }
 
-/// Refuses a node that was made to join and has lost its invitation, for example when its files were moved: `init` gives every other one a cluster
-/// key or users.
+/// Refuses a node that was made to join and has lost its invitation, for example when its files were moved: `init`
+/// gives every other node a cluster key or users.
 fn check_belongs(settings: &Settings) -> Result<(), String> {
     let knows_cluster = settings.peers_file().exists() || !matches!(cluster(settings), Ok(None));
     if knows_cluster || !users(settings).is_ok_and(|users| users.is_empty()) {
@@ -279,7 +281,8 @@ fn check_belongs(settings: &Settings) -> Result<(), String> {
     ))
 }
 
-/// Says that an invitation came too late, if the node is a cluster of its own: it looks like a member, and is none.
+/// Warns that an invitation came too late if the node already forms its own cluster. Such a node looks like a member of
+/// the inviting cluster, but is not one.
 fn tell_of_late_invitation(node: &Node, settings: &Settings) {
     let view = node.handle.view();
     if view.pinned.is_empty() && view.roster.invitation_of(view.identity.node).is_none() {
@@ -291,7 +294,7 @@ fn tell_of_late_invitation(node: &Node, settings: &Settings) {
     }
 }
 
-/// What the command says about this start.
+/// The options with which the `serve` command starts the node.
 struct StartOptions {
     accept_clock: bool,
     /// There is an invitation, and the node has served before.
@@ -334,7 +337,7 @@ async fn serve(
     Ok(outcome?)
 }
 
-/// The signals that end a node, and what it does before it stops.
+/// The signals that end a node, and what the node does before it stops.
 struct Farewell {
     terminate: Signal,
     interrupt: Signal,
@@ -344,8 +347,8 @@ struct Farewell {
 }
 
 impl Farewell {
-    /// Waits for a signal. After SIGTERM the node still serves for a while, but reports that it is not ready, so that callers go elsewhere. Another
-    /// signal ends that.
+    /// Waits for a signal. After SIGTERM the node still serves for a while, but reports that it is not ready, so that
+    /// callers go elsewhere. Another signal ends this grace period.
     async fn said(mut self) {
         tokio::select! {
             _ = self.interrupt.recv() => {

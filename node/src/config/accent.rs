@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-/// The least contrast between text and what is behind it (WCAG 2.2, success criterion 1.4.3).
+/// The least contrast between text and its background (WCAG 2.2, success criterion 1.4.3).
 const MIN_CONTRAST: f64 = 4.5;
 const WHITE: Colour = Colour([255; 3]);
 const BLACK: Colour = Colour([0; 3]);
 /// The lightest surface of dark pages: `--wash` in `symbolon.css`.
 const DARK: Colour = Colour([0x20, 0x26, 0x25]);
 
-/// A colour on which white text can be read, and its like for dark pages.
+/// A colour on which white text can be read, and its counterpart for dark pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Accent {
     light: Colour,
@@ -20,13 +20,14 @@ impl Accent {
     /// Reads a colour such as `#0b6a5c`.
     ///
     /// # Errors
-    /// It is no such colour, or white text on it could not be read well; then the nearest darker one is named.
+    /// The text is not such a colour, or white text on the colour would be hard to read. In the second case the message
+    /// suggests the nearest darker colour.
     pub fn parse(text: &str) -> Result<Accent, String> {
         let light = Colour::parse(text).ok_or_else(|| format!("{text:?} is no colour such as #0b6a5c"))?;
         let contrast = light.contrast(WHITE);
         if contrast < MIN_CONTRAST {
             let darker = light.until_readable(BLACK, WHITE);
-            // Cut, not rounded: 4.49 must not read as 4.5.
+            // The contrast is truncated, not rounded: 4.49 must not read as 4.5.
             let contrast = (contrast * 10.0).floor() / 10.0;
             return Err(format!(
                 "{text:?} is too light: white text on it has a contrast of {contrast} to 1, and it takes {MIN_CONTRAST}; \
@@ -36,7 +37,7 @@ impl Accent {
         Ok(Accent { light, dark: light.until_readable(WHITE, DARK) })
     }
 
-    /// The colour on white ground, as text can be read on it.
+    /// The accent colour for pages with a white background, dark enough for readable text.
     pub fn on_white(self) -> String {
         self.light.to_string()
     }
@@ -72,7 +73,7 @@ impl Colour {
         Some(Colour([red, green, blue]))
     }
 
-    /// How light it is, from 0 to 1 (WCAG 2.2, "relative luminance").
+    /// How light the colour is, from 0 to 1 (WCAG 2.2, "relative luminance").
     fn luminance(self) -> f64 {
         let linear = self.0.map(|part| match f64::from(part) / 255.0 {
             part if part <= 0.04045 => part / 12.92,
@@ -81,7 +82,7 @@ impl Colour {
         0.2126 * linear[0] + 0.7152 * linear[1] + 0.0722 * linear[2]
     }
 
-    /// From 1 to 21 (WCAG 2.2, "contrast ratio").
+    /// The contrast between two colours, from 1 to 21 (WCAG 2.2, "contrast ratio").
     fn contrast(self, other: Colour) -> f64 {
         let (one, two) = (self.luminance() + 0.05, other.luminance() + 0.05);
         one.max(two) / one.min(two)

@@ -1,4 +1,4 @@
-//! The options of the section `directory`: where the directory is, and how people are found there.
+//! The options of the section `directory`: the address of the LDAP directory, and how to find people in it.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,9 +11,9 @@ use super::upstreams::group;
 use crate::dn::Dn;
 use crate::secret_text;
 
-/// The name under which the core knows the directory, among issuers and in the audit trail.
+/// The name that identifies the LDAP directory in the core, among issuers and in the audit trail.
 const NAME: &str = "directory";
-/// Claims that attributes of a person can become.
+/// The claims to which a person's LDAP attributes can be mapped.
 const CLAIMS: &[&str] = &[
     "preferred_username",
     "name",
@@ -45,9 +45,9 @@ pub struct DirectorySettings {
     pub trusts_email: bool,
     pub groups_attribute: String,
     pub groups_base: String,
-    /// Groups of the directory, each with the group that its members get here.
+    /// LDAP groups, each with the Symbolon group that its members get.
     pub groups: Vec<(String, String)>,
-    /// Entries of the directory below which all groups keep their own names here.
+    /// LDAP subtrees whose groups all keep their own names in Symbolon.
     pub group_branches: Vec<String>,
     pub nodes: String,
     pub nodes_filter: String,
@@ -74,7 +74,7 @@ impl std::fmt::Debug for Secret {
 }
 
 impl DirectorySettings {
-    /// The directory as an upstream provider for the core, if people sign in with their passwords there.
+    /// The directory as an upstream provider for the core, if people sign in with their directory passwords.
     pub fn provider(&self) -> Option<Upstream> {
         let provider = || Upstream {
             name: NAME.to_owned(),
@@ -328,7 +328,8 @@ fn attributes(names: Vec<String>) -> Result<Vec<String>, String> {
     }
 }
 
-/// The name of an attribute (RFC 4512, section 2.5). It stands in filters, where other characters have a meaning.
+/// Validates an LDAP attribute name (RFC 4512, section 2.5). The name is used in search filters, where other characters
+/// have a special meaning.
 fn attribute(name: String) -> Result<String, String> {
     let is_of_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-.;".contains(&byte);
     match filled(name)? {
@@ -337,7 +338,8 @@ fn attribute(name: String) -> Result<String, String> {
     }
 }
 
-/// Whether this text is only the name of an entry, and not a pair of a group and its name here. In a pair, a whole name stands before the last `=`.
+/// Whether the text is only a DN, and not a mapping from an LDAP group to a Symbolon group. In a mapping, a complete DN
+/// precedes the last `=`.
 fn is_branch(text: &str) -> bool {
     let before = text.rsplit_once('=').map_or(text, |(before, _)| before);
     Dn::parse(text).is_some_and(|name| name.is_deep()) && Dn::parse(before).is_none()

@@ -1,4 +1,5 @@
-//! The options of the sections `limits`, `health`, `log` and `record`: how much a node takes on, and how much it tells.
+//! The options of the sections `limits`, `health`, `log` and `record`: how much load a node accepts, and how much it
+//! reports.
 
 use super::options::{DAY_S, Opt, OptionKind, number};
 

@@ -29,7 +29,7 @@ pub enum SecretError {
     /// The file cannot be used.
     #[error("{key}: {path}: {flaw}", path = path.display())]
     File {
-        /// The configuration key that names it.
+        /// The configuration key that names the secret's file.
         key: &'static str,
         path: PathBuf,
         flaw: secret_text::SecretFileError,
@@ -37,7 +37,7 @@ pub enum SecretError {
     /// It is no good secret.
     #[error("{key}: {path}: {flaw}", path = path.display())]
     Secret {
-        /// The configuration key that names it.
+        /// The configuration key that names the secret's file.
         key: &'static str,
         path: PathBuf,
         flaw: SecretFlaw,
@@ -51,7 +51,8 @@ impl LinkSettings {
     /// Reads the secrets.
     ///
     /// # Errors
-    /// A file that cannot be read, or that others can read; a short secret; secrets that contradict each other. Also while the mode is off.
+    /// A file that cannot be read, or that others can read; a short secret; secrets that contradict each other. These
+    /// are errors even while the mode is off.
     pub fn secrets(&self) -> Result<Secrets, SecretError> {
         let read = |given: &Option<Secret>, key, path: &Option<PathBuf>| match (given, path) {
             (Some(secret), _) => Ok(Some(secret.clone())),
@@ -98,7 +99,7 @@ impl LinkSettings {
         Some(secret.map(|secret| *place = Some(secret)))
     }
 
-    /// Fills in where peers find the port, given the origin of the node.
+    /// Fills in the address at which peers reach the link port, from the node's origin.
     pub(super) fn announce(&mut self, origin: &str) {
         let Some(listen) = self.listen else { return self.address.clear() };
         if self.address.is_empty() {
@@ -108,7 +109,7 @@ impl LinkSettings {
         }
     }
 
-    /// The settings after a reload. A running node takes up everything but the port.
+    /// The settings after a reload. A running node applies everything but the port.
     pub(super) fn reloaded(&self, new: LinkSettings) -> LinkSettings {
         LinkSettings { listen: self.listen, address: self.address.clone(), ..new }
     }

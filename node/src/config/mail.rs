@@ -1,4 +1,4 @@
-//! The options of the section `mail`: the mail server through which people hear from this node.
+//! The options of the section `mail`: the mail server through which this node sends email.
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ use crate::mail_message::Sender;
 const TLS_PORT: u16 = 465;
 /// The port of servers that switch to TLS by STARTTLS (RFC 6409, section 3.1).
 const SUBMISSION_PORT: u16 = 587;
-/// The error about an address in another form.
+/// The error message for a malformed mail server address.
 const EXAMPLE: &str = "is no mail server such as smtps://mail.example.org";
 
 /// How mails leave this node.
@@ -32,7 +32,7 @@ pub struct MailServer {
     /// A host name, or an IP address without brackets.
     pub host: String,
     pub port: u16,
-    /// Whether it speaks TLS from the start.
+    /// Whether the mail server uses implicit TLS, rather than STARTTLS.
     pub is_tls: bool,
 }
 
@@ -51,7 +51,7 @@ impl MailServer {
     /// Reads an address such as `smtps://mail.example.org`.
     ///
     /// # Errors
-    /// A message for the operator. It never shows a password that stands in the address.
+    /// A message for the operator. It never includes a password from the address.
     fn parse(text: &str) -> Result<MailServer, String> {
         let text = text.trim().trim_end_matches('/');
         if text.contains('@') {

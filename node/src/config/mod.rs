@@ -90,10 +90,10 @@ pub struct Settings {
     pub directory: DirectorySettings,
     pub log_level: String,
     pub log_json: bool,
-    /// Where the node records what happens to it, if anywhere.
+    /// The file in which the node records its events, if any.
     pub record_file: Option<PathBuf>,
     pub record_max_bytes: u64,
-    /// Warnings about values that were set and have no effect, which is hardly meant.
+    /// Warnings about values that were set and have no effect, which is probably unintended.
     pub notices: Vec<String>,
     /// The key of a protected identity, once a command found it.
     pub identity_key: Option<ProtectionKey>,
@@ -105,16 +105,16 @@ pub struct Settings {
     pub(crate) given: BTreeMap<&'static str, Given>,
 }
 
-/// Where a node has its issuer from, for whoever wants to change it.
+/// The place where a node's issuer is configured, for operators who want to change it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IssuerPlace {
     /// The configuration file.
     pub file: String,
-    /// Whether the file names the issuer.
+    /// Whether the configuration file sets the issuer.
     pub is_in_file: bool,
-    /// Whether the file has the section in which it would.
+    /// Whether the configuration file has the section in which the issuer belongs.
     pub has_section: bool,
-    /// The environment variable that names it. It counts more than the file.
+    /// The environment variable that sets the issuer. It takes precedence over the file.
     pub variable: Option<String>,
 }
 
@@ -317,7 +317,7 @@ impl Settings {
         self.identity_file.with_extension("peers")
     }
 
-    /// The file that says whose cluster this node belongs to, beside the identity.
+    /// The file that records which cluster this node belongs to, beside the identity.
     pub fn cluster_file(&self) -> PathBuf {
         self.identity_file.with_extension("cluster")
     }

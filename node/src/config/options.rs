@@ -1,4 +1,4 @@
-//! The table of options: what each is called, takes, defaults to and means, and where it goes.
+//! The table of options: the name, type, default and meaning of each, and the setting that it fills.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -19,12 +19,12 @@ pub struct Opt {
     pub default: Option<&'static str>,
     /// For people, a sentence.
     pub meaning: &'static str,
-    /// Puts a checked value into the settings, or says what is wrong with it.
+    /// Stores a checked value in the settings, or returns why the value is invalid.
     pub set: fn(&mut Settings, Given) -> Result<(), String>,
 }
 
 impl Opt {
-    /// Returns true if a running node takes up another value on SIGHUP. All other options need a restart.
+    /// Returns true if a running node applies a new value of this option on SIGHUP. All other options need a restart.
     pub fn reloads(&self) -> bool {
         let section = self.key.split('.').next().unwrap_or_default();
         let alone =
@@ -55,7 +55,7 @@ pub enum OptionKind {
     List,
 }
 
-/// A value of the right kind.
+/// An option's value, already checked to have the option's type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Given {
     /// Of [`OptionKind::Text`], [`OptionKind::Path`] and [`OptionKind::Choice`].
@@ -81,7 +81,7 @@ impl OptionKind {
         }
     }
 
-    /// The value that a string means, as in the environment.
+    /// Parses an option's value from a string, such as that of an environment variable.
     pub fn parse(self, text: &str) -> Result<Given, String> {
         match self {
             OptionKind::Text | OptionKind::Path | OptionKind::Choice(_) => self.check(Given::Text(text.to_owned())),
@@ -100,7 +100,7 @@ impl OptionKind {
         }
     }
 
-    /// The value itself, if it is of this kind.
+    /// Returns the value unchanged if it has this option type.
     pub fn check(self, given: Given) -> Result<Given, String> {
         match (self, given) {
             (OptionKind::Number { min, max, .. }, Given::Number(n)) if !(min..=max).contains(&n) => {
@@ -193,7 +193,7 @@ pub fn all() -> impl Iterator<Item = &'static Opt> + Clone {
         .chain(directory::OPTIONS)
 }
 
-/// All options but those that have a file of their own.
+/// All options except those that are defined in a source file of their own.
 const OPTIONS: &[Opt] = &[
     Opt {
         key: "cluster.name",
@@ -655,7 +655,7 @@ pub(super) fn filled(text: String) -> Result<String, String> {
     if text.is_empty() { Err("must not be empty".to_owned()) } else { Ok(text) }
 }
 
-/// Algorithms by their names, ES256 among them.
+/// Parses the names of signing algorithms, which must include ES256.
 fn algorithms(names: &[String]) -> Result<BTreeSet<JwsAlgorithm>, String> {
     let known = || JwsAlgorithm::ALL.map(JwsAlgorithm::name).join(", ");
     let parse = |name: &String| {

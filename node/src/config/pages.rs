@@ -1,11 +1,11 @@
-//! The options of the section `pages`: how the pages for people look, and which languages they speak.
+//! The options of the section `pages`: how the pages for people look, and which languages they offer.
 
 use std::path::PathBuf;
 
 use super::Accent;
 use super::options::{Opt, OptionKind};
 
-/// Characters of the name that people read on each page.
+/// The maximum length of the server's display name, in characters.
 const MAX_NAME_CHARS: usize = 60;
 /// The longest text about where people get help, in characters.
 const MAX_HELP_CHARS: usize = 200;

@@ -29,7 +29,7 @@ fn without_quotes(value: &str) -> &str {
 }
 /// The option with the public address of the cluster.
 const ISSUER: &str = "cluster.issuer";
-/// Names of variables, without the prefix, that have a short one.
+/// Short aliases of environment variables, as (alias, full name), both without the prefix.
 const SHORT: [(&str, &str); 1] = [("ISSUER", "CLUSTER__ISSUER")];
 /// The least similarity between an unknown key and a suggested one, from 0 to 1.
 const MIN_LIKENESS: f64 = 0.75;
@@ -49,10 +49,10 @@ pub fn read(path: &Path, environment: impl IntoIterator<Item = (String, String)>
     parse(path, &text, environment)
 }
 
-/// The text of a file that somebody wrote, without a byte order mark and also from UTF-16.
+/// Reads a hand-edited text file, dropping a byte order mark and decoding UTF-16 if needed.
 ///
 /// # Errors
-/// It cannot be read, or has another encoding.
+/// The file cannot be read, or has an unsupported encoding.
 pub fn text(path: &Path) -> std::io::Result<String> {
     let other = |_| std::io::Error::other("its text is not in UTF-8: save it as UTF-8 in your editor");
     String::from_utf8(secret_text::meant(&std::fs::read(path)?).to_vec()).map_err(other)
@@ -80,7 +80,7 @@ struct ConfigReader<'a> {
     problems: Vec<Problem>,
     /// The places where keys were set. For each key the last one counts.
     given: Vec<(&'static str, ProblemLocation)>,
-    /// The place of each upstream provider.
+    /// The location in the configuration at which each upstream provider is defined.
     upstreams: Vec<ProblemLocation>,
     settings: Settings,
 }

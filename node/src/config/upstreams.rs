@@ -10,7 +10,7 @@ use super::options::{Given, OptionKind, filled};
 /// The name of the tables.
 pub const SECTION: &str = "upstream";
 
-/// What the documentation says before the fields.
+/// The introduction that precedes the list of fields in the generated documentation.
 pub const HEAD: &str = "
 ## [[upstream]]
 
@@ -30,7 +30,7 @@ pub struct UpstreamField {
     pub default: Option<&'static str>,
     /// For people, a sentence.
     pub meaning: &'static str,
-    /// Puts a checked value into its place, or says what is wrong with it.
+    /// Stores a checked value in the provider's settings, or returns why the value is invalid.
     pub set: fn(&mut Upstream, Given) -> Result<(), String>,
 }
 
@@ -134,7 +134,7 @@ pub(super) fn blank() -> Upstream {
     upstream
 }
 
-/// What is wrong with these providers: the place of each in the list, and what would be right.
+/// The problems of these providers, each with the provider's index in the list and a message that says how to fix it.
 pub(super) fn flaws(upstreams: &[Upstream]) -> Vec<(usize, String)> {
     let mut names = BTreeSet::new();
     let mut flaws = Vec::new();

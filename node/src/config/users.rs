@@ -53,7 +53,7 @@ pub struct UsersError {
     pub path: PathBuf,
     /// From 1.
     pub line: Option<usize>,
-    /// What is wrong and what would be right.
+    /// A description of the problem, and of how to fix it.
     pub problem: String,
 }
 

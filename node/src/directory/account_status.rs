@@ -1,12 +1,12 @@
-//! Whether an account is still valid, by its own attributes. Where no password is verified, the server does not say that an account is locked or
-//! has expired.
+//! Decides from its LDAP attributes whether an account is still valid. Unless a password is verified, the server does
+//! not report that an account is locked or has expired.
 
 use ldap3::SearchEntry;
 use symbolon_core::time::Wall;
 
 use super::server::values;
 
-/// Attributes that say whether an account is good.
+/// The LDAP attributes that determine whether an account is valid.
 pub(super) const ATTRIBUTES: &[&str] = &[
     "objectClass",
     "userAccountControl",
@@ -38,7 +38,8 @@ pub(super) fn is_over(entry: &SearchEntry, now: Wall) -> bool {
         || is_past("pwdEndTime")
 }
 
-/// Whether the password has to be changed before it is used. FreeIPA takes such a password over LDAP, and Kerberos alone refuses it.
+/// Whether the password has to be changed before it is used. FreeIPA accepts such a password over LDAP, and only
+/// Kerberos refuses it.
 pub(super) fn has_old_password(entry: &SearchEntry, now: Wall) -> bool {
     values(entry, "krbPasswordExpiration").any(|time| is_before(time, now))
 }

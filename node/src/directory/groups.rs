@@ -1,4 +1,5 @@
-//! The groups of a person: those that name them, those that hold these groups, and the primary group of Active Directory.
+//! The LDAP groups of a person: direct groups, the groups that contain those, and the primary group of Active
+//! Directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -10,14 +11,14 @@ use super::server::{LdapSession, ServerKind, bytes, values};
 use crate::config;
 use crate::dn::{self, Dn, folded};
 
-/// Attributes of a person that their groups follow from.
+/// The LDAP attributes of a person that are needed to find their groups.
 pub(super) const ATTRIBUTES: &[&str] = &["uid", "objectSid", "primaryGroupID"];
 
 /// The most groups of one person that are read.
 const MAX_GROUPS: usize = 1024;
 /// The deepest nesting of groups in groups that is followed.
 const MAX_STEPS: usize = 16;
-/// The most groups about which one search asks.
+/// The maximum number of groups in the filter of one LDAP search.
 const AT_ONCE: usize = 50;
 /// The rule of Active Directory that finds members through other groups, too (LDAP_MATCHING_RULE_IN_CHAIN).
 const IN_CHAIN: &str = "member:1.2.840.113556.1.4.1941:";
@@ -25,7 +26,7 @@ const IN_CHAIN: &str = "member:1.2.840.113556.1.4.1941:";
 /// The groups in Symbolon that a person gets by their groups in the directory.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Groups {
-    /// Groups of the directory that the configuration maps to other groups, as it writes their names.
+    /// Groups of the directory that the configuration maps to other groups, spelled as in the configuration.
     pub mapped: BTreeSet<String>,
     /// Groups that keep their own names in Symbolon.
     pub own: BTreeSet<String>,
@@ -51,7 +52,7 @@ pub(super) async fn of(
     Ok(found.meaning(settings))
 }
 
-/// The entries below which groups are looked for: those that the configuration names, or those that hold the groups that it names.
+/// The search bases for groups: the configured subtrees, or the parent entries of the configured groups.
 fn bases(settings: &config::DirectorySettings) -> Vec<String> {
     let named = Some(settings.groups_base.as_str()).filter(|base| !base.is_empty());
     let parents = settings.groups.iter().filter(|_| named.is_none()).filter_map(|(group, _)| dn::parent(group));
@@ -155,7 +156,7 @@ impl FoundGroups {
     }
 }
 
-/// The names of all groups below `base` that a filter fits.
+/// The names of all groups below `base` that match a filter.
 async fn search(session: &mut LdapSession, base: &str, filter: &str) -> Result<Vec<String>, String> {
     let found = session.search(base, filter, &["1.1"], MAX_GROUPS).await?.ok_or_else(too_many)?;
     Ok(found.into_iter().map(|group| group.dn).collect())

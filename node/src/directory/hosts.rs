@@ -1,5 +1,5 @@
-//! The hosts that may be nodes, as the directory names them. The last answer of the directory lies in a file beside the identity, so that members
-//! go on talking to each other while the directory is down.
+//! The hosts that may be nodes, as the directory names them. The last answer of the directory is stored in a file
+//! beside the identity, so that members go on talking to each other while the directory is down.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -17,7 +17,7 @@ use crate::identity::write_new;
 use crate::ports::Directory;
 use crate::shutdown::stopped;
 
-/// Entries of the directory that name nodes. Each segment of a topology names two.
+/// The maximum number of directory entries that name nodes. Each segment of a topology names two.
 const MAX_ENTRIES: usize = 4096;
 
 /// Reads the names of all hosts.
@@ -35,7 +35,8 @@ pub(super) async fn read(
     if names.is_empty() { Err("it names no nodes: may this node read them?".to_owned()) } else { Ok(names) }
 }
 
-/// The hosts that count until the directory answers: those of its last answer. No new node can join until then.
+/// The hosts that are allowed until the directory answers: those saved from its last answer. No new node can join until
+/// then.
 ///
 /// # Errors
 /// The file cannot be read.
@@ -47,7 +48,7 @@ pub fn begin(file: &Path) -> io::Result<Hosts> {
     }
 }
 
-/// Asks the directory again and again, until the node stops, and tells the replica what it answers.
+/// Polls the directory for the allowed hosts until the node stops, and passes each answer to the replica.
 pub async fn keep_asking(
     directory: Arc<dyn Directory>,
     handle: Handle,

@@ -1,13 +1,14 @@
-//! Kerberos, by which hosts prove who they are. It uses the library of the system, so it is there only in builds with the feature `kerberos`.
+//! Kerberos, by which hosts prove who they are. It uses the library of the system, so it exists only in builds with the
+//! feature `kerberos`.
 //!
-//! The keys of a host lie in its keytab. `KRB5_KTNAME` names another keytab for nodes that verify tickets, and `KRB5_CLIENT_KTNAME` for a node that
-//! requests one.
+//! The keys of a host are in its keytab. `KRB5_KTNAME` names another keytab for nodes that verify tickets, and
+//! `KRB5_CLIENT_KTNAME` for a node that requests one.
 
 use std::sync::Arc;
 
 use crate::ports::Kerberos;
 
-/// Kerberos, if this build knows it.
+/// The Kerberos implementation, if this build includes one.
 pub fn of_this_build() -> Option<Arc<dyn Kerberos>> {
     #[cfg(feature = "kerberos")]
     return Some(Arc::new(gss::Gss::default()));
@@ -34,7 +35,7 @@ mod gss {
     /// The flag of a context whose channel bindings match (`GSS_C_CHANNEL_BOUND_FLAG` of MIT Kerberos 1.19). They bind a ticket to one message.
     const BOUND: u32 = 2048;
 
-    /// The library of the system. Its calls block.
+    /// The system's GSSAPI library. Its calls block.
     pub(super) struct Gss(Arc<Semaphore>);
 
     impl Default for Gss {
@@ -66,11 +67,11 @@ mod gss {
         }
     }
 
-    /// The keys of a name, or of all names in the keytab.
+    /// The Kerberos credentials of one principal, or of all principals in the keytab.
     fn keys(name: Option<&Name>, usage: CredUsage) -> Result<Cred, String> {
         let of = |mechanism| Cred::acquire(name, None, usage, Some(&OidSet::singleton(mechanism)?));
-        // The Kerberos mechanism comes first, because its error says what is missing. That of SPNEGO, which browsers use too, only says that
-        // something is.
+        // The Kerberos mechanism comes first, because its error says what is missing. The error of SPNEGO, which
+        // browsers use too, gives no detail.
         of(GSS_MECH_KRB5).and_then(|_| of(GSS_MECH_SPNEGO)).map_err(told)
     }
 
@@ -101,7 +102,7 @@ mod gss {
         if !context.is_complete() {
             return Err("the ticket is only the beginning of one".to_owned());
         }
-        // Without channel bindings, a machine in between could show the ticket with a message of its own.
+        // Without channel bindings, an on-path attacker could present the ticket with a message of its own.
         if context.flags().map_err(told)?.bits() & BOUND == 0 {
             return Err("the ticket is not made for this message".to_owned());
         }
@@ -112,7 +113,7 @@ mod gss {
         Ok(Accepted { principal, answer, sign })
     }
 
-    /// The sentences of Kerberos, in one line.
+    /// The messages of a Kerberos error, on one line.
     fn told(error: Error) -> String {
         error.to_string().split_whitespace().collect::<Vec<_>>().join(" ")
     }

@@ -41,7 +41,7 @@ pub enum DirectoryError {
     Password { path: PathBuf, problem: String },
 }
 
-/// A directory that is asked over LDAP. Each question has a connection of its own.
+/// A directory that is asked over LDAP. Each query has a connection of its own.
 pub struct Ldap {
     servers: Arc<Servers>,
     settings: Arc<config::DirectorySettings>,
@@ -50,7 +50,8 @@ pub struct Ldap {
 }
 
 impl Ldap {
-    /// The directory of the configuration, if there is one. Nothing is asked yet, so a node also starts while the directory is away.
+    /// The directory of the configuration, if there is one. No request is sent yet, so a node also starts while the
+    /// directory is unreachable.
     ///
     /// # Errors
     /// A file cannot be used.
@@ -108,7 +109,7 @@ async fn within<T>(timeout: Duration, asked: impl Future<Output = Result<T, Stri
     in_time.unwrap_or_else(|_| Err("it does not answer within directory.timeout_ms".to_owned()))
 }
 
-/// Counts a question from its arrival until it was answered or given up.
+/// Counts a directory query from its arrival until it was answered or given up.
 struct InquiryGuard(Arc<AtomicUsize>);
 
 impl Drop for InquiryGuard {

@@ -1,4 +1,5 @@
-//! People in the directory: a person is found by the login name that they typed, and then their password is verified there.
+//! People in the directory: a person is found by the login name that they typed, and then their password is verified by
+//! the directory.
 
 use std::fmt::Write as _;
 

@@ -15,7 +15,7 @@ use super::verdict::{BindVerdict, PASSWORD_POLICY, verdict};
 use crate::task;
 use crate::{config, tls};
 
-/// The result code of a search that found more than it was allowed to give (RFC 4511, appendix A).
+/// The result code of a search that found more than it was allowed to return (RFC 4511, appendix A).
 const SIZE_LIMIT_EXCEEDED: u32 = 4;
 
 /// The value in `supportedCapabilities` by which a server says that it is Active Directory (MS-ADTS, section 3.1.1.3.4.3.1).
@@ -26,12 +26,12 @@ const ACTIVE_DIRECTORY: &str = "1.2.840.113556.1.4.800";
 pub(super) enum ServerKind {
     /// Active Directory, also that of Samba.
     ActiveDirectory,
-    /// 389 Directory Server and FreeIPA: `memberOf` names all groups, also those through other groups.
+    /// 389 Directory Server and FreeIPA: `memberOf` names all groups, including nested ones.
     Ds389,
     Usual,
 }
 
-/// Servers that hold the same entries.
+/// LDAP servers that are replicas of one directory.
 pub(super) struct Servers {
     urls: Vec<String>,
     /// The kind of the servers, once one of them has answered.
@@ -50,7 +50,7 @@ pub(super) struct LdapSession {
     _driving: Driving,
 }
 
-/// The task that reads from a connection. It ends with the question, also when nobody waits for the answer any more.
+/// The task that reads from an LDAP connection. It ends with the query, even if nobody waits for the answer any more.
 struct Driving(JoinHandle<()>);
 
 impl Drop for Driving {
@@ -74,7 +74,7 @@ impl Servers {
     /// Asks the servers in turn, until one answers.
     ///
     /// # Errors
-    /// A sentence for the log: what was wrong with each of them.
+    /// A sentence for the log: what was wrong with each server.
     pub(super) async fn ask<T, A: Future<Output = Result<T, String>>>(
         &self,
         question: impl Fn(LdapSession) -> A,
@@ -92,7 +92,7 @@ impl Servers {
     }
 
     async fn open(&self, url: &str) -> Result<LdapSession, String> {
-        // An address that begins with ldaps:// uses TLS from the start, whatever this says.
+        // An address that begins with ldaps:// uses TLS from the start, regardless of the STARTTLS setting.
         let settings = LdapConnSettings::new().set_config(self.tls.clone()).set_starttls(true);
         let (connection, ldap) = LdapConnAsync::with_settings(settings, url).await.map_err(|e| e.to_string())?;
         let _driving = Driving(task::spawn(async move {
@@ -114,9 +114,10 @@ impl Servers {
 }
 
 impl LdapSession {
-    /// Verifies a password by a bind, and asks for the control that tells whether it has expired.
+    /// Verifies a password by a bind, and asks for the control that reports whether the password has expired.
     pub(super) async fn bind(&mut self, name: &str, password: &str) -> Result<BindVerdict, String> {
-        // The server would take both for an anonymous bind, and answer with success (RFC 4513, section 5.1).
+        // The server would treat an empty name or password as an anonymous bind, and report success (RFC 4513, section
+        // 5.1).
         if name.is_empty() || password.is_empty() {
             return Err("an empty name or password proves nothing".to_owned());
         }
@@ -125,7 +126,8 @@ impl LdapSession {
         verdict(&said)
     }
 
-    /// Finds out the kind of a server by its root entry (RFC 4512, section 5.1). A server that does not name its kind is a usual one.
+    /// Finds out the kind of a server by its root entry (RFC 4512, section 5.1). A server that does not name its kind
+    /// is treated as a generic LDAP server.
     async fn find_kind(&self) -> Result<ServerKind, String> {
         let wanted = ["supportedCapabilities", "vendorName"];
         let found = self.ldap.clone().search("", Scope::Base, "(objectClass=*)", wanted).await;
@@ -138,7 +140,7 @@ impl LdapSession {
         Ok(if is_active_directory { ServerKind::ActiveDirectory } else { other })
     }
 
-    /// All entries below `base` that a filter fits. `None` if there are more than `most`.
+    /// All entries below `base` that match a filter. `None` if there are more than `most`.
     pub(super) async fn search(
         &mut self,
         base: &str,

@@ -3,13 +3,13 @@
 use ldap3::LdapResult;
 use ldap3::asn1::{PL, parse_tag};
 
-/// The control by which servers say more about a password (draft-behera-ldap-password-policy, section 6).
+/// The LDAP control in which servers report the status of a password (draft-behera-ldap-password-policy, section 6).
 pub(super) const PASSWORD_POLICY: &str = "1.3.6.1.4.1.42.2.27.8.5.1";
 /// Netscape's older control: the password has expired, or somebody else set it.
 const PASSWORD_EXPIRED: &str = "2.16.840.1.113730.3.4.4";
 
-/// Result codes of a bind that say that this person is not let in: inappropriateAuthentication, invalidCredentials, and what servers answer
-/// for accounts that are locked or whose password is too old. All other codes are troubles of the server.
+/// Result codes of a bind that mean that the person is refused: inappropriateAuthentication, invalidCredentials, and
+/// what servers answer for accounts that are locked or whose password is too old. All other codes are server errors.
 const REFUSALS: &[u32] = &[19, 48, 49, 50, 53];
 
 /// What a server says.
@@ -49,7 +49,8 @@ pub(super) fn verdict(said: &LdapResult) -> Result<BindVerdict, String> {
     }
 }
 
-/// Active Directory gives the reason as a Windows error in the text: `…, data 773, v1db1`. It says these four only to the right password.
+/// Active Directory gives the reason as a Windows error in the text: `…, data 773, v1db1`. It returns the four codes
+/// matched here only if the password is right.
 fn by_text(text: &str) -> BindVerdict {
     let data = text.split_once("data ").map(|(_, rest)| rest.split([',', ' ']).next().unwrap_or_default());
     match data {
@@ -59,8 +60,8 @@ fn by_text(text: &str) -> BindVerdict {
     }
 }
 
-/// The error in the control's answer: 0 is passwordExpired, 1 accountLocked, 2 changeAfterReset. A lock is told to everybody, so it says nothing
-/// about the password.
+/// The error in the control's answer: 0 is passwordExpired, 1 accountLocked, 2 changeAfterReset. A lock is reported for
+/// any password, so it proves nothing about the password.
 fn policy_error(value: &[u8]) -> Option<u8> {
     let (_, answer) = parse_tag(value).ok()?;
     let PL::C(parts) = answer.payload else { return None };

@@ -1,4 +1,5 @@
-//! The setup page of a first start: who may fill it in, and how its answers make the node. Only one browser can make it.
+//! The setup page of a first start: who may fill in the form, and how the form creates the node. Only one browser can
+//! create the node.
 
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ pub(crate) struct SetupState {
     vacant: Arc<Vacant>,
     waiting: SetupLock,
     pub(crate) languages: Languages,
-    /// Locked while answers are processed, so that two browsers cannot both make the node.
+    /// Locked while the setup form is processed, so that two browsers cannot both make the node.
     turn: Mutex<()>,
     made: watch::Sender<bool>,
 }
@@ -33,11 +34,11 @@ pub(crate) struct SetupForm {
     pub(crate) password: Zeroizing<String>,
 }
 
-/// Why the answers did not make a node.
+/// Why the setup form did not create a node.
 #[derive(Debug)]
 pub(crate) enum SetupError {
     Address,
-    /// This server speaks TLS, and the address says otherwise.
+    /// This server uses TLS, but the entered address is not HTTPS.
     Insecure,
     /// The login name is invalid, for this reason.
     Name(String),
@@ -73,7 +74,7 @@ impl SetupState {
         self.vacant.chosen_issuer()
     }
 
-    /// The name of this server for people (`pages.name`); empty if the operator chose none.
+    /// The display name of this server (`pages.name`); empty if the operator chose none.
     pub(crate) fn name(&self) -> &str {
         &self.vacant.settings.pages_name
     }
@@ -83,7 +84,7 @@ impl SetupState {
         !self.vacant.settings.plain
     }
 
-    /// Makes the node of these answers.
+    /// Creates the node from the submitted setup form.
     pub(crate) async fn make(&self, answers: SetupForm) -> Result<(), SetupError> {
         let issuer = match self.chosen_address() {
             Some(issuer) => issuer.to_owned(),

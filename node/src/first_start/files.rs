@@ -1,5 +1,6 @@
-//! Makes the files of a new node from the answers of its first start. They are written into a directory aside, which is renamed in one step, and
-//! then moved to their places. After an interruption there is either no node yet, or one that the next start finishes.
+//! Makes the files of a new node from the setup form. They are written into a staging directory, which is renamed in
+//! one step, and then moved to their places. After an interruption there is either no node yet, or one that the next
+//! start finishes.
 
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -29,7 +30,7 @@ pub(super) enum UserSource<'a> {
         name: &'a str,
         hash: &'a str,
     },
-    /// A node that joins the cluster of this name, which has the users.
+    /// The node joins the cluster of this name, and gets its users from that cluster.
     Invited {
         cluster: &'a str,
         invitation: &'a str,
@@ -59,7 +60,7 @@ impl Vacant {
             write_new(&aside.join(name), text.as_bytes(), mode).map_err(at(&aside))
         })?;
         fs::set_permissions(&aside, fs::Permissions::from_mode(0o755)).map_err(at(&aside))?;
-        // The rename also replaces an empty directory, but no other one.
+        // The rename also replaces an empty directory, but never one with content.
         fs::rename(&aside, &tls).map_err(at(&tls))?;
         Ok(true)
     }
@@ -150,7 +151,7 @@ fn http_lines(settings: &Settings) -> String {
     lines.collect()
 }
 
-/// Makes an empty directory that only its owner can read, in the place of what an interrupted process left.
+/// Makes an empty directory that only its owner can read, replacing whatever an interrupted process left.
 fn anew(path: &Path) -> io::Result<()> {
     match fs::remove_dir_all(path) {
         Err(problem) if problem.kind() != io::ErrorKind::NotFound => return Err(problem),
@@ -159,7 +160,7 @@ fn anew(path: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(path)
 }
 
-/// Puts the files of a node that was made in their places, if there are any. The identity comes last.
+/// Moves the staged files of a new node, if any, to their final paths. The identity comes last.
 pub(super) fn install(dir: &Path, environment: &Environment) -> Result<(), String> {
     let done = dir.join(DONE);
     if !done.exists() {
@@ -183,7 +184,8 @@ pub(super) fn install(dir: &Path, environment: &Environment) -> Result<(), Strin
     fs::remove_dir_all(&done).map_err(at(&done))
 }
 
-/// Moves a file from the directory aside to its place, if it is still there. Only a certificate takes the place of another file.
+/// Moves a file from the staging directory to its final path, unless it was moved already. Only a certificate may
+/// overwrite another file.
 fn put(from: &Path, to: &Path) -> Result<(), String> {
     if !from.exists() {
         return Ok(());
@@ -195,7 +197,7 @@ fn put(from: &Path, to: &Path) -> Result<(), String> {
     if (is_certificate || !to.exists()) && fs::rename(from, to).is_ok() {
         return Ok(());
     }
-    // The place is on another volume, or has a file already.
+    // The destination is on another volume, or exists already.
     let bytes = Zeroizing::new(fs::read(from).map_err(at(from))?);
     if fs::read(to).is_ok_and(|there| there == *bytes) {
         return Ok(());

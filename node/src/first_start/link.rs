@@ -1,5 +1,5 @@
-//! The link that opens the page of a first start. Its secret lies in the directory of the new node, so only people who can read that directory can
-//! make another link.
+//! The link that opens the setup page of a new node. Its secret is stored in the directory of the new node, so only
+//! people who can read that directory can make another link.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write};
@@ -11,15 +11,15 @@ use symbolon_core::crypto::{Crypto, Secret32, hkdf32};
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
-/// The file with the secret and the origin of its links. It is there as long as a directory waits for its first start.
+/// The file with the secret and the origin of setup links. It exists as long as a directory waits for its first start.
 pub const FILE: &str = "setup.key";
 pub const PATH: &str = "/ui/setup";
 /// The lifetime of a link, in seconds.
 pub const GOOD_FOR_S: u64 = 3600;
-/// The length of the proof in a token, in characters. The time at which the link expires stands before it.
+/// The length of the proof in a token, in characters. The time at which the link expires precedes the proof.
 const PROOF_LETTERS: usize = 32;
 
-/// Makes links, and verifies their tokens.
+/// Creates setup links, and verifies their tokens.
 pub struct LinkKey {
     secret: Secret32,
     origin: String,
@@ -36,7 +36,7 @@ impl SetupLock {
     /// Locks a directory, and writes a new secret for links to this origin. Links of an earlier process are void.
     ///
     /// # Errors
-    /// A message: the file cannot be written, or another process waits there.
+    /// A message: the file cannot be written, or another process has locked the directory.
     pub fn begin(dir: &Path, origin: String, crypto: &Crypto) -> Result<SetupLock, String> {
         let path = dir.join(FILE);
         let failed = |problem: io::Error| format!("{}: {problem}", path.display());
@@ -58,7 +58,7 @@ impl SetupLock {
 }
 
 impl LinkKey {
-    /// The key for links to the process that waits in this directory; `None` if none does.
+    /// The key for setup links to the process that waits in this directory; `None` if no process waits.
     ///
     /// # Errors
     /// A message: the file cannot be read.
@@ -80,7 +80,7 @@ impl LinkKey {
         key.map(Some).ok_or_else(|| format!("{} is not whole: try again in a moment", path.display()))
     }
 
-    /// A link that is good from now on.
+    /// A new setup link, whose lifetime starts now.
     pub fn link(&self, now: Wall) -> Zeroizing<String> {
         Zeroizing::new(format!("{}{PATH}?token={}", self.origin, &*self.token(now.seconds() + GOOD_FOR_S)))
     }

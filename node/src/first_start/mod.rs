@@ -39,9 +39,9 @@ const MAY_BE_THERE: [&str; 3] = ["tls", link::FILE, files::DONE];
 /// Options that the environment gives: names of variables and their values.
 pub type Environment = Vec<(String, String)>;
 
-/// What lies in the directory of a node.
+/// The kind of content found in the directory of a node.
 pub enum NodeDirectory {
-    /// A node, perhaps one that lost files.
+    /// The directory holds a node, possibly with files missing.
     Node,
     /// Nothing yet.
     Vacant(Box<Vacant>),
@@ -102,7 +102,7 @@ pub fn look_at(dir: &Path, environment: Environment) -> Result<NodeDirectory, St
     Ok(NodeDirectory::Vacant(Box::new(Vacant { dir, environment, settings, has_config, crypto })))
 }
 
-/// Problems of a configuration, one a line.
+/// Formats the problems of a configuration, one per line.
 fn told(problems: Vec<Problem>) -> String {
     problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("\n")
 }
@@ -242,7 +242,7 @@ impl SetupServer {
     }
 }
 
-/// Another link to the page that a process serves for this directory; `None` if none does.
+/// A new link to the setup page that a process serves for this directory; `None` if no process serves one.
 ///
 /// # Errors
 /// A message: the directory cannot be read.

@@ -1,4 +1,5 @@
-//! An open link: frames travel in both directions, each with a short header, and a number assigns answers to their questions.
+//! An open link: frames travel in both directions, each with a short header, and a number matches each response to its
+//! request.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,13 +21,14 @@ use crate::shutdown::stopped;
 use crate::task;
 use crate::write_timeout::WriteTimeout;
 
-/// Bytes before each frame: what it is, its number, its length.
+/// The size of the header before each frame, which holds the frame's kind, number and length.
 pub const HEAD_BYTES: usize = 9;
-/// Frames of one peer that are answered at one time. Further ones are refused as `busy`; a peer that keeps to the protocol never sends more.
+/// The maximum number of one peer's frames that are handled concurrently. Further ones are refused as `busy`; a peer
+/// that keeps to the protocol never sends more.
 pub const MAX_AT_ONCE: usize = 2;
-/// Frames that wait to be written. A peer that lets more gather does not read, and its link ends.
+/// The maximum number of frames queued for writing. If more pile up, the peer is not reading, and its link is closed.
 const MAX_UNWRITTEN: usize = 16;
-/// A frame that was begun has to arrive within this time, and one that is written has to be taken.
+/// The timeout for receiving the rest of a frame once it has begun, and for the peer to accept a written frame.
 const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
 
 const QUESTION: u8 = 1;
@@ -46,21 +48,21 @@ pub struct Link {
     ended: watch::Sender<bool>,
 }
 
-/// Questions that wait for their answers, on both sides.
+/// The requests on a link that still await a response, in both directions.
 #[derive(Default)]
 struct OpenExchanges {
     /// This side asks nothing more.
     is_parting: bool,
-    /// The other side asks nothing more.
+    /// The peer has announced that it will send no more requests.
     has_parted: bool,
-    /// Questions of the other side whose answers are not on their way yet.
+    /// The number of the peer's requests whose responses are not queued yet.
     answering: u32,
     last: u32,
     waiting: BTreeMap<u32, oneshot::Sender<Result<Vec<u8>, Option<Reject>>>>,
 }
 
 impl OpenExchanges {
-    /// Gives a question its number, unless the link is coming to its end.
+    /// Assigns a number to a request, unless the link is closing.
     fn ask(&mut self, answer: oneshot::Sender<Result<Vec<u8>, Option<Reject>>>) -> Option<u32> {
         if self.is_parting || self.has_parted {
             return None;
@@ -71,7 +73,7 @@ impl OpenExchanges {
     }
 }
 
-/// Fails all open questions when a link ends, also if its task is dropped or panics.
+/// Fails all pending requests when a link ends, also if its task is dropped or panics.
 struct Over<'a>(&'a Link);
 
 impl Drop for Over<'_> {
@@ -99,7 +101,7 @@ impl Link {
         self.ended.send_replace(true);
     }
 
-    /// Ends the link once all questions have their answers, so that no frame gets lost. Neither side asks anything more.
+    /// Closes the link once all requests are answered, so that no frame is lost. Neither side sends new requests.
     pub fn part(&self) {
         let mut open = self.open();
         if !std::mem::replace(&mut open.is_parting, true) {
@@ -115,7 +117,8 @@ impl Link {
         }
     }
 
-    /// Ends the link once both sides have said farewell, and no question waits for its answer. An empty message ends the task that writes.
+    /// Closes the link once both sides have announced the close and no request is pending. An empty message ends the
+    /// writer task.
     fn settle(&self) {
         let open = self.open();
         let is_over = open.is_parting && open.has_parted && open.waiting.is_empty() && open.answering == 0;
@@ -130,7 +133,7 @@ impl Link {
         let (Payload::Body(frame) | Payload::Header(frame)) = &request.payload;
         let (sender, answer) = oneshot::channel();
         {
-            // The lock is held until the frame is queued, so that no question is sent after a farewell.
+            // The lock is held until the frame is queued, so that no request follows the close announcement.
             let mut open = self.open();
             let number = open.ask(sender)?;
             if self.outbox.try_send(with_head(QUESTION, number, frame)).is_err() {
@@ -146,7 +149,8 @@ impl Link {
             })),
             Ok(Err(_)) => None,
             Err(_) => {
-                // The peer may have disappeared without closing the connection. If it is still there, a new link opens soon.
+                // The peer may have disappeared without closing the connection. If it is still running, a new link
+                // opens soon.
                 self.end();
                 let problem = format!("no answer within {:?}", request.timeout);
                 Some(Err(NetFault { status: None, reason: None, problem }))
@@ -173,7 +177,8 @@ impl Link {
         self.heard.notified().await;
     }
 
-    /// Resolves some time after this side has said farewell. Then the link ends, even if the peer has not said it, too.
+    /// Resolves some time after this side has announced the close. The link then ends, even if the peer has not
+    /// announced it.
     async fn parted(&self) {
         self.parting.notified().await;
         tokio::time::sleep(FRAME_TIMEOUT).await;
@@ -195,7 +200,8 @@ impl Link {
                         let (link, handle) = (self.clone(), handle.clone());
                         task::spawn(async move { link.answer(number, frame, &handle, turn).await });
                     }
-                    // The question is refused at once instead of waiting, since answers to this side's own questions may follow it.
+                    // The request is refused at once instead of waiting, since responses to this side's own requests
+                    // may follow it.
                     Err(_) => self.say(with_head(REFUSAL, number, Reject::Busy.name().as_bytes())),
                 },
                 ANSWER => self.resolve(number, Ok(frame)),
@@ -214,7 +220,7 @@ impl Link {
     async fn answer(&self, number: u32, frame: Vec<u8>, handle: &Handle, turn: OwnedSemaphorePermit) {
         let outcome = tokio::time::timeout(handle.patience(), handle.frame(frame)).await;
         let outcome = outcome.unwrap_or(Err(Unanswered::Busy));
-        // The permit is returned before the answer is sent, since the next question may follow the answer at once.
+        // The permit is released before the response is sent, since the next request may follow at once.
         drop(turn);
         let outcome = outcome.map_err(|unanswered| match unanswered {
             Unanswered::Rejected(reason) => reason,
@@ -231,7 +237,7 @@ impl Link {
     }
 
     fn resolve(&self, number: u32, answer: Result<Vec<u8>, Option<Reject>>) {
-        // An answer whose question is no longer there came too late, and is ignored.
+        // A response whose request is no longer pending came too late, and is ignored.
         let waiting = self.open().waiting.remove(&number);
         if let Some(waiting) = waiting {
             waiting.send(answer).ok();

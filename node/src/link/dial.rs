@@ -20,17 +20,17 @@ use crate::shutdown::stopped;
 
 /// The pause between two checks of the links.
 const SWEEP: Duration = Duration::from_secs(1);
-/// A link that lasted this long was a good one. After a shorter one the next pause is longer.
+/// A link that lasted this long counts as stable. After a shorter link, the pause before redialling grows.
 const GOOD: Duration = Duration::from_secs(10);
 
 struct Calls {
     failures: u32,
     not_before: Instant,
-    /// The task of the last call, which runs as long as its link is open.
+    /// The task of the last connection attempt, which runs as long as its link is open.
     last: AbortHandle,
 }
 
-/// Keeps links until `stop` becomes true.
+/// Maintains the outgoing links until `stop` becomes true.
 pub(super) async fn keep(room: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
     let mut calls: BTreeMap<NodeId, Calls> = BTreeMap::new();
     let mut tasks = JoinSet::new();
@@ -92,7 +92,7 @@ impl LinkContext {
         }
     }
 
-    /// The members that this node has to call and has no link with, and where.
+    /// The members that this node must dial and has no link with, each with its address.
     fn to_call(&self) -> Vec<(Arc<PinnedPeer>, Arc<str>)> {
         let view = self.handle.view();
         let own = view.identity.node;

@@ -47,7 +47,7 @@ pub struct Links {
     changed: Notify,
 }
 
-/// A node's end of the link, before it runs.
+/// A node's endpoint for replica links, before it is started.
 pub struct Port {
     pub sessions: Arc<dyn Sessions>,
     pub links: Arc<Links>,
@@ -79,7 +79,8 @@ impl Links {
         self.changed.notify_one();
     }
 
-    /// Checks the link secret in the header of an HTTP request. `None`: the header proves nothing, and does not have to.
+    /// Checks the link secret in the header of an HTTP request. `None` if the header does not prove the secret and no
+    /// proof is required.
     ///
     /// # Errors
     /// The header has to prove the secret, and does not.
@@ -91,7 +92,7 @@ impl Links {
         admitted
     }
 
-    /// Says in the log that requests do not prove the secret: once a minute at most, since anybody can send such requests.
+    /// Logs that requests do not prove the link secret: once a minute at most, since anybody can send such requests.
     fn tell_refusal(&self, status: Status) {
         let mut told = self.refusal_told.lock().unwrap_or_else(PoisonError::into_inner);
         if told.is_some_and(|at| at.elapsed() < REFUSALS_TOLD) {
@@ -123,7 +124,7 @@ impl Links {
         self.open().get(&peer).cloned()
     }
 
-    /// Keeps a link; an earlier one with the same peer ends, since each peer keeps one.
+    /// Registers a link, and closes any earlier link with the same peer, since there is only one per peer.
     fn keep(&self, link: Arc<Link>) {
         if let Some(former) = self.open().insert(link.peer, link) {
             former.end();
@@ -144,7 +145,7 @@ impl Links {
 
 impl Net for Links {
     fn exchange(&self, mut request: Outgoing) -> Pending<Result<Vec<u8>, NetFault>> {
-        // Links lead to the replica, and queries are answered outside of it.
+        // Queries go over HTTP: links deliver frames to the replica, which does not answer queries.
         let link = self.to(request.peer).filter(|_| request.path != QUERY_PATH);
         let (http, secrets) = (self.http.clone(), self.secrets.clone());
         Box::pin(async move {

@@ -1,4 +1,5 @@
-//! From a session to an open link: the two frames of the handshake. Both sides log and count how it ended, by the same names.
+//! The two-frame handshake that turns a session into an open link. Both sides log and count the outcome under the same
+//! names.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -152,10 +153,11 @@ impl Drop for OpenLinkGuard<'_> {
     }
 }
 
-/// Tells operators how handshakes end, once for each peer and reason.
+/// Logs the outcomes of handshakes, once for each peer and reason.
 pub(super) struct Meetings {
     meters: Arc<Meters>,
-    /// The last outcome that was logged for each member. Only members are listed, so strangers cannot make it grow.
+    /// The last outcome that was logged for each member. Only members are listed, so strangers cannot make the map
+    /// grow.
     told: Mutex<BTreeMap<(Side, NodeId), &'static str>>,
 }
 

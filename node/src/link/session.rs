@@ -1,5 +1,5 @@
-//! Sessions for the replica link, in which both sides have proved their identity. TLS makes them, and simulations replace it. The link secret plays
-//! no part here.
+//! Sessions for the replica link, in which both sides have proved their identity. Production uses TLS, which
+//! simulations replace. The link secret plays no part here.
 
 use std::io;
 use std::net::IpAddr;
@@ -25,7 +25,7 @@ pub struct Session {
     pub stream: Box<dyn Stream>,
 }
 
-/// Makes sessions. A world may replace it.
+/// Establishes authenticated sessions for the replica link. Simulations may use their own implementation.
 pub trait Sessions: Send + Sync {
     /// Waits for the next connection. Only the address of the caller is known.
     fn accept(&self) -> Pending<io::Result<(Box<dyn Stream>, IpAddr)>>;
@@ -33,7 +33,7 @@ pub trait Sessions: Send + Sync {
     /// Makes a session of a connection that was accepted. Only members are accepted, as [`tls::is_member`] says.
     fn welcome(&self, stream: Box<dyn Stream>, members: Handle) -> Pending<io::Result<Session>>;
 
-    /// Opens a session with this peer, and nobody else, at a host and port. Returns its address too.
+    /// Opens a session with this peer, and nobody else, at a host and port. Returns the peer's address too.
     fn call(&self, peer: Arc<PinnedPeer>, place: Arc<str>) -> Pending<io::Result<(Session, IpAddr)>>;
 }
 
@@ -43,7 +43,7 @@ pub struct TlsSessions {
 }
 
 impl TlsSessions {
-    /// Members are called with this identity. Without a listener nobody can call this node.
+    /// Creates TLS sessions that authenticate with this identity. Without a listener, no peer can connect to this node.
     pub fn new(listener: Option<TcpListener>, identity: Identity) -> TlsSessions {
         TlsSessions { listener: listener.map(Arc::new), identity }
     }
@@ -75,7 +75,7 @@ impl Sessions for TlsSessions {
             let stream = TcpStream::connect(&*place).await?;
             stream.set_nodelay(true)?;
             let address = stream.peer_addr()?.ip();
-            // The peer is known by its key. Its name is neither sent nor compared.
+            // The peer is identified by its key. Its name is neither sent nor compared.
             let nobody = ServerName::IpAddress(TlsIpAddr::V4(Ipv4Addr::from([0; 4])));
             let stream = tls.connect(nobody, stream).await?;
             let exporter = tls::exporter(stream.get_ref().1).map_err(io::Error::other)?;

@@ -5,12 +5,12 @@ use std::net::IpAddr;
 
 use symbolon_core::crdt::NodeId;
 
-/// Handshakes in flight, without those from addresses of members.
+/// The maximum number of handshakes in flight, not counting those from members' addresses.
 pub const MAX_HANDSHAKES: usize = 256;
-/// Handshakes in flight from one address.
+/// The maximum number of handshakes in flight from one address.
 pub const MAX_FOR_ONE_ADDRESS: usize = 8;
 
-/// The handshakes in flight, the oldest first. `End` ends one when it is dropped.
+/// The handshakes in flight, the oldest first. Dropping its `End` value aborts a handshake.
 pub struct Slots<End> {
     taken: BTreeMap<u64, Slot<End>>,
     next: u64,

@@ -1,5 +1,5 @@
-//! TLS of the replica link: version 1.3, hybrid key exchange, and on both sides the identity key itself in place of a certificate (RFC 7250).
-//! Only members are taken.
+//! TLS of the replica link: version 1.3, hybrid key exchange, and on both sides the identity key itself in place of a
+//! certificate (RFC 7250). Only members are accepted.
 
 use std::fmt;
 use std::sync::Arc;
@@ -23,12 +23,12 @@ use symbolon_core::state::View;
 
 use crate::handle::Handle;
 
-/// The protocol after the handshake (RFC 7301).
+/// The ALPN name of the replica link protocol (RFC 7301).
 pub const ALPN: &[u8] = b"symbolon-link/1";
 const EXPORTER: &[u8] = b"EXPORTER-symbolon-link-v1";
 const SCHEME: SignatureScheme = SignatureScheme::ECDSA_NISTP256_SHA256;
 
-/// The identity of this node, as TLS shows it.
+/// The identity key that this node presents in TLS handshakes.
 #[derive(Clone)]
 pub struct Identity(Arc<CertifiedKey>);
 
@@ -52,7 +52,7 @@ impl Identity {
         Arc::new(config)
     }
 
-    /// TLS to the one peer that has this key.
+    /// A TLS client configuration that accepts only the peer with this key.
     pub fn client(&self, peer: PublicPoint) -> Arc<ClientConfig> {
         let mut config = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])
@@ -67,7 +67,8 @@ impl Identity {
     }
 }
 
-/// A value that only both ends of this session know. An error if the session speaks another protocol than that of the link.
+/// The TLS exporter value, which only both ends of this session know. An error if the session speaks another protocol
+/// than that of the link.
 pub fn exporter<Data>(session: &ConnectionCommon<Data>) -> Result<[u8; 32], Error> {
     match session.alpn_protocol() == Some(ALPN) {
         true => session.export_keying_material([0; 32], EXPORTER, None),
@@ -81,7 +82,7 @@ pub(super) fn peer(session: &CommonState) -> Option<NodeId> {
     Some(NodeId(node_id(&key)))
 }
 
-/// Returns true if the node that has this key is a member that may speak.
+/// Returns true if the node that has this key is a member that is allowed to send frames.
 pub fn is_member(view: &View, key: &PublicPoint) -> bool {
     let peer = view.pinned.get(&NodeId(node_id(key)));
     peer.is_some_and(|peer| peer.gossip_key == *key && admission::may_speak(view, peer))
@@ -94,7 +95,8 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(CryptoProvider { kx_groups, ..aws_lc_rs::default_provider() })
 }
 
-/// The gossip key signs here too. What TLS lets it sign begins with 64 spaces, and nothing else that it signs does.
+/// The gossip key, used to sign TLS handshakes too. Messages signed for TLS begin with 64 spaces, and nothing else that
+/// the key signs does.
 struct GossipKey(Arc<dyn SigningKey>);
 
 impl rustls::sign::SigningKey for GossipKey {

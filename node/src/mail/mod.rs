@@ -1,4 +1,5 @@
-//! Mails to people, by the mail server of the operator. They wait in memory, and each is tried a few times. Who gets one is decided elsewhere.
+//! Sends email through the operator's mail server. Mails are queued in memory, and each is tried a few times. Other
+//! modules decide who gets a mail.
 
 mod smtp;
 
@@ -14,15 +15,15 @@ use crate::ports::{Mail, Unsent};
 use crate::task;
 use crate::telemetry::Meters;
 
-/// Mails that wait at one time. Further ones are not sent.
+/// The maximum number of queued mails. Further ones are not sent.
 pub const MAX_WAITING: usize = 256;
-/// Mails that are handed over at one time.
+/// The maximum number of mails that are sent concurrently.
 const AT_ONCE: usize = 4;
 /// The pauses after failures. Many servers accept a mail from an unknown sender only after some minutes (greylisting).
 const PAUSES: [Duration; 4] =
     [Duration::from_secs(60), Duration::from_secs(300), Duration::from_secs(600), Duration::from_secs(1200)];
 
-/// Sends mails, and tells operators what became of them.
+/// Sends mails, and reports each outcome to operators.
 pub struct Mailer {
     server: Arc<dyn Mail>,
     meters: Arc<Meters>,
@@ -38,7 +39,7 @@ impl Mailer {
         Mailer { server, meters, room, ways, pauses: PAUSES.into() }
     }
 
-    /// The same mailer with other pauses between the attempts.
+    /// Sets the pauses between delivery attempts.
     pub fn pausing(self, pauses: &[Duration]) -> Mailer {
         Mailer { pauses: pauses.into(), ..self }
     }
@@ -48,10 +49,10 @@ impl Mailer {
         self.server.is_there()
     }
 
-    /// Hands over a mail at once, and says how it went.
+    /// Tries once to send a mail immediately, and returns the outcome.
     ///
     /// # Errors
-    /// What the server said.
+    /// The mail was not sent. The error contains any reply from the mail server.
     pub async fn try_once(&self, mail: Message) -> Result<String, Unsent> {
         self.server.send(Arc::new(mail)).await
     }

@@ -42,7 +42,7 @@ pub enum MailError {
     Password { path: PathBuf, problem: String },
 }
 
-/// A mail server, and how this node speaks to it.
+/// A mail server, and the settings with which this node connects to it.
 pub struct SmtpRelay {
     at: MailServer,
     from: Sender,
@@ -56,7 +56,8 @@ pub struct SmtpRelay {
 }
 
 impl SmtpRelay {
-    /// The mail server of the configuration, if there is one. Nothing is sent yet, so a node also starts while it is away.
+    /// The mail server of the configuration, if there is one. Nothing is sent yet, so a node also starts while the
+    /// server is unreachable.
     ///
     /// # Errors
     /// A file cannot be used.
@@ -112,7 +113,8 @@ impl SmtpRelay {
         self.secure(client).await
     }
 
-    /// Does the TLS handshake. What the server said before it is forgotten, since it was not authenticated.
+    /// Does the TLS handshake. Everything that the server sent before the handshake is discarded, since it was not
+    /// authenticated.
     async fn secure(&self, client: SmtpClient<Box<dyn Stream>>) -> Result<SmtpClient<Box<dyn Stream>>, Unsent> {
         let name = ServerName::try_from(self.at.host.clone()).map_err(|e| self.away(&e.to_string()))?;
         let handshake = TlsConnector::from(self.tls.clone()).connect(name, client.stream);

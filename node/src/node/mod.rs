@@ -61,10 +61,10 @@ pub enum NodeError {
     /// Certificates and keys.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The secrets of the replica link.
+    /// The secrets of the replica link cannot be used.
     #[error(transparent)]
     Secret(#[from] SecretError),
-    /// The logo and the words of the pages.
+    /// The logo or the texts of the pages cannot be used.
     #[error(transparent)]
     Branding(#[from] BrandingError),
     #[error(transparent)]
@@ -77,7 +77,7 @@ pub enum NodeError {
     Store(#[from] StoreError),
     #[error("the replica does not boot: {0}")]
     Boot(#[from] BootError),
-    /// A file that says whose cluster the node belongs to, and who the others are.
+    /// A problem with a file that records the node's cluster or its peers.
     #[error("node.identity_file: {path}: {doubt}", path = path.display())]
     Belonging {
         /// Which.
@@ -87,14 +87,14 @@ pub enum NodeError {
     /// A file or directory.
     #[error("{key}: {path}: {source}", path = path.display())]
     Io {
-        /// The configuration key that names it.
+        /// The configuration key that names the file.
         key: &'static str,
         /// Which.
         path: PathBuf,
         /// What the system says.
         source: std::io::Error,
     },
-    /// Pods may join, but this node is no pod itself, and cannot ask the API server whose they are.
+    /// Pods may join, but this node is not a pod itself, so it cannot verify their tokens at the API server.
     #[error("kubernetes.account: {0}")]
     NoPod(String),
     /// Another process has this identity.
@@ -126,7 +126,7 @@ pub struct Node {
     tls: Option<Arc<ArcSwap<ServerTls>>>,
     tls_for_clients: Option<Arc<ArcSwap<ServerTls>>>,
     net: Arc<dyn Net>,
-    /// The way to the other members.
+    /// The client for queries to the other cluster members.
     pub members: Arc<Members>,
     mail: Arc<dyn Mail>,
     pub links: Option<Arc<Links>>,
@@ -142,13 +142,13 @@ pub struct Setup {
     pub keys: IdentityKeys,
     /// What the replica is told.
     pub config: Arc<Config>,
-    /// With TLS, or in the clear.
+    /// The server's TLS configuration; `None` for plain HTTP.
     pub tls: Option<Arc<ServerTls>>,
-    /// The port at which clients may show certificates (`mtls.listen`), if there is one.
+    /// The port at which clients may present certificates (`mtls.listen`), if there is one.
     pub for_clients: Option<(TcpListener, Arc<ServerTls>)>,
     /// The port for health checks (`health.listen`), if there is one.
     pub for_health_checks: Option<Arc<TcpListener>>,
-    /// Its end of the replica link; without one, all frames go over HTTP.
+    /// The node's end of the replica link; without one, all frames go over HTTP.
     pub link: Option<Port>,
     /// Callers at one time.
     pub max_connections: usize,
@@ -157,7 +157,7 @@ pub struct Setup {
     /// How often the disk is checked.
     pub scrub_interval: Duration,
     pub branding: Branding,
-    /// The files of its certificate, where it signs for other members; `None` without TLS.
+    /// The node's certificate files, with any CA by which it signs for other members; `None` without TLS.
     pub office: Option<CertificateFiles>,
     /// Where its issuer is set.
     pub issuer_place: IssuerPlace,
@@ -192,7 +192,7 @@ impl Node {
     /// Starts a node on the sockets and files of this machine: when this returns, it listens and its replica is booted.
     ///
     /// # Errors
-    /// Files, the address, the store, or what [`Node::start_on`] says.
+    /// A file, the listen address or the store cannot be used, or [`Node::start_on`] fails.
     pub async fn start(settings: &Settings, ports: Ports) -> Result<Node, NodeError> {
         Node::start_at(None, settings, ports).await
     }
@@ -271,7 +271,7 @@ impl Node {
         Ok(node.recorded(recording))
     }
 
-    /// The same node, which ends this recording when it stops.
+    /// Attaches an event recording to the node. The recording ends when the node stops.
     fn recorded(self, recording: Option<Arc<Recording>>) -> Node {
         if let Some(recording) = recording.clone() {
             task::spawn(recording.keep_measuring(self.handle.clone(), self.stop.subscribe()));
@@ -282,7 +282,7 @@ impl Node {
     /// Starts a node behind this listener. It reaches the world outside only through the listener and the ports.
     ///
     /// # Errors
-    /// The store cannot be opened, or the replica refuses what it holds.
+    /// The store cannot be opened, or the replica refuses the stored data.
     pub async fn start_on(listener: impl Listen, setup: Setup, ports: Ports) -> Result<Node, NodeError> {
         let Setup { address, keys, config, tls, for_clients, for_health_checks, link, max_connections, .. } = setup;
         let Setup { callers, scrub_interval, branding, office, issuer_place, .. } = setup;
@@ -334,7 +334,7 @@ impl Node {
         Ok(Node { address, handle, tls, tls_for_clients, net, members, mail, links, stop, running, recording: None })
     }
 
-    /// Asks the node to stop; [`Node::ended`] tells when it has.
+    /// Asks the node to stop; [`Node::ended`] resolves once it has stopped.
     pub fn stop(&self) {
         self.stop.send_replace(true);
     }
@@ -374,7 +374,7 @@ fn replica_config(
     Ok(config)
 }
 
-/// Callers at one time at each of so many ports, as far as this process may open files.
+/// The connection limit for each of `ports` ports, reduced to fit the process's limit on open files.
 fn connections(settings: &Settings, ports: usize) -> usize {
     let spare_files =
         settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| HEALTH_CONNECTIONS);
@@ -389,13 +389,13 @@ pub fn users(settings: &Settings) -> Result<Vec<symbolon_core::config::StaticUse
     Ok(parse_users(path, &text)?)
 }
 
-/// The file that says whose cluster the node belongs to, if there is one.
+/// The file that records which cluster the node belongs to, if there is one.
 pub fn cluster(settings: &Settings) -> Result<Option<ClusterFile>, NodeError> {
     let path = settings.cluster_file();
     ClusterFile::read(&path).map_err(|source| NodeError::Io { key: "node.identity_file", path, source })
 }
 
-/// Whether a node without a database can get its data back: it has joined a cluster, and the copy of its peers is there.
+/// Whether a node without a database can get its data back: it has joined a cluster, and the copy of its peers exists.
 pub fn knows_its_peers(settings: &Settings) -> bool {
     let has_joined = |file: ClusterFile| file.statements.iter().any(|said| said.invitation.is_some());
     settings.peers_file().exists() && cluster(settings).ok().flatten().is_some_and(has_joined)
@@ -419,7 +419,7 @@ fn write_cluster_again(settings: &Settings, roster: &Roster) {
     }
 }
 
-/// Opens the port at which clients may show certificates (`mtls.listen`), if the configuration has one.
+/// Opens the port at which clients may present certificates (`mtls.listen`), if the configuration has one.
 async fn for_clients(settings: &Settings) -> Result<Option<(TcpListener, Arc<ServerTls>)>, NodeError> {
     let Some(address) = settings.mtls_listen else { return Ok(None) };
     let tls = tls::server_for_clients((&settings.tls_cert, &settings.tls_key), settings.authorities())?;
@@ -446,7 +446,7 @@ fn keep_links(link: Option<Port>, handle: &Handle, meters: &Arc<Meters>, stop: w
     }
 }
 
-/// The identity as bytes, since every boot takes the parsed keys away.
+/// The identity as bytes, since every boot consumes the parsed keys.
 struct Keys(zeroize::Zeroizing<[u8; 128]>);
 
 /// One incarnation of the replica, from boot to end.
@@ -491,7 +491,7 @@ async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incar
     }
 }
 
-/// The work of a node beside its driver.
+/// The tasks that a node runs beside its driver.
 struct Services {
     /// Serves `http.listen` until the node stops.
     server: Pending<()>,
@@ -512,7 +512,8 @@ struct Supervisor {
     stop: watch::Sender<bool>,
 }
 
-/// Answers those who ask while there is no replica: by the loss of their question they hear that there is none. It does not end.
+/// Drains the input queue while no replica runs. Inputs that await an answer are dropped, which signals the failure to
+/// their callers. Never returns.
 async fn turn_away(inputs: &mut mpsc::Receiver<Input>, kept: &mut Vec<Input>) {
     while let Some(input) = inputs.recv().await {
         if !input.is_awaited() && kept.len() < QUEUE {

@@ -1,4 +1,4 @@
-//! Takes up changed settings in a running node. All files are read before anything changes, and connections stay open.
+//! Applies changed settings to a running node. All files are read before anything changes, and connections stay open.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -29,11 +29,11 @@ pub struct Reloader {
     handle: Handle,
     members: Arc<Members>,
     renewal: Renewal,
-    /// The files of certificates, keys and revocations as they were looked at last.
+    /// The hashes of the certificate, key and revocation files at the last check.
     seen: FileHashes,
 }
 
-/// The hashes of these files, where they could be read.
+/// The hashes of the certificate, key and revocation files; `None` for a file that could not be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct FileHashes([Option<[u8; 32]>; 4]);
 
@@ -64,11 +64,13 @@ impl Node {
 }
 
 impl Reloader {
-    /// Waits until a file of certificates, keys or revocations has changed, and takes them all up. The files are checked this often, and more often
-    /// at first. A certificate that an authority of this cluster signed is renewed in time.
+    /// Waits until a file of certificates, keys or revocations has changed, and reloads them all. The files are checked
+    /// at the interval `every`, and more often at first. A certificate that an authority of this cluster signed is
+    /// renewed in time.
     ///
     /// # Errors
-    /// The files cannot be used, or do not belong together. The former certificate is served on, until they change again.
+    /// The files cannot be used, or do not belong together. The former certificate stays in use until the files change
+    /// again.
     pub async fn renewed(&mut self, every: Duration) -> Result<(), TlsError> {
         loop {
             if self.tls.is_some() {
@@ -83,7 +85,7 @@ impl Reloader {
         }
     }
 
-    /// Reads certificate and key for all ports, and serves with them if all of it is right.
+    /// Reads the certificate and key for all ports, and starts using them only if all are valid.
     fn serve_certificates(&self, settings: &Settings) -> Result<(), TlsError> {
         let (cert, key) = (&settings.tls_cert, &settings.tls_key);
         let fresh = self.tls.as_ref().map(|_| tls::server_of(settings)).transpose()?;
@@ -97,8 +99,8 @@ impl Reloader {
         Ok(())
     }
 
-    /// Takes up all of `new` that can change while the node runs, and reads the certificates and the users file again.
-    /// Returns the keys of changed options that need a restart. Their old values stay.
+    /// Applies all settings in `new` that can change while the node runs, and reads the certificates and the users file
+    /// again. Returns the keys of changed options that need a restart. Their old values stay.
     ///
     /// # Errors
     /// A file cannot be used. Nothing has changed then.
@@ -116,7 +118,7 @@ impl Reloader {
         if let Some(links) = &self.links {
             links.change_secrets(secrets);
         }
-        // The hosts that the directory names are no setting, so they stay.
+        // The allowed hosts come from the directory and not from the settings, so a reload keeps them.
         let with_hosts = |before: &Config| Config { directory_hosts: before.directory_hosts.clone(), ..config };
         self.handle.reconfigure(with_hosts).await;
         self.settings = settings;

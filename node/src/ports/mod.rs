@@ -28,7 +28,7 @@ use crate::mail_message::Message;
 /// A boxed future, so that ports are trait objects.
 pub type Pending<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// Everything that a node needs from its world.
+/// Everything that a node needs from its environment, real or simulated.
 #[derive(Clone)]
 pub struct Ports {
     /// Exchanges with peers.
@@ -36,7 +36,7 @@ pub struct Ports {
     pub storage: Arc<dyn Storage>,
     /// Both clocks.
     pub clock: Arc<dyn Clock>,
-    /// The seed of choices that are not secret.
+    /// The source of seeds for random choices that are not secret.
     pub entropy: Arc<dyn Entropy>,
     /// Slow work.
     pub blocking_pool: Arc<dyn BlockingPool>,
@@ -44,9 +44,9 @@ pub struct Ports {
     pub directory: Option<Arc<dyn Directory>>,
     /// The mail server of the operator.
     pub mail: Arc<dyn Mail>,
-    /// Kerberos, if this build knows it.
+    /// The Kerberos implementation, if this build includes one.
     pub kerberos: Option<Arc<dyn Kerberos>>,
-    /// Pods of Kubernetes, if they may join.
+    /// Verifies the tokens of Kubernetes pods, if pods may join.
     pub pods: Option<Arc<dyn Pods>>,
     /// Cryptography, secret randomness included.
     pub crypto: Crypto,
@@ -59,7 +59,7 @@ pub trait Net: Send + Sync {
     /// Sends one request. Returns the body of the response if its status is a success.
     fn exchange(&self, request: Outgoing) -> Pending<Result<Vec<u8>, NetFault>>;
 
-    /// Replaces the certificates by which peers are known, for new connections. A network without TLS has none.
+    /// Replaces the certificates by which peers are verified, for new connections. A network without TLS has none.
     fn trust(&self, _tls: Arc<ClientConfig>) {}
 }
 
@@ -87,7 +87,7 @@ pub struct Outgoing {
 pub enum Payload {
     /// `POST`, as the body.
     Body(Vec<u8>),
-    /// `GET`, in the header `X-Symbolon-Frame`, base64url.
+    /// The frame is sent in a `GET` request, base64url-encoded in the header `X-Symbolon-Frame`.
     Header(Vec<u8>),
 }
 
@@ -106,9 +106,9 @@ pub struct NetFault {
 pub trait Storage: Send + Sync {
     /// Opens the store and reads everything in it. Reports of this store go to `reports`.
     fn open(&self, reports: mpsc::UnboundedSender<Report>) -> Result<(Box<dyn Store>, Recovered), StoreError>;
-    /// Moves unsound data out of the way, and names where it lies now.
+    /// Moves corrupt data aside, and returns its new location.
     fn set_aside(&self) -> Result<String, StoreError>;
-    /// Lines of the audit trail, the latest first: number, time in milliseconds, and the line. It blocks its caller.
+    /// Lines of the audit trail, the latest first: number, time in milliseconds, and the line. This call blocks.
     fn past(&self, past: &Past) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError>;
     /// The free space on the disk, if it is known.
     fn room(&self) -> Option<DiskSpace> {
@@ -124,7 +124,8 @@ pub struct DiskSpace {
     pub free_bytes: u64,
 }
 
-/// Actions in which somebody at an address proves who they are, beside those that open a session. The line names them as its subject.
+/// Audit actions in which an anonymous caller authenticates, other than those that open a session. The audit line names
+/// the caller as its subject.
 pub const BY_SUBJECT: [&str; 6] =
     ["use_link", "add_passkey_by_link", "token", "push_request", "introspect", "revoke"];
 
@@ -135,15 +136,16 @@ pub struct Past {
     pub before: Option<i64>,
     /// Only lines since this time.
     pub since_ms: i64,
-    /// Only lines until this time, which is when its author wrote a change of another node.
+    /// Only lines up to this time. For a change from another node, the time is when that node wrote the change.
     pub until_ms: Option<i64>,
     /// Only lines of this actor.
     pub actor: Option<String>,
     /// Only lines whose subject holds this text.
     pub subject: Option<String>,
-    /// Another text that it may hold instead.
+    /// An alternative text that the line's subject may contain instead of `subject`.
     pub also: Option<String>,
-    /// The login name or client id of that actor. Lines count as well in which an address acted and proved to be them, such as sign-ins.
+    /// The login name or client id of `actor`. It also matches lines in which an anonymous caller authenticated as that
+    /// actor, such as sign-ins.
     pub proven: Option<String>,
     /// Whose changes are wanted.
     pub authors: Authors,
@@ -151,15 +153,15 @@ pub struct Past {
     pub limit: usize,
 }
 
-/// Which nodes wrote the changes that lines tell of. A change has a line at each node that it came to.
+/// Filters audit lines by the node that wrote the change. A change has a line on every node that received it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Authors {
     /// Whoever it was.
     #[default]
     All,
-    /// This node. Its log-ins and refusals count as well.
+    /// Changes that this node wrote, and also its log-ins and refusals.
     This,
-    /// Other nodes, except those with these ids.
+    /// Changes that other nodes wrote, except the nodes with these ids.
     Others(Vec<String>),
 }
 
@@ -173,18 +175,18 @@ pub trait Store: Send {
     fn noted(&self) -> Pending<()> {
         Box::pin(std::future::ready(()))
     }
-    /// Begins a check of what lies on disk, in the background.
+    /// Starts a background integrity check of the data on disk.
     fn scrub(&self, auditor: Auditor);
     /// Finishes what is queued; resolves once it is durable and the files are closed.
     fn close(self: Box<Self>) -> Pending<()>;
 }
 
-/// What an open store tells the driver.
+/// A report from an open store to the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Report {
     /// Every batch up to this one is durable.
     Written(WriteId),
-    /// The disk refused; nothing after this becomes durable. Said once.
+    /// A disk write failed, and no later batch becomes durable. Reported once.
     Failed(String),
     /// A scrub ended.
     Scrubbed {
@@ -217,40 +219,41 @@ pub trait Directory: Send + Sync {
     /// Asks the directory about a person; `None` if too many questions are waiting, and this one was not asked.
     fn attest(&self, inquiry: Inquiry) -> Pending<Option<Attested>>;
 
-    /// Host names of the nodes that the directory admits, in small letters; else a sentence about what went wrong.
+    /// Host names of the nodes that the directory admits, in lower case, or an error message.
     fn hosts(&self) -> Pending<Result<BTreeSet<String>, String>>;
 }
 
-/// The mail server through which people hear from this node.
+/// The mail server through which this node sends email.
 pub trait Mail: Send + Sync {
     fn is_there(&self) -> bool;
 
     /// Sends a mail in one attempt. Returns the last reply of the server.
     fn send(&self, message: Arc<Message>) -> Pending<Result<String, Unsent>>;
 
-    /// Takes another server, or none, for mails that follow.
+    /// Switches to another mail server, or to none, for later mails.
     fn change(&self, _server: Option<Arc<dyn Relay>>) {}
 }
 
-/// One mail server, with all that it takes to speak to it.
+/// One mail server, with everything needed to connect to it.
 pub trait Relay: Send + Sync {
     /// Sends a mail in one attempt. Returns the last reply of the server.
     fn send(self: Arc<Self>, message: Arc<Message>) -> Pending<Result<String, Unsent>>;
 }
 
-/// Why a mail did not leave.
+/// Why a mail could not be sent.
 #[derive(Debug, thiserror::Error)]
 #[error("{problem}")]
 pub struct Unsent {
     /// Whether the server would refuse the mail again.
     pub is_final: bool,
-    /// A sentence, with the words of the server.
+    /// The error message, including any reply from the mail server.
     pub problem: String,
 }
 
 /// Tickets of Kerberos, by which hosts prove who they are.
 pub trait Kerberos: Send + Sync {
-    /// Requests a ticket of one host for the node on another one. The ticket is bound to this message.
+    /// Requests a Kerberos ticket that authenticates host `from` to the node on host `to`. The ticket is bound to this
+    /// message.
     fn ask(&self, from: String, to: String, message: Vec<u8>) -> Pending<Result<Ticket, String>>;
 
     /// Verifies a ticket that must be bound to this message.
@@ -259,18 +262,18 @@ pub trait Kerberos: Send + Sync {
 
 /// Tokens of Kubernetes, by which pods prove who they are.
 pub trait Pods: Send + Sync {
-    /// The name of the pod that may be a node and to which this token belongs; else a sentence about what is wrong with it.
+    /// Returns the name of the pod that owns this token, if the pod may be a node. Otherwise returns an error message.
     fn whose(&self, token: Zeroizing<String>) -> Pending<Result<String, String>>;
 }
 
-/// A ticket for one node, and one message.
+/// A Kerberos ticket for one node, bound to one message.
 pub struct Ticket {
     pub token: Vec<u8>,
     /// Judges what came back.
     pub check: Box<dyn FnOnce(TicketReply<'_>) -> Result<(), String> + Send>,
 }
 
-/// The answer that the owner of a ticket got from the node to which it was shown.
+/// A node's reply to the host that presented a Kerberos ticket.
 #[derive(Clone, Copy)]
 pub struct TicketReply<'a> {
     /// Proves that the node has the keys of its host.
@@ -287,16 +290,16 @@ pub struct Accepted {
     pub principal: String,
     /// The answer for the ticket's owner, which proves the identity of this node.
     pub answer: Vec<u8>,
-    /// Signs a text, so that the owner of the ticket knows that this node said it.
+    /// Signs a text, so that the owner of the ticket can verify that this node sent it.
     pub sign: SignOnce,
 }
 
 /// Makes one signature.
 pub type SignOnce = Box<dyn FnOnce(&[u8]) -> Result<Vec<u8>, String> + Send>;
 
-/// Observes what a node makes known, in order. It changes nothing.
+/// Observes what a node publishes and reports, in order. It changes nothing.
 pub trait Observer: Send + Sync {
-    /// An incarnation of the replica begins, with this view of what the disk gave back.
+    /// An incarnation of the replica begins, with this view of the state recovered from disk.
     fn booted(&self, view: &Arc<View>);
     /// The replica published a view, and readers see it.
     fn published(&self, view: &Arc<View>);

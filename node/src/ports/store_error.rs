@@ -27,10 +27,10 @@ pub enum StoreError {
     )]
     Former {
         path: PathBuf,
-        /// What is in the way, and what would be right.
+        /// The reason why the migration failed, and how to fix it.
         problem: String,
     },
-    /// The node may not write the file, or beside it.
+    /// The node may not write to the database file or to its directory.
     #[error(
         "{0} cannot be written: file and directory have to belong to the user of the node, and the file needs mode 600"
     )]

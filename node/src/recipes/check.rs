@@ -1,4 +1,4 @@
-//! Reads recipes, and tells whoever writes one what is wrong in which line.
+//! Parses recipes, and reports each mistake to the recipe's author with its line number.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,7 +9,7 @@ use symbolon_core::admin::new_client;
 use super::fill::next;
 use super::{Addresses, Recipe};
 
-/// Values that every recipe has, beside its own roles and questions, and the endpoints of the metadata.
+/// Values that every recipe has, beside its own roles and parameters, and the endpoints of the metadata.
 const VALUES: [&str; 10] =
     ["address", "host", "place", "issuer", "issuer_host", "discovery", "id", "secret", "ca", "random"];
 /// Endpoints that the metadata name.
@@ -29,7 +29,7 @@ const ENDPOINTS: [&str; 8] = [
 pub struct Mistake {
     /// The line, from 1 on.
     pub line: usize,
-    /// What is wrong, or what would be right.
+    /// A description of the mistake, or of the correct form.
     pub problem: String,
 }
 
@@ -42,7 +42,7 @@ impl fmt::Display for Mistake {
 /// Reads a recipe.
 ///
 /// # Errors
-/// Everything that is wrong in it.
+/// All mistakes in the recipe.
 pub fn read(text: &str) -> Result<Recipe, Vec<Mistake>> {
     let recipe: Recipe = toml::from_str(text).map_err(|problem| {
         let at = problem.span().map_or(0, |span| span.start).min(text.len());
@@ -69,18 +69,19 @@ struct Mistakes<'a> {
 }
 
 impl Mistakes<'_> {
-    /// Notes a mistake where this text stands first.
+    /// Records a mistake at the first occurrence of the text `at` in the recipe.
     fn note(&mut self, at: &str, problem: impl Into<String>) {
         let line = line_at(self.text, self.text.find(at).unwrap_or_default());
         self.all.push(Mistake { line, problem: problem.into() });
     }
 
-    /// Roles and questions are typed beside the fields of a profile, as name=value.
+    /// Checks the names of roles and parameters. They are typed as name=value beside a client's fields, so the names
+    /// must not clash.
     fn of_names(&mut self, recipe: &Recipe) {
         let roles = recipe.role.iter().map(|role| &role.name);
         let mut seen = BTreeSet::new();
         for name in roles.chain(recipe.ask.keys()) {
-            // Only of a name that is no field, the profile says that it is unknown.
+            // A name is a client field unless parsing a client with it fails with "unknown field".
             let is_field = |name: &str| {
                 let wrong = new_client(&json!({ "client_name": "x", name: {} }));
                 !wrong.is_err_and(|wrong| wrong.problem.contains("unknown field"))
@@ -124,7 +125,7 @@ impl Mistakes<'_> {
         }
     }
 
-    /// Each value between `<<` and `>>` has a name that is filled in.
+    /// Checks that each placeholder between `<<` and `>>` names a known value.
     fn of_values(&mut self, recipe: &Recipe) {
         let mut known: BTreeSet<String> = VALUES.iter().chain(&ENDPOINTS).map(|name| (*name).to_owned()).collect();
         known.extend(recipe.role.iter().map(|role| role.name.clone()));
@@ -142,7 +143,7 @@ impl Mistakes<'_> {
                 false => known.remove(&name("secret")),
             };
         }
-        // Comments may speak of values that only other recipes have.
+        // Comments in a recipe may mention placeholders that only other recipes have.
         let lines = self.text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with('#'));
         for (at, line) in lines {
             let mut rest = line;

@@ -1,4 +1,4 @@
-//! Fills recipes in: what is registered for an app at its addresses, and the app's own settings.
+//! Fills in recipes: produces the client registrations for an app at its addresses, and the app's own settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,33 +7,33 @@ use serde_json::{Map, Value};
 use super::quote::{Syntax, Within};
 use super::{Recipe, RecipeSetting, When};
 
-/// Lines of a compose file, made of variables of the environment.
+/// The configuration method that renders environment variables as lines of a Compose file.
 const COMPOSE: &str = "compose";
 const ENV: &str = "env";
 
-/// What the variables of a service stand under there.
+/// The key under which a Compose file lists a service's environment variables.
 const ENVIRONMENT: &str = "environment:\n";
 
 #[derive(Clone, Debug, Default)]
 pub struct Filling {
-    /// Values by the names that stand between `<<` and `>>`.
+    /// The values of the placeholders between `<<` and `>>`, by name.
     pub values: BTreeMap<String, String>,
-    /// The way that was chosen; else the first one counts.
+    /// The chosen method of configuring the app. The default is the recipe's first method.
     pub way: Option<String>,
-    /// Draws `<<random>>`, anew for each place; without it the value of this name stands there.
+    /// Generates a new value for each `<<random>>`. If `None`, the value named `random` is used instead.
     pub draw: Option<fn() -> String>,
-    /// Whether the certificate of this server is of an authority that apps do not know.
+    /// Whether this server's certificate comes from a CA that apps do not trust by default.
     pub has_private_ca: bool,
 }
 
 /// A setting, ready to be put into the app.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FilledSetting {
-    /// The file, page or shell in which it is set.
+    /// The file, page or shell in which the setting is entered.
     pub place: String,
     pub syntax: Syntax,
     pub text: String,
-    /// For a page: what is typed where.
+    /// For a settings page of the app: each form field, and the value to enter.
     pub fields: Vec<(String, String)>,
 }
 
@@ -47,7 +47,7 @@ impl Filling {
 }
 
 impl Recipe {
-    /// The ways of giving the settings, of which one is enough, the usual one first.
+    /// The alternative methods of configuring the app, the usual one first.
     pub fn ways(&self) -> Vec<&str> {
         let mut seen = BTreeSet::new();
         let named = self.setting.iter().filter_map(|setting| setting.way.as_deref());
@@ -58,21 +58,21 @@ impl Recipe {
         ways
     }
 
-    /// The way that counts if nobody chooses one; `None` if there is only one, without a name.
+    /// The default configuration method; `None` if the recipe has only one, unnamed method.
     pub fn usual_way(&self) -> Option<&str> {
         self.ways().into_iter().find(|way| *way != COMPOSE)
     }
 
-    /// Whether somebody asks for environment variables by name, where they are what everybody gets.
+    /// Whether `way` is `env` in a recipe whose unnamed default method is already environment variables.
     fn is_usual(&self, way: &str) -> bool {
         let ways = self.ways();
         way == ENV && !ways.contains(&ENV) && ways.contains(&COMPOSE)
     }
 
-    /// Checks a way that somebody chose.
+    /// Checks that the recipe offers the chosen configuration method.
     ///
     /// # Errors
-    /// The ways that there are.
+    /// A message that lists the available methods.
     pub fn check_way(&self, way: Option<&str>) -> Result<(), String> {
         let ways = self.ways();
         let Some(way) = way.filter(|way| !ways.contains(way) && !self.is_usual(way)) else { return Ok(()) };
@@ -83,7 +83,7 @@ impl Recipe {
     /// The settings of the app.
     ///
     /// # Errors
-    /// What would be right: there is no such way, or a value has no name.
+    /// The recipe has no such configuration method, or a placeholder has no value.
     pub fn settings(&self, filling: &Filling) -> Result<Vec<FilledSetting>, String> {
         self.check_way(filling.way.as_deref())?;
         let chosen = match filling.way.as_deref() {
@@ -101,7 +101,7 @@ impl Recipe {
         let is_compose = filling.way.as_deref() == Some(COMPOSE);
         let needed = self.setting.iter().filter(is_needed);
         let mut all = needed.map(|setting| filled(setting, filling, is_compose)).collect::<Result<Vec<_>, _>>()?;
-        // A service has one environment, to which further lines are added.
+        // A Compose service has only one `environment` key, to which further lines are added.
         for further in all.iter_mut().filter(|filled| filled.text.starts_with(ENVIRONMENT)).skip(1) {
             further.text.drain(..ENVIRONMENT.len());
         }
@@ -110,26 +110,26 @@ impl Recipe {
 }
 
 impl Recipe {
-    /// Where a sign-in begins, for a link; `None` if no link can begin one.
+    /// The app's URL that starts a sign-in; `None` if a link cannot start one.
     pub fn start_at(&self, address: &str, values: &BTreeMap<String, String>) -> Option<String> {
         let path = replaced(&self.start, |name| values.get(name).cloned(), |_, value| value.to_owned()).ok()?;
         (!path.is_empty() && !address.is_empty()).then(|| format!("{address}{path}"))
     }
 
-    /// What whoever connects the app has to know: of accounts that it has, of other ways in, and of what does not work.
+    /// Notes for the person who connects the app: on its existing accounts, other ways to sign in, and limitations.
     pub fn notes(&self, values: &BTreeMap<String, String>) -> Vec<String> {
         let all = [&self.accounts, &self.fallback].into_iter().chain(&self.limits).filter(|note| !note.is_empty());
-        // A value that nobody gave stays as the recipe writes it.
+        // A placeholder without a value is left as the recipe writes it.
         let value_of = |name: &str| values.get(name).cloned();
         all.map(|note| replaced(note, value_of, |_, value| value.to_owned()).unwrap_or_else(|_| note.clone()))
             .collect()
     }
 }
 
-/// What is registered for an app: for each client its suffix and its profile.
+/// The clients to register for an app, each as its id suffix and its profile.
 ///
 /// # Errors
-/// A value without a name.
+/// A placeholder has no value.
 pub fn registrations(
     recipe: &Recipe,
     addresses: &[String],
@@ -180,7 +180,7 @@ fn filled(setting: &RecipeSetting, filling: &Filling, as_compose: bool) -> Resul
         let mut lines = Vec::new();
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
             let Some((name, value)) = line.split_once('=') else { continue };
-            // The value itself, without the quotes of the environment, but with those of what is in it.
+            // Leave out the quoting of an environment file, but keep that of the syntax inside the value.
             let value = replaced(value, value_of, |line, value| match Within::after(line) {
                 Within::Nothing => value.to_owned(),
                 within => inner.unwrap_or(Syntax::Env).quote(value, within),
@@ -197,10 +197,10 @@ fn filled(setting: &RecipeSetting, filling: &Filling, as_compose: bool) -> Resul
     Ok(FilledSetting { place, syntax: *syntax, text: replaced(text, value_of, write)?, fields })
 }
 
-/// A value as it stands behind this beginning of a line.
+/// Quotes a value for insertion after `line`, the text of the line so far.
 fn written(syntax: Syntax, inner: Option<Syntax>, line: &str, value: &str) -> String {
     let within = Within::after(line);
-    // A certificate has several lines, and each goes in as far as the first.
+    // A certificate has several lines, and each is indented like the first.
     if value.contains('\n') {
         let indent: String = line.chars().take_while(|char| char.is_whitespace()).collect();
         return value.trim_end().replace('\n', &format!("\n{indent}"));
@@ -218,7 +218,7 @@ fn written(syntax: Syntax, inner: Option<Syntax>, line: &str, value: &str) -> St
     }
 }
 
-/// The text with a value for each name between `<<` and `>>`, as `write` puts it behind the beginning of its line.
+/// Replaces each placeholder between `<<` and `>>` with its value. `write` formats the value, given the line so far.
 fn replaced(
     text: &str,
     value_of: impl Fn(&str) -> Option<String>,
@@ -226,7 +226,7 @@ fn replaced(
 ) -> Result<String, String> {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
-    // The line without what was filled in: a value must not open or close quotes.
+    // The line without the inserted values: a value must not open or close quotes.
     let mut line = String::new();
     while let Some((before, name, after)) = next(rest) {
         match before.rsplit_once('\n') {
@@ -235,7 +235,7 @@ fn replaced(
         }
         let value = value_of(name).ok_or_else(|| format!("there is no value <<{name}>>"))?;
         out.push_str(before);
-        // What stands for a random key stands for all of it, however often it was drawn.
+        // Adjacent `<<random>>` placeholders form one key, so the key's stand-in text is written only once.
         if !(name == "random" && before.is_empty() && out.ends_with(&value)) {
             out.push_str(&write(&line, &value));
         }
@@ -245,7 +245,7 @@ fn replaced(
     Ok(out)
 }
 
-/// The next name between `<<` and `>>`, with what stands before and behind it.
+/// The next placeholder name between `<<` and `>>`, with the text before and after it.
 pub(super) fn next(text: &str) -> Option<(&str, &str, &str)> {
     let is_name = |name: &str| {
         let is_of_name = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte);

@@ -1,5 +1,5 @@
-//! Recipes: what an app needs of this server, and the app's own settings that go with it, as data. The files lie in `node/recipes/`, one for
-//! each app; nothing here knows any of them.
+//! Recipes: what an app needs of this server, and the app's own settings that go with it, as data. The files are in
+//! `node/recipes/`, one for each app; the code is not specific to any app.
 
 mod check;
 pub mod docs;
@@ -29,42 +29,42 @@ const ALL: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes.rs"));
 pub struct Recipe {
     /// What people call the app.
     pub title: String,
-    /// What it is for, in a few words.
+    /// The purpose of the app, in a few words.
     pub about: String,
-    /// The guides of its makers that were followed.
+    /// The guides by the app's makers on which the recipe is based.
     pub guide: Vec<String>,
     /// When they were read.
     pub read: toml::value::Datetime,
-    /// With which version of the app somebody signed in, and on which day; empty if nobody did.
+    /// The app version and the date of a sign-in that tested the recipe; empty if it is untested.
     #[serde(default)]
     pub tried: String,
-    /// Where a sign-in begins: a path of the app. Empty if no link can begin one.
+    /// The path in the app that starts a sign-in. Empty if a link cannot start one.
     #[serde(default)]
     pub start: String,
     /// Claims without which the app refuses people.
     #[serde(default)]
     pub needs: Vec<String>,
-    /// What becomes of accounts that the app has already.
+    /// A note on what happens to the app's existing accounts.
     #[serde(default)]
     pub accounts: String,
-    /// How people get in when this server cannot be reached.
+    /// How people sign in to the app when this server cannot be reached.
     #[serde(default)]
     pub fallback: String,
-    /// What does not work, and what to do instead.
+    /// The known limitations of the app, and their workarounds.
     #[serde(default)]
     pub limits: Vec<String>,
     /// How many addresses the app has.
     #[serde(default)]
     pub addresses: Addresses,
-    /// Further values that can be chosen.
+    /// The recipe's further parameters, which the operator can set.
     #[serde(default)]
     pub ask: BTreeMap<String, RecipeParameter>,
-    /// What is registered: one client, or several with suffixes.
+    /// The clients to register: one, or several with id suffixes.
     pub client: Vec<RecipeClient>,
-    /// What people can be in the app.
+    /// The roles that people can have in the app.
     #[serde(default)]
     pub role: Vec<Role>,
-    /// What is to be set in the app.
+    /// The settings to enter in the app.
     pub setting: Vec<RecipeSetting>,
 }
 
@@ -72,7 +72,7 @@ pub struct Recipe {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Addresses {
-    /// It is a command, or something else without an address.
+    /// The app has no address, for example because it is a command-line tool.
     None,
     /// People open it at one.
     #[default]
@@ -81,14 +81,14 @@ pub enum Addresses {
     Several,
 }
 
-/// A value that can be chosen.
+/// A recipe parameter that the operator can set.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecipeParameter {
     pub about: String,
-    /// The value if nobody chooses one. Without it, somebody has to.
+    /// The parameter's default. A parameter without a default is required.
     pub default: Option<String>,
-    /// Such a value, for commands that are shown to people.
+    /// An example value of the parameter, for commands that are shown to people.
     #[serde(default)]
     pub example: Option<String>,
 }
@@ -96,52 +96,53 @@ pub struct RecipeParameter {
 /// A client of the app.
 #[derive(Clone, Debug, Deserialize)]
 pub struct RecipeClient {
-    /// What is added to the id of the app; empty for the first client.
+    /// The suffix that is appended to the app's id to form the client id; empty for the first client.
     #[serde(default)]
     pub suffix: String,
-    /// Fields of its profile. A value that begins with a slash, or is empty, is a path at the app's address.
+    /// Fields of the client's profile. A value that begins with a slash, or is empty, is a path at the app's address.
     #[serde(flatten)]
     pub profile: Map<String, Value>,
 }
 
-/// What people can be in the app.
+/// A role that people can have in the app.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Role {
-    /// Its name here, as in `app add grafana URL admin=it`.
+    /// The role's name in commands, as in `app add grafana URL admin=it`.
     pub name: String,
-    /// The group whose members have it, unless another one is chosen.
+    /// The group whose members have the role, unless another group is chosen.
     pub group: String,
     /// What they may do.
     pub about: String,
-    /// Whether the app knows the role by the name of this group alone.
+    /// Whether the app recognises the role only by this exact group name.
     #[serde(default)]
     pub fixed: bool,
-    /// What is told of the members, where the name of the group is not enough.
+    /// The claims that the group's members get, for apps that need more than the group's name.
     #[serde(default)]
     pub claims: Map<String, Value>,
 }
 
-/// Something to be set in the app.
+/// A setting to enter in the app.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecipeSetting {
     /// Only then it is needed.
     #[serde(default)]
     pub when: When,
-    /// Of settings with different ways one way is enough. Those without any are always needed.
+    /// The configuration method to which the setting belongs. One method is enough; settings without a method are
+    /// always needed.
     pub way: Option<String>,
-    /// The file, page or shell in which it is set.
+    /// The file, page or shell in which the setting is entered.
     #[serde(rename = "where")]
     pub place: String,
     #[serde(default)]
     pub syntax: quote::Syntax,
-    /// The syntax of the values within those of `syntax`.
+    /// The syntax that is nested inside the values of the outer `syntax`.
     pub inner: Option<quote::Syntax>,
-    /// The lines, with `<<name>>` where a value belongs.
+    /// The text of the setting, with `<<name>>` where a value belongs.
     #[serde(default)]
     pub text: String,
-    /// For a page: what is typed where.
+    /// For a settings page of the app: each form field, and the value to enter.
     #[serde(default)]
     pub fields: Vec<(String, String)>,
 }
@@ -152,12 +153,12 @@ pub struct RecipeSetting {
 pub enum When {
     #[default]
     Always,
-    /// If the certificate of this server is of an authority that apps do not know.
+    /// The setting applies if this server's certificate comes from a CA that apps do not trust by default.
     PrivateCa,
 }
 
 impl Addresses {
-    /// Whether an app can be connected with so many.
+    /// Whether an app can be connected with `count` addresses.
     pub fn takes(self, count: usize) -> bool {
         match self {
             Addresses::None => count == 0,
@@ -168,13 +169,13 @@ impl Addresses {
 }
 
 impl Recipe {
-    /// The values of questions and roles if nobody chooses others.
+    /// The default values of the recipe's parameters and roles.
     pub fn usual(&self) -> BTreeMap<String, String> {
         let asked = self.ask.iter().filter_map(|(name, ask)| Some((name.clone(), ask.default.clone()?)));
         asked.chain(self.role.iter().map(|role| (role.name.clone(), role.group.clone()))).collect()
     }
 
-    /// The same with all that it says to people in their language.
+    /// A copy of the recipe with its descriptions translated into the language of `text`.
     pub(crate) fn in_words_of(&self, text: &Texts) -> Recipe {
         let mut recipe = self.clone();
         let said = [&mut recipe.about, &mut recipe.accounts, &mut recipe.fallback].into_iter();
@@ -186,7 +187,7 @@ impl Recipe {
         recipe
     }
 
-    /// What has to be said of the app beside its addresses, as the end of a command.
+    /// The recipe's required parameters, as example arguments to append to a command.
     pub fn required(&self) -> String {
         let required = self.ask.iter().filter(|(_, ask)| ask.default.is_none());
         required.map(|(name, ask)| format!(" {name}={}", ask.example.as_deref().unwrap_or("…"))).collect()
@@ -208,17 +209,17 @@ pub fn find(name: &str) -> Option<Recipe> {
     known(name).cloned()
 }
 
-/// The same without a copy, for pages that look at many.
+/// Borrows the built-in recipe of this name, which saves copies on pages that use many recipes.
 pub fn known(name: &str) -> Option<&'static Recipe> {
     KNOWN.get(name)
 }
 
-/// All of them without a copy, by name.
+/// Borrows all built-in recipes, keyed by name.
 pub fn all_known() -> &'static BTreeMap<&'static str, Recipe> {
     &KNOWN
 }
 
-/// The name of a recipe that is nearly this one.
+/// The name of a recipe that is similar to `name`.
 pub fn nearest(name: &str) -> Option<&'static str> {
     let likeness = ALL.iter().map(|(known, _)| (strsim::jaro_winkler(name, known), *known));
     likeness.max_by(|(a, _), (b, _)| a.total_cmp(b)).filter(|(alike, _)| *alike >= 0.85).map(|(_, known)| known)

@@ -1,4 +1,4 @@
-//! Values as the syntax of a setting wants them written: a group may be called `it's "us"`.
+//! Quotes values for the syntax of a setting, since a group may be called `it's "us"`.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -9,7 +9,7 @@ pub enum Syntax {
     /// Lines that nothing interprets.
     #[default]
     Text,
-    /// Variables of the environment, as containers and units read them.
+    /// Environment variables, as containers and systemd units read them.
     Env,
     /// HashiCorp's language.
     Hcl,
@@ -26,7 +26,7 @@ pub enum Syntax {
     Yaml,
 }
 
-/// Which quotes are open where a value is put.
+/// The kind of quotes that are open where a value is inserted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Within {
     Nothing,
@@ -35,7 +35,7 @@ pub enum Within {
 }
 
 impl Within {
-    /// Which quotes are open behind this beginning of a line.
+    /// The kind of quotes that are still open at the end of this partial line.
     pub fn after(line: &str) -> Within {
         let (mut within, mut is_escaped) = (Within::Nothing, false);
         for char in line.chars() {
@@ -53,7 +53,7 @@ impl Within {
 }
 
 impl Syntax {
-    /// How a line says what is no setting: before it, and behind.
+    /// The opening and closing delimiters of a comment in this syntax.
     pub fn comment(self) -> (&'static str, &'static str) {
         match self {
             Syntax::Html => ("<!-- ", " -->"),
@@ -64,7 +64,7 @@ impl Syntax {
         }
     }
 
-    /// The value as it is written where these quotes are open.
+    /// Quotes or escapes a value for a position at which the quotes `within` are open.
     pub fn quote(self, value: &str, within: Within) -> String {
         match within {
             Within::Nothing => self.bare(value),
@@ -113,7 +113,7 @@ impl Syntax {
             Syntax::Sh if is_plain("-._/:@%+=,") => value.to_owned(),
             Syntax::Sh => format!("'{}'", self.in_single(value)),
             Syntax::Yaml if is_plain("-._/:@+ ") && !means_more(value) => value.to_owned(),
-            // Blanks within need no quotes there, and some readers would keep them.
+            // Inner spaces need no quotes in env and INI files, and some parsers would keep the quotes.
             Syntax::Env | Syntax::Ini if !value.contains(['#', ';', '"', '\'', '`', '\\', '$']) => value.to_owned(),
             Syntax::Env if !value.contains('\'') => format!("'{value}'"),
             Syntax::Ini if !value.contains('`') => format!("`{value}`"),
@@ -122,7 +122,7 @@ impl Syntax {
     }
 }
 
-/// Whether YAML would take this for something else than a text.
+/// Whether YAML would parse the unquoted value as something other than a string.
 fn means_more(value: &str) -> bool {
     let word = value.to_ascii_lowercase();
     ["true", "false", "yes", "no", "on", "off", "y", "n", "null"].contains(&word.as_str())

@@ -1,4 +1,4 @@
-//! What settings are filled in with: the addresses of this server and of the app, and what was registered for it.
+//! The values that fill an app's settings: the addresses of this server and of the app, and the app's registration.
 
 use std::path::Path;
 
@@ -8,14 +8,15 @@ use super::wanted::of_suffix;
 use super::{FilledSetting, Recipe, Values};
 use crate::crypto;
 
-/// Stands where the secret was, once it was shown.
+/// The stand-in for a client secret, which is shown only once.
 pub const NO_SECRET: &str = "THE_SECRET";
-/// Stands for a key that the app got when it was added.
+/// The stand-in for a random key that was generated when the app was added.
 pub const NO_RANDOM: &str = "THE_RANDOM_KEY";
-/// Files of certificates that browsers trust have more than so many.
+/// A file with more certificates than this is taken to be a bundle of public CAs.
 const FEW: usize = 5;
 
-/// Values that every recipe has. `metadata` is what this server publishes of itself, and `place` what people call it; else it is its host.
+/// The values that every recipe has. `metadata` is this server's discovery document. `place` is the server's display
+/// name, which defaults to its host.
 pub fn common(metadata: &Value, place: Option<String>, addresses: &[String]) -> Values {
     let texts = metadata.as_object().into_iter().flatten();
     let mut values: Values =
@@ -37,18 +38,18 @@ pub fn common(metadata: &Value, place: Option<String>, addresses: &[String]) -> 
     values
 }
 
-/// The certificates of an authority of one's own; `None` if the file holds those that browsers trust.
+/// The certificates of a private CA in this file; `None` if the file is a bundle of public CAs.
 pub fn authority_in(path: &Path) -> Option<String> {
     let text = std::fs::read_to_string(path).ok()?;
     (1..=FEW).contains(&text.matches("-----BEGIN CERTIFICATE-----").count()).then_some(text)
 }
 
-/// Some apps want a key of their own that nobody else knows.
+/// Generates a random key, for apps that need a secret of their own.
 pub fn random() -> String {
     crypto::production().bytes::<16>().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// What is filled in for an app that is there: words stand for its secrets, which were shown once.
+/// The values for an app that is already registered. Its secrets were shown only once, so stand-ins replace them.
 pub fn shown_once(recipe: &Recipe, id: &str) -> Values {
     let mut values = Values::from([("random".to_owned(), NO_RANDOM.to_owned())]);
     for client in &recipe.client {
@@ -68,9 +69,9 @@ pub fn left_out<'a>(values: &'a Values, all: &[FilledSetting]) -> Vec<(&'a Strin
     values.iter().filter(|(name, secret)| name.ends_with("secret") && !is_told(secret)).collect()
 }
 
-/// The settings of an app without a recipe, as it is registered.
+/// Generic settings for an app without a recipe, derived from its registration.
 pub fn general(values: &Values, client: &Value) -> FilledSetting {
-    // A program that acts for nobody sends no people here.
+    // A client that only uses client credentials never sends people here to sign in.
     let is_for_people = client["grant_types"] != json!(["client_credentials"]);
     let fields = [
         ("Issuer", "issuer", true),

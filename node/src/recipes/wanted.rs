@@ -1,4 +1,4 @@
-//! An app as somebody wants it connected, by a command or on a page: both register the same.
+//! A request to connect an app. The command and the console page both use it, so they register the same clients.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use super::{Recipe, registrations};
 /// Fields that say who may use an app.
 pub const RULE: [&str; 2] = ["for", "second_factor"];
 
-/// What was chosen for an app, and what is filled in for it, by name.
+/// The values that were chosen or derived for an app's recipe, by name.
 pub type Values = BTreeMap<String, String>;
 
-/// An app that a recipe describes, as somebody wants it connected.
+/// A request to connect an app by its recipe.
 pub struct WantedApp<'a> {
     pub recipe: &'a Recipe,
     pub name: String,
@@ -21,17 +21,17 @@ pub struct WantedApp<'a> {
     pub title: &'a str,
     /// Where people open it.
     pub addresses: Vec<String>,
-    /// The values of roles and questions.
+    /// The chosen values of the recipe's roles and parameters.
     pub chosen: Values,
     /// Further fields of the profile.
     pub typed: Map<String, Value>,
 }
 
 impl WantedApp<'_> {
-    /// What is registered: for each client its suffix and its profile.
+    /// The clients to register, each as its id suffix and its profile.
     ///
     /// # Errors
-    /// A value without a name.
+    /// A placeholder has no value.
     pub fn profiles(&self, values: &Values) -> Result<Vec<(String, Map<String, Value>)>, String> {
         let mut profiles = registrations(self.recipe, &self.addresses, values)?;
         let roles = self.recipe.role.iter().filter(|role| role.claims.is_empty());
@@ -40,7 +40,7 @@ impl WantedApp<'_> {
             profile.entry("token_groups").or_insert_with(|| json!(groups));
             profile.entry("id_token_claims").or_insert(true.into());
             if suffix.is_empty() {
-                // What the settings were filled in with, so that they can be printed again.
+                // The chosen values are stored, so that the app's settings can be printed again.
                 let mut kept = self.chosen.clone();
                 kept.insert("recipe".into(), self.name.clone());
                 kept.insert("address".into(), self.addresses.join(" "));
@@ -49,7 +49,7 @@ impl WantedApp<'_> {
                 profile.extend(self.typed.clone());
             } else {
                 profile.insert("client_name".into(), json!(format!("{} ({suffix})", self.title)));
-                // Nobody comes in by a further client who may not use the app.
+                // Further clients get the app's access rule, so that nobody can bypass the rule through them.
                 let rule = RULE.iter().filter_map(|name| self.typed.get_key_value(*name));
                 profile.extend(rule.map(|(name, value)| (name.clone(), value.clone())));
             }
@@ -57,7 +57,7 @@ impl WantedApp<'_> {
         Ok(profiles)
     }
 
-    /// The groups of the roles, and what is told of their members.
+    /// The group of each role, and the claims that the group's members get.
     pub fn groups(&self) -> impl Iterator<Item = (&String, Value)> {
         self.recipe.role.iter().map(|role| {
             let fields = if role.claims.is_empty() { json!({}) } else { json!({ "claims": role.claims }) };
@@ -66,7 +66,7 @@ impl WantedApp<'_> {
     }
 }
 
-/// The id of a client of an app, and what the names of its values begin with.
+/// The id of an app's client with this suffix, and the prefix of that client's placeholder names.
 pub fn of_suffix(id: &str, suffix: &str) -> (String, String) {
     match suffix {
         "" => (id.to_owned(), String::new()),
@@ -74,7 +74,7 @@ pub fn of_suffix(id: &str, suffix: &str) -> (String, String) {
     }
 }
 
-/// The profile of an app of which no recipe is known: it gets what most apps take, where nothing else is said.
+/// Fills the unset profile fields of an app without a recipe with defaults that suit most apps.
 pub fn with_defaults(profile: &mut Map<String, Value>, values: &Values) {
     if profile.get("fapi2") == Some(&json!(true)) {
         return;
@@ -88,7 +88,8 @@ pub fn with_defaults(profile: &mut Map<String, Value>, values: &Values) {
     }
 }
 
-/// Leaves out an address that this server may not call, which would keep the whole app out. Returns true if there was one.
+/// Removes a back-channel logout URI that this server may not call, since it would make the whole registration fail.
+/// Returns true if one was removed.
 pub fn leave_out_uncallable(profile: &mut Map<String, Value>) -> bool {
     let is_open = |address: &str| address.starts_with("http://") && !address.starts_with("http://localhost");
     let is_loopback = |address: &str| address.starts_with("http://127.") || address.starts_with("http://[::1]");
@@ -100,10 +101,10 @@ pub fn leave_out_uncallable(profile: &mut Map<String, Value>) -> bool {
     is_uncallable
 }
 
-/// An address as it was typed or copied: with a slash at its end, or without a scheme.
+/// Normalises a typed or pasted address, which may have a trailing slash or lack a scheme.
 ///
 /// # Errors
-/// What would be right.
+/// A message that describes a valid address.
 pub fn origin(typed: &str) -> Result<String, String> {
     let typed = &*with_small_host(typed.trim().trim_end_matches('/'));
     let is_wrong = typed.is_empty() || typed.contains(char::is_whitespace) || typed.contains(['?', '#', '*']);
@@ -117,14 +118,14 @@ pub fn origin(typed: &str) -> Result<String, String> {
     }
 }
 
-/// Scheme and host in small letters: so browsers send them, and so they are registered.
+/// Lowercases the scheme and host of an address, so that it is registered as browsers send it.
 fn with_small_host(address: &str) -> String {
     let host = address.find("://").map_or(0, |at| at + "://".len());
     let path = address[host..].find('/').map_or(address.len(), |at| host + at);
     address[..path].to_ascii_lowercase() + &address[path..]
 }
 
-/// A name as an id: small letters, digits, dots and dashes.
+/// Converts a name into an id of lower-case letters, digits, dots and dashes.
 pub fn slug(name: &str) -> String {
     let sign = |char: char| match char {
         char if char.is_ascii_alphanumeric() || "._-".contains(char) => char.to_ascii_lowercase(),

@@ -1,4 +1,4 @@
-//! Copies of a database: one is taken while the node runs, and takes the place of the database while it does not.
+//! Database backups: a copy is taken while the node runs, and is restored while the node is stopped.
 
 use std::fs::{self, File};
 use std::io;
@@ -17,10 +17,11 @@ use crate::ports::StoreError;
 /// The suffix of a former database after a backup took its place.
 const KEPT: &str = "before-restore";
 
-/// Copies the database into a new file, as it is at one moment, and reads the copy. A node may write meanwhile. Returns how many peers it names.
+/// Copies a snapshot of the database into a new file, and verifies the copy. A node may write meanwhile. Returns the
+/// number of peers in the copy.
 ///
 /// # Errors
-/// One of the two files cannot be read or written, or no node could begin with the copy.
+/// One of the two files cannot be read or written, or no node could boot from the copy.
 pub fn copy(database: &Path, to: &Path, auditor: &Auditor) -> Result<usize, StoreError> {
     let sqlite = |source| classify(database, source);
     let connection = connect(database)?;
@@ -38,10 +39,10 @@ pub fn copy(database: &Path, to: &Path, auditor: &Auditor) -> Result<usize, Stor
     check(to, auditor)
 }
 
-/// Reads a copy as a node would that begins with it. Returns how many peers it names.
+/// Reads a database copy as a booting node would. Returns the number of peers in the copy.
 ///
 /// # Errors
-/// It cannot be read, or does not match its own digest.
+/// The copy cannot be read, or does not match its own digest.
 pub fn check(path: &Path, auditor: &Auditor) -> Result<usize, StoreError> {
     let sqlite = |source| classify(path, source);
     let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(sqlite)?;
@@ -80,8 +81,8 @@ impl Stopped {
         Ok(Stopped { path: path.to_owned(), _lock: lock(path)? })
     }
 
-    /// Replaces the database by a copy that was made at this time. At each moment a whole database lies there, or none if there was none. Returns
-    /// the new name of the former database.
+    /// Replaces the database by a copy that was made at this time. The swap is atomic, so the path never holds a
+    /// partial database. Returns the new name of the former database.
     ///
     /// # Errors
     /// An error of the file system, or the copy is no database of a node.
@@ -95,7 +96,7 @@ impl Stopped {
         };
         let path = fs::canonicalize(&self.path).unwrap_or_else(|_| self.path.clone());
         if kept.is_none() {
-            // SQLite would take a log that was left behind for that of the new database.
+            // SQLite would mistake a leftover write-ahead log for that of the new database.
             remove(&path).map_err(io)?;
         }
         fs::rename(copy, &path).map_err(io)?;
@@ -104,7 +105,7 @@ impl Stopped {
         Ok(kept)
     }
 
-    /// Gives the former database another name beside its own, with all that lies in its log.
+    /// Keeps the former database under a second name, including the content of its write-ahead log.
     fn clear(&self, path: &Path) -> io::Result<PathBuf> {
         let is_folded = connect(path).is_ok_and(|connection| fold(&connection).is_ok());
         let kept = keep(path, KEPT)?;
@@ -121,14 +122,14 @@ impl Stopped {
     }
 }
 
-/// Writes into the copy when it was made, so that the next boot knows how old it is.
+/// Stores the backup time in the database copy, so that the next boot can determine the copy's age.
 fn mark(copy: &Path, made: Wall) -> Result<(), StoreError> {
     let sqlite = |source| classify(copy, source);
     let connection = Connection::open_with_flags(copy, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(sqlite)?;
     let table = Table::Meta;
     let query = format!("SELECT value FROM {} WHERE key = ?1", table.name());
     let value = connection.query_row(&query, [row::META_KEY], |row| row.get(0)).optional().map_err(sqlite)?;
-    // Without this row no node has written anything there yet.
+    // If the meta row is missing, no node has written to this database yet.
     if value.is_some() {
         let marked = Row { table, key: row::META_KEY.to_vec(), value }.put_back(made);
         let Row { key, value, .. } = marked.map_err(|problem| strange(copy, &problem.to_string()))?;

@@ -1,7 +1,8 @@
-//! Brings a database of the earlier version up to the present one.
+//! Migrates a database from the previous version to the current one.
 //!
-//! The new database is made beside the former one and takes its place in one step, so at each moment a whole one lies there, and a process
-//! that dies on the way begins anew. The former file is kept under another name: it is the way back to the former build.
+//! The new database is built beside the former one and replaces it atomically. So the path always holds a complete
+//! database, and an interrupted migration starts over. The former file is kept under another name, to allow a rollback
+//! to the former build.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -39,7 +40,7 @@ pub(super) fn is_former(connection: &Connection) -> rusqlite::Result<bool> {
         })
 }
 
-/// Brings the database at `path` up to date, which `former` has open, and keeps a copy of the file with the pinned peers.
+/// Migrates the database at `path`, which `former` has open, and keeps a copy of the file with the pinned peers.
 pub(super) fn bring_up(path: &Path, peers: &Path, former: Connection) -> Result<(), StoreError> {
     let kept = replace(path, peers, former)
         .map_err(|problem| StoreError::Former { path: path.to_owned(), problem: problem.to_string() })?;
@@ -85,7 +86,7 @@ impl From<StoreError> for Obstacle {
 
 /// Puts the new database in the place of the former one. Returns the name that the former file has now.
 fn replace(path: &Path, peers: &Path, former: Connection) -> Result<PathBuf, Obstacle> {
-    // If the name of the database is a link, both files belong where it leads.
+    // If the database path is a symlink, the old and the new file belong at its target.
     let path = fs::canonicalize(path)?;
     let new = beside(&path, UNFINISHED);
     remove(&new)?;
@@ -105,7 +106,8 @@ fn replace(path: &Path, peers: &Path, former: Connection) -> Result<PathBuf, Obs
     Ok(kept)
 }
 
-/// Writes the new database and reads it again. Each of the two is one file then, without a log beside it.
+/// Writes the new database and reads it back. Afterwards the old and the new database are each a single file, without a
+/// write-ahead log.
 fn write_new(former: &Connection, path: &Path) -> Result<(), Obstacle> {
     fold(former)?;
     create_private(path)?;

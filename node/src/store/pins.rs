@@ -13,7 +13,7 @@ use symbolon_core::config::MAX_PEERS;
 use symbolon_core::replica::{Row, Table};
 
 const HEADER: &str = "symbolon-peers-v1";
-/// The longest file that is read, in bytes. A line holds a peer, or what the cluster key said of a member.
+/// The longest file that is read, in bytes. A line holds a peer, or a signed statement about a member.
 const MAX_FILE_BYTES: u64 = MAX_PEERS as u64 * 16_384;
 
 /// Adds the peers in the file that are missing in the database. If the database was lost, these are all of them. If the file was lost, it is
@@ -41,7 +41,8 @@ pub(super) fn restore(path: &Path, connection: &Connection) -> io::Result<()> {
     Ok(())
 }
 
-/// The node does without the file while it has its database, so what goes wrong here does not keep it from starting.
+/// Rewrites the missing peers file. A write error does not keep the node from starting, since the database has the
+/// peers.
 fn write_again(path: &Path, connection: &Connection) -> io::Result<()> {
     let has_any = connection.query_row("SELECT EXISTS (SELECT 1 FROM pinned)", [], |row| row.get(0));
     if has_any.map_err(io::Error::other)? {
@@ -57,7 +58,7 @@ fn write_again(path: &Path, connection: &Connection) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes the file again from the database, completely or not at all.
+/// Rewrites the peers file atomically from the database.
 pub(super) fn keep(path: &Path, connection: &Connection) -> io::Result<()> {
     let mut statement = connection.prepare_cached("SELECT key, value FROM pinned").map_err(io::Error::other)?;
     let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?))).map_err(io::Error::other)?;

@@ -178,7 +178,7 @@ fn load(connection: Connection) -> rusqlite::Result<(Connection, Recovered)> {
     })
 }
 
-/// Hands over every row that a replica begins with.
+/// Passes every row that a replica needs for booting to `take`.
 pub(super) fn each_row(connection: &Connection, mut take: impl FnMut(Row)) -> rusqlite::Result<()> {
     for table in Table::ALL {
         let mut statement = connection.prepare(&format!("SELECT key, value FROM {}", table.name()))?;

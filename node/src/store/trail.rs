@@ -1,15 +1,15 @@
-//! The table of the audit trail. A node never reads it to boot, so builds that do not know it pass it over.
+//! The table of the audit trail. A node never reads it to boot, so builds without an audit trail ignore it.
 
 use rusqlite::{Connection, named_params};
 use symbolon_core::wire::audit;
 
 use crate::ports::{Authors, BY_SUBJECT, Past};
 
-/// Makes the table if there is none.
+/// Creates the audit trail table if it does not exist.
 pub(super) const TABLE: &str =
     "CREATE TABLE IF NOT EXISTS audit (id INTEGER PRIMARY KEY, at_ms INTEGER NOT NULL, line BLOB NOT NULL) STRICT;";
 
-/// The latest lines that are kept.
+/// The number of most recent audit lines that are kept.
 const MAX_LINES: i64 = 500_000;
 /// Old lines are removed each time this many new ones were added.
 const SWEEP: i64 = 1000;
@@ -27,7 +27,7 @@ pub(super) fn add(connection: &Connection, key: &[u8], line: &[u8]) -> rusqlite:
 /// The bytes that mark a line about a change from another node. Text in a line cannot contain them, since its quotes are escaped.
 const OF_NODE: &[u8] = br#""node":"#;
 
-/// The beginning of a line in which an address acted.
+/// The bytes that mark an audit line whose actor is an anonymous caller, identified only by address.
 const OF_ADDRESS: &[u8] = br#""actor":"anonymous "#;
 
 /// Reads lines, the latest first. Bytes are compared first, since most lines need not be parsed then.
@@ -81,7 +81,7 @@ pub(super) fn read(connection: &Connection, past: &Past) -> rusqlite::Result<Vec
     lines.collect()
 }
 
-/// A text as it stands in a line of JSON, without the quotes around it.
+/// Escapes text as in a JSON string, without the surrounding quotes.
 fn written(text: &str) -> Vec<u8> {
     let quoted = serde_json::json!(text).to_string();
     quoted[1..quoted.len() - 1].into()

@@ -24,7 +24,7 @@ pub struct Facts {
     impersonations: Counter,
     restored: Counter,
     persist_errors: Counter,
-    /// Sessions that were ended here, by the question that ended them.
+    /// Counters of the sessions that were ended on this node, by the kind of request that ended them.
     ended: [(&'static str, Counter); 3],
     refusals: LoggedRefusals,
     outage: StoreOutage,
@@ -54,13 +54,13 @@ impl Facts {
         self.refusals.upkeep(now);
     }
 
-    /// The store failed, or cannot be opened again.
+    /// Reports that the store failed, or cannot be reopened.
     pub fn store_failed(&self, problem: &str) {
         self.persist_errors.increment(1);
         self.outage.failed(problem);
     }
 
-    /// No replica runs since the store failed, or one does again.
+    /// Records whether the replica is down after a store failure, or is running again.
     pub fn store_is_down(&self, is_down: bool) {
         self.outage.set(is_down);
     }

@@ -1,4 +1,4 @@
-//! What gossip counted, as metrics. The replica begins at zero whenever it boots anew; these counters go on.
+//! Exports the gossip counters as metrics. The replica's counters reset at each boot, but the metrics keep counting.
 
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
@@ -11,7 +11,7 @@ use symbolon_core::time::Wall;
 use super::Meters;
 use super::meters::{METADATA, key};
 
-/// What was seen of the counters of one incarnation of the replica.
+/// The last values read from the counters of one incarnation of the replica.
 #[derive(Default)]
 pub(super) struct CounterSnapshot {
     began: Wall,
@@ -19,7 +19,7 @@ pub(super) struct CounterSnapshot {
 }
 
 impl Meters {
-    /// Takes over what the replica counted since it was last asked.
+    /// Adds the increase of the replica's gossip counters since the last reading to the metrics.
     pub(super) fn gossip(&self, stats: &Stats) {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         if seen.began != stats.started_at {

@@ -10,7 +10,7 @@ use tracing_subscriber::{EnvFilter, Registry, fmt, registry, reload};
 pub struct LogLevel(reload::Handle<EnvFilter, Registry>);
 
 impl LogLevel {
-    /// Takes one of the words that the option `log.level` takes.
+    /// Sets the log level to one of the values that the option `log.level` accepts.
     pub fn set(&self, level: &str) {
         // This fails only if another logger was started first.
         self.0.reload(filter(level)).unwrap_or_default();
@@ -23,7 +23,7 @@ pub fn start(level: &str, json: bool) -> LogLevel {
     let lines = fmt::layer()
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal())
-        // The complaint would go to standard error too, and panic if a terminal is gone.
+        // The logger's own errors would go to standard error too, and panic if the terminal is gone.
         .log_internal_errors(false);
     let lines = if json { lines.json().flatten_event(true).boxed() } else { lines.boxed() };
     // This fails only if logging was already started.

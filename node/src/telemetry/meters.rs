@@ -51,7 +51,7 @@ const ROUTES: [(Route, &str); 11] = [
 /// All metrics of one node.
 pub struct Meters {
     pub(super) recorder: PrometheusRecorder,
-    /// What the replica counted when it was last asked.
+    /// The replica's counters at the last reading.
     pub(super) seen: Mutex<CounterSnapshot>,
     handle: PrometheusHandle,
     requests: [[OnceLock<Counter>; STATUSES.len()]; ROUTES.len()],
@@ -109,7 +109,7 @@ impl Meters {
         self.recorder.register_counter(&Key::from_static_name(name), &METADATA)
     }
 
-    /// A counter with labels that are known when this is compiled, so nobody can make more of them.
+    /// A counter whose labels are fixed at compile time, so that callers cannot create more time series.
     pub fn count<const N: usize>(&self, name: &'static str, labels: [(&'static str, &'static str); N]) -> Counter {
         let labels = labels.map(|(name, value)| Label::from_static_parts(name, value)).to_vec();
         self.recorder.register_counter(&Key::from_parts(name, labels), &METADATA)
@@ -131,23 +131,23 @@ impl Meters {
         self.latency[route_index].record(micros as f64 / 1e6);
     }
 
-    /// Counts a handshake of the replica link, by the side that this node was and by how it ended.
+    /// Counts a handshake of the replica link, by this node's side and by outcome.
     pub fn link_handshake(&self, side: &'static str, outcome: &'static str) {
         let key = key("symbolon_link_handshakes_total", &[("side", side), ("outcome", outcome)]);
         self.recorder.register_counter(&key, &METADATA).increment(1);
     }
 
-    /// Counts a mail, by what became of it.
+    /// Counts a mail by its delivery outcome.
     pub fn mail(&self, outcome: &'static str) {
         self.recorder.register_counter(&key("symbolon_mails_total", &[("outcome", outcome)]), &METADATA).increment(1);
     }
 
-    /// Says how many replica links are open.
+    /// Sets the gauge of open replica links.
     pub fn links(&self, open: usize) {
         self.gauge("symbolon_links", open as f64);
     }
 
-    /// Says when the certificate ends that callers see.
+    /// Sets the gauge for the expiry time of the certificate that callers see.
     pub fn certificate_ends(&self, at: Wall) {
         self.gauge("symbolon_certificate_expires_seconds", at.seconds() as f64);
     }
@@ -157,14 +157,14 @@ impl Meters {
         self.handle.run_upkeep();
     }
 
-    /// Says how many users, apps and groups there are.
+    /// Sets the gauges for the numbers of users, apps and groups.
     pub fn members(&self, [users, apps, groups]: [u64; 3]) {
         self.gauge("symbolon_users", users as f64);
         self.gauge("symbolon_apps", apps as f64);
         self.gauge("symbolon_groups", groups as f64);
     }
 
-    /// Says how much room the database takes, and how much there is for it.
+    /// Sets the gauges for the size of the database and the free disk space.
     pub fn room(&self, DiskSpace { used_bytes, free_bytes }: DiskSpace) {
         self.gauge("symbolon_database_bytes", used_bytes as f64);
         self.gauge("symbolon_disk_free_bytes", free_bytes as f64);
@@ -187,7 +187,7 @@ impl Meters {
         self.counted()
     }
 
-    /// Renders what was counted, without the current state of anything.
+    /// Renders the metrics recorded so far, without reading the node's current state.
     pub fn counted(&self) -> String {
         self.handle.render()
     }

@@ -1,4 +1,5 @@
-//! Limits the log lines about a store that fails. The replica boots anew from it each second, and perhaps the log lies on the disk that is full.
+//! Limits the log lines about a failing store. The replica retries its boot every second, and the log may be on the
+//! same full disk.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -27,7 +28,7 @@ struct LoggedFailure {
 }
 
 impl StoreOutage {
-    /// The store failed, or cannot be opened again.
+    /// Reports that the store failed, or cannot be reopened.
     pub(super) fn failed(&self, problem: &str) {
         let (mut state, now) = (self.0.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
         let same = state.told.as_mut().filter(|told| told.problem == problem);

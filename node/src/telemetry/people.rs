@@ -8,19 +8,19 @@ const SIGN_INS: &str = "symbolon_sign_ins_total";
 const SECOND_FACTORS: &str = "symbolon_second_factors_total";
 const TOKENS: &str = "symbolon_tokens_total";
 
-/// The outcome of whatever went well.
+/// The outcome label of every successful operation.
 pub const OK: &str = "ok";
-/// How somebody signs in, by the first thing that they show.
+/// The sign-in method, named after the first credential that the person presents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SignInMethod {
-    /// A password that the cluster has.
+    /// A password that the cluster itself verifies.
     Password,
-    /// A password that the directory of the organisation has.
+    /// A password that the organisation's LDAP directory verifies.
     Directory,
     Passkey,
     /// An account at another provider.
     Provider,
-    /// A link, by which they set a new password or passkey.
+    /// A link with which a person sets a new password or passkey.
     Link,
 }
 
@@ -56,7 +56,7 @@ impl SignInMethod {
 }
 
 impl Meters {
-    /// Somebody signed in, or was refused for this cause.
+    /// Counts a sign-in by its method, and by its outcome: success or the reason for refusal.
     pub fn sign_in(&self, way: SignInMethod, outcome: &'static str) {
         self.count(SIGN_INS, [("way", way.name()), ("outcome", outcome)]).increment(1);
     }
@@ -66,13 +66,13 @@ impl Meters {
         self.count(SECOND_FACTORS, [("kind", kind), ("outcome", outcome)]).increment(1);
     }
 
-    /// An app asked for a token by this `grant_type`.
+    /// Counts a token request by its `grant_type` and outcome.
     pub fn token(&self, grant_type: Option<&str>, outcome: &'static str) {
         let grant = grant_type.and_then(Grant::parse).map_or("unknown", short);
         self.token_by(grant, outcome);
     }
 
-    /// A program asked for a token in another way than by a grant.
+    /// Counts a token request under a label that need not be an OAuth grant, such as a password login.
     pub fn token_by(&self, way: &'static str, outcome: &'static str) {
         self.count(TOKENS, [("grant", way), ("outcome", outcome)]).increment(1);
     }

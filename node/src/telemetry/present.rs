@@ -1,4 +1,5 @@
-//! Metrics of what is there now, such as peers with their names. They are written anew for each reader, so nothing stays of what is gone.
+//! Metrics that list what currently exists, such as peers with their names. They are rendered anew for each scrape, so
+//! no stale series remain.
 
 use std::fmt::Write;
 
@@ -7,7 +8,7 @@ use std::fmt::Write;
 pub struct Present(String);
 
 impl Present {
-    /// Adds a line for each thing, which its labels tell.
+    /// Adds one gauge line for each item, with the labels that describe the item.
     pub fn add<'a, const N: usize>(&mut self, name: &str, things: impl IntoIterator<Item = [(&'a str, &'a str); N]>) {
         let mut is_first = true;
         for labels in things {
@@ -24,7 +25,7 @@ impl Present {
     }
 }
 
-/// As the text format has it between quotation marks.
+/// Escapes a label value for the Prometheus text format.
 fn escaped(value: &str) -> String {
     value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }

@@ -31,7 +31,7 @@ impl LoggedRefusals {
         }
         logged.insert((from, reason), Logged { at: Instant::now(), left_out: 0 });
         match from {
-            // Anyone can send such frames. The metrics show how many there are.
+            // Anyone can send unauthenticated frames. The metrics show how many there are.
             None => debug!(%reason, "unproven frame refused"),
             Some(from) => warn!(%from, %reason, "frame refused"),
         }

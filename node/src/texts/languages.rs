@@ -1,4 +1,4 @@
-//! All languages that a node speaks, and which of them somebody wants.
+//! The languages that a node offers, and the choice of one for a reader.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -8,10 +8,10 @@ use super::read::{TextsError, read};
 use super::{READY, Texts};
 use crate::config::{Problem, ProblemLocation};
 
-/// Languages of one browser that are looked at. All others come after these.
+/// The maximum number of a request's preferred languages that are considered. Later ones are ignored.
 pub const MAX_WISHES: usize = 20;
 
-/// The languages of a node. English is always there, and the first.
+/// The languages that a node offers. English is always included, and comes first.
 #[derive(Clone)]
 pub struct Languages(Vec<Arc<Texts>>);
 
@@ -28,7 +28,7 @@ impl fmt::Debug for Languages {
 }
 
 impl Languages {
-    /// Reads a file for each language. One for a language that is built in replaces words of it.
+    /// Reads one file for each language. A file for a built-in language overrides texts of that language.
     ///
     /// # Errors
     /// Everything that is wrong in these files.
@@ -50,7 +50,8 @@ impl Languages {
         if problems.is_empty() { Ok(Languages::with(own)) } else { Err(TextsError(problems)) }
     }
 
-    /// The languages of the operator, and those that are built in. Where the operator has `de-CH` alone, it is what all read who want German.
+    /// Combines the operator's languages with the built-in ones. If the operator's only German is `de-CH`, everybody
+    /// who asks for German gets `de-CH`.
     fn with(mut own: Vec<Arc<Texts>>) -> Languages {
         let english = own.iter().position(|texts| texts.language.eq_ignore_ascii_case("en"));
         let english = english.map_or_else(|| READY[0].clone(), |at| own.remove(at));
@@ -65,8 +66,8 @@ impl Languages {
         self.0.iter().map(|texts| texts.language.as_str())
     }
 
-    /// The words for somebody whose app asks for these languages (`ui_locales`, the best one first, with spaces between them), and whose browser
-    /// accepts these (RFC 9110, section 12.5.4).
+    /// Chooses the texts for a reader. `asked` is the app's `ui_locales`: space-separated, the preferred language
+    /// first. `accepted` is the browser's `Accept-Language` (RFC 9110, section 12.5.4).
     pub(crate) fn choose(&self, asked: &str, accepted: &str) -> Arc<Texts> {
         let asked = asked.split(' ').take(MAX_WISHES).find_map(|tag| self.find(tag));
         asked.or_else(|| self.accepted(accepted)).unwrap_or(&self.0[0]).clone()
@@ -86,7 +87,8 @@ impl Languages {
         best.map(|(_, texts)| texts)
     }
 
-    /// The language with this tag, or a wider one: `de` for `de-CH`. Where there is neither, another kind of the same language: `pt-BR` for `pt`.
+    /// The language with this tag, or a wider one: `de` for `de-CH`. Where there is neither, another variant of the
+    /// same language: `pt-BR` for `pt`.
     fn find(&self, tag: &str) -> Option<&Arc<Texts>> {
         let known = |tag: &str| self.0.iter().find(|texts| texts.language.eq_ignore_ascii_case(tag));
         let wider = std::iter::successors(Some(tag), |tag| tag.rsplit_once('-').map(|(wider, _)| wider));

@@ -1,7 +1,8 @@
-//! Messages: sentences that the code and the recipes say in English, where they arise. Pages say them in the language of their reader.
+//! Messages: sentences that the code and the recipes produce in English. Pages translate them into the reader's
+//! language.
 //!
-//! `node/texts/messages/` has them in German and French. The English sentence is the key, as gettext has it, so nothing has to be done where a sentence
-//! arises; a test names each one that lacks a translation.
+//! `node/texts/messages/` has the German and French translations. The English sentence is the key, as in gettext, so
+//! the code that produces a message needs no change. A test lists each message that lacks a translation.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +11,7 @@ use std::sync::LazyLock;
 use super::languages::are_kin;
 use super::read;
 
-/// The section with messages, also in the files of operators.
+/// The name of the TOML section with messages, in built-in and operators' language files alike.
 pub(super) const SECTION: &str = "messages";
 
 /// The messages of each language that is built in, but for English.
@@ -20,34 +21,35 @@ pub(super) const BUILT_IN: &[(&str, &str)] =
 /// Values that are messages themselves.
 const NESTED: [&str; 2] = ["what", "problem"];
 
-/// A message is looked for behind so many colons: names of fields and errors stand before the first ones.
+/// The maximum number of colons after which a translatable message is looked for. Names of fields and errors may
+/// precede it.
 const MAX_COLONS: usize = 3;
 
 /// The English sentences.
 static ENGLISH: LazyLock<BTreeSet<String>> = LazyLock::new(|| section(BUILT_IN[0].1).into_keys().collect());
 
-/// What is said in one language, by the English sentences.
+/// The translations of messages into one language, keyed by the English sentence.
 #[derive(Default)]
 pub struct Messages {
     plain: BTreeMap<String, String>,
-    /// Those with values. The one with the most words of its own comes first.
+    /// The messages that have placeholders. The one with the most literal text comes first.
     filled: Vec<(Pattern, Pattern)>,
 }
 
-/// A sentence with places for values, such as `at most {count} groups`.
+/// A sentence with placeholders, such as `at most {count} groups`.
 struct Pattern {
-    /// What stands before each value, and behind the last one.
+    /// The literal text before each placeholder, and after the last one.
     texts: Vec<String>,
     names: Vec<String>,
 }
 
 impl Messages {
-    /// The messages of a language that is built in, or of a kin of it; none for all others.
+    /// The messages of a built-in language, also for its regional variants. Empty for all other languages.
     pub fn built_in(language: &str) -> Messages {
         Messages::with(language, BTreeMap::new())
     }
 
-    /// The same, with an operator's own ones in their place.
+    /// The built-in messages of a language, overridden by the operator's own translations.
     pub(super) fn with(language: &str, own: BTreeMap<String, String>) -> Messages {
         let known = BUILT_IN.iter().find(|(known, _)| are_kin(known, language));
         let mut all = known.map(|(_, words)| section(words)).unwrap_or_default();
@@ -60,7 +62,7 @@ impl Messages {
         Messages { plain, filled }
     }
 
-    /// A message in this language; as it is, if there is no translation.
+    /// Translates a message into this language. A message without a translation is returned unchanged.
     pub fn say<'a>(&self, english: &'a str) -> Cow<'a, str> {
         self.find(english).map_or(Cow::Borrowed(english), Cow::Owned)
     }
@@ -81,7 +83,8 @@ impl Messages {
         self.plain.get(english).cloned().or_else(filled)
     }
 
-    /// Many messages begin with the name of a field or an error: `client_name: a text is needed`, `subject_token is missing`.
+    /// Translates a message that begins with the name of a field or an error: `client_name: a text is needed`,
+    /// `subject_token is missing`.
     fn behind_name(&self, english: &str) -> Option<String> {
         let is_name = |name: &str| name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
         let behind = |(at, colon): (usize, &str)| {
@@ -118,7 +121,7 @@ impl Pattern {
                     texts.push(String::new());
                     rest = after;
                 }
-                // A brace of the sentence itself, as in JSON.
+                // A literal brace, as in JSON, and not a placeholder.
                 None => {
                     texts.last_mut().expect("there is one at least").push('{');
                     rest = behind;
@@ -129,7 +132,7 @@ impl Pattern {
         Pattern { texts, names }
     }
 
-    /// The values in a sentence that was made by this pattern.
+    /// Extracts the placeholder values from a sentence that matches this pattern.
     fn values<'a>(&self, sentence: &'a str) -> Option<Vec<&'a str>> {
         let [first, middle @ .., last] = &self.texts[..] else { return None };
         let mut rest = sentence.strip_prefix(first.as_str())?.strip_suffix(last.as_str())?;
@@ -144,14 +147,14 @@ impl Pattern {
     }
 }
 
-/// The messages in a file of ours.
+/// Parses the messages in a built-in language file.
 fn section(words: &str) -> BTreeMap<String, String> {
     let lines = read::table(words).expect("our messages are TOML");
     let of_section = |key: String| key.strip_prefix(SECTION)?.strip_prefix('.').map(str::to_owned);
     lines.into_iter().filter_map(|(key, line)| Some((of_section(key)?, line.text))).collect()
 }
 
-/// The file that operators translate: the words of the pages, and each message with its English sentence.
+/// The file that operators translate: the texts of the pages, and each message with its English sentence.
 pub fn to_translate() -> String {
     let keys: BTreeMap<&String, &String> = ENGLISH.iter().map(|english| (english, english)).collect();
     let messages = BTreeMap::from([(SECTION, keys)]);

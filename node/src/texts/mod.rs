@@ -1,8 +1,10 @@
-//! The words of the pages that people meet. English, German and French lie in `node/texts/`, and operators add files with other languages. All of
-//! it is read and checked when the node starts, so that a page only fills in names.
+//! The texts of the web pages. English, German and French are in `node/texts/`, and operators add files with other
+//! languages. All of it is read and checked when the node starts, so that a page only fills in names.
 //!
-//! A new sentence takes a line in `en.toml` and in each of its translations, its key in the list below, and a place that says it, such as
-//! `{{ site.text.sign_in.wrong() }}` in a template. A translation that lacks it says it in English, and fails a test. The compiler notices a key that is not in the list, one that no page says, and a name too few.
+//! A new sentence takes a line in `en.toml` and in each of its translations, its key in the list below, and a place
+//! that uses it, such as `{{ site.text.sign_in.wrong() }}` in a template. A translation that lacks the sentence falls
+//! back to English, and fails a test. The compiler notices a key that is not in the list, one that no page uses, and a
+//! missing argument.
 
 mod languages;
 mod messages;
@@ -18,10 +20,10 @@ pub use self::read::{MAX_TEXTS_BYTES, TextsError};
 pub(crate) use self::sentence::Words;
 use self::sentence::{Sentence, Value};
 
-/// The file with the English words, from which translations are made.
+/// The file with the English texts, from which translations are made.
 pub const ENGLISH: &str = include_str!("../../texts/en.toml");
 
-/// The languages that are there without any setting, and their words. English is the first.
+/// The built-in languages and their texts. English comes first.
 pub const BUILT_IN: &[(&str, &str)] =
     &[("en", ENGLISH), ("de", include_str!("../../texts/de.toml")), ("fr", include_str!("../../texts/fr.toml"))];
 
@@ -31,7 +33,8 @@ static READY: LazyLock<Vec<Arc<Texts>>> = LazyLock::new(|| {
     BUILT_IN.iter().map(|(language, _)| Arc::new(made(language))).collect()
 });
 
-/// Our own sentence for each key in this language, or in a kin of it: German for `de-CH`. English where there is none.
+/// Looks up the built-in sentence for a key in this language or a related one, such as German for `de-CH`. Falls back
+/// to English.
 fn built_in(language: &str) -> impl Fn(&str, &[&str]) -> Sentence {
     let words = BUILT_IN.iter().find(|(known, _)| languages::are_kin(known, language));
     let own = words.map(|(_, words)| read::table(words).expect("our words are TOML")).unwrap_or_default();
@@ -46,27 +49,27 @@ fn built_in(language: &str) -> impl Fn(&str, &[&str]) -> Sentence {
 }
 
 impl Texts {
-    /// A message that arose in English, such as the reason of a refusal.
+    /// Translates an English message, such as the reason for a refusal.
     pub(crate) fn say<'a>(&self, english: &'a str) -> Cow<'a, str> {
         self.messages.say(english)
     }
 
-    /// A number with so many digits behind the point.
+    /// Formats a number with `digits` decimal places.
     pub(crate) fn number(&self, number: f64, digits: usize) -> String {
         self.with_point(&format!("{number:.digits$}"))
     }
 
-    /// A number whose point is that of the language: a comma in many.
+    /// Replaces a number's decimal point with the language's separator, which is often a comma.
     pub(crate) fn with_point(&self, number: &str) -> String {
         number.replace('.', &self.dates.decimal_point().plain())
     }
 }
 
-/// Makes a struct for each section of `en.toml`, with a method for each key. What stands in parentheses is filled in: names in braces, in the
-/// order in which the method takes them, and `link` for the address behind `<a>`.
+/// Makes a struct for each section of `en.toml`, with a method for each key. The parentheses after a key list its
+/// placeholders: names in braces, in the order in which the method takes them, and `link` for the address behind `<a>`.
 macro_rules! texts {
     ($($section:ident: $Section:ident { $($key:ident $(($($value:ident),+))?),+ })+) => {
-        /// The words of all pages in one language.
+        /// The texts of all pages in one language.
         pub(crate) struct Texts {
             /// The tag of the language (RFC 5646).
             pub(crate) language: String,
@@ -94,7 +97,7 @@ macro_rules! texts {
             };
         )+
 
-        /// Each key, and what is filled in there.
+        /// Each key, with the names of its placeholders.
         const KEYS: &[(&str, &[&str])] = &[
             $($((concat!(stringify!($section), ".", stringify!($key)), &[$($(stringify!($value)),+)?]),)+)+
         ];

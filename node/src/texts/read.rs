@@ -1,4 +1,4 @@
-//! Reads the files of operators: words in other languages, for the keys that `en.toml` has.
+//! Reads operators' language files, which translate the keys of `en.toml`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -12,12 +12,12 @@ use super::sentence::Sentence;
 use super::{KEYS, Texts, built_in};
 use crate::config::{Problem, ProblemLocation};
 
-/// The longest file with words, in bytes.
+/// The maximum size of a language file, in bytes.
 pub const MAX_TEXTS_BYTES: u64 = 256 << 10;
 /// The least similarity between an unknown key and a suggested one, from 0 to 1.
 const MIN_LIKENESS: f64 = 0.75;
 
-/// Everything that is wrong in files with words.
+/// All problems that were found in language files.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", .0.iter().map(Problem::to_string).collect::<Vec<_>>().join("\n"))]
 pub struct TextsError(pub Vec<Problem>);
@@ -52,7 +52,8 @@ pub(super) fn table(text: &str) -> Result<BTreeMap<String, TextEntry>, (usize, S
     Ok(lines)
 }
 
-/// Reads the words of a language. The name of the file is that of the language; what the file leaves out stays as it is built in, else English.
+/// Reads a language file, whose name is the language tag. Missing keys fall back to the built-in translation, or else
+/// to English.
 ///
 /// # Errors
 /// Everything that is wrong in the file.

@@ -1,4 +1,4 @@
-//! One sentence of a page: HTML, with places where names are filled in.
+//! One sentence of a page: HTML, with placeholders for values.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -8,31 +8,31 @@ use askama::filters::{Escaper, Html, HtmlSafe};
 use askama::{FastWritable, Values};
 use symbolon_core::time::Wall;
 
-/// The value that stands for the address behind `<a>`.
+/// The name of the placeholder for the URL of an `<a>` link.
 const LINK: &str = "link";
 
-/// A sentence that was checked. Its own words are escaped already.
+/// A validated sentence of a page. Its literal text is already HTML-escaped.
 pub(crate) struct Sentence(Vec<SentencePart>);
 
 enum SentencePart {
     Html(String),
-    /// The place of a value in the list of all that are filled in.
+    /// A placeholder, as an index into the sentence's list of values.
     Value(usize),
 }
 
-/// Words as HTML. Templates put them into a page as they are.
+/// A fragment of HTML. Templates insert it without further escaping.
 #[derive(Clone, Debug)]
 pub(crate) struct Words<'a>(Cow<'a, str>);
 
 impl Words<'_> {
-    /// Text of others, which means nothing in HTML.
+    /// Escapes untrusted text for HTML.
     pub(crate) fn of(text: &str) -> Words<'static> {
         let mut html = String::with_capacity(text.len());
         escape(&mut html, text);
         Words(html.into())
     }
 
-    /// The same with code between backticks, as recipes have it.
+    /// Escapes text for HTML, and renders the parts between backticks, which recipes use, as code.
     pub(crate) fn with_code(text: &str) -> Words<'static> {
         let mut html = String::with_capacity(text.len());
         for (at, part) in text.split('`').enumerate() {
@@ -44,7 +44,7 @@ impl Words<'_> {
         Words(html.into())
     }
 
-    /// A link that says where it leads.
+    /// An HTML link to `address` with this label.
     pub(crate) fn link(address: &str, label: &str) -> Words<'static> {
         let mut html = "<a href=\"".to_owned();
         escape(&mut html, address);
@@ -54,33 +54,33 @@ impl Words<'_> {
         Words(html.into())
     }
 
-    /// A moment, which a script tells in the reader's own zone.
+    /// A timestamp, which a script displays in the reader's time zone.
     pub(crate) fn time(at: Wall, label: &Words<'_>) -> Words<'static> {
         Words(format!("<time data-ms=\"{}\">{}</time>", at.0, label.0).into())
     }
 
-    /// A day, likewise: around midnight it is another one elsewhere.
+    /// A date, which a script displays in the reader's time zone, since dates differ between zones around midnight.
     pub(crate) fn date(at: Wall, label: &Words<'_>) -> Words<'static> {
         Words(format!("<time data-ms=\"{}\" data-day>{}</time>", at.0, label.0).into())
     }
 
-    /// The time of a day to the second, likewise.
+    /// A time of day with seconds, which a script displays in the reader's time zone.
     pub(crate) fn clock(at: Wall, label: &Words<'_>) -> Words<'static> {
         Words(format!("<time data-ms=\"{}\" data-clock>{}</time>", at.0, label.0).into())
     }
 
-    /// These words one after the other, with a text of ours between them.
+    /// Joins HTML fragments with a trusted separator, which is not escaped.
     pub(crate) fn joined<'a>(parts: impl IntoIterator<Item = Words<'a>>, between: &str) -> Words<'static> {
         let parts: Vec<String> = parts.into_iter().map(|part| part.0.into_owned()).collect();
         Words(parts.join(between).into())
     }
 
-    /// The same for longer than its sentence lives.
+    /// Converts the fragment into an owned one that can outlive its sentence.
     pub(crate) fn into_owned(self) -> Words<'static> {
         Words(self.0.into_owned().into())
     }
 
-    /// The same as plain text. Each mark is one of ours, since all other text was escaped.
+    /// Converts the HTML to plain text. Every tag in it is one of ours, since all other text was escaped.
     pub(crate) fn plain(&self) -> String {
         let (mut text, mut rest) = (String::new(), &*self.0);
         while let Some(at) = rest.find(['<', '&']) {
@@ -110,14 +110,14 @@ impl fmt::Display for Words<'_> {
 
 impl HtmlSafe for Words<'_> {}
 
-/// The way past the formatter: pages consist of many words.
+/// Bypasses the formatter for speed, since pages consist of many fragments.
 impl FastWritable for Words<'_> {
     fn write_into(&self, page: &mut dyn fmt::Write, _: &dyn Values) -> askama::Result<()> {
         Ok(page.write_str(&self.0)?)
     }
 }
 
-/// What can be filled into a sentence.
+/// A value that can fill a placeholder in a sentence.
 pub(crate) trait Value {
     fn write(&self, html: &mut String);
 }
@@ -163,10 +163,10 @@ fn escape(html: &mut String, text: &str) {
 }
 
 impl Sentence {
-    /// Reads a sentence into which these values are filled.
+    /// Parses a sentence whose placeholders are named in `values`.
     ///
     /// # Errors
-    /// It names another value or leaves one out, or has marks that a sentence cannot have.
+    /// The sentence has an unknown placeholder, lacks a required one, or has markup that is not allowed.
     pub(super) fn parse(text: &str, values: &[&str]) -> Result<Sentence, String> {
         let (mut parts, mut html, mut rest) = (Vec::new(), String::new(), text);
         let (mut open, mut missing) = (None, values.to_vec());
@@ -219,8 +219,8 @@ impl Sentence {
     }
 }
 
-/// A mark of ours in HTML, if it may follow the one that is open. After `<a` comes the address. All others have no quotes, since some sentences
-/// stand in attributes.
+/// The HTML for a markup tag, if the tag may follow the one that is open. The caller appends the URL after `<a`. The
+/// other tags contain no quotes, since some sentences are used in attributes.
 fn tag(mark: &str, open: &mut Option<&'static str>) -> Option<&'static str> {
     let (html, opened) = match (mark, *open) {
         ("<a>", None) => ("<a href=\"", Some("</a>")),
@@ -235,7 +235,7 @@ fn tag(mark: &str, open: &mut Option<&'static str>) -> Option<&'static str> {
     Some(html)
 }
 
-/// A value as it stands in a file.
+/// A placeholder as it is written in a language file.
 fn shown(name: &str) -> String {
     if name == LINK { "<a>…</a>".to_owned() } else { format!("{{{name}}}") }
 }

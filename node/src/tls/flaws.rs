@@ -43,7 +43,7 @@ pub struct ExpectedCertificate<'a> {
     pub authority: Option<&'a [u8]>,
 }
 
-/// A certificate as callers judge it.
+/// The result of validating a certificate as callers would.
 #[derive(Clone, Debug)]
 pub struct JudgedCertificate {
     begins: Wall,
@@ -53,7 +53,8 @@ pub struct JudgedCertificate {
     /// The name of the authority that signed the certificate, if neither the certificate file nor this machine has that authority.
     stranger: Option<String>,
     issuer: String,
-    /// The key identifier of the authority that signed the certificate, which tells it from others of the same name.
+    /// The key identifier of the authority that signed the certificate, which distinguishes that authority from others
+    /// of the same name.
     authority: Option<Vec<u8>>,
     hosts: Vec<String>,
 }
@@ -119,7 +120,7 @@ impl JudgedCertificate {
         (&self.issuer, &self.authority) == (&other.issuer, &other.authority)
     }
 
-    /// The key identifier of the authority that signed it, if it is one that `symbolon` made.
+    /// The key identifier of the authority that signed the certificate, if `symbolon` created that authority.
     pub fn authority(&self) -> Option<&[u8]> {
         self.authority.as_deref().filter(|_| self.issuer == authority::SUBJECT)
     }
@@ -163,11 +164,11 @@ impl JudgedCertificate {
 
 /// Whether callers can know the authority that signed a certificate.
 enum ChainStatus {
-    /// The authority lies beside the certificate, or callers may know it.
+    /// The CA's certificate is stored with the node's certificate, or callers may already trust the CA.
     Known,
     /// The certificate of an intermediate authority is missing in the chain.
     Incomplete(String),
-    /// Nothing shows whether callers know the authority.
+    /// There is no evidence of whether callers trust the CA.
     Stranger(String),
 }
 

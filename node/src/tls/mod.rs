@@ -1,4 +1,5 @@
-//! TLS 1.3 with aws-lc. The hybrid key exchange X25519MLKEM768 comes first. Only servers of others may speak TLS 1.2: providers, apps, directories.
+//! TLS 1.3 with aws-lc. The hybrid key exchange X25519MLKEM768 comes first. Only third-party servers may use TLS 1.2:
+//! providers, apps, directories.
 
 mod flaws;
 
@@ -55,7 +56,7 @@ pub enum TlsError {
 
 /// Bytes of a client's certificate.
 const MAX_CERTIFICATE_BYTES: usize = 4096;
-/// Certificates that a client shows beside its own.
+/// The maximum number of intermediate certificates that a client may present.
 const MAX_INTERMEDIATES: usize = 4;
 
 /// The cryptography of all TLS connections.
@@ -73,7 +74,8 @@ pub struct ServerTls {
 }
 
 impl ServerTls {
-    /// Reads the client certificate, which comes first, and checks whether an authority vouches for it through the others.
+    /// Reads the client certificate, which comes first, and checks whether an authority vouches for it through the rest
+    /// of the chain.
     fn judge(&self, shown: &[CertificateDer<'_>]) -> Option<Arc<ClientCertificate>> {
         let (own, others) = shown.split_first()?;
         let is_vouched_for = self
@@ -84,7 +86,8 @@ impl ServerTls {
     }
 }
 
-/// The certificates that a caller showed. The handshake proved that the caller has the key of the first one, and no more.
+/// The certificates that a caller presented. The handshake proved that the caller has the key of the first one, and no
+/// more.
 pub struct ClientChain {
     certificates: Vec<CertificateDer<'static>>,
     serving: Arc<ArcSwap<ServerTls>>,
@@ -93,7 +96,7 @@ pub struct ClientChain {
 }
 
 impl ClientChain {
-    /// The certificates that the client of a connection showed; `None` if there are none.
+    /// The certificates that the client of a connection presented; `None` if there are none.
     pub fn on(connection: &ServerConnection, serving: &Arc<ArcSwap<ServerTls>>) -> Option<ClientChain> {
         let certificates: Vec<_> =
             connection.peer_certificates()?.iter().map(|each| each.clone().into_owned()).collect();
@@ -102,8 +105,8 @@ impl ClientChain {
         Some(ClientChain { certificates, serving: serving.clone(), judged })
     }
 
-    /// The client certificate by the present authorities. It is checked again when the authorities or their revocation lists change, also on a
-    /// connection that was open before.
+    /// The client certificate, validated against the current authorities. It is checked again when the authorities or
+    /// their revocation lists change, also on a connection that was open before.
     pub fn certificate(&self) -> Option<Arc<ClientCertificate>> {
         let mut judged = self.judged.lock().unwrap_or_else(PoisonError::into_inner);
         let tls = self.serving.load();
@@ -127,8 +130,8 @@ pub fn server_of(settings: &Settings) -> Result<Arc<ServerTls>, TlsError> {
     Ok(Arc::new(ServerTls { config: serving((chain, key), Arc::new(NoClientAuth))?, certificate, authorities: None }))
 }
 
-/// TLS for clients that may show a certificate, whoever signed it. The names in a certificate count only if an authority in the file `ca` vouches
-/// for them, and no list in the file `revoked` revokes it.
+/// TLS for clients that may present a certificate, whoever signed it. The names in a certificate count only if an
+/// authority in the file `ca` vouches for them, and no list in the file `revoked` revokes it.
 pub fn server_for_clients(
     (cert, key): (&Path, &Path),
     (ca, revoked): (Option<&Path>, Option<&Path>),
@@ -213,7 +216,8 @@ pub fn for_outgoing(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     Ok(Arc::new(config))
 }
 
-/// For servers that are not ours: many of them speak nothing newer than TLS 1.2. Without a file they are trusted as the system trusts them.
+/// The TLS configuration for third-party servers, many of which support nothing newer than TLS 1.2. Without a CA file,
+/// the system's trust store is used.
 fn for_others(key: &'static str, ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     let roots = ca.map_or_else(|| Ok(of_system(key)), |path| authorities(key, path))?;
     let config = ClientConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13, &TLS12]);
@@ -249,7 +253,7 @@ pub fn is_signed_by(cert: &Path, ca: &Path) -> bool {
     is_signed_at(&shown, authorities, UnixTime::now())
 }
 
-/// Whether one of these authorities vouches for the first certificate that was shown, at this time.
+/// Whether one of these authorities vouches for the first certificate that was presented, at this time.
 pub(crate) fn is_signed_at(
     shown: &[CertificateDer<'static>],
     authorities: Vec<CertificateDer<'static>>,
@@ -274,7 +278,8 @@ fn refused(problem: &rustls::Error) -> String {
     }
 }
 
-/// The TLS configuration for peers. Without a file any certificate counts: frames between nodes are signed and encrypted by themselves.
+/// The TLS configuration for peers. Without a CA file any certificate is accepted: frames between nodes are signed and
+/// encrypted by themselves.
 pub fn for_peers(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     if ca.is_some() {
         return client(ca);
@@ -309,7 +314,8 @@ fn knowing(verifier: PinnedVerifier) -> Result<Arc<ClientConfig>, TlsError> {
     Ok(Arc::new(config))
 }
 
-/// Takes any certificate of a caller who has its key, and callers without one. What it proves is decided for each request.
+/// Accepts any client certificate whose key the caller holds, and callers without a certificate. What a certificate
+/// proves is decided for each request.
 #[derive(Debug)]
 struct AnyClient(Arc<CryptoProvider>);
 
@@ -366,7 +372,8 @@ fn only_tls13() -> rustls::Error {
     rustls::Error::General("only TLS 1.3 is spoken".into())
 }
 
-/// Whether both certificates are of one key, which the handshake proves. A renewed one may lie in its file before it is served.
+/// Whether both certificates have the same key, which the handshake proves. A renewed certificate may be on disk before
+/// it is served.
 fn has_same_key(one: &CertificateDer<'_>, other: &CertificateDer<'_>) -> bool {
     let key = |der| Some(Certificate::from_der(der).ok()?.tbs_certificate().subject_public_key_info().clone());
     one == other || key(one).is_some_and(|known| key(other) == Some(known))

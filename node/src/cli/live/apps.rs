@@ -1,4 +1,4 @@
-//! `symbolon app`: connects apps by recipes, and prints the settings that go into them.
+//! `symbolon app`: registers apps from recipes, and prints the settings to enter in each app.
 
 use clap::Subcommand;
 use serde_json::{Map, Value, json};
@@ -14,7 +14,7 @@ use crate::recipes::values::{self, NO_RANDOM, NO_SECRET, general, random};
 use crate::recipes::wanted::{self, WantedApp, of_suffix, slug};
 use crate::recipes::{Addresses, Filling, Recipe, Values, nearest};
 
-/// `recipe=none` connects an app without a recipe, also if its name has one.
+/// `recipe=none` connects an app without a recipe, even if a recipe of that name exists.
 const WITHOUT: &str = "none";
 
 #[derive(Subcommand)]
@@ -249,7 +249,7 @@ async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<Stri
     print_settings(node, reach, &recipe, Filling { values, way, ..Filling::default() }).await
 }
 
-/// The value of each role and each question of a recipe, and the fields that are neither.
+/// Splits the arguments into the values of a recipe's roles and parameters, and the remaining fields.
 fn choices(recipe: &Recipe, mut chosen: Values, fields: Vec<String>) -> Result<(Values, Vec<String>), Failure> {
     let is_known = |name: &str| recipe.ask.contains_key(name) || recipe.role.iter().any(|role| role.name == name);
     let mut rest = Vec::new();

@@ -10,11 +10,11 @@ use super::reach::{RemoteNode, now, segment};
 use super::show::{self, column, field};
 use crate::cli::Failure;
 
-/// The pause between two requests for new lines.
+/// The pause between two requests for new audit lines.
 const PAUSE: Duration = Duration::from_secs(2);
-/// The time by which a new line may be late, in seconds: it has to be written to a disk, and the clocks of nodes differ.
+/// How late a new audit line may appear, in seconds: it has to be written to a disk, and the clocks of nodes differ.
 const LATE_S: u64 = 15;
-/// The most lines in one request for new ones.
+/// The maximum number of audit lines that one poll fetches.
 const MAX_NEW: u32 = 1000;
 
 #[derive(clap::Args)]
@@ -42,7 +42,7 @@ pub(in crate::cli) struct AuditArgs {
     follow: bool,
 }
 
-/// Lines, the earliest first, and sentences about nodes that did not answer.
+/// Audit lines, oldest first, and messages about nodes that did not answer.
 type Read = (Vec<Value>, Vec<String>);
 
 impl AuditArgs {
@@ -98,7 +98,7 @@ impl AuditArgs {
         Ok((lines, silent.collect()))
     }
 
-    /// Prints each line once, and then those that are new.
+    /// Prints the existing audit lines, then new ones as they appear, each only once.
     async fn follow(&self, node: &RemoteNode, since: Option<u64>) -> Result<(), Failure> {
         let mut from = now().seconds().saturating_sub(LATE_S);
         // Lines that exist already are not new, even if the limit keeps them out of the first output.
@@ -137,7 +137,7 @@ fn key(line: &Value) -> (u64, String) {
     (line["at_ms"].as_u64().unwrap_or_default(), of.concat())
 }
 
-/// A line with its time and outcome in words.
+/// An audit line with its time and outcome formatted for people.
 fn in_words(mut line: Value) -> Value {
     let at = UNIX_EPOCH + Duration::from_millis(line["at_ms"].as_u64().unwrap_or_default());
     line["time"] = httpdate::fmt_http_date(at).into();

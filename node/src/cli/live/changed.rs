@@ -11,7 +11,8 @@ use crate::cli::Failure;
 
 /// Lines that one request brings.
 const PAGE: usize = 1000;
-/// The most requests for lines. Only a trail of several years, or one that somebody flooded, has more.
+/// The maximum number of audit trail pages to fetch. Only a trail of several years, or one that somebody flooded, has
+/// more.
 const MAX_PAGES: usize = 500;
 
 #[derive(clap::Args)]
@@ -21,7 +22,7 @@ pub(in crate::cli) struct Since {
     hours: u32,
 }
 
-/// Entries that changed, as the audit trail of one node tells.
+/// Entries that changed, according to one node's audit trail.
 pub(super) struct Changed {
     hours: u32,
     entries: BTreeMap<String, ChangedSubject>,

@@ -84,7 +84,7 @@ pub(in crate::cli) enum RegisteredClientCommand {
     },
 }
 
-/// The id of the app that somebody means by its id, or by its name if one alone has it.
+/// Resolves the typed text to a client id. The text is an id, or a name that only one app has.
 pub(super) async fn id_of(node: &RemoteNode, typed: &str) -> Result<String, Failure> {
     let by_id = format!("/api/admin/clients/{}", segment(typed));
     if node.send(&node.origin, ("GET", &by_id), None).await.map_err(Failure::Failed)?.status != 404 {
@@ -145,7 +145,7 @@ impl RegisteredClientCommand {
         }
     }
 
-    /// The same command for another client of the app, if it changes who may use the app.
+    /// A copy of this command for another client of the app, if it changes who may use the app.
     pub(super) fn of_further(&self, id: &str) -> Option<RegisteredClientCommand> {
         let id = id.to_owned();
         match self {
@@ -238,7 +238,7 @@ pub(super) async fn verdict(node: &RemoteNode, id: &str, user: &str) -> Result<V
     node.ask(("GET", &format!("/api/admin/clients/{}/access/{}", segment(id), segment(user))), None).await
 }
 
-/// Says whether somebody may use an app, and why.
+/// Prints whether somebody may use an app, and why.
 pub(super) async fn why(node: &RemoteNode, user: &str, app: &str) -> Result<(), Failure> {
     let verdict = verdict(node, &id_of(node, app).await?, user).await?;
     match node.json {
@@ -248,7 +248,7 @@ pub(super) async fn why(node: &RemoteNode, user: &str, app: &str) -> Result<(), 
     if verdict["may_use"] == true { Ok(()) } else { Err(Failure::No) }
 }
 
-/// A client with who may use it, where a missing list and an empty one look alike.
+/// Spells out who may use a client as "everybody" or "nobody", since a missing list and an empty one would print alike.
 fn in_words(mut client: Value) -> Value {
     match client[FOR].as_array().map(Vec::len) {
         None => client[FOR] = "everybody".into(),
@@ -258,7 +258,8 @@ fn in_words(mut client: Value) -> Value {
     client
 }
 
-/// Makes a change whose answer holds a secret, and shows id and secret: also if too few nodes hold it yet, since nobody can show it again.
+/// Makes a change whose response contains a client secret, and prints the id and the secret. They are printed even if
+/// too few nodes hold the change yet, since the secret cannot be retrieved again.
 async fn secret(
     node: &RemoteNode,
     endpoint: (&str, &str),

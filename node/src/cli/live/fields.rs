@@ -7,21 +7,21 @@ use super::reach::RemoteNode;
 use crate::claim;
 use crate::cli::Failure;
 
-/// What the arguments of a command say about fields.
+/// The help text for the field arguments of a command.
 pub(super) const HELP: &str = "Fields as name=value; several values with a comma between, or as JSON. Lists take += and -=, too; \
                                `name=` takes the field away";
-/// Lists whose values may have blanks: only a comma stands between them.
+/// List fields whose values may contain spaces, so only commas separate the values.
 const OF_PHRASES: [&str; 4] = ["contacts", "token_groups", "groups", FOR];
-/// Who may use an app. An empty list means nobody, so it does not take the field away.
+/// The field that lists who may use an app. An empty list means nobody, so it does not remove the field.
 pub(super) const FOR: &str = "for";
 /// What takes it away.
 const EVERYBODY: &str = "*";
-/// A text that is a list of words with blanks between (RFC 6749, section 3.3).
+/// The field whose value is one string of space-separated words (RFC 6749, section 3.3).
 const WORDS: &str = "scope";
 /// The least similarity between a typed name and the field that is suggested, from 0 to 1.
 const ALIKE: f64 = 0.8;
 
-/// The fields of one kind of thing.
+/// The fields that commands accept for one kind of object, such as a user or a client.
 pub(in crate::cli) struct Fields {
     properties: Map<String, Value>,
 }
@@ -55,26 +55,26 @@ pub(super) struct FieldArguments {
 }
 
 impl Fields {
-    /// The fields that a JSON Schema describes, and texts that commands take beside them.
+    /// The fields that a JSON Schema describes, plus the string fields named in `texts`.
     pub(super) fn in_schema(schema: &Value, texts: &[&str]) -> Fields {
         let mut properties = schema["properties"].as_object().cloned().unwrap_or_default();
         properties.extend(texts.iter().map(|name| ((*name).to_owned(), json!({ "type": "string" }))));
         Fields { properties }
     }
 
-    /// The same fields, and those of another schema.
+    /// Adds the fields of another schema.
     pub(super) fn and(mut self, schema: &Value) -> Fields {
         self.properties.extend(schema["properties"].as_object().cloned().unwrap_or_default());
         self
     }
 
-    /// The same fields, and a list.
+    /// Adds a list field with this name.
     pub(super) fn and_list(mut self, name: &str) -> Fields {
         self.properties.insert(name.to_owned(), json!({ "type": "array" }));
         self
     }
 
-    /// The fields as JSON, for something new.
+    /// Converts typed fields to JSON, to create a new object.
     pub(super) fn new_one(&self, typed: &[String]) -> Result<Map<String, Value>, Failure> {
         let FieldArguments { mut fields, changes } = self.read(typed)?;
         for (name, how, values) in changes {
@@ -84,7 +84,7 @@ impl Fields {
         Ok(fields)
     }
 
-    /// The fields as JSON, for the thing that the node shows at this path.
+    /// Converts typed fields to JSON, to change the existing object at this API path.
     pub(super) async fn change(&self, node: &RemoteNode, path: &str, typed: &[String]) -> Result<Value, Failure> {
         let FieldArguments { mut fields, changes } = self.read(typed)?;
         if !changes.is_empty() {
@@ -97,12 +97,12 @@ impl Fields {
         Ok(Value::Object(fields))
     }
 
-    /// Whether this argument is meant as a field, though it stands where a name is wanted.
+    /// Whether this argument is meant as a field, though it is in the position of a name.
     pub(super) fn is_field(&self, typed: &str) -> bool {
         typed.split_once('=').is_some_and(|(name, _)| self.find(name.trim_end_matches(['+', '-'])).is_some())
     }
 
-    /// Each field with what it is, for help.
+    /// The help text that lists and describes each field.
     pub(in crate::cli) fn help(&self) -> String {
         let mut text = "Fields:\n".to_owned();
         for (name, schema) in &self.properties {
@@ -124,7 +124,7 @@ impl Fields {
     fn read(&self, typed: &[String]) -> Result<FieldArguments, Failure> {
         let mut all = FieldArguments::default();
         for typed in typed {
-            // cmd.exe leaves the quotes of other shells where they are.
+            // Unlike other shells, cmd.exe does not strip single quotes.
             let typed = typed.strip_prefix('\'').and_then(|typed| typed.strip_suffix('\'')).unwrap_or(typed);
             let wrong =
                 || Failure::Usage(format!("{typed:?} is no field: write name=value, such as {}", self.example()));
@@ -207,7 +207,7 @@ impl Fields {
     }
 }
 
-/// The values of a list, also if it is one text.
+/// The values of a list, even if the list is stored as one string.
 fn values_of(list: &Value) -> Vec<Value> {
     match list {
         Value::Array(values) => values.clone(),
@@ -216,7 +216,7 @@ fn values_of(list: &Value) -> Vec<Value> {
     }
 }
 
-/// The value of a member of an object. Those that are lists are claims: `claims.quota=5`.
+/// Parses the value of an object's member. Members of list type are parsed as claims, as in `claims.quota=5`.
 fn read_member(schema: &Value, name: &str, typed: &str) -> Result<Value, String> {
     let member = member_of(schema, name);
     match kind_of(name, &member) {
@@ -225,14 +225,14 @@ fn read_member(schema: &Value, name: &str, typed: &str) -> Result<Value, String>
     }
 }
 
-/// The schema of a member of an object, by its name or as that of any member.
+/// The schema of an object's member: the schema for its name, or else the one for additional properties.
 fn member_of(schema: &Value, name: &str) -> Value {
     let schema = solid(schema);
     let named = schema["properties"].get(name).or_else(|| schema.get("additionalProperties"));
     named.cloned().unwrap_or(Value::Null)
 }
 
-/// The schema without the choice of `null`.
+/// The schema without its `null` alternative.
 fn solid(schema: &Value) -> &Value {
     let mut choices = schema["anyOf"].as_array().into_iter().flatten();
     choices.find(|choice| choice["type"] != "null").unwrap_or(schema)
@@ -251,7 +251,8 @@ fn kind_of(name: &str, schema: &Value) -> FieldKind {
     }
 }
 
-/// The value that somebody typed for a field of this kind. Nothing, and `null` where it is no text, take the field away.
+/// Parses the typed value of a field of this kind. Empty input removes the field, as does `null` unless the field is a
+/// string.
 fn read_as(name: &str, kind: FieldKind, schema: &Value, typed: &str) -> Result<Value, String> {
     let as_json: Option<Value> = serde_json::from_str(typed).ok();
     match typed.trim() {
@@ -263,7 +264,7 @@ fn read_as(name: &str, kind: FieldKind, schema: &Value, typed: &str) -> Result<V
         return Ok(Value::Null);
     }
     match (kind, as_json) {
-        // A command line stands in the history of its shell, and in the list of processes.
+        // The secret may come from a file, since command lines show up in shell history and process lists.
         (FieldKind::Text, _) if name == "client_secret" && typed.starts_with('@') => {
             secret_in(&typed[1..]).map(Value::from)
         }
@@ -312,7 +313,7 @@ fn object(schema: &Value, json: Option<Value>, typed: &str) -> Result<Value, Str
     }
 }
 
-/// One or several values: as JSON, in the form that some shells leave of it, or with commas or blanks between.
+/// Parses one or more values: JSON, JSON whose quotes a shell has stripped, or values separated by commas or spaces.
 fn list(name: &str, json: Option<Value>, typed: &str) -> Vec<Value> {
     let text = |value: Value| match value {
         Value::Number(_) | Value::Bool(_) => value.to_string().into(),
@@ -327,7 +328,7 @@ fn list(name: &str, json: Option<Value>, typed: &str) -> Vec<Value> {
     let inner = inner.strip_prefix('[').and_then(|inner| inner.strip_suffix(']')).unwrap_or(inner);
     let mut values: Vec<String> = Vec::new();
     for part in inner.split(',') {
-        // Addresses may have commas in them. Each begins with a scheme.
+        // URIs may contain commas, so only a part with a scheme starts a new URI.
         match values.last_mut().filter(|_| name.ends_with("_uris") && !part.contains(':')) {
             Some(last) => *last = format!("{last},{part}"),
             None => values.push(part.to_owned()),

@@ -1,4 +1,4 @@
-//! Groups and their members, by command.
+//! Commands that manage groups and their members.
 
 use clap::Subcommand;
 use symbolon_core::state::{Group, schema_of};

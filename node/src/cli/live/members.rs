@@ -1,4 +1,4 @@
-//! Who belongs to the cluster, by command: inviting and leaving take no key, putting somebody out takes the cluster key.
+//! Commands that manage cluster membership. Inviting and leaving need no key; expelling a node needs the cluster key.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,8 @@ use crate::cli::{Failure, ask_password};
 use crate::cluster_file::ClusterFile;
 use crate::crypto;
 
-/// How long a leaving node waits until other members have signed in those that it brought in, and the pause between two checks.
+/// How long a leaving node waits until other members have vouched for the nodes that it invited, and the pause between
+/// two checks.
 const PATIENCE: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(200);
 /// Statements in one request.
@@ -60,12 +61,12 @@ pub(in crate::cli) struct Expulsion {
     wait: WaitArgs,
 }
 
-/// The cluster as the asked node knows it.
+/// The cluster's membership, as the queried node reports it.
 struct Membership {
     members: Vec<Value>,
-    /// Nodes that left by themselves. Somebody who stole one may have had it leave.
+    /// Nodes that left by themselves. An attacker who stole a node may have made it leave.
     left: Vec<Value>,
-    /// Nodes that the cluster key put out.
+    /// Nodes that were expelled with the cluster key.
     put_out: Vec<Value>,
     cluster_key: String,
 }
@@ -104,7 +105,7 @@ impl NodeCommand {
             NodeCommand::Renew(wait) => {
                 let known = Membership::read(node).await?;
                 let key = known.key()?;
-                // This statement is signed first and sent last: until it arrives, the older statements count.
+                // The `Anew` statement is signed first and sent last: until it arrives, older statements stay valid.
                 let anew = known.members.first().map(|member| says(&*key, Word::Anew, member));
                 let all = known.members.iter().map(|member| says(&*key, Word::In, member)).collect::<Vec<_>>();
                 let said = all.into_iter().chain(anew).collect::<Result<_, _>>()?;
@@ -114,8 +115,8 @@ impl NodeCommand {
     }
 }
 
-/// Gives a lone node on this machine its cluster key, if it was set up without one. The key is shown once, and beside the invitation, so that scripts
-/// can take that alone.
+/// Gives a lone node on this machine its cluster key, if it was set up without one. The key is printed once, separately
+/// from the invitation, so that scripts can capture only the invitation.
 async fn begin_cluster(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, Failure> {
     let Some((id, file)) = node.own() else { return Ok(None) };
     let known = node.ask(("GET", "/api/admin/members"), None).await?;
@@ -142,7 +143,7 @@ async fn begin_cluster(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, F
             &*shown
         );
     }
-    // Without this file the node finds the key on its disk, and writes the file when it starts again.
+    // Without the cluster file the node finds the key on its disk, and writes the file when it starts again.
     if let Err(problem) = (ClusterFile { key: key.public(), statements: vec![first] }).write(file) {
         eprintln!("symbolon: {}: {problem}: the node writes this file when it starts again", file.display());
     }
@@ -182,7 +183,8 @@ async fn expel(
     let leaving = nodes.iter().map(|name| known.find_leaving(name, compromised)).collect::<Result<Vec<_>, _>>()?;
     let kept = keep.iter().map(|name| known.find(name)).collect::<Result<Vec<_>, _>>()?;
     let is_in = |member: &Value, of: &[&Value]| of.iter().any(|other| other["node_id"] == member["node_id"]);
-    // The command signs in all members that stay. A member that the cluster key never signed in may be the invention of a compromised node.
+    // The command signs a membership statement for each member that stays. A member that the cluster key never signed
+    // for may have been invented by a compromised node.
     let doubtful = known
         .members
         .iter()
@@ -196,7 +198,7 @@ async fn expel(
     }
     let key = known.key()?;
     let staying = known.members.iter().filter(|member| !is_in(member, &leaving));
-    // The members that stay are signed in first: otherwise the asked node might be left alone in between.
+    // Statements for the remaining members go first, or the queried node might be left alone in between.
     let said = staying.map(|member| says(&*key, Word::In, member));
     let said = said.chain(leaving.iter().map(|member| says(&*key, Word::Out, member))).collect::<Result<_, _>>()?;
     let out: Vec<String> = leaving.iter().map(|member| described(member)).collect();
@@ -211,7 +213,7 @@ async fn expel(
     changed.show(node)
 }
 
-/// What is left to do by hand when a node is out.
+/// Prints the manual steps that remain after a node was expelled.
 fn advise(node: &RemoteNode, out: &[&Value]) -> Result<(), Failure> {
     if node.json {
         return Ok(());
@@ -224,7 +226,7 @@ fn advise(node: &RemoteNode, out: &[&Value]) -> Result<(), Failure> {
     ))
 }
 
-/// Ends everything that the owner of a stolen node may have read or made, as far as a command can.
+/// Invalidates everything that an attacker with a stolen node may have read or made, as far as a command can.
 async fn start_over(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
     let wait = WaitArgs::default();
     let done = "ended all sessions, and replaced the keys that sealed them";
@@ -283,7 +285,7 @@ impl Membership {
         })
     }
 
-    /// Prints the members, and who went a short while ago.
+    /// Prints the members, and the nodes that recently left or were expelled.
     fn show(&self) -> Result<(), Failure> {
         let gone = self.left.iter().chain(&self.put_out).filter(|node| node["listed"] == true);
         let row = |node: &Value| {

@@ -1,4 +1,5 @@
-//! Commands on a running cluster. Each asks one node over HTTP, exactly as any administrator can, and says which nodes hold a change.
+//! Commands on a running cluster. Each asks one node over HTTP, exactly as any administrator can, and reports which
+//! nodes hold a change.
 
 mod apps;
 mod audit;
@@ -93,7 +94,7 @@ pub(super) struct WaitArgs {
 const SOON: Duration = Duration::from_millis(500);
 
 impl WaitArgs {
-    /// The query of a request that changes something.
+    /// The query string for a request that makes a change.
     fn query(&self) -> Result<String, Failure> {
         let timeout = match &self.wait {
             Some(_) => Duration::try_from_secs_f64(self.timeout)
@@ -109,7 +110,7 @@ impl WaitArgs {
     }
 }
 
-/// The commands that take fields, each with those that it takes.
+/// The commands that accept field arguments, each with its fields.
 pub(super) fn fields_of_commands() -> impl Iterator<Item = (&'static str, &'static str, fields::Fields)> {
     let of_clients = [("app", "set"), ("client", "add"), ("client", "set")];
     let of_clients = of_clients.map(|(thing, verb)| (thing, verb, clients::known_fields()));
@@ -160,7 +161,7 @@ pub(super) fn run_members(command: members::NodeCommand, reach: &Reach) -> Resul
     with_node(reach, async |node| command.run(node).await)
 }
 
-/// Runs a command of a plain collection, if these arguments are one.
+/// Runs a command of a plain collection, if these arguments name such a command.
 pub(super) fn run_plain(matches: &ArgMatches, reach: &Reach) -> Option<Result<(), Failure>> {
     let command = plain::matched(matches)?;
     Some(with_node(reach, async |node| command.run(node).await))
@@ -176,7 +177,7 @@ fn in_runtime(act: impl Future<Output = Result<(), Failure>>) -> Result<(), Fail
     runtime.block_on(act)
 }
 
-/// Asks for a change, and says what came of it: what was done, in words, and which nodes hold it.
+/// Requests a change, then prints what was done and which nodes hold the change.
 async fn change(
     node: &RemoteNode,
     endpoint: (&str, &str),
@@ -195,7 +196,8 @@ async fn change(
     came.map(|()| answer)
 }
 
-/// Asks for a change, and says nothing yet. Beside the answer stands a failure if fewer nodes hold the change than were asked for.
+/// Requests a change without printing anything. Returns the response, along with a failure if fewer nodes hold the
+/// change than `--wait` asked for.
 async fn made(
     node: &RemoteNode,
     (method, path): (&str, &str),
@@ -236,7 +238,7 @@ async fn check_free(node: &RemoteNode, path: &str, what: &str) -> Result<(), Fai
     }
 }
 
-/// All members of a collection, which are told apart by the field `id`.
+/// Fetches all entries of a collection. The field named by `id` identifies each entry.
 async fn all(node: &RemoteNode, path: &str, name: &str, id: &str) -> Result<Vec<Value>, Failure> {
     let mut all = Vec::new();
     loop {

@@ -1,4 +1,5 @@
-//! How a command reaches a node: on this machine with the node's own identity file, elsewhere with a session that `login` left.
+//! How a command reaches a node: on this machine with the node's own identity file, elsewhere with a session that
+//! `login` saved.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -24,7 +25,7 @@ use crate::http::JUST_BEGUN;
 use crate::net::SECRET_HEADER;
 use crate::{clock, crypto, identity};
 
-/// A node that was just started gets this long until it knows who it is, and is asked this often.
+/// How long to wait for a newly started node to load its identity, and how often to poll it.
 const START: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
 
@@ -45,7 +46,8 @@ pub(in crate::cli) struct Reach {
 /// A node, and the credentials with which it is asked.
 pub(super) struct RemoteNode {
     pub(super) client: Arc<Client>,
-    /// Asks other nodes of the cluster. Without `gossip.ca` their certificates cannot be verified, so they get no lasting secrets.
+    /// The HTTP client for other nodes of the cluster. Without `gossip.ca` their certificates cannot be verified, so
+    /// they get no lasting secrets.
     pub(super) others: Arc<Client>,
     pub(super) origin: String,
     pub(super) json: bool,
@@ -60,12 +62,12 @@ enum Right {
 }
 
 impl Reach {
-    /// The node that a command asks.
+    /// The node to which a command sends its requests.
     pub(super) fn node(&self) -> Result<RemoteNode, Failure> {
         self.url().and_then(|_| self.any_node())
     }
 
-    /// The node that `--url` names, if it does. Most commands ask one node.
+    /// The node that `--url` names, if given. Most commands ask one node.
     pub(super) fn url(&self) -> Result<Option<&str>, Failure> {
         match self.url.as_slice() {
             [] => Ok(None),
@@ -74,7 +76,7 @@ impl Reach {
         }
     }
 
-    /// Of several nodes that `--url` names, the one at which somebody signed in.
+    /// Picks, from the nodes that `--url` names, the one for which a session is saved.
     pub(super) fn any_node(&self) -> Result<RemoteNode, Failure> {
         if !self.url.is_empty() {
             let Saved { origin, ca, cookie } = Saved::read(&self.url)?;
@@ -115,7 +117,7 @@ impl Reach {
         self.config.as_deref()
     }
 
-    /// The origin at which the node tells everybody whether it serves, and a client for it. Neither identity nor session is needed.
+    /// The origin of the node's public readiness endpoint, and a client for it. Neither identity nor session is needed.
     pub(super) fn watched(&self) -> Result<(String, Client), Failure> {
         let client = Client::of_anybody().map_err(Failure::Usage)?;
         if let Some(origin) = self.url()? {
@@ -138,18 +140,18 @@ impl Reach {
 }
 
 impl RemoteNode {
-    /// Asks the node; an answer that is no success is a failure with the node's own words.
+    /// Sends a request to the node. An error response becomes a failure with the node's own message.
     pub(super) async fn ask(&self, endpoint: (&str, &str), body: Option<&Value>) -> Result<Value, Failure> {
         let answer = self.answer(endpoint, body).await?;
         match (answer.status, answer.body["message"].as_str()) {
             (200..=299, _) => Ok(answer.body),
-            // 502: this node is well, and a server that it asked is not.
+            // 502 means that this node is healthy, but a server that it called failed.
             (400..=499 | 502, Some(message)) => Err(Failure::Failed(message.to_owned())),
             _ => answer.success(&self.origin).map(|answer| answer.body).map_err(Failure::Failed),
         }
     }
 
-    /// The node's answer, whatever it is. One that has just begun is asked again.
+    /// Returns the node's response, whatever its status. Retries while the node reports that it has only just started.
     pub(super) async fn answer(&self, endpoint: (&str, &str), body: Option<&Value>) -> Result<NodeResponse, Failure> {
         let begun = Instant::now();
         loop {
@@ -166,7 +168,7 @@ impl RemoteNode {
         matches!(self.right, Right::Session(_))
     }
 
-    /// The node's id and the file with its cluster key, if it is on this machine.
+    /// The node's id and the file with its cluster key, if the node is on this machine.
     pub(super) fn own(&self) -> Option<(NodeId, &Path)> {
         match &self.right {
             Right::Identity(keys, _, cluster_file) => Some((keys.node(), cluster_file)),
@@ -214,7 +216,7 @@ impl RemoteNode {
     }
 }
 
-/// Where a command on the same machine finds what listens on this address.
+/// The address at which a local command reaches a server that listens on `address`.
 fn from_here(mut address: SocketAddr) -> SocketAddr {
     match address {
         SocketAddr::V4(on) if on.ip().is_unspecified() => address.set_ip(Ipv4Addr::LOCALHOST.into()),

@@ -102,7 +102,8 @@ pub(super) fn found(name: &str) -> Result<Option<Recipe>, Failure> {
     read(text.trim_start_matches('\u{feff}')).map(Some).map_err(wrong)
 }
 
-/// The certificate of the authority that vouches for this server, if apps do not know it: that beside `tls.cert`, or what `login --ca` named.
+/// The certificate of this server's CA, if apps do not trust that CA by default: the file beside `tls.cert`, or the one
+/// given to `login --ca`.
 pub(super) fn authority(reach: &Reach) -> Option<(PathBuf, String)> {
     let path = match reach.url.is_empty() {
         true => beside(&settings(&reach.place().ok()?).ok()?)?,
@@ -118,7 +119,7 @@ fn beside(settings: &Settings) -> Option<PathBuf> {
     CertificateFiles::of(settings).filter(|_| settings.callers.proxies.is_empty())?.of_authority()
 }
 
-/// The name of this server for people (`pages.name`), if the operator chose one.
+/// The display name of this server (`pages.name`), if the operator chose one.
 pub(super) fn place(reach: &Reach) -> Option<String> {
     let settings = reach.url.is_empty().then(|| settings(&reach.place().ok()?).ok())??;
     Some(settings.pages_name).filter(|name| !name.is_empty())

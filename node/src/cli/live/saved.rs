@@ -1,4 +1,4 @@
-//! Sessions at nodes elsewhere: `login` leaves one in a file that only its owner can read, and other commands use it.
+//! Sessions at remote nodes: `login` saves a session in a file that only its owner can read, and other commands use it.
 
 use std::io::Write as _;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
@@ -24,7 +24,7 @@ pub(in crate::cli) struct LoginArgs {
     user: String,
 }
 
-/// A session as it lies in the file.
+/// A session as it is stored in the session file.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Saved {
     pub(super) origin: String,
@@ -62,7 +62,7 @@ impl LoginArgs {
     }
 }
 
-/// Ends the session, and forgets it.
+/// Ends the session, and deletes the saved copy.
 pub(super) async fn log_out(node: &RemoteNode) -> Result<(), Failure> {
     node.ask(("POST", "/api/auth/logout"), None).await?;
     let place = place()?;
@@ -71,7 +71,7 @@ pub(super) async fn log_out(node: &RemoteNode) -> Result<(), Failure> {
 }
 
 impl Saved {
-    /// The session at one of these nodes.
+    /// Reads the saved session for one of these nodes.
     pub(super) fn read(urls: &[String]) -> Result<Saved, Failure> {
         let mut urls = urls.iter().map(|url| url.trim_end_matches('/'));
         let named = urls.clone().next().unwrap_or_default();
@@ -81,7 +81,7 @@ impl Saved {
         if urls.any(|url| saved.origin == url) { Ok(saved) } else { Err(first()) }
     }
 
-    /// Replaces the file as a whole, so that nobody finds half of it.
+    /// Replaces the session file atomically, so that no reader sees a partial file.
     fn write(&self, place: &Path) -> Result<(), Failure> {
         let text = Zeroizing::new(serde_json::to_vec(self).unwrap_or_default());
         let beside = place.with_extension("new");

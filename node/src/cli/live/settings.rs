@@ -8,7 +8,7 @@ use super::{all, show};
 use crate::cli::Failure;
 use crate::recipes::{FilledSetting, Filling, Recipe, Values, values};
 
-/// The most people who are named when an app would refuse them.
+/// The maximum number of users listed in the warning that an app would refuse them.
 const NAMED: usize = 5;
 
 /// Prints the settings of an app, in the form that was chosen.

@@ -30,7 +30,7 @@ pub(super) fn json(value: &Value) -> Result<(), Failure> {
     line(&serde_json::to_string_pretty(value).unwrap_or_default())
 }
 
-/// A value in a few words.
+/// Formats a JSON value as short text for people.
 pub(super) fn words(value: &Value) -> String {
     match value {
         Value::Null => "-".into(),

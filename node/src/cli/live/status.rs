@@ -1,4 +1,5 @@
-//! `symbolon status`: all nodes as one of them sees them, and what each says of itself. With `--check`, one node alone, for health checks.
+//! `symbolon status`: all nodes as one of them sees them, and what each reports about itself. With `--check`, one node
+//! alone, for health checks.
 
 use std::time::Duration;
 
@@ -23,11 +24,11 @@ pub(in crate::cli) struct StatusArgs {
     pub(super) check: bool,
 }
 
-/// A health check ends after this, answered or not.
+/// The timeout of a health check.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 impl StatusArgs {
-    /// Asks the node whether it serves.
+    /// Asks the node whether it is ready.
     pub(super) async fn check(&self, reach: &Reach) -> Result<(), Failure> {
         let (origin, client) = reach.watched()?;
         let look = tokio::time::timeout(PATIENCE, client.send(&origin, ("GET", "/readyz"), &[], None)).await;
@@ -102,7 +103,7 @@ async fn look(node: &RemoteNode) -> Result<Vec<Value>, Failure> {
         };
         let mut peer = one["peer"].clone();
         if peer["lag_ops"].as_u64().is_some_and(|lag| lag > 0) && holds_the_same(node, one).await {
-            peer["lag_ops"] = json!(0); // It caught up since it was last heard.
+            peer["lag_ops"] = json!(0); // The peer has caught up since its last message.
         }
         let known = |value: &Value, text: String| if value.is_null() { Value::Null } else { json!(text) };
         rows.push(json!({
@@ -120,7 +121,7 @@ async fn look(node: &RemoteNode) -> Result<Vec<Value>, Failure> {
     Ok(rows)
 }
 
-/// Whether another node holds the same as the asked one, by its own word.
+/// Whether another node reports the same state digest as the queried node.
 async fn holds_the_same(node: &RemoteNode, other: &Value) -> bool {
     let (address, path) = (other["address"].as_str().unwrap_or_default(), "/api/gossip/stats");
     let Ok(client) = Client::trusting(Trust::Anybody, None) else { return false };
@@ -130,7 +131,7 @@ async fn holds_the_same(node: &RemoteNode, other: &Value) -> bool {
     !ours["digest"].is_null() && theirs.body["digest"] == ours["digest"]
 }
 
-/// What another node says of itself, if it answers.
+/// Fetches the status that another node reports about itself, if it answers.
 async fn ask_itself(address: &str) -> (String, Value, Value) {
     // The state is public, and the request contains no secret, so any certificate will do.
     let silent = || ("no answer".to_owned(), Value::Null, Value::Null);
@@ -142,7 +143,7 @@ async fn ask_itself(address: &str) -> (String, Value, Value) {
     }
 }
 
-/// What a node says of itself: its state, its version, and what is wrong with its store, such as a full disk.
+/// Parses a node's readiness response: its state, its version, and what is wrong with its store, such as a full disk.
 fn said(ready: &Value) -> (String, Value, Value) {
     let names = |list: &str| {
         let names = ready[list].as_array().into_iter().flatten().filter_map(|one| one["name"].as_str());

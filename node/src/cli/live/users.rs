@@ -112,7 +112,7 @@ pub(in crate::cli) enum UserCommand {
     Hash,
 }
 
-/// The fields of a user, and what stands for a password.
+/// The fields that user commands accept: the profile, the username, the groups, and a password or its hash.
 pub(in crate::cli) fn known_fields() -> Fields {
     Fields::in_schema(&schema_of::<Profile>(), &["password", "password_hash", "username"]).and_list("groups")
 }
@@ -133,7 +133,7 @@ async fn set_groups(node: &RemoteNode, path: &str, groups: &Value, wait: &WaitAr
     Ok(())
 }
 
-/// A user as they are sent to be added, without a password.
+/// The request body that creates a user, without a password.
 fn new_user(name: &str, fields: &[String], groups: Vec<String>) -> Result<Value, Failure> {
     let mut body = Value::Object(known_fields().new_one(fields)?);
     body["username"] = json!(name);
@@ -142,7 +142,7 @@ fn new_user(name: &str, fields: &[String], groups: Vec<String>) -> Result<Value,
     Ok(body)
 }
 
-/// Adds a user, unless they are there, and prints a link for them.
+/// Adds a user, unless they already exist, and prints a link for them.
 async fn invite(node: &RemoteNode, name: &str, body: &Value, wait: &WaitArgs, no_mail: bool) -> Result<(), Failure> {
     if body.get("password").or(body.get("password_hash")).is_some() {
         let right = "who is invited chooses a password: leave it out, or use `symbolon user add`";
@@ -182,7 +182,7 @@ async fn print_link(node: &RemoteNode, endpoint: &str, note: &str, no_mail: bool
 }
 
 impl UserCommand {
-    /// Whether the command needs no node.
+    /// Runs the command if it needs no node; otherwise returns `None`.
     pub(in crate::cli) fn alone(&self) -> Option<Result<(), Failure>> {
         matches!(self, UserCommand::Hash).then(hash)
     }

@@ -1,4 +1,4 @@
-//! The test app: it asks nodes for tokens and about them, as any app with a secret does.
+//! The test app: it requests and introspects tokens at nodes, like any confidential client.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ pub(super) struct JsonResponse {
 }
 
 impl JsonResponse {
-    /// The body, if the status says success.
+    /// The response body, if the HTTP status is a success.
     pub(super) fn success(self) -> Result<Value, String> {
         if self.status == 200 { Ok(self.body) } else { Err(reason(self.status, &self.body)) }
     }
@@ -51,7 +51,7 @@ impl CheckApp {
         self.send(place, request.body(Full::default()).map_err(|e| e.to_string())?).await
     }
 
-    /// Whether a node calls a token active.
+    /// Introspects a token at a node, and returns whether the token is active.
     pub(super) async fn introspect(&self, place: &CheckedNode, token: &str) -> Result<bool, String> {
         let told = self.post(place, "/introspect", &[("token", token)]).await?.success()?;
         told["active"].as_bool().ok_or_else(|| "the answer does not say whether the token is active".to_owned())

@@ -30,7 +30,7 @@ pub(super) struct BrowserResponse {
     html: String,
 }
 
-/// A form as it stands in a page.
+/// An HTML form, parsed from a page.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Form {
     action: String,
@@ -38,7 +38,7 @@ pub(super) struct Form {
 }
 
 impl Browser {
-    /// A browser that has never been anywhere.
+    /// A new browser without any cookies.
     pub(super) fn new(client: Arc<Client>, issuer: &str) -> Browser {
         let path = issuer.split_once("://").and_then(|(_, place)| place.split_once('/')).map_or("", |(_, path)| path);
         let root = if path.is_empty() { String::new() } else { format!("/{}", path.trim_end_matches('/')) };
@@ -101,7 +101,7 @@ impl Browser {
         }
     }
 
-    /// The path at the nodes of an address to which the browser was sent. An address of the app is an error.
+    /// Converts a redirect target into the path to request from a node. A URL of the app is an error.
     fn path<'a>(&self, address: &'a str) -> Result<&'a str, String> {
         let path = address.strip_prefix(&self.root).filter(|path| path.starts_with('/') && !path.starts_with("//"));
         path.ok_or_else(|| match error_in(address) {
@@ -119,7 +119,7 @@ pub(super) fn error_in(address: &str) -> Option<String> {
 }
 
 impl BrowserResponse {
-    /// Where the browser goes on from here by itself: by a redirect, or as the page says.
+    /// The URL that the browser loads next without user action, named by a redirect or by the page.
     pub(super) fn next(&self) -> Result<String, String> {
         let refresh = || self.html.split_once("http-equiv=\"refresh\"")?.1.split_once("url=")?.1.split('"').next();
         let next = self.location.clone().or_else(|| refresh().map(unescaped));

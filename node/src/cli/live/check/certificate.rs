@@ -12,7 +12,7 @@ use crate::tls::{CertificateFlaw, ENDS_SOON, ExpectedCertificate, JudgedCertific
 /// The prefix in the names of alarms about certificates.
 const ALARMS: &str = "certificate_";
 
-/// A node's certificate, if it has one, and what is wrong with it.
+/// A node's certificate, if it has one, and what is wrong with the certificate.
 struct ServedCertificate {
     judged: Option<JudgedCertificate>,
     flaws: BTreeMap<String, String>,

@@ -1,5 +1,5 @@
-//! `symbolon check golden`: a person signs in at an app and out again. Each step takes place at the next node, so all of it works only if every
-//! node accepts what the others gave, and hears of what they ended.
+//! `symbolon check golden`: a person signs in at an app and out again. Each step takes place at the next node, so all
+//! of it works only if every node accepts what the others issued, and learns what they revoked.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -36,11 +36,11 @@ struct Golden<'a> {
     app: CheckApp,
     issuer: &'a str,
     within: Duration,
-    /// How many steps were taken in turn.
+    /// The number of steps taken so far, which selects the next node in round-robin order.
     turn: Cell<usize>,
 }
 
-/// What the app has after a sign-in.
+/// The tokens that the app holds after a sign-in.
 struct Tokens {
     id: String,
     access: String,
@@ -66,7 +66,7 @@ impl GoldenArgs {
     }
 }
 
-/// Sees that every node is ready, and that all have one issuer, which is returned.
+/// Checks that every node is ready and that all have the same issuer. Returns that issuer.
 async fn look_around(check: &Check) -> Result<String, Failure> {
     let mut outcome = Ok(());
     for place in &check.places {
@@ -108,7 +108,7 @@ impl Golden<'_> {
         self.sign_out(&mut browser, &tokens).await
     }
 
-    /// Takes a step at the node whose turn it is.
+    /// Runs a step of the check at the next node in round-robin order.
     async fn step<T>(
         &self,
         what: &str,
@@ -119,7 +119,7 @@ impl Golden<'_> {
         self.check.report.step(place, what, act(place)).await
     }
 
-    /// Takes a step at every node.
+    /// Runs a step of the check at every node.
     async fn everywhere<T>(
         &self,
         what: &str,
@@ -287,7 +287,7 @@ impl Golden<'_> {
     }
 }
 
-/// The code with which the browser comes back to the app.
+/// Extracts the authorization code from the redirect back to the app.
 fn code_in(address: &str, state: &str) -> Result<Zeroizing<String>, String> {
     let query = address.strip_prefix(BACK).and_then(|rest| rest.strip_prefix('?'));
     let query = query.ok_or("the browser was sent elsewhere than to the app")?;

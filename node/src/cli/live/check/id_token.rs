@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::crypto;
 
-/// What the app expects of an ID token.
+/// The claims that the app expects in an ID token.
 pub(super) struct ExpectedClaims<'a> {
     pub(super) issuer: &'a str,
     pub(super) client: &'a str,
@@ -14,7 +14,7 @@ pub(super) struct ExpectedClaims<'a> {
     pub(super) now_s: u64,
 }
 
-/// The subject of a token that is signed by one of these keys, and says what is expected.
+/// The subject of a token that is signed by one of these keys, and has the expected claims.
 pub(super) fn subject(token: &str, keys: &Value, expected: &ExpectedClaims<'_>) -> Result<String, String> {
     let malformed = || "the ID token is malformed".to_owned();
     let (signed, signature) = token.rsplit_once('.').ok_or_else(malformed)?;
@@ -37,7 +37,7 @@ pub(super) fn subject(token: &str, keys: &Value, expected: &ExpectedClaims<'_>) 
     }
 }
 
-/// Whether the signature is good; `None` if the key is none for ES256.
+/// Whether the signature is valid; `None` if the key is not an ES256 key.
 fn is_signed(key: &Value, signed: &str, signature: &str) -> Option<bool> {
     let bytes = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
     let coordinate = |name: &str| bytes(key[name].as_str()?).filter(|bytes| bytes.len() == 32);

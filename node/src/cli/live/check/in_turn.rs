@@ -1,5 +1,6 @@
-//! `symbolon check loop`: asks the nodes in turn for tokens, and the next ones whether they are good. Each token has a number, and a node that
-//! fails leaves its number to the next node, as an app behind a load balancer would. So a number is missing only if nobody answered.
+//! `symbolon check loop`: requests tokens from the nodes in turn, and introspects each token at the next node. Requests
+//! are numbered. If a node fails, the request is retried at the next node, as an app behind a load balancer would do.
+//! So a number is missing only if no node answered.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,11 +16,11 @@ use super::things::{CheckAppKind, Interrupts, with_things};
 use super::{Check, CheckedNode};
 use crate::cli::Failure;
 
-/// Numbers that wait for an answer at one time; while there are more, no further ones begin.
+/// The maximum number of token requests in flight. At this limit no new request starts.
 const MAX_OPEN: usize = 256;
-/// Attempts of one number that are reported.
+/// The maximum number of attempts that are reported for one token request.
 const MAX_ATTEMPTS: usize = 64;
-/// When all nodes failed, they are asked again after this.
+/// The pause before the nodes are tried again after all of them failed.
 const PAUSE: Duration = Duration::from_millis(50);
 
 #[derive(clap::Args)]
@@ -42,11 +43,11 @@ struct RoundRobinCaller {
     app: CheckApp,
     places: Vec<CheckedNode>,
     begin: Instant,
-    /// How long a number waits for an answer.
+    /// How long a request waits for an answer, including retries at other nodes.
     patience: Duration,
 }
 
-/// What is asked of a node.
+/// A request that the check sends to a node.
 enum CheckRequest<'a> {
     Token,
     /// Whether this token is good.
@@ -79,7 +80,7 @@ impl InTurnArgs {
         .await
     }
 
-    /// Asks until the time is over.
+    /// Keeps requesting tokens until the check's time is up.
     async fn ask(&self, check: &Check, caller: Arc<RoundRobinCaller>, interrupts: &mut Interrupts) -> Tally {
         let mut tally = Tally::new(check.places.len());
         let mut open = JoinSet::new();

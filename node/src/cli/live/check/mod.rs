@@ -1,5 +1,5 @@
-//! `symbolon check`: does at every node what people and apps do there, with a user, a scope and a client of its own. It leaves none of them
-//! behind.
+//! `symbolon check`: runs the usual flows of people and apps against every node, with a user, a scope and a client of
+//! its own. It leaves none of them behind.
 
 mod app;
 mod browser;
@@ -50,11 +50,11 @@ pub(in crate::cli) struct NodeSelection {
     skip: Vec<String>,
 }
 
-/// A check, and where it takes place.
+/// A running check, and the nodes that it tests.
 struct Check {
-    /// The node that makes and removes what the check needs.
+    /// The node that creates and removes the check's test objects.
     node: RemoteNode,
-    /// The same node, as it is called in the report.
+    /// The node that creates the test objects, as the report names it.
     home: CheckedNode,
     places: Vec<CheckedNode>,
     report: CheckReport,
@@ -64,7 +64,7 @@ struct Check {
 #[derive(Clone)]
 struct CheckedNode {
     name: String,
-    /// Its node id. An address that no node calls its own has none: a load balancer may answer there.
+    /// The node's id. `None` for an address that no node claims, which may belong to a load balancer.
     id: Option<String>,
     origin: String,
 }
@@ -118,7 +118,7 @@ impl NodeSelection {
     }
 }
 
-/// The nodes that a node knows, itself among them, in the order of their names.
+/// All nodes that this node lists, including itself, sorted by name.
 async fn known(node: &RemoteNode) -> Result<Vec<CheckedNode>, Failure> {
     let answer = node.ask(("GET", "/api/admin/nodes"), None).await?;
     let all = answer["nodes"].as_array().into_iter().flatten();
@@ -135,7 +135,7 @@ async fn known(node: &RemoteNode) -> Result<Vec<CheckedNode>, Failure> {
     Ok(places)
 }
 
-/// Words for a body that says why something was refused, as nodes and as OAuth put it.
+/// The reason for a refusal, from an error body in either the node's own format or OAuth's.
 fn reason(status: u16, body: &Value) -> String {
     let text = |name: &str| body[name].as_str().map(|text| show::words(&json!(text)));
     let said = text("message").or_else(|| text("error_description")).or_else(|| text("error"));

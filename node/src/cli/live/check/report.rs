@@ -11,7 +11,7 @@ use super::CheckedNode;
 use crate::cli::live::show;
 use crate::cli::{Failure, print};
 
-/// Stands for all nodes in a line.
+/// The label of a report line that applies to all nodes.
 const EACH: &str = "each";
 
 pub(super) struct CheckReport {
@@ -20,13 +20,13 @@ pub(super) struct CheckReport {
     width: usize,
     /// How many nodes are checked.
     places: usize,
-    /// A step that went well, and may go well at the next node, too.
+    /// The last step that passed. It is not printed yet, since it may pass at the next node, too.
     open: RefCell<Option<PassedStep>>,
     steps: RefCell<Vec<Value>>,
     sums: RefCell<Map<String, Value>>,
 }
 
-/// One step at the nodes where it went well.
+/// A step of the check, and the nodes at which it passed.
 struct PassedStep {
     what: String,
     names: Vec<String>,
@@ -46,7 +46,7 @@ impl CheckReport {
         }
     }
 
-    /// Takes a step at a node. `what` goes on from the node's name: "is ready".
+    /// Runs a step at a node. `what` follows the node's name in the report, as in "is ready".
     pub(super) async fn step<T>(
         &self,
         place: &CheckedNode,
@@ -59,7 +59,7 @@ impl CheckReport {
         outcome.map_err(|problem| failed(place, what, &problem))
     }
 
-    /// Tells of a step that a node took, or did not take because of a problem.
+    /// Reports that a step passed at a node, or failed with `problem`.
     pub(super) fn tell(&self, place: &CheckedNode, what: &str, took: Duration, problem: Option<&str>) {
         let ms = took.as_millis();
         self.steps.borrow_mut().push(json!({ "node": place.name, "step": what, "ms": ms, "problem": problem }));
@@ -82,7 +82,7 @@ impl CheckReport {
         format!("{verdict:<6}  {:>5} ms  {who:<width$}  {what}", took.as_millis(), width = self.width)
     }
 
-    /// Prints the step that went well last.
+    /// Prints the pending line of the last step that passed.
     fn flush(&self) {
         let Some(PassedStep { what, names, longest }) = self.open.take() else { return };
         let is_each = names.len() > 1 && names.len() == self.places;
@@ -108,7 +108,7 @@ impl CheckReport {
         self.sums.borrow_mut().insert(name.to_owned(), value);
     }
 
-    /// Ends the report with what came of the check.
+    /// Ends the report with the outcome of the check.
     pub(super) fn finish(self, outcome: Result<(), Failure>) -> Result<(), Failure> {
         self.flush();
         if !self.json {
@@ -123,7 +123,7 @@ impl CheckReport {
     }
 }
 
-/// The sentence that says where a check ended.
+/// The error that names the node and the step at which a check failed.
 pub(super) fn failed(place: &CheckedNode, what: &str, problem: &str) -> Failure {
     Failure::Failed(format!("the check failed at {}, in the step \"{what}\": {problem}", place.name))
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 const UNITS: [(&str, u64); 4] = [("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000)];
-/// The longest one is a week.
+/// The longest accepted duration: one week.
 const MOST_MS: u64 = 7 * 24 * 3_600_000;
 
 /// Reads a length of time.

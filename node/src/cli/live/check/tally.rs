@@ -1,4 +1,5 @@
-//! Counts what came of the numbers of `symbolon check loop`: which were missing, for how long nobody answered, and which node failed when.
+//! Tallies the numbered requests of `symbolon check loop`: which got no answer, for how long no node answered, and
+//! which node failed when.
 
 use std::time::Duration;
 
@@ -6,19 +7,19 @@ use serde_json::{Value, json};
 
 use super::{Check, CheckedNode};
 
-/// Missing numbers and failures of nodes that are told one by one; further ones are only counted.
+/// The maximum number of unanswered requests and node failures that are listed. Further ones are only counted.
 const MAX_TOLD: usize = 1000;
 
 /// What came of a number.
 pub(super) struct RequestOutcome {
     pub(super) number: u64,
-    /// When that was known, since the beginning.
+    /// When the request's outcome was known, measured from the start of the check.
     pub(super) at: Duration,
     pub(super) is_answered: bool,
     pub(super) attempts: Vec<Attempt>,
 }
 
-/// One request at one node, with its times since the beginning.
+/// One request at one node, with its times measured from the start of the check.
 pub(super) struct Attempt {
     pub(super) place: usize,
     pub(super) began: Duration,
@@ -30,7 +31,7 @@ pub(super) struct Attempt {
 pub(super) enum AnswerProblem {
     /// The node did not do what it was asked for, so another node was asked.
     Silent(String),
-    /// The node called a good token inactive.
+    /// The node reported a valid token as inactive.
     Wrong,
 }
 
@@ -60,11 +61,11 @@ struct Health {
     wrong: u64,
 }
 
-/// A time in which a node failed.
+/// A period during which a node failed requests.
 struct NodeOutage {
     place: usize,
     from: Duration,
-    /// When the last request began that failed.
+    /// The start time of the last request that failed.
     last: Duration,
     to: Option<Duration>,
     why: String,
@@ -85,7 +86,7 @@ impl Tally {
         }
     }
 
-    /// Takes in what came of a number.
+    /// Records the outcome of one numbered request.
     pub(super) fn take(&mut self, told: &RequestOutcome, check: &Check) {
         self.longest_gap = self.longest_gap.max(told.at.saturating_sub(self.last_answer));
         if told.is_answered {
@@ -107,7 +108,7 @@ impl Tally {
         }
     }
 
-    /// The missing numbers, in order; neighbours as one range such as `7-9`.
+    /// The numbers of the unanswered requests, in order. Consecutive numbers form a range such as `7-9`.
     pub(super) fn missing(&self) -> Vec<String> {
         let mut numbers = self.missing.clone();
         numbers.sort_unstable();
@@ -120,7 +121,7 @@ impl Tally {
             .collect()
     }
 
-    /// When each node failed, for programs.
+    /// The outages of each node, for the JSON report.
     pub(super) fn failures(&self, places: &[CheckedNode]) -> Vec<Value> {
         let outages = self.past.iter().chain(self.nodes.iter().filter_map(|node| node.outage.as_ref()));
         let told = outages.map(|outage| {
@@ -167,7 +168,7 @@ impl Tally {
 }
 
 impl Health {
-    /// Takes in what a node did. Returns news of the node, if it is any.
+    /// Records one attempt at a node. Returns a message if the node's health changed.
     fn take(&mut self, attempt: &Attempt, past: &mut Vec<NodeOutage>) -> Option<String> {
         let Attempt { place, began, ended, problem } = attempt;
         let why = match problem {

@@ -14,7 +14,7 @@ use crate::cli::live::all;
 use crate::cli::live::reach::segment;
 use crate::crypto;
 
-/// Where the test app wants people to come back. Nobody ever goes there: this name leads nowhere (RFC 6761, section 6.4).
+/// The test app's redirect URI. It is never requested, and its host never resolves (RFC 6761, section 6.4).
 pub(super) const BACK: &str = "https://check.invalid/back";
 /// How long other nodes may take to receive the test objects.
 const SPREAD: Duration = Duration::from_secs(5);
@@ -37,7 +37,7 @@ pub(super) struct Things {
     pub(super) name: String,
     pub(super) password: Zeroizing<String>,
     client_secret: Zeroizing<String>,
-    /// The objects that were requested, so that they may exist.
+    /// The test objects whose creation was requested, and which may therefore exist.
     begun: Vec<Thing>,
 }
 
@@ -137,7 +137,7 @@ impl Things {
         self.begun.push(Thing { noun, id });
     }
 
-    /// Removes all things. Returns the commands that remove those that are left.
+    /// Removes all test objects. Returns the commands with which to remove any that remain.
     async fn remove(&mut self, check: &Check, interrupts: &mut Interrupts) -> Vec<String> {
         let removal = async {
             while let Some(thing) = self.begun.last_mut() {
@@ -157,7 +157,7 @@ impl Things {
 }
 
 impl Thing {
-    /// Whether the thing is gone now.
+    /// Deletes the test object, and returns whether it is gone.
     async fn remove(&mut self, check: &Check, name: &str) -> bool {
         if self.id.is_none() {
             match find_client(check, name).await {
@@ -173,7 +173,7 @@ impl Thing {
         let elsewhere = elsewhere.map(|place| place.origin.as_str());
         for origin in [node.origin.as_str()].into_iter().chain(elsewhere) {
             let answer = node.send(origin, ("DELETE", &path), None).await;
-            // Only the node that made the object can say that it does not exist: the others may not know it yet.
+            // Only the creating node's 404 counts: other nodes may not have received the object yet.
             if answer.is_ok_and(|answer| answer.status < 300 || answer.status == 404 && origin == node.origin) {
                 return true;
             }
@@ -195,7 +195,7 @@ impl Interrupts {
         Ok(Interrupts { signals: [one?, two?, three?], is_ending: false })
     }
 
-    /// Ends when somebody wants the command to end at once: one signal ends the check, and another one what is done after it.
+    /// Resolves at the second signal. The first signal ends the check, and the second aborts the cleanup.
     async fn insist(&mut self) {
         if !self.is_ending {
             self.next().await;
@@ -203,7 +203,7 @@ impl Interrupts {
         self.next().await;
     }
 
-    /// Ends when somebody wants the command to end.
+    /// Resolves at the next signal that asks the command to end.
     pub(super) async fn next(&mut self) {
         let [interrupt, terminate, hangup] = &mut self.signals;
         tokio::select! {
