@@ -1,4 +1,4 @@
-//! `why` and what happens say the same, whatever rules, groups, factors and denials there are.
+//! The verdict of `why` matches the actual access, for any rules, groups, factors and denials.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ impl Drawn {
         self.chance.next_u32().is_multiple_of(times)
     }
 
-    /// Lets a value be there, or not.
+    /// Stores a value, or removes it if `value` is `None`.
     fn set<T: Member>(&mut self, id: &str, value: Option<&T>) {
         let is_there = self.flow.world.view.get::<T>(id).is_some();
         match value {
@@ -43,7 +43,7 @@ impl Drawn {
         (!self.once_in(4)).then_some(named)
     }
 
-    /// Another state: who is in which group, and who may use the app `web`.
+    /// Draws a new state: who is in which group, and who may use the app `web`.
     fn change(&mut self) {
         for group in GROUPS {
             let (exists, belongs, was_another) = (!self.once_in(5), self.once_in(2), self.once_in(8));
@@ -67,7 +67,7 @@ impl Drawn {
         self.flow.world.put_value(users, "eva", disabled);
     }
 
-    /// What each way into the app comes to.
+    /// Tries each way of accessing the app, and returns which ones succeed.
     fn ways(&self, tokens: &TokenReply) -> [(&'static str, bool); 4] {
         let flow = &self.flow;
         let refresh = tokens.refresh_token.as_deref().expect("it may refresh");

@@ -1,4 +1,4 @@
-//! Who may use which app, on several nodes: whatever was set apart, the stricter side wins.
+//! Access rules on several nodes: of two concurrent changes, the stricter one wins.
 
 use std::sync::Arc;
 
@@ -52,7 +52,7 @@ impl World {
         self.cluster.ask(place, SetDenial { user: "eva".into(), client: self.app.clone(), denied, by })
     }
 
-    /// Lets both nodes act without hearing each other.
+    /// Lets both nodes act while they are partitioned.
     fn apart(&mut self, act: impl FnOnce(&mut World)) {
         self.cluster.split(0, 1, true);
         act(self);
@@ -62,7 +62,7 @@ impl World {
         self.cluster.assert_converged();
     }
 
-    /// Why eva may not use the app: both nodes say the same.
+    /// The reason why eva may not use the app. Both nodes must agree on it.
     #[track_caller]
     fn barred(&mut self) -> Option<Barred> {
         self.cluster.run_ms(1_000);
@@ -234,7 +234,7 @@ fn a_rule_that_only_a_newer_build_can_read_lets_nobody_in() {
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 
 impl World {
-    /// What becomes of somebody whom the app sends to this node.
+    /// The outcome of the app's authorization request at this node.
     fn visit(&mut self, place: usize, cookie: &str) -> Authorization {
         let query = format!(
             "client_id={}&response_type=code&scope=openid&code_challenge={}&code_challenge_method=S256",

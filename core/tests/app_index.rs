@@ -1,4 +1,5 @@
-//! The index of who uses which app, and who is signed in: with it one finds the same people as without, and counts them.
+//! Tests of the index of who uses which app and who is signed in. It finds the same people as a full scan, and counts
+//! them.
 
 use std::time::Duration;
 
@@ -88,7 +89,7 @@ impl People {
         }
     }
 
-    /// Everybody who uses one of these apps, as their lists say.
+    /// The users of these apps, according to each user's own list.
     fn using(&self, apps: &[&str]) -> Vec<String> {
         let uses =
             |user: &String| apps.iter().any(|app| self.world.view.access_of(user, app, self.world.now).is_some());

@@ -87,7 +87,8 @@ fn a_vector_behaves_like_a_map_of_sequence_numbers() {
     assert!(covered > 1_000 && apart > 1_000, "{covered} and {apart}");
 }
 
-/// The sequence number that these entries give a replica, by a look at all of them: one that is closed closes all earlier ones of its node.
+/// The sequence number that these entries give a replica, by a full scan. A closed incarnation closes all earlier ones
+/// of its node.
 fn seen(entries: &[(ReplicaId, u64)], replica: ReplicaId) -> u64 {
     let closes =
         |(other, seq): &&(ReplicaId, u64)| *seq == MAX_SEQ && other.node == replica.node && *other >= replica;

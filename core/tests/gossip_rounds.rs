@@ -1,4 +1,4 @@
-//! What is known of one peer, and what follows from it for the next round. Nobody is there: what the peer says is made up.
+//! Tests of the gossip state for one peer, and how it decides the next round. The tests make up the peer's messages.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ fn acquainted() -> (Cluster, Gossip) {
     (cluster, gossip)
 }
 
-/// What the peer says, who holds exactly this view and knows of our record.
+/// The message of a peer that holds exactly this view and has our node record.
 fn says(view: &View, number: u64) -> Message {
     let own = view.nodes.get(&view.identity.node).expect("a node has a record");
     Message {
@@ -48,7 +48,7 @@ fn hear(peer: &mut Peer, view: &View, message: Message) {
     peer.receive(Incoming { incarnation: LIFE, own, message, now: Tick(0) }).expect("it contradicts nothing");
 }
 
-/// A round is opened, and comes back; whether another follows at once.
+/// Runs one gossip round, and returns whether another follows at once.
 fn round(gossip: &mut Gossip, held: &Arc<View>, view: &View, meanwhile: impl FnOnce(&mut Gossip)) -> bool {
     round_of(gossip, held, view, false, meanwhile)
 }
@@ -112,13 +112,13 @@ fn what_was_written_here_meanwhile_goes_on_even_if_a_reply_carried_it() {
     let after = cluster.nodes[0].view.clone();
     let exchange = gossip.depart(THEIRS, Sent::default(), [0; 16], &before, Tick(0));
     let peer = gossip.peers.get_mut(&THEIRS).expect("it is known");
-    hear(peer, &after, says(&before, 1)); // What it said before it could hear of our change.
+    hear(peer, &after, says(&before, 1)); // The peer sent this before it received our change.
     let flight = gossip.arrived(THEIRS, exchange, Tick(0)).expect("it is in flight");
     let peer = gossip.peers.get_mut(&THEIRS).expect("it is known");
     assert!(peer.goes_on(&flight, &after, records_of(&after), false));
 }
 
-/// Whether a round goes on after which the peer lists these versions; it was told ours, or not.
+/// Whether gossip continues after the peer lists these record versions. `listed` is whether we sent it our list.
 fn goes_on_after(view: &Arc<View>, listed: bool, versions: Vec<(NodeId, u64)>) -> bool {
     let mut gossip = Gossip::new([1; 32], &view.config.gossip, Tick(0));
     gossip.meet(THEIRS, &"https://them".into(), Tick(0));
@@ -141,7 +141,7 @@ fn a_list_that_lacks_what_was_held_is_answered_and_one_that_shows_more_is_asked(
     assert!(!goes_on_after(&view, false, newer), "it does not know what to send: that takes an interval");
 }
 
-/// Whoever waits for many goes to a few at one time, and to none of them again within the interval.
+/// A node that waits for many peers contacts a few at a time, and none of them twice within the interval.
 #[test]
 fn hurry_goes_to_a_few_at_one_time() {
     let (cluster, mut gossip) = acquainted();

@@ -14,7 +14,7 @@ use symbolon_core::time::{Now, Wall};
 
 use crate::oauth_fixture::{NOW, at, config, soft_crypto};
 
-/// A node that takes the steps as they come due.
+/// A node that carries out the steps of the key life cycle as they come due.
 struct Owner {
     algorithm: JwsAlgorithm,
     keys: Vec<OwnKey>,
@@ -79,7 +79,7 @@ impl Owner {
     }
 }
 
-/// The wall clock at another place than the monotonic one.
+/// A clock reading whose wall time differs from its monotonic time.
 fn split(tick_s: u64, wall_s: i64) -> Now {
     Now { wall: Wall(NOW.0.saturating_add_signed(wall_s * 1000)), ..at(tick_s) }
 }
@@ -234,7 +234,8 @@ fn a_key_comes_back_only_in_one_piece() {
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
-    /// Whatever clocks, peers and administrators do: at most one signs, one does when peers know it, stages only move forward.
+    /// Whatever clocks, peers and administrators do: at most one key signs, one does once peers have it, and stages
+    /// only move forward.
     #[test]
     fn stages_only_move_forward(events in proptest::collection::vec((0u8..5, 0u64..200, -100_000i64..100_000), 1..60)) {
         let mut owner = Owner::new();

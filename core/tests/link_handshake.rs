@@ -1,4 +1,4 @@
-//! The handshake of the replica link, as conversations between two nodes, and with everybody else who might try.
+//! Tests of the handshake of the replica link, between two honest nodes and against attackers.
 
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -38,7 +38,7 @@ impl Session {
         }
     }
 
-    /// A whole handshake: what the caller makes of it, and what the other side does.
+    /// Runs a whole handshake, and returns the results of the caller and of the called node.
     fn open(self, caller: &Secrets, called: &Secrets) -> (Result<Met, Status>, Result<Met, Status>) {
         let (hello, waiting) = self.end(caller, 2, 5).hello();
         let (answer, met) = self.end(called, 5, 2).answer(&hello);
@@ -83,7 +83,7 @@ fn two_nodes_with_one_secret_meet() {
     assert!(called.proof.is_by_secret() && caller.proof == called.proof);
 }
 
-/// `UPDATE_GOLDEN=1` writes the file: for a new version alone.
+/// `UPDATE_GOLDEN=1` rewrites the golden file. Do that only for a new version.
 #[test]
 fn the_frames_are_what_they_always_were() {
     let secrets = required(OLD);
@@ -108,7 +108,7 @@ fn another_secret_is_refused_on_both_sides() {
 fn a_node_without_the_secret_is_refused_where_it_is_required() {
     let off = Secrets::default();
     refused(SESSION.open(&off, &required(OLD)), Status::AuthRequired);
-    // The other side never asked, so it learns from the end of the connection.
+    // The called node requires no secret, so it learns of the failure only when the connection closes.
     let (caller, called) = SESSION.open(&required(OLD), &off);
     assert_eq!(caller, Err(Status::AuthRequired));
     assert!(!called.expect("it asks for none").proof.is_by_secret());
@@ -145,7 +145,7 @@ fn a_frame_that_comes_back_proves_nothing() {
     let mut reflected = hello;
     reflected[1] = 1; // "ok", as far as one can write it without the secret.
     assert_eq!(waiting.take(&reflected), Err(Status::MacMismatch));
-    // The same bytes under a code for the other direction.
+    // An answer is not valid as a hello: its MAC is for the other direction.
     let (answer, _) = SESSION.end(&secrets, 5, 2).answer(&hello);
     assert_eq!(answered(SESSION.end(&secrets, 5, 2), &answer), Status::ClusterMismatch);
     assert_ne!(answer[MAC_AT..], hello[MAC_AT..]);
@@ -157,11 +157,11 @@ fn ids_and_direction_are_those_of_the_session() {
     // The higher id calls.
     let (hello, _) = SESSION.end(&secrets, 5, 2).hello();
     assert_eq!(answered(SESSION.end(&secrets, 2, 5), &hello), Status::DirectionalRule);
-    // A member speaks in another one's name, and to somebody else.
+    // A member sends a hello in another node's name, and one to the wrong node.
     let (hello, _) = SESSION.end(&secrets, 2, 5).hello();
     assert_eq!(answered(SESSION.end(&secrets, 5, 3), &hello), Status::DirectionalRule);
     assert_eq!(answered(SESSION.end(&secrets, 6, 2), &hello), Status::DirectionalRule);
-    // The ids are swapped on their way.
+    // The node ids are swapped in transit.
     let mut swapped = hello;
     swapped[24..40].copy_from_slice(&hello[40..56]);
     swapped[40..56].copy_from_slice(&hello[24..40]);
@@ -253,7 +253,7 @@ fn secrets_that_protect_nothing_are_refused() {
     assert_eq!(made(Mode::Off, None, None), None);
 }
 
-/// True for a type that somebody taught to write itself.
+/// Detects whether a type implements `Serialize`.
 struct Serialized<T>(PhantomData<T>);
 
 impl<T: serde::Serialize> Serialized<T> {
@@ -316,7 +316,7 @@ fn an_answer_proves_the_secret_for_one_request() {
         assert_eq!(first.check(Some(&proof), b"another"), Err(Status::MacMismatch));
         assert_eq!(second.check(Some(&proof), b"answer"), Err(Status::MacMismatch), "it answers another request");
     }
-    // Somebody with a stolen identity and no secret has this much.
+    // These are the proofs that an attacker with a stolen identity but no secret can offer.
     assert_eq!(first.check(None, b"answer"), Err(Status::AuthRequired));
     for made_up in [&first.header()[32..], first.header(), &[0; 32], &[]] {
         assert_eq!(first.check(Some(made_up), b"answer"), Err(Status::MacMismatch));

@@ -1,4 +1,4 @@
-//! People whose passwords lie in a directory. The tests play the directory, and say what it answers.
+//! Sign-ins of people whose passwords are in a directory. The tests supply the directory's answers.
 
 use std::sync::Arc;
 
@@ -106,7 +106,7 @@ fn somebody_of_the_directory_becomes_a_user_like_others() {
     assert_eq!((first.user.as_str(), first.amr.as_slice()), ("ada", &["pwd".to_owned()][..]));
     assert!(play.world.view.is_admin("ada"));
     assert_eq!(play.world.view.get::<Profile>("ada").expect("a profile").name.as_deref(), Some("Ada"));
-    // She leaves the group there, and is known under another name.
+    // In the directory, ada leaves the group and gets another name.
     play.says = ada(&[]);
     let again = play.log_in("ada@example.org", "hers").expect("it is still she");
     assert_eq!((again.user, again.sub), (first.user, first.sub));
@@ -158,7 +158,7 @@ fn a_password_in_the_directory_is_changed_there_until_an_administrator_gives_one
     play.log_in("ada", "hers").expect_err("and the other one does not");
     play.log_in("ada@example.org", "hers").expect_err("nor under another name");
 
-    // A node without the directory lets nobody in by the mark.
+    // A node without a directory does not accept the directory marker as a password.
     play.world.put("ada", &Credential::in_directory("id of ada", ada, NOW));
     Arc::make_mut(&mut play.world.view.config).directory = None;
     play.log_in("ada", "directory").expect_err("that is no password");
@@ -214,7 +214,7 @@ fn one_address_may_lead_to_somebody_here_and_to_the_directory() {
     assert_eq!(play.asked, ["eva@example.org"]);
 }
 
-/// What the directory says of ada, whose groups have their own names here.
+/// The directory's answer for ada, with groups that keep their directory names on this server.
 fn ada_in(groups: &[&str]) -> Attested {
     let claims = json!({ "preferred_username": "ada", Vouched::OWN_GROUPS: groups });
     Attested::Person { subject: "id of ada".into(), claims: claims.as_object().expect("an object").clone() }
@@ -234,14 +234,14 @@ fn groups_of_the_directory_keep_their_names_and_take_away_only_what_they_gave() 
         "groups that are missing are made"
     );
     assert_eq!(come(&mut play, &["Wiki"]), ["Wiki"]);
-    // An administrator takes her into two groups by hand, and one of them is in the directory, too.
+    // An administrator adds ada to two groups by hand, and one of them is in the directory, too.
     for group in ["chess", "choir"] {
         play.world.put(group, &Group::default());
         play.world.put(&Membership::id("ada", group), &Membership::default());
     }
     assert_eq!(come(&mut play, &["Choir"]), ["chess", "choir"], "a group that is here in small letters is the same");
     assert_eq!(come(&mut play, &[]), ["chess", "choir"]);
-    // The name alone makes no administrator, and what no group can be called is none.
+    // A group's name alone makes nobody an administrator, and invalid group names are ignored.
     assert_eq!(come(&mut play, &["admins", "Admins", "", "a\nb"]), ["chess", "choir"]);
     assert!(!play.world.view.is_admin("ada"));
 }
@@ -251,7 +251,7 @@ fn the_groups_of_the_directory_count_for_whom_it_meant() {
     let mut play = Play::new();
     play.says = ada_in(&["Wiki"]);
     play.log_in("ada", "hers").expect("the directory knows her");
-    // Another provider that brings the same claim says nothing by it.
+    // The directory's claims have no effect when another provider sends them.
     let work = Upstream {
         name: "work".into(),
         issuer: "https://work.example".into(),

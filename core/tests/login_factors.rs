@@ -119,7 +119,7 @@ fn a_password_is_half_the_way_and_any_node_takes_the_other_half() {
     cluster.run_ms(100);
     assert!(is_open(&cluster, 0, &opened.cookie));
 
-    // A code works once, also on the other node; that of another user never does.
+    // A code works only once, even across nodes. Another user's code never works.
     for place in [1, 0] {
         assert_eq!(show(&mut cluster, place, &ticket, &code).err(), Some(LoginFault::WrongCode), "on node {place}");
     }
@@ -128,7 +128,7 @@ fn a_password_is_half_the_way_and_any_node_takes_the_other_half() {
     let (evas, code) = (half(&mut cluster, 0, "eva"), adams.code(&cluster, 0));
     assert_eq!(show(&mut cluster, 0, &evas, &code).err(), Some(LoginFault::WrongCode));
 
-    // Tickets end, and are nothing else: no session, no ticket of another cluster.
+    // Tickets expire, and nothing else counts as one: neither a session nor a ticket of another cluster.
     cluster.run_ms(5 * 60_000);
     let code = app.code(&cluster, 0);
     assert_eq!(show(&mut cluster, 0, &evas, &code).err(), Some(LoginFault::TooLate));
@@ -146,7 +146,7 @@ fn a_recovery_code_works_once_also_where_nodes_cannot_talk() {
     cluster.run_ms(1_000);
     assert_eq!(show(&mut cluster, 1, &ticket, &codes[0]).err(), Some(LoginFault::WrongCode));
 
-    // Each side uses another code. What the one used is used for the other after the heal.
+    // Each side of a partition uses a different code. After healing, both codes are used up on both sides.
     cluster.split(0, 1, true);
     assert!(show(&mut cluster, 0, &ticket, &codes[1]).is_ok());
     assert!(show(&mut cluster, 1, &ticket, &codes[2]).is_ok());
@@ -250,7 +250,7 @@ fn a_passkey_signs_its_owner_in() {
         "a passkey alone changes nothing about the password"
     );
 
-    // An answer counts once, for the browser that was asked, within five minutes.
+    // A passkey's answer is valid once, for the browser that got the challenge, within five minutes.
     let options = ask(&mut cluster, 0, "a browser");
     let refused = |cluster: &mut Cluster, place, browser: &str, key: &SoftwareKey, options: &Value, why: &str| {
         let answered = cluster.ask(place, LogInWithPasskey { browser: typed(browser), answer: key.get(options) });
@@ -265,7 +265,7 @@ fn a_passkey_signs_its_owner_in() {
     let registration = cluster.ask(0, NewPasskey { session: opened.session.clone() }).expect("a full sign-in");
     refused(&mut cluster, 0, "a browser", &key, &registration, "nobody asked for it");
 
-    // Whatever the authenticator or the browser say wrong is noticed.
+    // Every wrong value from the authenticator or the browser is detected.
     let broken = |spoil: fn(&mut SoftwareKey)| {
         let mut other = SoftwareKey::new(7, SITE);
         spoil(&mut other);
@@ -304,7 +304,7 @@ fn a_passkey_signs_its_owner_in() {
     refused(&mut cluster, 0, "a browser", &key, &options, "too long");
 }
 
-/// Two nodes that know further algorithms than ES256.
+/// Two nodes that support other algorithms beside ES256.
 fn two_nodes_with_toys() -> Cluster {
     let mut cluster = two_nodes();
     for place in [0, 1] {
@@ -400,18 +400,18 @@ fn a_passkey_can_be_the_second_factor() {
     let opened = use_key(&mut cluster, 0, &ticket, &key).expect("her passkey");
     assert_eq!(opened.session.amr, ["pwd", "hwk", "mfa"]);
 
-    // That of somebody else does not do.
+    // Another user's passkey is not accepted.
     let adam = sign_in(&mut cluster, 0, "adam");
     let mut adams = SoftwareKey::new(8, SITE);
     add(&mut cluster, 0, &adam, &mut adams).expect("a fresh session");
     cluster.run_ms(100);
     let fault = use_key(&mut cluster, 0, &ticket, &adams).expect_err("she has another");
     assert!(fault.to_string().contains("somebody else"), "{fault}");
-    // Nor can he take hers over.
+    // Nor can adam take over eva's passkey.
     let adam = sign_in(&mut cluster, 0, "adam");
     assert!(add(&mut cluster, 0, &adam, &mut SoftwareKey::new(7, SITE)).is_err());
 
-    // With the last passkey the second factor ends.
+    // Removing the last passkey turns the second factor off.
     let credential = key.credential.clone();
     cluster.ask(0, RemovePasskey { session: opened.session, credential }).expect("a full sign-in");
     cluster.run_ms(100);

@@ -1,4 +1,4 @@
-//! Links by which people get in: made on one node, opened on another, and worth nothing afterwards.
+//! Invitation and reset links: made on one node, opened on another, and invalid after use.
 
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
@@ -100,7 +100,7 @@ fn an_invitation_opens_on_any_node_and_once() {
     let refused = make(&mut cluster, 0, LinkPurpose::Invitation, "").expect_err("she has a password").to_string();
     assert!(refused.contains("symbolon user reset eva"), "{refused}");
 
-    // A new password ends what was open with the former one.
+    // A new password ends the sessions that were opened with the old one.
     let reset = make(&mut cluster, 1, LinkPurpose::Reset, "").expect("she is there");
     let passkey = NewPasskeyByLink { link: reset.clone(), user: "eva".into(), session: None };
     assert_eq!(cluster.ask(0, passkey), Err(LinkFault::Void), "a passkey would outlast the next password");
@@ -219,7 +219,7 @@ fn a_node_that_lacks_the_news_never_says_no() {
     cluster.split(0, 1, false);
     assert_eq!(read(&mut cluster, 1, &link).expect("he is known now").user, "tom");
 
-    // Somebody became an administrator on the other side.
+    // Somebody became an administrator on the other side of a partition.
     cluster.split(0, 1, true);
     let joins = SetMembership { user: "tom".into(), group: "admins".into(), belongs: true };
     cluster.ask(0, joins).expect("he is there");
@@ -328,7 +328,7 @@ fn only_those_help_themselves_who_have_a_password_here_or_nothing_yet() {
         assert!(ask(&mut cluster, typed).is_none(), "{typed}");
     }
 
-    // The link is void once its owner administers.
+    // The link becomes invalid once its owner is an administrator.
     let link = value(&ask(&mut cluster, "ida").expect("she may").link);
     assert_eq!(read(&mut cluster, 0, &link).expect("a good link").user, "ida");
     let joins = SetMembership { user: "ida".into(), group: "admins".into(), belongs: true };

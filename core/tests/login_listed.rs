@@ -1,4 +1,4 @@
-//! The list of where somebody is signed in: what it shows, what it forgets, and that nothing depends on it.
+//! The list of a person's sessions: what it shows, what it drops, and that nothing depends on it.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -184,7 +184,7 @@ fn an_older_node_between_two_others_passes_the_list_on_and_signs_people_in() {
     assert_eq!(ids(&cluster, 1), [last.session.sid], "what it kept can be read after its update");
 }
 
-/// A list of one line: a browser or an app, and from when until when.
+/// A session list with one entry: a browser or an app, with its start and its duration.
 fn line((name, since, lasts, is_app): (u8, u64, u64, bool)) -> EntryValue {
     let (since, expires) = (Wall(since * 1000), Wall((since + lasts) * 1000));
     let (sid, known) = ([name; 16], KnownCutoffs::default());
@@ -198,7 +198,7 @@ fn line((name, since, lasts, is_app): (u8, u64, u64, bool)) -> EntryValue {
 }
 
 proptest! {
-    /// Nodes hear of sign-ins in any order, and of some more than once.
+    /// Nodes receive sign-ins in any order, and some more than once.
     #[test]
     fn lists_come_to_the_same_in_whatever_order_they_are_joined(
         lines in proptest::collection::vec((0_u8..70, 0_u64..60, 1_u64..90, any::<bool>()), 2..160),

@@ -12,7 +12,7 @@ use symbolon_core::state::{Aliases, CellId, Credential, PeopleSlice, Profile, Su
 
 use crate::oauth_fixture::*;
 
-/// A name as it is typed, and its form.
+/// Pairs of a name as typed and its normalized form.
 const FORMS: &[(&str, &str)] = &[
     ("eva", "eva"),
     // A phone begins a sentence with a capital letter, and adds a blank behind a word that it completed.
@@ -25,7 +25,7 @@ const FORMS: &[(&str, &str)] = &[
     ("\u{202a}eva\u{202c}", "eva"),
     ("\u{feff}eva", "eva"),
     ("Eva\u{a0} Müller", "eva müller"),
-    // File names of macOS have their accents apart.
+    // File names on macOS have decomposed accents.
     ("jo\u{308}rg", "jörg"),
     ("JOSE\u{301}", "josé"),
     // German: the capital of ß came late, and most write SS, which is another name.
@@ -46,7 +46,7 @@ const FORMS: &[(&str, &str)] = &[
     // Japanese: letters of full width, and the dot of a half-width ガ.
     ("ｅｖａ＠ｅｘａｍｐｌｅ．ｏｒｇ", "eva@example.org"),
     ("ｶﾞ", "ガ"),
-    // Look-alikes of other scripts stay others.
+    // Look-alike letters from other scripts stay distinct.
     ("еva", "еva"),
     ("K\u{212a}", "kk"),
     ("", ""),
@@ -62,7 +62,7 @@ fn a_name_has_one_form() {
 
 #[test]
 fn a_form_is_its_own_form() {
-    // Where letters have capitals or marks, or stand for others.
+    // The Unicode ranges in which letters have case, combining marks or equivalents.
     let letters = ['\0'..='\u{33ff}', '\u{a640}'..='\u{abff}', '\u{f900}'..='\u{ffff}', '\u{10400}'..='\u{118ff}'];
     for char in letters.into_iter().flatten() {
         for text in [format!("{char}"), format!("A{char}\u{301}Σ")] {
@@ -77,7 +77,7 @@ fn new_names_are_what_everybody_sees() {
     for (typed, expected) in [("Eva ", "eva"), ("\u{feff}Jo\u{308}rg\u{200b}", "jörg"), ("CORP\\Eva", "corp\\eva")] {
         assert_eq!(new_login_name(typed).as_deref(), Ok(expected), "{typed:?}");
     }
-    // The last one is longer in small letters.
+    // The last name gets longer in lower case.
     let long = "x".repeat(121);
     for typed in ["", "  ", "ev\u{200b}a", "ev\u{1f}a", "e\u{202e}va", &long, &"Ⱥ".repeat(60)] {
         new_login_name(typed).expect_err(typed);
@@ -137,7 +137,7 @@ impl People {
         People(World::new())
     }
 
-    /// Somebody as older builds and the users file leave them, under exactly this name.
+    /// Adds a user under exactly this name, not normalized, as older builds and the users file do.
     fn has(mut self, name: &str, profile: Json) -> People {
         let sub = Sub::random(*self.0.crypto.bytes::<16>());
         self.0.put(name, &serde_json::from_value::<Profile>(profile).expect("a profile"));
@@ -174,7 +174,7 @@ impl People {
         }
     }
 
-    /// Who gets in with this name and the password of this user.
+    /// Signs in with the typed name and this user's password, and returns who was signed in.
     fn log_in(&mut self, typed: &str, password_of: &str) -> Option<String> {
         let question = LogIn { username: typed.into(), password: format!("of {password_of}").into() };
         let (answer, hashes) = self.ask(&question);
@@ -212,10 +212,10 @@ fn people_get_in_by_what_they_type() {
         ("JO\u{308}RG", Some("jörg")),
         // Nobody verified it.
         ("joerg@example.org", None),
-        // Their names are in no form, and lead to them all the same.
+        // Users whose stored names are not normalized are still found.
         ("Zoë", Some("Zoë")),
         ("zoe\u{308}", Some("Zoë")),
-        // Two who differ by a capital letter: whoever types it as it is gets in, and anybody else is taken for the plain one.
+        // Two names differ only in case: an exact match wins, and any other spelling means the lower-case user.
         ("Max", Some("Max")),
         ("Max ", Some("Max")),
         ("max", Some("max")),
@@ -225,7 +225,7 @@ fn people_get_in_by_what_they_type() {
         ("kim", None),
         // Two have one address.
         ("team@example.org", None),
-        // A login name comes before an address.
+        // A login name takes precedence over an e-mail address.
         ("boss@example.org", Some("boss@example.org")),
         ("nobody", None),
         ("nobody@example.org", None),
@@ -285,7 +285,7 @@ fn an_address_that_changes_leads_where_it_belongs_now() {
         .expect_err("that is more than an address");
     people.ask(&edit("eva", json!({ "email_verified": false }))).0.expect("she is there");
     assert_eq!(people.0.view.find_user("new@example.org"), None);
-    // What was taken before stays, and does not stand in the way of another change.
+    // A value that was accepted earlier is kept, and does not block other changes.
     let mut people = People::new().has("ben", json!({ "email": "ben@example.org ", "email_verified": true }));
     people.ask(&edit("ben", json!({ "nickname": "Ben" }))).0.expect("his address is not judged");
     assert_eq!(people.0.view.find_user("ben@example.org").as_deref(), Some("ben"));

@@ -1,4 +1,4 @@
-//! Requests of the operator: good once, for one node, as they were signed, and for half a minute.
+//! The operator's signed requests are valid once, for one node, unmodified, and for half a minute.
 
 use std::sync::Arc;
 

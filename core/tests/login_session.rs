@@ -40,7 +40,7 @@ fn ask(world: &World, cookie: &str) -> Outcome<Result<Session, SessionFault>> {
     world.decide(&OpenSession { cookie: cookie.to_owned().into() })
 }
 
-/// What a cookie opens, if no peer knows more.
+/// Opens a session cookie, assuming that no peer has newer data.
 fn open(world: &World, cookie: &str) -> Result<Session, SessionFault> {
     match ask(world, cookie) {
         Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer,

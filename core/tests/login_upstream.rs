@@ -48,7 +48,7 @@ fn is_open(cluster: &Cluster, place: usize, cookie: &str) -> bool {
 
 #[test]
 fn a_newcomer_never_becomes_whom_an_administrator_adds_at_the_same_time() {
-    // He is let in after 40 ms, once the other node has said that it does not know him. What it writes is here after 20 ms.
+    // Bob is signed in after 40 ms, once the other node has replied that it has no such user. Its writes take 20 ms.
     for added_after_ms in [30, 45] {
         let mut cluster = two_nodes();
         let mut weather = Weather::new(1, 0, 0, 0);
@@ -159,7 +159,7 @@ fn nobody_adds_accounts_without_end() {
     assert_eq!(cluster.nodes[0].view.upstream_identities("bob").len(), MAX_ACCOUNTS);
 }
 
-/// Bob, who has just come from outside, gets a password, and removes the account with which he came.
+/// Bob, who has just signed in through a provider, gets a password and unlinks the provider's account.
 fn leaves_his_account(cluster: &mut Cluster, place: usize) -> Session {
     let session = bob_comes(cluster, place).session;
     cluster.ask(place, ChangePassword { session, password: "one of his own".to_owned().into() }).expect("he is new");

@@ -76,7 +76,7 @@ fn what_a_member_says_takes_no_room_beside_the_identity() {
         rows.filter(|(table, key)| *table == Table::Pinned && row::is_statement_key(key)).count()
     };
     assert_eq!(beside(&world), 2, "only what the cluster key said");
-    // The database is lost, and the file is not: whoever was put out stays out.
+    // The database is lost but the cluster file is not, so an expelled node stays expelled.
     world.expel(0, 1);
     world.settle();
     world.cluster.kill(0);
@@ -140,7 +140,7 @@ fn nodes_come_and_go_and_the_roster_stays_small() {
     let mut world = World::of(2);
     let (key, kem_key) = (world.key.public(), world.cluster.seed_of(0).kem_key);
     for round in 0..200 {
-        // Nobody has to run such a node: it asks to join, and says that it leaves.
+        // Such a node need not run: it only asks to join, and then announces that it leaves.
         let invitation = world.invite(round % 2).expect("a member invites");
         let (_, guest) = world.cluster.nodes[0].crypto.generate_signing_key();
         let (node, address) = (NodeId(node_id(&guest.public())), format!("https://guest-{round}"));

@@ -11,7 +11,7 @@ use symbolon_core::wire::row;
 
 use crate::members_common::World;
 
-/// A node begins again, and this is what it is told of its cluster.
+/// Restarts a node with the given configuration of its cluster.
 fn begin_with(
     world: &mut World,
     place: usize,
@@ -23,7 +23,7 @@ fn begin_with(
     world.cluster.boot(place)
 }
 
-/// What the key of another cluster says of a node.
+/// The key of another cluster, and its statement about a node.
 fn foreign(world: &World, place: usize) -> (PublicPoint, Statement) {
     let key = soft::crypto(Arc::new(SeededRandom::new([98; 32]))).generate_signing_key().1;
     let now = world.cluster.now(place).wall;
@@ -46,7 +46,7 @@ fn whoever_was_put_out_is_heard_by_no_member_that_lost_the_file() {
         assert!(!view.pinned.contains_key(&world.id(2)));
         assert!(view.cells.iter().all(|(id, _)| &*id.id != "written-by-a-thief"));
     }
-    // A configuration that is read again without the file takes nothing away.
+    // Reloading the configuration without the cluster file does not remove the key.
     let config = (*world.cluster.nodes[1].config).clone();
     world.cluster.reconfigure(1, Config { cluster_key: None, ..config });
     world.settle();

@@ -1,5 +1,5 @@
-//! Whatever a newcomer would refuse itself is compared before it is a member. So a refusal leaves nothing behind, and what was shown is good for
-//! the next attempt.
+//! Settings that a new node would itself refuse are compared before it becomes a member. So a refusal leaves nothing
+//! behind, and the node's credential stays valid for the next attempt.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use symbolon_core::replica::Event;
 
 use crate::members_common::World;
 
-/// What a node has that may not join, and what it hears.
+/// Settings with which a node may not join, each with the error that it gets.
 fn wrong(right: &Terms) -> [(Terms, &'static str); 4] {
     let text = |text: &str| Some(text.to_owned());
     [
@@ -25,7 +25,7 @@ fn right(world: &World) -> Terms {
     Terms { cluster: Some(config.cluster.clone()), issuer: Some(config.issuer.clone()), inviter: None }
 }
 
-/// By which ways a node comes into a cluster.
+/// The ways in which a node joins a cluster.
 #[derive(Clone, Copy, Debug)]
 enum Way {
     Invited,
@@ -63,7 +63,7 @@ fn a_refused_node_leaves_nothing_and_the_next_one_comes_in() {
         world.cluster.nodes[0].config = Arc::new(config.clone());
         world.cluster.handle(0, Event::Reconfigure(Arc::new(config)));
         let (invitation, right) = (world.invite(0).expect("a member invites"), right(&world));
-        // Whom an operator pins may have another issuer, as nodes of older clusters do.
+        // A peer that an operator pins may have another issuer, as nodes of older clusters do.
         let wrong = wrong(&right)
             .into_iter()
             .filter(|(terms, _)| !matches!(way, Way::Pinned) || terms.cluster != right.cluster);

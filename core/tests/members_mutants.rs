@@ -1,4 +1,4 @@
-//! The same comings and goings, with one rule of the roster left out: some run has to notice.
+//! Runs the random membership histories with one rule of the roster left out. Some run has to notice.
 
 use symbolon_core::mutants::{Mutant, plant};
 

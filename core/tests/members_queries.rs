@@ -1,4 +1,4 @@
-//! What members ask each other: it comes sealed and signed, counts once, and nobody answers a node that was put out.
+//! Queries between members are sealed, signed and valid once, and nobody answers an expelled node.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::members_common::World;
 
 const SECRET: &[u8] = b"what nobody on the way may read";
 
-/// Acts as a node, so long after now.
+/// Acts as a node, with the clock advanced by `later`.
 fn by<T>(world: &World, place: usize, later: Duration, act: impl FnOnce(&QueryParty<'_>) -> T) -> T {
     let node = &world.cluster.nodes[place];
     let (opener, now) = (node.keys.shared_opener(), world.cluster.now(place).wall.after(later));
@@ -74,7 +74,7 @@ fn a_question_counts_once_in_its_time_and_at_its_member() {
         changed[at] ^= 1;
         assert!(read(&world, 1, &changed, &mut self::window()).is_err(), "byte {at}");
     }
-    // What goes to the replica is no question, and a question does nothing there.
+    // A gossip frame is not accepted as a query, and a query has no effect on the replica.
     let round = world.cluster.frames.iter().rev().find(|(from, to, _)| (*from, *to) == (0, 1)).expect("they gossip");
     assert_eq!(read(&world, 1, &round.2, &mut self::window()), Err(Reject::Mismatched));
     assert!(Purpose::from_code(Purpose::Query.code()) == Some(Purpose::Query));

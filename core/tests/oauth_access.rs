@@ -1,4 +1,5 @@
-//! Somebody who may not use an app: they read it in place of a code, and the app gets nothing of them, whatever it has already.
+//! A person who may not use an app sees a refusal instead of a code. The app gets nothing about them, whatever tokens
+//! it already has.
 
 use symbolon_core::ask::Outcome;
 use symbolon_core::oauth::{Authorization, IssueToken, Issued, TokenReply};
@@ -65,7 +66,7 @@ fn an_app_that_takes_a_second_factor_is_open_to_those_who_have_one() {
     assert!(matches!(flow.authorize(&turned.request, true), Authorization::Back(_)), "she goes on");
 }
 
-/// What the app `web` gets for the payroll in place of its own token.
+/// The app `web` exchanges its token for one for the payroll.
 fn exchange(flow: &Flow, token: &str) -> Result<TokenReply, &'static str> {
     let form = format!("grant_type={EXCHANGE}&subject_token={token}&subject_token_type={ACCESS_TOKEN}");
     match flow.world.decide(&IssueToken(present(&basic("web", SECRET), &form))) {

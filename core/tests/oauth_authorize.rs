@@ -1,4 +1,4 @@
-//! What apps may say with an authorization request, and what people are asked before an app gets anything.
+//! The parameters of authorization requests, and the consent that people give before an app gets anything.
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::EndSessions;
@@ -60,7 +60,7 @@ fn a_person_is_asked_once_for_what_an_app_wants() {
     assert_eq!(flow.back(&next, true)[0].0, "code");
     assert_eq!(flow.back(&query, true)[0].0, "code", "she is not asked again");
     assert_eq!(flow.back(&flow.query("&prompt=none"), true)[0].0, "code");
-    // More than she allowed: she is asked, and sees what is new.
+    // The app wants more than eva allowed, so eva is asked again and sees what is new.
     let more = query.replace("email+read", "email+read+phone");
     let asking = asked(&flow, &more);
     assert!(asking.scopes.iter().all(|(name, _, is_new)| *is_new == (name == "phone")), "{asking:?}");
@@ -75,7 +75,7 @@ fn a_consent_ends_with_a_cutoff_and_is_given_by_nobody_else() {
     change(&mut flow, |web| web.consent_required = Some(true));
     let query = flow.query("");
     let asking = asked(&flow, &query);
-    // Whoever did not see the page cannot answer it, nor can another session.
+    // Consent cannot be given without having seen the page, or from another session.
     let unseen = Asking { request: query.clone(), ..asking.clone() };
     assert_eq!(allow(&mut flow, &unseen), None);
     let eva = std::mem::replace(&mut flow.cookie, Flow::sign_in(&flow.world));
@@ -109,7 +109,7 @@ fn a_person_takes_back_what_an_app_may() {
     for nothing in [take_back("adam", "web"), take_back("eva", "phone")] {
         assert!(matches!(flow.world.decide(&nothing), Outcome::Missing(..)), "peers may know of it");
     }
-    // An app may have something without having asked.
+    // An app may hold tokens without having asked for consent.
     let mut known = Known::default();
     known.learn_nowhere(flow.world.view.newer(Thing::Consent(Consent::id("eva", "phone"))));
     let world = &flow.world;
@@ -121,7 +121,7 @@ fn a_person_takes_back_what_an_app_may() {
     let access = Subject::Access { user: "eva", client: "web" }.entry();
     let [Change::Remove(cell), Change::CutOff(entry)] = &changes[..] else { panic!("{changes:?}") };
     assert_eq!((&*cell.id, *entry), (Consent::id("eva", "web").as_str(), access));
-    // It also goes with everything else that ends at once, since a cutoff is forgotten after 30 days.
+    // Ending all sessions also removes the consent, since a cutoff is forgotten after 30 days.
     let Outcome::Done { changes, .. } = flow.world.decide(&EndSessions { user: "eva".into() }) else {
         panic!("done")
     };
@@ -159,7 +159,7 @@ fn a_pushed_request_gives_one_code_to_its_own_client() {
     let form = flow.query("").replace("client_id=web&", "");
     let uri = push(&flow, &web, &form).expect("the request is good");
     let query = format!("client_id=web&{}", serde_urlencoded::to_string([("request_uri", &uri)]).expect("a pair"));
-    // It may be looked at twice, and the person may take longer to sign in than it lasts.
+    // A pushed request may be read twice, and the sign-in may outlast it.
     let Authorization::SignIn { request, .. } = flow.authorize(&query, false) else { panic!("nobody is signed in") };
     assert!(matches!(flow.authorize(&query, false), Authorization::SignIn { .. }));
     let stranger = query.replace("client_id=web", "client_id=phone");
@@ -175,7 +175,7 @@ fn a_pushed_request_gives_one_code_to_its_own_client() {
     flow.world.view.entries.insert(*expiry, *entry, Default::default());
     assert!(matches!(flow.authorize(&request, true), Authorization::Broken { .. }), "it gave its code");
 
-    // Pages read in the address which language the app asks for.
+    // Pages take the language that the app asks for from the URL.
     let uri = push(&flow, &web, &format!("{form}&ui_locales=de+fr")).expect("the request is good");
     let query = format!("client_id=web&{}", serde_urlencoded::to_string([("request_uri", &uri)]).expect("a pair"));
     let Authorization::SignIn { request, .. } = flow.authorize(&query, false) else { panic!("nobody is signed in") };
@@ -254,7 +254,7 @@ fn only_a_client_that_proves_itself_may_leave_the_challenge_out() {
     assert!(address.contains("error=invalid_request"));
 }
 
-/// The things that an app asks for one by one.
+/// Examples of `authorization_details`, with which an app asks for single actions.
 const TURNED: &str = "[{\"type\":\"payment\",\"amount\":\"\u{202e}001\"}]";
 const PAYMENT: &str = r#"{"type":"payment","amount":"12.50 EUR","to":"The shop"}"#;
 

@@ -1,4 +1,4 @@
-//! Hostile bytes against every parser of the token room: forms, headers, tokens. None panics, none is believed.
+//! Feeds hostile bytes to every OAuth parser: forms, headers, tokens. No parser panics or accepts them.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

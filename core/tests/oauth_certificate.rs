@@ -1,4 +1,4 @@
-//! Clients that show a certificate: what it proves, and whose tokens it holds.
+//! Client certificates: how they authenticate clients, and how tokens are bound to them.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use symbolon_core::state::{Client, ClientAuthMethod};
 use crate::oauth_fixture::flow::{Flow, VERIFIER, present};
 use crate::oauth_fixture::*;
 
-/// A certificate for these years, whose names are of every kind.
+/// A certificate that is valid in these years and has every kind of subject name.
 fn certificate(begins: i32, ends: i32, is_vouched_for: bool) -> Arc<ClientCertificate> {
     let mut params = CertificateParams::default();
     params.distinguished_name = rcgen::DistinguishedName::new();
@@ -42,7 +42,7 @@ fn a_client_has_the_name_that_its_certificate_says() {
         let question = IssueToken(shown.with_certificate(Some(certificate.clone())));
         matches!(world.decide(&question), Outcome::Done { answer: Ok(_), .. })
     };
-    // The tests live in January of 2027.
+    // The clock of the tests is set to January 2027.
     let good = certificate(2026, 2028, true);
     let text = |text: &str| Some(text.to_owned());
     let right = [

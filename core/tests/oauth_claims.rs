@@ -1,4 +1,4 @@
-//! What apps are told of people: their groups, claims in ID tokens, and claims of one's own.
+//! The claims that apps receive about people: groups, claims in ID tokens, and custom claims.
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{EditGroup, EditUser};
@@ -13,7 +13,8 @@ use crate::common::noticed::notices;
 use crate::oauth_fixture::flow::{EVA, Flow};
 use crate::oauth_fixture::*;
 
-/// Eva in the groups `staff`, `wiki-editors` and `wiki-readers`. The second calls itself `editors` for apps, and she calls herself `boss`.
+/// Eva in the groups `staff`, `wiki-editors` and `wiki-readers`. The second group has the custom `groups` claim
+/// `editors`, and eva has `boss`.
 fn people() -> Flow {
     let mut flow = Flow::new();
     let own = |name: &str| -> Option<Claims> { Some([("groups".to_owned(), vec![name.to_owned()])].into()) };
@@ -34,7 +35,7 @@ fn change(flow: &mut Flow, change: impl FnOnce(&mut Client)) {
     flow.world.register("web", web);
 }
 
-/// The tokens of `web` for these scopes and this more.
+/// The tokens of `web` for these scopes and additional parameters.
 fn tokens(flow: &mut Flow, scope: &str, more: &str) -> TokenReply {
     let query = flow.query(more).replace("openid+email+read", scope);
     let code = match flow.authorize(&query, true) {
@@ -44,7 +45,7 @@ fn tokens(flow: &mut Flow, scope: &str, more: &str) -> TokenReply {
     flow.redeem(&code, "").expect("the code is good")
 }
 
-/// What userinfo and the ID token tell under a name.
+/// The value of a claim at userinfo and in the ID token.
 fn told(flow: &mut Flow, scope: &str, more: &str, name: &str) -> [Json; 2] {
     let tokens = tokens(flow, scope, more);
     let userinfo = flow.userinfo(&tokens).expect("the token is good");
@@ -57,7 +58,7 @@ fn an_app_that_asks_for_groups_hears_their_names() {
     let all = json!(["editors", "staff", "wiki-editors", "wiki-readers"]);
     let named =
         "&claims=%7B%22userinfo%22%3A%7B%22groups%22%3Anull%7D%2C%22id_token%22%3A%7B%22groups%22%3Anull%7D%7D";
-    // What she says of herself is no group, but it is told as before where nobody asks for groups.
+    // Eva's custom `groups` claim is not a membership, but apps that do not ask for groups still receive it.
     for (scope, more, expected) in [
         ("openid+groups", "", [&all, &Json::Null]),
         ("openid+profile+groups", "", [&all, &Json::Null]),
@@ -137,7 +138,7 @@ fn groups_that_are_too_long_for_an_id_token_are_left_to_userinfo() {
     assert!(told(&mut flow, "openid", named, "groups")[1].is_array(), "it asked for them there");
 }
 
-/// The fields of a user or a group after these were changed one after the other, and what an app is told under `x`.
+/// Applies these edits to a user and a group in order, and returns the claim `x` that an app receives.
 fn own_claim(of_user: &[Json], of_group: &[Json]) -> Json {
     let mut flow = Flow::new();
     flow.world.put("staff", &Group::default());
@@ -170,13 +171,13 @@ fn a_claim_of_ones_own_is_told_as_it_was_given() {
         assert_eq!(own_claim(&[x(value.clone())], &[]), value, "of a user");
         assert_eq!(own_claim(&[], &[x(value.clone())]), value, "of a group");
     }
-    // A later value has its own type, and what was said beside the claims counts.
+    // A later value brings its own type, and `claim_types` is respected.
     assert_eq!(own_claim(&[x(json!(5)), x(json!(["5"]))], &[]), json!(["5"]));
     assert_eq!(own_claim(&[x(json!(5)), json!({ "claims": null }), x(json!(["5"]))], &[]), json!(["5"]));
     assert_eq!(own_claim(&[x(json!(["5"])), json!({ "claim_types": { "x": "number" } })], &[]), json!(5));
     assert_eq!(own_claim(&[json!({ "claims": { "x": ["5"] }, "claim_types": { "x": "number" } })], &[]), json!(5));
     assert_eq!(own_claim(&[x(json!(["five"])), json!({ "claim_types": { "x": "number" } })], &[]), json!("five"));
-    // Lists are put together. Of single values the user's own counts.
+    // Lists are merged. For single values, the user's claim overrides the group's.
     assert_eq!(own_claim(&[x(json!(["a"]))], &[x(json!(["a", "b"]))]), json!(["a", "b"]));
     assert_eq!(own_claim(&[x(json!(5))], &[x(json!(7))]), json!(5));
     assert_eq!(own_claim(&[x(json!(["a"]))], &[x(json!("b"))]), json!(["a", "b"]));
@@ -198,7 +199,7 @@ fn names_that_tokens_use_themselves_are_no_claims_of_ones_own() {
         let refused = take_in(&mut flow, &edit(wrong)).expect_err("no text").to_string();
         assert!(refused.starts_with(field), "{refused}");
     }
-    // One that is there since before does not stand in the way of other changes, and is told to nobody.
+    // A reserved claim that was stored earlier does not block other changes, and is sent to no app.
     let claims = Some([("acr".to_owned(), vec!["2".to_owned()])].into());
     flow.world.put("eva", &Profile { claims, ..Profile::default() });
     take_in(&mut flow, &edit(json!({ "name": "Eva", "claims": { "acr": ["2"] } }))).expect("only the name changes");

@@ -72,7 +72,7 @@ fn an_app_that_revokes_too_many_tokens_of_one_person_loses_that_person_alone() {
     let form = Form::parse(format!("token={token}").as_bytes()).expect("a form");
     let question = Revoke::new(Presentation::new(Some(&basic("web", SECRET)), form));
     let Outcome::Done { answer: Ok(()), changes } = flow.world.decide(&question) else { panic!("it is its own") };
-    // The replica counts by owner, and beyond the quota it ends what the owner has.
+    // The replica counts revocations by owner, and beyond the quota it revokes all of the owner's tokens.
     let eva = Subject::Access { user: "eva", client: "web" }.entry();
     assert!(matches!(&changes[..], [Change::Void { owner: Some(owner), .. }] if *owner == eva), "{changes:?}");
 }
@@ -101,7 +101,7 @@ fn an_app_learns_how_somebody_signed_in() {
     for (amr, acr) in [(&["pwd"][..], "1"), (&["pwd", "otp", "mfa"], "2"), (&["hwk", "mfa"], "2"), (&["hwk"], "1")] {
         let mut flow = Flow::new();
         flow.cookie = Flow::sign_in_by(&flow.world, amr);
-        // Whatever the app asks for, nobody is refused.
+        // No value of `acr_values` leads to a refusal.
         let code = flow.back(&flow.query("&acr_values=9+gold"), true).swap_remove(0).1;
         let first = flow.redeem(&code, "").expect("the code is the app's");
         let refresh = first.refresh_token.clone().expect("the app has a secret");
@@ -123,7 +123,7 @@ fn a_code_that_is_used_twice_ends_its_tokens() {
     assert_eq!(flow.userinfo(&tokens), Err(BearerError::InvalidToken));
     assert_eq!(flow.world.introspected(&tokens.access_token)["active"], false);
 
-    // On two sides of a partition each serves once. When they meet, both are out.
+    // Each side of a partition redeems the code once. After healing, the tokens of both are revoked.
     let (code, mut other) = (flow.code(), Flow::new());
     other.cookie = flow.cookie.clone();
     let here = flow.redeem(&code, "").expect("once here");
@@ -214,7 +214,7 @@ fn a_browser_is_sent_only_to_addresses_that_are_registered() {
     ] {
         assert_eq!(flow.back(&query, true)[0], ("error".to_owned(), error.to_owned()), "{query}");
     }
-    // RFC 8252, section 7.3: the app on the person's machine listens wherever there is room.
+    // RFC 8252, section 7.3: a native app listens on any free loopback port.
     let phone = |address: &str| {
         let address = serde_urlencoded::to_string([("redirect_uri", address)]).expect("a pair");
         let query = flow.query("").replace("client_id=web", "client_id=phone");

@@ -51,7 +51,7 @@ impl Flow {
         (cookie.to_string(), session)
     }
 
-    /// Decides, and takes the consequences in.
+    /// Decides a question, and applies its changes.
     fn ask<Q: Question>(&mut self, question: &Q) -> Result<Q::Answer, Thing> {
         match self.world.decide(question) {
             Outcome::Done { answer, changes } => {

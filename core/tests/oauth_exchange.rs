@@ -71,7 +71,7 @@ impl Chain {
     }
 }
 
-/// What ends the grant of a first token.
+/// An action that ends the grant of the original token.
 type End = &'static dyn Fn(&mut Flow, &TokenReply);
 
 fn rule(audience: &[&str], scopes: &[&str]) -> ExchangeRule {

@@ -1,4 +1,4 @@
-//! The list of apps that have something of a person: whatever holds a refresh token is there, whether it had to ask or not.
+//! The list of apps with access to a person's account has every app with a refresh token, with or without consent.
 
 use symbolon_core::ask::{Change, Context, Known, Outcome, Question};
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};

@@ -1,4 +1,4 @@
-//! Signing out: at once for the app of this session, after a question for anybody else; and every app hears of it.
+//! Logout: immediate for an app of this session, after a confirmation for any other caller. Every app is notified.
 
 use symbolon_core::ask::{Change, Outcome, Work};
 use symbolon_core::oauth::{Authorize, FindLogoutRedirect, Leaving, NotifyApps, SignOut, TokenReply};
@@ -26,7 +26,7 @@ fn sign_out(flow: &Flow, parameters: &[(&str, &str)], is_signed_in: bool) -> Lea
     }
 }
 
-/// The visit that the code leaves behind is taken in, too.
+/// Gets tokens for a code, and also records the app as a client of the session.
 fn tokens(flow: &mut Flow) -> TokenReply {
     let question = Authorize::new(&flow.query(""), Some(flow.cookie.clone().into()));
     let Outcome::Done { changes, .. } = flow.world.decide(&question) else { panic!("it is decided") };
@@ -90,7 +90,7 @@ fn every_app_of_a_session_hears_that_it_is_over() {
     );
     assert_eq!(part(&token, 0)["typ"], "logout+jwt");
 
-    // A node that has not heard of the app yet leaves it to others. Once the app is deleted, nobody is there to be told.
+    // A node that has not received the app yet leaves the logout to others. A deleted app is not notified.
     flow.world.remove::<Client>("web");
     assert!(
         matches!(flow.world.decide(&NotifyApps { sid }), Outcome::Done { answer: false, changes } if changes.is_empty())
@@ -100,7 +100,7 @@ fn every_app_of_a_session_hears_that_it_is_over() {
         matches!(flow.world.decide(&NotifyApps { sid }), Outcome::Done { answer: true, changes } if changes.len() == 1)
     );
 
-    // Whoever signs out everywhere leaves all apps, too.
+    // Signing out everywhere also signs the person out of all apps.
     flow.world.view = before;
     let replica = symbolon_core::crdt::ReplicaId {
         node: symbolon_core::crdt::NodeId([9; 16]),

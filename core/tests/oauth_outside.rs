@@ -1,4 +1,4 @@
-//! Tokens of outside issuers: a program gets tokens for one, and resource servers ask about them.
+//! Tokens of outside issuers: a program trades one for our tokens, and resource servers introspect them.
 
 use serde_json::{Value as Json, json};
 use symbolon_core::state::{Client, ClientAuthMethod, TrustedIssuer};

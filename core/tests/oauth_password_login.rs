@@ -1,4 +1,4 @@
-//! Tokens for a password: whose claims stand in them, how they are renewed, and what happens when two use one renewal.
+//! Tokens for a password: their claims, their refresh, and what happens when two callers use one refresh token.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,7 +62,7 @@ impl Direct {
         self.take(outcome)
     }
 
-    /// Takes in the consequences of an answer.
+    /// Applies the changes that come with an answer.
     fn take(&mut self, outcome: Outcome<Result<Issued, OAuthError>>) -> Result<TokenReply, &'static str> {
         let Outcome::Done { answer, changes } = outcome else { return Err("missing") };
         self.carry_out(changes);

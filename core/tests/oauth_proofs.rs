@@ -1,4 +1,4 @@
-//! Clients that prove themselves by keys: assertions, proofs of possession, signed requests.
+//! Clients that authenticate with keys: assertions, proofs of possession, signed requests.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -96,7 +96,7 @@ fn keys_at_an_address_are_fetched() {
     assert!(matches!(world.decide(&question), Outcome::Work(Work::Fetch { address: asked, .. }) if asked == address));
 }
 
-/// What a flow gets for a code, with this proof.
+/// Redeems a code with this proof of possession.
 fn redeem(
     flow: &mut Flow,
     code: &str,
@@ -198,7 +198,7 @@ fn of_a_signed_request_only_what_was_signed_counts() {
     assert_eq!(wrong(key.sign(&json!({ "alg": "none" }), &parameters(json!({})))), "invalid_request_object");
 }
 
-/// An assertion of `app` under an algorithm of shared secrets.
+/// A client assertion of `app`, signed with an HMAC algorithm.
 fn made_with(secret: &str, algorithm: &str, world: &World, name: &str) -> String {
     use hmac::{Hmac, KeyInit, Mac};
     let part = |json: Json| URL_SAFE_NO_PAD.encode(json.to_string());
@@ -226,7 +226,7 @@ fn a_client_can_keep_its_secret_to_itself() {
     let sent = world.token(Some(&basic("app", SECRET)), "grant_type=client_credentials");
     assert!(!matches!(sent, Verdict::Done(_)), "it never sends its secret");
 
-    // Whoever knows the public key of a client knows no secret of it.
+    // A client's public key does not work as its HMAC secret.
     let key = ForeignSigner::new(40);
     world.register("app", signer_client(&key));
     for secret in [key.jwks(), key.jwk().to_string(), SECRET.to_owned()] {

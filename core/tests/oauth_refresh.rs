@@ -1,4 +1,4 @@
-//! Refresh tokens that are good once each, and apps that stay connected while the person is away.
+//! Single-use refresh tokens, and apps that keep offline access while the person is away.
 
 use serde_json::json;
 use symbolon_core::oauth::TokenReply;
@@ -9,7 +9,7 @@ use crate::oauth_fixture::flow::{Flow, VERIFIER, later};
 use crate::oauth_fixture::foreign::ForeignSigner;
 use crate::oauth_fixture::*;
 
-/// The tokens of `phone`, an app without a secret, for which eva is asked each time.
+/// The tokens of `phone`, an app without a secret, for which eva must consent each time.
 fn phone(flow: &mut Flow, proof: Option<String>) -> TokenReply {
     let query =
         flow.query("").replace("client_id=web&redirect_uri=https%3A%2F%2Fapp.example%2Fback", "client_id=phone");
@@ -97,7 +97,7 @@ fn an_app_can_stay_connected_while_the_person_is_away() {
     flow.world.view.entries.insert(later(99_999), EntryId::session(sid), Default::default());
     assert!(flow.refresh(&web, &with, "").is_ok(), "she signed out, and it stays connected");
     assert_eq!(flow.refresh(&web, &without, "").map(drop), Err("invalid_grant"));
-    // The key that signed the token is long over, and every node remembers the redemption.
+    // The key that signed the token was retired long ago, and every node remembers the redemption.
     let kid = flow.world.view.signer.as_ref().expect("a key").kid.clone();
     flow.world.restage(&kid, KeyStage::Retiring(Wall(0)));
     flow.world.sign_with_new_key();

@@ -1,4 +1,4 @@
-//! Apps that register themselves, and what they may say of themselves.
+//! Dynamic client registration, and the metadata that apps may register.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Authorization requests as apps send them: what is taken, and what an app hears of one that is not.
+//! Authorization requests as apps send them: which are accepted, and which errors the others get.
 
 use symbolon_core::ask::Outcome;
 use symbolon_core::oauth::{Authorization, OAuthError, PushRequest, challenge};
@@ -74,7 +74,7 @@ fn an_error_has_the_state_whenever_it_can_be_read() {
         let (name, value, back) = answer(&flow, &query);
         assert_eq!((name.as_str(), value.as_str(), back.as_deref()), ("error", error, state), "{query}");
     }
-    // Where nobody knows which app should hear of it, the person does.
+    // If it is unclear which app should get the error, the person sees it instead.
     for (more, problem) in [
         ("&client_id=phone", "client_id is there twice"),
         ("&redirect_uri=https%3A%2F%2Fevil.example", "redirect_uri is there twice"),
@@ -84,7 +84,7 @@ fn an_error_has_the_state_whenever_it_can_be_read() {
         };
         assert_eq!(said, problem);
     }
-    // What is empty counts as left out, and what nobody knows means nothing.
+    // Empty parameters count as absent, and unknown parameters are ignored.
     for more in ["&scope=&nonce=", "&utm_source=a&utm_source=b"] {
         assert_eq!(answer(&flow, &flow.query(more)).0, "code", "{more}");
     }
@@ -109,7 +109,7 @@ fn an_app_that_asks_for_unknown_scopes_alone_hears_so() {
     let pushed = push(&flow, &flow.query("").replace("openid+email+read", "unheard-of")).expect_err("unknown");
     assert_eq!(pushed.error, "invalid_scope");
 
-    // A scope that ends takes nothing from those who are signed in but itself.
+    // When a scope is deleted, existing grants lose only that scope.
     let query = flow.query("").replace("openid+email+read", "read");
     let code = answer(&flow, &query).1;
     let refresh = flow.redeem(&code, "").expect("the code is good").refresh_token.expect("it may have one");
@@ -174,7 +174,7 @@ fn operators_hear_why_a_request_was_refused_and_what_would_mend_it() {
         let why = flow.authorize(&query, true).refusal().expect("it is refused");
         assert!(why.contains(words), "{why}");
     }
-    // Nothing is wrong where people are asked, or refuse.
+    // Prompting the person, or their declining, does not count as a refused request.
     for query in [flow.query(""), symbolon_core::oauth::Authorize::refusal(&flow.query(""))] {
         assert_eq!(flow.authorize(&query, true).refusal(), None, "{query}");
     }

@@ -29,7 +29,7 @@ impl Bank {
         Bank { flow, key }
     }
 
-    /// The claims of a good request, with these in their place.
+    /// The claims of a valid request, overridden by `other`.
     fn claims(&self, other: &Json) -> Json {
         let query = self.flow.query("").replace("client_id=web", "client_id=bank");
         let pairs: Vec<(String, String)> = serde_urlencoded::from_str(&query).expect("pairs");
@@ -69,7 +69,7 @@ impl Bank {
         }
     }
 
-    /// What a code gives that a pushed request brought, with a proof by this key.
+    /// Redeems the code of a pushed request, with a DPoP proof by this key.
     fn redeem(&mut self, uri: &str, by: &ForeignSigner) -> Result<(), &'static str> {
         let uri = serde_urlencoded::to_string([("request_uri", uri)]).expect("a pair");
         let question = Authorize::new(&format!("client_id=bank&{uri}"), Some(self.flow.cookie.clone().into()));
@@ -132,7 +132,7 @@ fn a_proof_binds_the_code_of_signed_and_plain_requests_alike() {
     let mut bank = Bank::new(|_| {});
     let (own, thief) = (ForeignSigner::new(50), ForeignSigner::new(51));
     let jkt = |bank: &Bank, key: &ForeignSigner| {
-        // The name of a key, as a token tells it that is bound to it.
+        // Read the key's thumbprint from a token that is bound to it.
         let world = &bank.flow.world;
         let proof = key.proof(world, ("POST", "/token"), None, json!({}));
         let question = symbolon_core::oauth::IssueToken(
@@ -163,7 +163,7 @@ fn a_client_can_be_held_to_signed_requests() {
     assert_eq!(refused.error, "invalid_request");
     assert!(refused.description.contains("require_signed_request_object"), "{refused}");
 
-    // The same where browsers bring requests.
+    // The signature is also required of requests that come through the browser.
     let mut flow = Flow::new();
     let key = ForeignSigner::new(40);
     let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();

@@ -20,7 +20,7 @@ fn later(seconds: u64) -> Wall {
     Wall(NOW.0 + seconds * 1000)
 }
 
-/// What `app` hears when it revokes this token.
+/// The answer that `app` gets when it revokes this token.
 fn revoke(world: &World, token: &str) -> Verdict<Option<(EntryId, Wall)>> {
     world.revoke(Some(&basic("app", SECRET)), &format!("token={token}"))
 }
@@ -246,7 +246,7 @@ fn the_key_set_is_the_sorted_union_of_what_may_sign() {
     assert_eq!(jwks_max_age(&world.view), config().tokens.jwks_max_age);
 }
 
-/// OIDCCDiscoveryEndpointVerification, as far as there are endpoints
+/// The checks of the conformance test OIDCCDiscoveryEndpointVerification, for the endpoints that exist.
 #[test]
 fn the_metadata_names_what_there_is() {
     let document = discovery(&config());

@@ -21,13 +21,13 @@ fn refusal(verdict: Verdict<TokenReply>) -> OAuthError {
     match verdict {
         Verdict::Refused(error) => error,
         Verdict::Done(_) => panic!("a token was issued"),
-        // Whatever does not fit here may fit on a peer; this is the answer if it does not.
+        // A peer may have a newer version of the client. This error is the answer if none does.
         Verdict::Missing(Thing::Client(_), Err(error)) if error.error == "invalid_client" => error,
         Verdict::Missing(wanted, _) => panic!("{wanted:?} is asked for"),
     }
 }
 
-/// Refused by this name and status; only a 401 comes with a challenge.
+/// Asserts a refusal with this error code and status. Only a 401 comes with a challenge.
 #[track_caller]
 fn refused(verdict: Verdict<TokenReply>, name: &str, status: u16) {
     let error = refusal(verdict);
@@ -199,7 +199,7 @@ fn a_profile_that_came_without_its_secret_is_asked_for() {
     let mut world = World::new();
     world.remove::<ClientSecret>("app");
     assert!(matches!(world.token(Some(&app()), GRANT), Verdict::Missing(Thing::Client(_), Err(_))));
-    // Whoever knows no secret must not get in with the one that hashes to what stands for none.
+    // An empty secret must not match the placeholder hash that stands for no secret.
     assert!(matches!(world.token(Some(&basic("app", "")), GRANT), Verdict::Missing(Thing::Client(_), Err(_))));
 }
 
@@ -329,7 +329,7 @@ fn an_empty_secret_is_none() {
         Verdict::Refused(error) | Verdict::Missing(_, Err(error)) => error.error,
         other => panic!("{other:?}"),
     };
-    // A public app proves nothing, whatever its library sends. It goes on to be asked for a code.
+    // A public client is not authenticated, whatever its library sends. The request proceeds to the grant's checks.
     assert_eq!(token("spa", "grant_type=refresh_token&refresh_token=x"), "unauthorized_client");
     assert_eq!(token("app", "grant_type=client_credentials"), "invalid_client", "it has a secret");
 }

@@ -21,17 +21,17 @@ const THERE: &str = "https://accounts.example";
 const REQUEST: &str = "client_id=web&redirect_uri=https%3A%2F%2Fapp.example%2Fback&response_type=code&scope=openid\
                        &code_challenge=E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM&code_challenge_method=S256";
 
-/// This server, and the provider as far as it answers.
+/// This server, and the scripted answers of the provider.
 struct Play {
     world: World,
     key: ForeignSigner,
-    /// What the provider says at each address.
+    /// The provider's response at each address.
     says: BTreeMap<&'static str, Json>,
-    /// Claims of the ID token in the place of the right ones.
+    /// Claims that override the correct ones in the ID token.
     other: Json,
     /// The header of the ID token.
     header: Json,
-    /// All calls, as they were made.
+    /// All requests that were sent to the provider.
     calls: Vec<Call>,
 }
 
@@ -72,7 +72,7 @@ impl Play {
         Play { world, key, says, other: json!({}), header: json!({ "alg": "ES256" }), calls: Vec::new() }
     }
 
-    /// Decides a question; the provider answers what it is asked, and no peer knows more.
+    /// Decides a question. The provider answers its requests, and no peer has newer data.
     fn decide<Q: Question>(&mut self, question: &Q, nonce: &str) -> (Q::Answer, Vec<Change>) {
         let mut known = Known::default();
         for _ in 0..9 {
@@ -113,7 +113,7 @@ impl Play {
         json!({ "access_token": "at", "token_type": "Bearer", "id_token": self.key.sign(&self.header, &claims) })
     }
 
-    /// Leaves for the provider: the parameters that it gets, and the cookie.
+    /// Starts a sign-in at the provider. Returns the parameters of the redirect, and the cookie.
     fn leave(&mut self, request: &str) -> Result<(BTreeMap<String, String>, String), UpstreamFault> {
         let question = LeaveFor { upstream: "work".into(), request: request.into(), ties: None };
         let left = self.decide(&question, "").0?;
@@ -128,7 +128,7 @@ impl Play {
         self.decide(&ComeBack { upstream: "work".into(), answer, cookie }, nonce).0
     }
 
-    /// The whole way there and back.
+    /// Runs a whole sign-in at the provider, including the callback.
     fn travel(&mut self, request: &str) -> Result<Vouched, UpstreamFault> {
         let (asked, cookie) = self.leave(request)?;
         let returned = self.come_back(&format!("code=c&state={}", asked["state"]), Some(&cookie), &asked["nonce"]);
@@ -220,7 +220,7 @@ fn no_wrong_id_token_is_taken() {
         (json!({ "iat": null }), "made just now"),
         (json!({ "sub": null }), "names nobody"),
         (json!({ "sub": "" }), "names nobody"),
-        // The ID token is true, and userinfo speaks of somebody else.
+        // The ID token is valid, but userinfo has a different subject.
         (json!({ "sub": "eve" }), "somebody else"),
     ];
     for (other, why) in wrong {
@@ -251,7 +251,7 @@ fn no_unsigned_or_foreign_signature_is_taken() {
     let mut play = Play::new();
     play.says.insert("/jwks", serde_json::from_str(&ForeignSigner::new(8).jwks()).expect("JSON"));
     assert!(play.travel(REQUEST).expect_err("another key").to_string().contains("by somebody else"));
-    // Keys that nobody can use are passed over, and without a name each of the right kind is tried.
+    // Unusable keys are skipped. Without a `kid`, every key of the right type is tried.
     let mut play = Play::new();
     let (other, own) = (ForeignSigner::new(8).jwk(), play.key.jwk());
     play.says.insert("/jwks", json!({ "keys": [{ "kty": "XYZ" }, { "kty": "RSA", "n": "!", "e": 5 }, other, own] }));
@@ -384,7 +384,7 @@ fn a_name_never_makes_anybody_an_existing_user() {
     );
     assert_eq!(play.log_in(&vouched("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x");
     assert_eq!(play.log_in(&vouched("4", json!({ "preferred_username": " " }))).expect("new").session.user, "work");
-    // Nobody comes to look like somebody else.
+    // A new user gets no name that looks like another user's.
     for look_alike in ["ADA", "X@y.z"] {
         let user =
             play.log_in(&vouched(look_alike, json!({ "preferred_username": look_alike }))).expect("new").session.user;
@@ -395,11 +395,11 @@ fn a_name_never_makes_anybody_an_existing_user() {
         play.log_in(&vouched("6", json!({ "preferred_username": "Root" }))).expect("new").session.user,
         "root-2"
     );
-    // What somebody left behind is not inherited.
+    // A new user does not inherit the memberships that a former user left behind.
     play.world.put(&Membership::id("root", "admins"), &Membership::default());
     let heir = vouched("5", json!({ "preferred_username": "root" }));
     assert_eq!(play.log_in(&heir).expect("new").session.user, "root-3");
-    // A login name that belongs to another person now is no longer theirs.
+    // A provider's account no longer leads to a login name that now belongs to another person.
     play.world.put("x", &Sub([8; 16]));
     assert_eq!(play.log_in(&vouched("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x-3");
 }
@@ -554,7 +554,7 @@ fn a_long_request_stays_with_the_browser_so_that_the_address_is_short() {
         assert!(left.cookie.len() < 3_900, "{length}: browsers keep no more");
         play.travel(&request).expect("the whole way");
     }
-    // The journey in a cookie counts for its own `state` alone.
+    // The sign-in cookie is valid only with its own `state`.
     let mut play = Play::new();
     let long = format!("{REQUEST}&more={}", "r".repeat(900));
     let (asked, cookie) = play.leave(&long).expect("it is there");

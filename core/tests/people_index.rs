@@ -1,4 +1,4 @@
-//! The index of people: with it a search finds the same as without, and reads little.
+//! Tests of the index of people: a search finds the same people as a full scan, and reads little.
 
 use symbolon_core::state::{Group, Membership, PeopleIndex, PeopleSlice, Profile, Sub};
 
@@ -41,7 +41,7 @@ impl People {
         (self.drawn >> 33) as usize % below
     }
 
-    /// Somebody new, or somebody with another name.
+    /// Adds a person, or renames an existing one.
     fn put(&mut self, number: usize) {
         let login_name =
             if number.is_multiple_of(7) { format!("Person {number}") } else { format!("person-{number:07}") };
@@ -72,7 +72,7 @@ impl People {
         }
     }
 
-    /// Whom a search finds in these parts of the list.
+    /// The people that a search finds in these ranges of the list.
     fn find(&self, (typed, group): (&str, &str), parts: &[PeopleSlice]) -> Vec<&str> {
         let view = &self.world.view;
         let in_part = |part: &PeopleSlice| -> Vec<&str> {

@@ -1,4 +1,4 @@
-//! Conversations about who counts: an allowlist knows nodes by id, and by name those that were pinned here.
+//! Tests of admission: an allowlist matches nodes by id, and also by name if they were pinned at this node.
 
 use std::sync::Arc;
 

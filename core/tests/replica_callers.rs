@@ -1,4 +1,4 @@
-//! Conversations with callers who wait for peers: write concern, reading one's own writes, and what is asked too often.
+//! Tests of callers who wait for peers: write concern, reading one's own writes, and lookups that come too often.
 
 use std::time::Duration;
 
@@ -103,13 +103,13 @@ fn a_node_asks_for_an_entry_that_was_just_made_elsewhere() {
     assert!(cluster.nodes[1].view.entries.contains(&entry), "and the answer was merged before");
 }
 
-/// Whoever is asked for a key may not know which records are held there, so the question says it.
+/// A peer that is asked for a key may not know which node records the asker holds, so the request lists them.
 #[test]
 fn a_node_asks_for_a_key_that_its_peer_has_from_somebody_else() {
     let mut cluster = Cluster::of(3);
     cluster.run_ms(3_000);
     cluster.split(1, 2, true);
-    cluster.ask(1, RotateSigningKey).expect("it can"); // Its own record changes: what its peer knew of its list is void.
+    cluster.ask(1, RotateSigningKey).expect("it can"); // The peer's copy of this node's record list is now stale.
     cluster.run_ms(20);
     cluster.ask(2, RotateSigningKey).expect("it can");
     cluster.run_ms(20);

@@ -1,4 +1,4 @@
-//! Conversations about client profiles: what is taken, and what is refused with a word about what would be right.
+//! Tests of client profiles: which are accepted, and which are refused with a hint at the right value.
 
 use std::borrow::Cow;
 
@@ -11,7 +11,7 @@ use symbolon_core::state::{Client, Subject};
 
 use crate::common::cluster::{Cluster, shop};
 
-/// Puts a profile as an older build would have taken it.
+/// Stores a profile that an older build would have accepted.
 struct Put(String, Client);
 
 impl Question for Put {
@@ -317,7 +317,7 @@ fn of_two_clients_that_got_one_id_apart_the_secret_of_the_other_counts_for_neith
     let first = cluster.ask(0, given("wiki", "")).expect("it is free here").secret.expect("one");
     cluster.run_ms(1000);
     let second = cluster.ask(1, given("wiki", "")).expect("it is free there").secret.expect("one");
-    // The first one gets another secret, later than the second client was made.
+    // The first client gets a new secret after the second client was created.
     cluster.run_ms(1000);
     let rotated = cluster.ask(0, RotateSecret { id: "wiki".into() }).expect("it is there").secret.expect("one");
     cluster.split(0, 1, false);

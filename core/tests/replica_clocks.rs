@@ -1,4 +1,4 @@
-//! Conversations about clocks: who lies hurts itself alone, and says why it does not serve.
+//! Tests of clocks: a node with a wrong clock harms only itself, and reports why it does not serve.
 
 use symbolon_core::admin::{CreateClient, Created, PutPlain};
 use symbolon_core::ask::{Unavailable, at_once};
@@ -67,7 +67,7 @@ fn who_is_asked_about_a_clock_in_vain_is_asked_again_soon() {
     cluster.run_ms(60_000);
     cluster.frames.clear();
     while cluster.frames.len() < 2 {
-        cluster.run_ms(100); // A heartbeat has just been, and the next one is far.
+        cluster.run_ms(100); // A heartbeat was just sent, and the next one is far off.
     }
     cluster.nodes[0].skew_ms = 9_000;
     cluster.silent.insert((1, 0));
@@ -91,7 +91,7 @@ fn a_lone_node_asks_its_operator_and_says_why() {
     cluster.handle(0, Event::AcceptClock);
     assert!(writes(&mut cluster, 0));
     assert!(reasons(&cluster, 0).is_empty());
-    // It boots with a clock behind what it wrote itself.
+    // The node boots with a clock that is behind its own earlier writes.
     cluster.kill(0);
     cluster.nodes[0].skew_ms = 0;
     cluster.boot(0).expect("its disk is sound");

@@ -1,4 +1,4 @@
-//! Conversations among a few replicas: what is said on one is known on all.
+//! Tests of a few replicas: a change on one reaches all.
 
 use symbolon_core::admin::{DeleteClient, RemovePlain};
 use symbolon_core::replica::Event;
@@ -73,7 +73,7 @@ fn a_peer_that_is_lost_or_back_is_noticed_soon_while_somebody_watches() {
     };
     cluster.split(0, 2, true);
     assert!(watch(&mut cluster, 15) > 0);
-    // By now it would be left alone for half a minute.
+    // By now the backoff for the unreachable peer would be half a minute.
     watch(&mut cluster, 120);
     cluster.split(0, 2, false);
     assert_eq!(watch(&mut cluster, 15), 0);
@@ -132,7 +132,7 @@ fn a_peer_that_speaks_again_is_spoken_to_at_once() {
     cluster.run_ms(100_000);
     cluster.boot(1).expect("its disk is sound");
     cluster.run_ms(1_000);
-    // n2 has spoken; n1 does not wait for its own time to try again.
+    // n1 has received a message from n2, so it retries without waiting for its backoff.
     let id = cluster.create_client(0);
     cluster.run_ms(50);
     assert!(cluster.nodes[1].view.get::<Client>(&id).is_some());

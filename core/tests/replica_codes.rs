@@ -1,4 +1,4 @@
-//! Codes where a majority has to know that they are used: they give tokens once, or not at all.
+//! Authorization codes whose use a majority must acknowledge: they yield tokens once, or not at all.
 
 use std::collections::BTreeSet;
 

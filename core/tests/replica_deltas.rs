@@ -1,4 +1,4 @@
-//! Conversations about deltas: what was removed stays removed, what is long arrives in parts, what got lost is found.
+//! Tests of deltas: removed values stay removed, long deltas arrive in parts, and lost changes are recovered.
 
 use std::time::Duration;
 
@@ -58,7 +58,7 @@ fn what_was_denied_and_removed_while_a_peer_was_away_stays_so() {
         cluster.define(0, "read");
         cluster.run_ms(1_000);
         isolate(&mut cluster, 2, true);
-        // The one that is away edits what the others delete.
+        // The partitioned node edits a client that the others delete.
         let profile = serde_json::json!({ "client_name": "renamed" });
         cluster.ask(2, EditClient { id: id.clone(), profile }).expect("it is there");
         cluster.define(2, "written-while-away");
@@ -129,7 +129,7 @@ fn a_transfer_that_breaks_at_every_part_goes_on_where_it_broke() {
     cluster.add("n2");
     cluster.frames.clear();
     cluster.seed_all();
-    // Of the frames on the way to the joiner every third is lost without a word, so each part breaks sooner or later.
+    // Every third frame to the joining node is silently dropped, so each part fails sooner or later.
     cluster.weather = Some(Weather::new(3, 330, 0, 5));
     for n in 0..30 {
         cluster.define(0, &format!("more-{n}"));
@@ -233,7 +233,7 @@ fn what_this_build_cannot_read_is_passed_on_and_kept_bit_for_bit() {
     let mut cluster = Cluster::of(3);
     cluster.run_ms(3_000);
     cluster.split(0, 2, true);
-    // The first node speaks a later version: a collection that nobody knows, and a client with a field that nobody knows.
+    // The first node runs a later version: it sends an unknown collection, and a client with an unknown field.
     let client = b"\xa3\x00\x64shop\x01\x64none\x18\x63\x82\x01\x02";
     let seq = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(0));
     let raws = [(Collection(200), &b"whatever"[..]), (Client::COLLECTION, &client[..])];

@@ -1,4 +1,5 @@
-//! Conversations about an alarm: equal vectors, other cells. It is raised, measured by the buckets, and lifted; nothing is repaired.
+//! Tests of the divergence alarm: equal version vectors but different cells. The alarm is raised, measured by the
+//! buckets, and cleared; nothing is repaired.
 
 use imbl::OrdMap;
 use symbolon_core::crdt::{BUCKETS, Digest, Incarnation};
@@ -11,7 +12,7 @@ use crate::common::cluster::Cluster;
 
 const OWN: Incarnation = Incarnation(7);
 
-/// What a peer says that holds what this view holds.
+/// The message of a peer that has the same state as this view.
 fn said(view: &View, digest: Digest, buckets: &[Digest]) -> Message {
     Message {
         number: 1,

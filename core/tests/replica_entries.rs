@@ -1,4 +1,4 @@
-//! Conversations about revocations: their union, how what got lost is found, and how they leave.
+//! Tests of revocations: how they merge, how lost ones are recovered, and how they expire.
 
 use std::time::Duration;
 
@@ -46,7 +46,7 @@ fn an_epoch_larger_than_a_frame_arrives_whole_after_losses() {
     revoke(&mut cluster, 0, 0..many, Duration::from_secs(3_000));
     revoke(&mut cluster, 1, many..many + 5, Duration::from_secs(3_000));
     cluster.split(0, 1, false);
-    // Replies alone are lost, so what was presumed to have arrived did not.
+    // Only replies are lost, so entries that were presumed delivered never arrived.
     cluster.silent.insert((0, 1));
     cluster.run_ms(60_000);
     cluster.silent.clear();
@@ -58,7 +58,7 @@ fn an_epoch_larger_than_a_frame_arrives_whole_after_losses() {
 fn a_revocation_that_only_a_lost_reply_carried_is_not_said_to_be_held() {
     let mut cluster = Cluster::of(2);
     cluster.run_ms(5_000);
-    // The first can be asked, but neither its questions nor its answers arrive.
+    // The first node receives requests, but its own requests and replies are lost.
     cluster.silent.insert((0, 1));
     let expiry = cluster.now(0).wall.after(Duration::from_secs(600));
     let concern = WriteConcern { holders: Holders::AtLeast(1), within: Duration::from_secs(70) };
@@ -81,7 +81,7 @@ fn they_leave_by_each_nodes_own_clock_and_for_ever() {
     assert_eq!(held(&cluster), [0, 0]);
     assert!(cluster.nodes.iter().all(|node| node.view.entries.is_expired_for_ever(expiry)));
     assert!(cluster.nodes[0].disk.keys().all(|(table, _)| *table != symbolon_core::replica::Table::Expiring));
-    // A clock that went back over a boot revives nothing.
+    // A clock that steps back across a reboot revives no expired entry.
     cluster.kill(0);
     cluster.nodes[0].skew_ms = -(2 * EPOCH_MS as i64);
     cluster.boot(0).expect("its disk is sound");
@@ -132,7 +132,7 @@ fn all_sessions_of_a_user_end_and_the_next_one_begins() {
     }
 }
 
-/// Makes one thing of a client void.
+/// A question that revokes one entry that a client owns.
 struct VoidOne(u64, Wall);
 
 const SHOP: Subject<'_> = Subject::Client("shop");
@@ -214,7 +214,7 @@ fn who_comes_back_empty_hears_of_all_at_once() {
     cluster.run_ms(1);
     cluster.nodes[0].disk_blocked = true;
     cluster.boot(0).expect("it knows its peer");
-    cluster.run_ms(1); // What is sent in the millisecond of a boot is stale to the one that boots.
+    cluster.run_ms(1); // A node treats frames sent in the millisecond of its boot as stale.
     cluster.unblock(0);
     cluster.run_ms(100);
     assert_eq!(held(&cluster), [many as usize; 2], "it asked, and went on until it had them");

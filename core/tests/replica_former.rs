@@ -1,4 +1,5 @@
-//! Stores of version 1: their rows are read as this version writes them, and a cluster whose members were all brought up by themselves agrees.
+//! Stores of version 1: their rows are converted to the current format, and a cluster converges after each member has
+//! migrated separately.
 
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use symbolon_core::wire::row;
 
 use crate::common::cluster::{Cluster, Disk, VoidAll};
 
-/// The disk as version 1 would have written it. Of entries it had only those of revoked tokens and sessions.
+/// The disk as version 1 would have written it. Its only expiring entries were revoked tokens and sessions.
 fn as_former(disk: &Disk) -> Disk {
     let former = |((table, key), value): (&(Table, Vec<u8>), &Vec<u8>)| {
         let (mut key, mut value) = (key.clone(), value.clone());

@@ -1,4 +1,4 @@
-//! Conversations about frames that are not to be believed: each is refused for its own reason, and changes nothing.
+//! Tests of invalid frames: each is refused for its own reason, and changes nothing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,8 @@ fn pair() -> Cluster {
     cluster
 }
 
-/// The frame is refused for this reason, counted, and nothing has changed. Whether it counts for the peer that it names.
+/// Asserts that the frame is refused for this reason, is counted, and changes nothing. `counts_for_peer` is whether the
+/// refusal is attributed to the peer that the frame names.
 fn refused(cluster: &mut Cluster, frame: Vec<u8>, reason: Reject, counts_for_peer: bool) {
     let before = cluster.fingerprint(0);
     let counted = cluster.rejects(0, 1, reason);
@@ -417,7 +418,7 @@ fn a_record_that_its_node_did_not_write_in_this_life_is_outdone_at_once() {
     let own = |cluster: &Cluster, place: usize| {
         cluster.nodes[place].view.nodes.get(&cluster.nodes[0].keys.node()).expect("known").clone()
     };
-    // Somebody with its keys, and with its memory, went on far in its name.
+    // A clone with the node's keys and state has signed a much later version of its record.
     let scalar = symbolon_core::crypto::Secret32::new(
         cluster.nodes[0].keys.to_bytes()[..32].try_into().expect("the scalar comes first"),
     );

@@ -1,4 +1,4 @@
-//! Conversations about disks: what was acknowledged survives, what was lost comes back, what failed promises nothing.
+//! Tests of disks: acknowledged writes survive, lost data is recovered, and failed writes are not acknowledged.
 
 use symbolon_core::admin::DeleteClient;
 use symbolon_core::ask::Unavailable;
@@ -65,7 +65,7 @@ fn a_disk_that_went_back_gets_its_ops_from_its_peers() {
     cluster.assert_converged();
 }
 
-/// Boots a node from an older disk, as a restored backup that was made then.
+/// Boots a node from an older disk, as if restored from a backup taken at `made`.
 fn restore(cluster: &mut Cluster, place: usize, mut disk: Disk, made: Wall) {
     let (key, value) = disk.iter_mut().find(|((table, _), _)| *table == Table::Meta).expect("it has booted");
     let row = Row { table: key.0, key: key.1.clone(), value: Some(value.clone()) };
@@ -86,14 +86,14 @@ fn begun_from_backup(cluster: &Cluster, place: usize) -> Vec<(Wall, bool)> {
     told.collect()
 }
 
-/// It has forgotten who was signed out since.
+/// A restored node has no record of who was signed out after the backup.
 #[test]
 fn a_lone_node_that_is_restored_ends_what_anybody_had_open() {
     let mut cluster = Cluster::strangers(1);
     cluster.run_ms(100);
     let (backup, made) = (cluster.nodes[0].disk.clone(), cluster.now(0).wall);
     let known = cluster.nodes[0].view.cutoffs(&[Subject::Everybody]);
-    // The new machine has no right time yet.
+    // The new machine's clock is not set correctly yet.
     cluster.nodes[0].skew_ms = -8_000;
     restore(&mut cluster, 0, backup, made);
     assert_eq!(begun_from_backup(&cluster, 0), [(made, true)]);
@@ -102,7 +102,7 @@ fn a_lone_node_that_is_restored_ends_what_anybody_had_open() {
     let expiry = view.entries.expiry(&Subject::Everybody.entry()).expect("the cutoff is there");
     assert!(expiry >= made.after(CUTOFF_TTL));
 
-    // Once, and not at each start.
+    // Sessions are ended once after the restore, not at each start.
     let known = view.cutoffs(&[Subject::Everybody]);
     cluster.nodes[0].facts.clear();
     restart(&mut cluster, 0).expect("its disk is sound");
@@ -238,7 +238,7 @@ fn a_store_that_is_not_what_was_written_is_not_booted_from() {
     assert_eq!(newer, Err(BootError::OtherStore { found: row::VERSION + 1, known: row::VERSION }));
 }
 
-/// The node of the one mark that has no signature yet: the disk's own.
+/// Finds the node that owns a disk, by the only mark that is not signed yet.
 fn cluster_own(disk: &crate::common::cluster::Disk) -> Vec<u8> {
     let (key, _) =
         disk.iter().find(|((table, _), _)| *table == Table::Secrets).map_or((None, ()), |_| (Some(()), ()));

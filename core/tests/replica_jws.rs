@@ -1,4 +1,5 @@
-//! Conversations about signing keys of further algorithms: they live as ES256 keys do, beside them, and builds that do not know them pass them on.
+//! Tests of signing keys for other algorithms: they exist beside ES256 keys with the same life cycle, and builds that
+//! do not support them still relay them.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -33,7 +34,7 @@ fn begin(cluster: &mut Cluster, place: usize, toy: Arc<ToyJws>) {
     cluster.boot(place).expect("an empty disk boots");
 }
 
-/// The same with apps that register themselves.
+/// Like `begin`, with dynamic client registration turned on.
 fn begin_for_strangers(cluster: &mut Cluster, toy: Arc<ToyJws>) {
     let config = Config { registration: Registration::Open, ..(*cluster.nodes[0].config).clone() };
     cluster.nodes[0].config = Arc::new(config);
@@ -134,7 +135,7 @@ fn a_first_key_waits_for_the_peers_that_answer() {
         cluster.boot(place).expect("its disk is sound");
     }
     cluster.run_ms(5_000);
-    cluster.nodes[1].disk_blocked = true; // It answers no round before it has written what the round brought.
+    cluster.nodes[1].disk_blocked = true; // A node answers a round only after storing the round's changes.
     let config = signing_with(&cluster.nodes[0].config, &[RS256]);
     cluster.handle(0, Event::Reconfigure(config));
     cluster.run_ms(3_500);

@@ -1,4 +1,4 @@
-//! Conversations about keys: published before they sign, shared before they seal, withdrawn at once.
+//! Tests of keys: they are published before they sign, shared before they seal, withdrawn at once.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ fn a_first_key_waits_for_the_peers_that_answer() {
     let mut cluster = Cluster::of(2);
     let newcomer = cluster.add("n3");
     cluster.silent.extend([(2, 0), (2, 1), (0, 2), (1, 2)]);
-    // It was told of its peers before it had a key.
+    // The new node first boots without peers, and so has a signing key at once.
     cluster.kill(newcomer);
     cluster.nodes[newcomer].disk.clear();
     cluster.boot(newcomer).expect("an empty disk boots");
@@ -96,13 +96,13 @@ fn the_ring_is_shared_and_bounded() {
     cluster.assert_converged();
 }
 
-/// Nodes that know each other, and nothing else, begin at one time.
+/// Starts nodes at the same time, with no state but their pins of each other.
 fn cold_start(count: usize) -> Cluster {
     let mut cluster = Cluster::of(count);
     (0..count).for_each(|place| cluster.kill(place));
     (0..count).for_each(|place| cluster.lose_disk(place));
     for place in 0..count {
-        cluster.nodes[place].disk_blocked = true; // None speaks before all are there.
+        cluster.nodes[place].disk_blocked = true; // No node gossips before all have booted.
         cluster.boot(place).expect("it knows its peers, and nothing else");
     }
     let mut weather = Weather::new(1, 0, 0, 20);
@@ -143,7 +143,7 @@ fn a_wrapping_key_that_nobody_hands_out_is_waited_for_two_heartbeats() {
     assert_eq!(cluster.nodes[0].view.wrapping.keys.len(), 1, "it made one of its own");
 }
 
-/// At rest the slow duties come every two seconds; what hangs on keys waits neither for them nor for their next turn.
+/// On an idle node, maintenance runs every two seconds. Work on keys does not wait for that timer.
 #[test]
 fn a_wrapping_key_is_fetched_when_its_name_is_durable_and_soon_named() {
     let mut cluster = Cluster::of(2);
@@ -156,7 +156,7 @@ fn a_wrapping_key_is_fetched_when_its_name_is_durable_and_soon_named() {
     assert!(cluster.nodes[1].view.nodes[&own].wrapping.contains(&newest), "and says so");
 }
 
-/// Two administrators may set one key, apart from each other: the later one counts as its age, everywhere.
+/// Two administrators may set the same key concurrently. All nodes then date the key from the later time.
 #[test]
 fn a_key_that_was_set_on_both_sides_of_a_split_has_one_age() {
     let mut cluster = Cluster::of(2);
@@ -178,7 +178,8 @@ fn a_key_that_was_set_on_both_sides_of_a_split_has_one_age() {
     }
 }
 
-/// More peers than one push reaches, and nothing else to tell them: each has to say that it knows the key before that signs.
+/// There are more peers than one push reaches, and no other changes. Each peer must acknowledge the key before it
+/// signs.
 #[test]
 fn in_a_large_cluster_a_node_without_a_key_goes_to_everybody_who_has_to_know_its_next() {
     let mut cluster = Cluster::of(2 * PUSH_PEERS + 2);

@@ -1,4 +1,4 @@
-//! A node that is put out hears it at once, by whichever way is open, and gives nothing any more. Nobody but the cluster key can make it stop.
+//! An expelled node is notified at once, over any open route, and stops serving. Only the cluster key can make it stop.
 
 use symbolon_core::admin::TellRoster;
 use symbolon_core::admission::{self, Standing};
@@ -6,7 +6,7 @@ use symbolon_core::state::{Statement, Word};
 
 use crate::members_common::{Utter, World};
 
-/// Within this time whoever is out has stopped.
+/// An expelled node must stop within this time.
 const SOON_MS: u64 = 1_000;
 
 fn serves(world: &World, place: usize) -> bool {
@@ -17,7 +17,7 @@ fn reasons(world: &World, place: usize) -> Vec<&'static str> {
     world.cluster.nodes[place].view.readiness.reasons.iter().map(|(name, _)| *name).collect()
 }
 
-/// Three members that have served for a while, and so have nothing to tell each other.
+/// Three members that have served for a while, and so have no changes to exchange.
 fn at_rest() -> World {
     let mut world = World::of(3);
     world.cluster.run_ms(60_000);
@@ -57,7 +57,7 @@ fn who_was_away_hears_it_when_it_comes_back() {
 #[test]
 fn where_no_member_can_call_it_the_answer_to_its_next_round_says_so() {
     let mut world = at_rest();
-    // It calls others, and nobody gets through to it.
+    // The third node can call the others, but they cannot reach it.
     world.cluster.cut = [(0, 2), (1, 2)].into();
     world.expel(0, 2);
     world.cluster.run_ms(SOON_MS);
@@ -88,7 +88,7 @@ fn whom_only_an_expelled_node_brought_in_stops_too() {
     assert!(serves(&world, guest));
     let out = world.by_key(Word::Out, world.id(2));
     world.cluster.ask(0, TellRoster(vec![out])).expect("the key signed it");
-    // It hears so when it asks next.
+    // The node learns of its expulsion with its next request.
     world.cluster.run_ms(60_000);
     assert_eq!(reasons(&world, guest), ["not_a_member"]);
 }

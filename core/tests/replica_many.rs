@@ -1,4 +1,4 @@
-//! A conversation of many: a newcomer has never heard of more authors than one frame can introduce.
+//! Tests of large clusters: a new node lacks the records of more authors than fit into one frame.
 
 use symbolon_core::admin::PinPeer;
 use symbolon_core::config::{MAX_FORMER_INCARNATIONS, MAX_RECORDS_PER_FRAME};
@@ -17,7 +17,7 @@ fn pin(cluster: &mut Cluster, one: usize, other: usize) {
 fn a_newcomer_meets_more_authors_than_one_frame_can_introduce() {
     const MEMBERS: usize = MAX_RECORDS_PER_FRAME + 6;
     let mut cluster = Cluster::strangers(1);
-    // Each comes, is heard, and leaves again.
+    // Each node joins, gossips, and leaves again.
     for place in 1..MEMBERS {
         cluster.add(&format!("n{}", place + 1));
         pin(&mut cluster, 0, place);
@@ -43,14 +43,15 @@ fn a_newcomer_meets_more_authors_than_one_frame_can_introduce() {
     assert!(cluster.nodes[newcomer].view.readiness.is_ready());
 }
 
-/// Nodes that are gone had many lives, and never heard of their former ones: a record of each is kept, and passed on.
+/// Departed nodes had many incarnations, none of which learned of the earlier ones. A record of each is kept and
+/// relayed.
 #[test]
 fn a_newcomer_hears_of_more_lives_than_some_frames_can_tell() {
     const MEMBERS: usize = 2 * MAX_RECORDS_PER_FRAME / MAX_FORMER_INCARNATIONS + 1;
     let mut cluster = Cluster::strangers(1);
     for place in 1..=MEMBERS {
         cluster.add(&format!("n{}", place + 1));
-        cluster.silent.insert((0, place)); // It is heard, and hears nothing: so it never answers for its former keys.
+        cluster.silent.insert((0, place)); // The node only sends, so it never learns of its former keys.
         for incarnation in 0..=MAX_FORMER_INCARNATIONS {
             if incarnation > 0 {
                 cluster.nodes[place].disk.clear();
@@ -70,7 +71,7 @@ fn a_newcomer_hears_of_more_lives_than_some_frames_can_tell() {
             }
             cluster.kill(place);
             cluster.frames.clear();
-            cluster.run_ms(2); // Of two lives of one millisecond nobody knows which one is later.
+            cluster.run_ms(2); // Two incarnations from the same millisecond cannot be ordered.
         }
     }
     let former = cluster.nodes[0].view.former.len();

@@ -1,4 +1,5 @@
-//! Members come and go. Nobody who is out is heard, nobody stays whom a thief invented, and nobody honest falls out.
+//! Members join and leave. Removed nodes are ignored, nodes that a thief invented do not stay, and no honest node loses
+//! its membership.
 
 use std::sync::Arc;
 
@@ -131,7 +132,7 @@ fn an_invitation_made_ahead_ends_with_its_maker() {
     assert!(refused.contains("a node was put out since"), "{refused}");
 }
 
-/// What a member can put among the entries.
+/// A question that stores an arbitrary entry, as any member could.
 struct Plant(EntryId, EntryValue);
 
 impl Question for Plant {
@@ -176,7 +177,7 @@ fn a_flood_of_statements_moves_nobody_else() {
     world.expel(0, 2);
     world.settle();
     assert_eq!(world.members(1), [0, 1].map(|place| world.id(place)).into());
-    // The same under another name, with a field that nobody reads.
+    // An unknown field gives the same statement a different hash, and thus a different id.
     let statement = world.by_key(Word::In, world.id(0));
     let mut bytes = statement.to_bytes();
     bytes[0] += 1;
@@ -234,7 +235,7 @@ fn where_the_directory_names_the_nodes_nobody_else_joins() {
     world.settle();
     assert!(world.cluster.converged());
 
-    // Members go on while it is silent, and nobody is heard whom it names no more.
+    // Members keep gossiping while the directory is down. A node that it no longer lists is ignored.
     say(&mut world, &["n1", "n2", "n3"], false);
     world.cluster.define(newcomer, "while-it-is-silent");
     world.settle();
@@ -245,7 +246,7 @@ fn where_the_directory_names_the_nodes_nobody_else_joins() {
     assert!(!world.cluster.converged());
 }
 
-/// A node shows a ticket of this host.
+/// A new node presents a Kerberos ticket of this host.
 fn knock_by_host(world: &mut World, newcomer: usize, host: &str) -> Result<(), HostFault> {
     let (node, keys) = (world.cluster.seed_of(newcomer), &world.cluster.nodes[newcomer].keys);
     let by_newcomer = keys.signer().sign(&joining(&node));
@@ -294,7 +295,7 @@ fn a_host_that_is_named_brings_in_one_node_after_the_other() {
     world.enter(0, first);
     world.settle();
 
-    // Its successor has other keys, and waits until it has left.
+    // The next node on that host has other keys, and must wait until the first has left.
     let next = successor(&mut world, first);
     is_refused(&mut world, next, "n3", "this host has a node already");
     assert!(world.leave(first));
@@ -313,7 +314,7 @@ fn the_host_of_a_node_that_was_put_out_takes_an_invitation() {
         config.gossip.kerberos_realm = "REALM".into();
         config.allowed_nodes = ["n2", "n3"].map(str::to_owned).into();
     });
-    // However the node came, and also when the cluster has forgotten what became of it.
+    // An expelled node's host is refused however the node joined, even once the cluster has forgotten the expulsion.
     let former = world.grow(0);
     world.settle();
     world.expel(0, former);

@@ -1,5 +1,5 @@
-//! Nodes of two versions side by side: what the older one does not know, it keeps and passes on, also through its own edits and its
-//! own restarts.
+//! Nodes of two versions side by side: the older node stores and relays data that it does not understand, even across
+//! its own edits and restarts.
 
 use std::sync::Arc;
 
@@ -12,13 +12,13 @@ use symbolon_core::state::{CellId, Client, ClientAuthMethod, EntryKind, Member, 
 
 use crate::common::cluster::{Cluster, shop};
 
-/// Everything that came after clients and scopes.
+/// An older build, which lacks everything that was added after clients and scopes.
 fn older() -> Without {
     let collections = TABLE.iter().map(|kind| kind.collection.0).filter(|number| *number >= Profile::COLLECTION.0);
     Without { collections: collections.collect(), entries: [EntryKind::CUTOFF.0].into() }
 }
 
-/// Starts a node anew, as the build that it is from now on.
+/// Restarts a node as a different build.
 fn becomes(cluster: &mut Cluster, place: usize, without: Without) {
     cluster.kill(place);
     let config = (*cluster.nodes[place].config).clone();

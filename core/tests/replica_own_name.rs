@@ -1,4 +1,5 @@
-//! Conversations about a node's own name: whoever else signs in it is noticed, and a database that was put back is no alarm.
+//! Tests of impersonation: a node notices when somebody else signs in its name, and a restored database raises no
+//! alarm.
 
 use symbolon_core::crdt::{Cell, DottedStore, Hlc, Incarnation, Op, ReplicaId};
 use symbolon_core::replica::Fact;
@@ -11,10 +12,10 @@ use crate::common::cluster::{Cluster, scope};
 use crate::common::forger::cluster_id;
 use crate::members_common::{Utter, World};
 
-/// Longer than clocks may differ, so that nobody can take what happens now for something from before the start.
+/// Longer than the allowed clock skew, so that no new event can be mistaken for one from before the start.
 const A_WHILE_MS: u64 = 30_000;
 
-/// Somebody who copied the identity of a node says to another one that the node defined a scope.
+/// An attacker with a copy of the victim's identity sends another node a scope in the victim's name.
 fn write_as(cluster: &mut Cluster, victim: usize, at: usize, stamp: Wall) {
     let identity = &cluster.nodes[victim].view.identity;
     let replica = ReplicaId { node: identity.node, incarnation: Incarnation(identity.incarnation.0 - 1) };
@@ -32,7 +33,7 @@ fn write_as(cluster: &mut Cluster, victim: usize, at: usize, stamp: Wall) {
     cluster.say(victim, at, message).expect("the peer cannot tell");
 }
 
-/// How often a node said that somebody else acts in its name, and how many of its changes it said to have lost.
+/// How often a node reported an impersonation, and how many of its changes it reported as lost.
 fn said(cluster: &Cluster, place: usize) -> (usize, u64) {
     let facts = &cluster.nodes[place].facts;
     let alarms = facts.iter().filter(|fact| matches!(fact, Fact::Impersonated { .. })).count();
@@ -125,7 +126,7 @@ fn a_member_that_was_signed_in_by_a_thief_is_noticed() {
     world.settle();
     assert_eq!(said(&world.cluster, 2), (1, 0));
     assert_eq!(said(&world.cluster, 0), (0, 0));
-    // Its own word comes back to it from the others, and is no alarm.
+    // The node's own statement comes back from its peers, and raises no alarm.
     world.invite(2).expect("it is a member");
     world.grow(2);
     world.settle();

@@ -1,4 +1,4 @@
-//! Conversations about peers that are lost and come back, and about nodes that stand apart from their cluster.
+//! Tests of peers that become unreachable and come back, and of nodes that are cut off from their cluster.
 
 use std::sync::Arc;
 

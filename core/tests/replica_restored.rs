@@ -1,5 +1,5 @@
-//! Conversations after a disk was put back or lost: what a later incarnation had retired stays retired, what a former one signed is not
-//! forgotten, by whomever.
+//! Tests after a disk was restored or lost: keys that a later incarnation retired stay retired, and no node forgets
+//! what an earlier incarnation signed.
 
 use symbolon_core::admin::{PinPeer, RotateSigningKey};
 use symbolon_core::config::{MAX_FORMER_INCARNATIONS, RECORD_LEASE, RECORD_RENEWAL};
@@ -13,7 +13,7 @@ fn signer(cluster: &Cluster, place: usize) -> String {
     cluster.nodes[place].view.signer.as_ref().map(|signer| signer.kid.to_string()).expect("it signs")
 }
 
-/// A node rotates its key, and time passes: its first key, and its disk as it was before.
+/// A node rotates its key, and time passes. Returns its first key, and its disk from before the rotation.
 fn rotated(span_ms: u64) -> (Cluster, String, Disk) {
     let mut cluster = Cluster::of(3);
     let first = signer(&cluster, 0);
@@ -21,13 +21,13 @@ fn rotated(span_ms: u64) -> (Cluster, String, Disk) {
     cluster.ask(0, RotateSigningKey).expect("it can");
     cluster.run_ms(120_000);
     assert_ne!(signer(&cluster, 0), first);
-    // The clocks go on, and nobody is woken before the end: a day of idle gossip says nothing here.
+    // The clocks jump without waking any node, since a day of idle gossip would test nothing.
     cluster.elapsed_ms += span_ms;
     cluster.run_ms(10_000);
     (cluster, first, backup)
 }
 
-/// The same, and its disk is put back: its first key and its second.
+/// Rotates a node's key, then restores its old disk. Returns the first key and the second.
 fn restored_after(span_ms: u64) -> (Cluster, String, String) {
     let (mut cluster, first, backup) = rotated(span_ms);
     let second = signer(&cluster, 0);
@@ -67,7 +67,7 @@ fn a_lost_disk_and_a_crash_forget_no_key() {
     let first = signer(&cluster, 0);
     cluster.kill(0);
     cluster.nodes[0].disk.clear();
-    // It is reborn, signs a record, and crashes before anybody could tell it what it was.
+    // The node boots empty, signs a record, and crashes before any peer can send it its former record.
     cluster.silent.extend([(1, 0), (2, 0)]);
     cluster.boot(0).expect("an empty disk boots");
     for other in [1, 2] {
@@ -87,7 +87,7 @@ fn a_lost_disk_and_a_crash_forget_no_key() {
     assert!(own.token_keys.iter().any(|key| *key.kid == *first), "it answers for it itself");
 }
 
-/// The first node loses its disk and comes back; its peers hear it, and it hears none of them.
+/// The first node loses its disk and reboots. Its peers receive its frames, but it receives none of theirs.
 fn reborn_deaf(cluster: &mut Cluster) {
     cluster.silent.extend((1..cluster.nodes.len()).map(|other| (other, 0)));
     cluster.kill(0);
@@ -124,7 +124,7 @@ fn a_key_of_a_former_life_survives_the_disks_of_peers_and_reaches_those_who_join
     cluster.seed_all();
     cluster.run_ms(20_000);
     assert!((1..4).all(|place| retires(&cluster, place, &first)), "they heard of it from the second");
-    // Its owner hears of it in the end, and answers for it.
+    // The owner finally learns of its first key, and lists it in its own record.
     cluster.silent.clear();
     cluster.run_ms(60_000);
     assert!((0..4).all(|place| retires(&cluster, place, &first)));
@@ -142,7 +142,7 @@ fn a_key_of_a_former_life_survives_the_disks_of_peers_and_reaches_those_who_join
 fn keys_of_more_than_one_former_life_are_kept() {
     let mut cluster = Cluster::of(3);
     let first = signer(&cluster, 0);
-    // Two hear of the second incarnation, which cannot hear that there was a first; so it signs with a key that they know.
+    // Two peers learn of the second incarnation, which cannot learn of the first. So it signs with a key they have.
     cluster.silent.extend([(1, 0)]);
     cluster.kill(0);
     cluster.nodes[0].disk.clear();
@@ -195,7 +195,7 @@ fn a_recovered_key_waits_for_a_peer_that_may_know_better() {
     cluster.silent.clear();
     cluster.run_ms(35_000);
     assert_eq!(signer(&cluster, 0), first);
-    // Where nobody is to be heard for two heartbeats, it goes on alone.
+    // If no peer answers for two heartbeats, the node goes on alone.
     cluster.silent.extend(all);
     cluster.kill(0);
     cluster.boot(0).expect("its disk boots");
@@ -243,7 +243,7 @@ fn a_record_is_renewed_long_before_its_lease_is_over() {
         let node = &cluster.nodes[0];
         node.view.nodes.get(&node.keys.node()).expect("it has a record").signed
     };
-    cluster.run_ms(3_000); // Until its record names all that it fetched.
+    cluster.run_ms(3_000); // Until the node's record lists all keys that it fetched.
     let first = signed(&cluster);
     let renewal_ms = RECORD_RENEWAL.as_millis() as u64;
     assert!(RECORD_RENEWAL * 3 <= RECORD_LEASE, "a renewal may fail twice");
@@ -256,15 +256,15 @@ fn a_record_is_renewed_long_before_its_lease_is_over() {
     cluster.assert_converged();
 }
 
-/// Whether this key signs at its node, or may sign yet.
+/// Whether this key signs at its node, or may still sign later.
 fn stands(cluster: &Cluster, place: usize, kid: &str) -> bool {
     let node = &cluster.nodes[place];
     let own = node.view.nodes.get(&node.keys.node()).expect("it has a record");
     own.token_key(kid).is_some_and(|key| !matches!(key.stage, KeyStage::Retiring(_)))
 }
 
-/// A key is minted after a first backup, and is upcoming in a second one. Then the first comes back: that incarnation knows the key from
-/// its peers alone, and retires it. The second lies ready.
+/// A key is created after a first backup, and is upcoming in a second. The first backup is restored: that incarnation
+/// learns of the key only from its peers, and retires it. The second backup is then put in place, ready to boot.
 fn retired_between_two_backups() -> (Cluster, String) {
     let mut cluster = Cluster::of(3);
     let early = cluster.nodes[0].disk.clone();
@@ -315,7 +315,7 @@ fn who_was_away_for_days_revives_no_forgotten_key() {
     let (mut cluster, first, backup) = rotated(DAY_MS + 3_600_000);
     let second = signer(&cluster, 0);
     cluster.kill(0);
-    // All tokens of both keys expire while it is away.
+    // All tokens of both keys expire while the node is down.
     cluster.elapsed_ms += 3 * DAY_MS;
     cluster.nodes[0].disk = backup;
     cluster.boot(0).expect("a backup boots");
@@ -334,7 +334,7 @@ fn a_key_that_is_younger_than_a_former_life_stands() {
     reborn_deaf(&mut cluster);
     let own = cluster.nodes[0].view.nodes.get(&cluster.nodes[0].keys.node()).expect("it has a record");
     let minted = own.token_keys[0].kid.to_string();
-    // Its disk gives the key back; only then it hears of the incarnation that knew nothing of it.
+    // The node loads the key from its disk, and only then learns of the incarnation that never had the key.
     cluster.kill(0);
     cluster.boot(0).expect("its disk boots");
     cluster.silent.clear();

@@ -1,4 +1,4 @@
-//! Bytes on the wire and on the disk: the same for ever, whatever they are they panic nothing, and what is new is skipped.
+//! The encodings for wire and disk never change, no input makes a decoder panic, and unknown fields are skipped.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -150,7 +150,8 @@ fn unhex(text: &str) -> Vec<u8> {
     digits.map(|pair| u8::from_str_radix(pair, 16).expect("hexadecimal digits")).collect()
 }
 
-/// The bytes are those of the file, which is kept for ever. `UPDATE_GOLDEN=1` writes it: for a new version alone.
+/// Asserts that the bytes match a golden file, which is kept for ever. `UPDATE_GOLDEN=1` writes the file; use that only
+/// for a new version.
 fn is_golden(name: &str, bytes: &[u8]) {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
@@ -290,7 +291,7 @@ fn limits_of_the_encodings_are_reached() {
     assert!(reads(MAX_VALUE_BYTES) && !reads(MAX_VALUE_BYTES + 1));
 }
 
-/// Every decoder of bytes that come from elsewhere.
+/// Feeds the bytes to every decoder of external input.
 fn decode_all(bytes: &[u8]) {
     let _ = message::decode(bytes);
     let _ = message::decode_wrapping_question(bytes);
@@ -334,7 +335,7 @@ proptest! {
 
 #[test]
 fn a_claimed_length_takes_no_memory() {
-    // Arrays and texts of four thousand million items, of which none follows: a decoder that believed them would not return.
+    // Headers that announce four billion items, of which none follows. A decoder that trusted them would hang.
     for head in [
         &[0x84, message::VERSION, 0, 0x9a, 0xff, 0xff, 0xff, 0xff][..],
         &[0x83, message::VERSION, 0x9a, 0x00, 0x00, 0xff, 0xff],

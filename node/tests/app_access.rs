@@ -1,4 +1,5 @@
-//! Who may use an app: administrators say so by commands, people read it in the browser, and the app gets nothing of anybody else.
+//! Access to apps: administrators set it by commands, people see refusals in the browser, and an app gets nothing about
+//! people without access.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -105,7 +106,7 @@ fn parameter(address: &str, wanted: &str) -> String {
     found.unwrap_or_else(|| panic!("{wanted} is not in {address}")).1
 }
 
-/// Where a link or a page leads that has this text before its address.
+/// Extracts from a page the URL that follows the text `before`.
 fn after(page: &str, before: &str) -> String {
     let (_, rest) = page.split_once(before).unwrap_or_else(|| panic!("{before} is not in {page}"));
     rest.split('"').next().expect("it ends").replace("&#38;", "&")
@@ -124,7 +125,7 @@ async fn somebody_who_may_not_use_an_app_reads_who_can_help_and_goes_back() {
     assert!(
         back.starts_with(APP) && parameter(&back, "error") == "access_denied" && parameter(&back, "state") == "s"
     );
-    // Nobody waits for the line of a refusal, so it may come a moment later.
+    // The audit line of a refusal is written in the background, so it may come a moment later.
     let told = async {
         loop {
             let trail = world.json("GET", "/api/admin/audit?subject=notes", None).await.expect(200).json();
@@ -164,7 +165,7 @@ async fn somebody_who_may_not_use_an_app_reads_who_can_help_and_goes_back() {
     );
 }
 
-/// The code that an app shows now.
+/// The code that an authenticator app shows now.
 #[allow(clippy::disallowed_methods, reason = "an app on a phone has a clock of its own")]
 fn code(secret: &[u8]) -> String {
     let now: Duration = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");

@@ -28,7 +28,7 @@ impl Trial<'_> {
         Trial { world, alice, secret: made["client_secret"].as_str().expect("it has one").to_owned() }
     }
 
-    /// A browser brings the request of an app; where it goes then.
+    /// Sends an app's authorization request from a browser, and returns where the browser goes next.
     async fn authorize(&mut self, request: &str) -> String {
         self.alice.get(&format!("/authorize?{request}")).await.header("location").to_owned()
     }
@@ -56,7 +56,7 @@ async fn world() -> World {
     World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await
 }
 
-/// A right request of the app but for these parameters, which come first.
+/// A valid request of the app, except for these parameters, which come first.
 fn request(but: &str) -> String {
     let usual = [
         ("client_id", "wiki"),
@@ -146,7 +146,7 @@ async fn each_usual_mistake_has_a_sentence_that_says_what_to_do() {
     trial.says(&["Wiki is connected"]).await;
     trial.redeem("code=x&client_secret=wrong").await;
     trial.says(&["Signing in to Wiki failed", "Before that, somebody got in"]).await;
-    // What came later is told, too, though it may have been another app.
+    // A later attempt is shown too, although it may have come from another app.
     trial.authorize("client_id=wikki&response_type=code").await;
     trial.says(&["sent a wrong client secret", "After that, on", "came with the client id wikki"]).await;
 }

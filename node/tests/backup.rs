@@ -1,4 +1,4 @@
-//! Backups: a node comes back from one file, and whoever finds or changes the file gets nothing by it.
+//! Backups: a node is restored from one file, and an attacker gains nothing by reading or changing that file.
 
 use std::fs;
 use std::io::Read;
@@ -38,7 +38,7 @@ impl Home {
         self.at("n1/symbolon.toml")
     }
 
-    /// The node in this directory runs until what comes back is dropped.
+    /// Runs the node in this directory until the returned value is dropped.
     fn serve(&self, dir: &str) -> Process {
         let config = self.at(&format!("{dir}/symbolon.toml"));
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
@@ -94,7 +94,7 @@ fn succeeds(arguments: &[&str]) -> String {
     said(&output)
 }
 
-/// All files below, with what they hold.
+/// All files under a directory, with their contents.
 fn contents(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir).expect("our directory").flatten() {
@@ -208,7 +208,7 @@ fn a_nightly_backup_takes_the_database_back() {
         home.refuses("nightly.tar", "n1", &["--force"], "stop it first");
     }
 
-    // What made way is a whole database.
+    // The database that the restore moved aside is complete.
     for end in ["-wal", "-shm"] {
         fs::remove_file(home.at("n1/data/symbolon.db") + end).expect("the node was killed");
     }
@@ -240,7 +240,7 @@ fn a_backup_that_is_not_as_it_was_written_changes_nothing() {
     repack(&home.at("newer.tar"), &newer);
     home.refuses("newer.tar", "new", &[], "was made by a newer build, symbolon 7.0.0");
 
-    // Somebody who may write where backups lie makes all hashes fit.
+    // An attacker with write access to the backup recomputes all its hashes.
     let mut changed = members(&home.at("nightly.tar"));
     let users = changed.iter().position(|(name, _)| name == "users.file").expect("it is there");
     changed[users].1.extend(b"# and me\n");
@@ -271,7 +271,7 @@ fn a_backup_takes_nobodys_place() {
     fs::write(&file, "mine").expect("our directory");
     assert!(said(&backup(&[&file, "--without-identity"])).contains("is there already"));
     assert_eq!(fs::read(&file).expect("it is there"), b"mine");
-    // What an interrupted one left is in nobody's way.
+    // The leftovers of an interrupted backup do not block the next one.
     fs::write(home.at("n1.tar.unfinished"), "half").expect("our directory");
     fs::write(home.at("n1.tar.database"), "half").expect("our directory");
     let done = backup(&[&file, "--without-identity", "--force"]);

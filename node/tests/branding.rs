@@ -1,4 +1,4 @@
-//! The operator's own look: what is taken, what is refused, and what pages make of it.
+//! The operator's branding: which settings are accepted or refused, and how pages use them.
 
 use std::path::Path;
 

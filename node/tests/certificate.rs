@@ -1,4 +1,5 @@
-//! Certificates by command: an authority, what it signs for a node, and a running node that takes up the new one by itself.
+//! Certificates by command: an authority, what it signs for a node, and a running node that loads its new certificate
+//! by itself.
 
 use std::fs;
 use std::path::Path;
@@ -54,7 +55,7 @@ async fn a_running_node_takes_up_what_an_authority_signs() {
     let second = seen(&world, &other, "localhost").await.expect("it is served");
     assert_ne!(first, second);
 
-    // With another key, the pair fits only when both files are there.
+    // With a new key, key and certificate match only once both files are replaced.
     let cert = fs::read(home.join("tls/server.pem")).expect("our file");
     run(&["certificate", "issue", "--config", &config, "--ca", &ca, "--new-key"]);
     let whole = fs::read(home.join("tls/server.pem")).expect("our file");
@@ -101,7 +102,7 @@ async fn anybody_can_download_the_authority_that_apps_have_to_know() {
     let answer = world.get("/ca.pem").await.expect(200);
     assert_eq!(answer.body.to_vec(), fs::read(world.ca()).expect("init made it"));
     assert_eq!(answer.header("content-disposition"), "attachment; filename=\"ca.pem\"");
-    // The page with the settings of an app says where it is.
+    // The page with an app's settings says where to get the CA certificate.
     world.login("alice", "alice123").await.expect(200);
     let client = serde_json::json!({ "client_name": "Notes", "redirect_uris": ["https://notes.example/back"] });
     let client = world.json("POST", "/api/admin/clients", Some(client)).await.expect(201).json();

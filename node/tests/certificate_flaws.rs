@@ -1,4 +1,5 @@
-//! What callers find wrong with a certificate is told to operators: in `/readyz`, `status`, `config check`, `check golden` and the metrics.
+//! Certificate flaws that callers would notice are reported to operators: in `/readyz`, `status`, `config check`,
+//! `check golden` and the metrics.
 
 use std::fs;
 use std::path::Path;
@@ -83,7 +84,7 @@ async fn every_tool_of_the_operator_tells_what_callers_find() {
     let said = String::from_utf8_lossy(&golden.stderr).into_owned();
     assert!(said.contains("shows a certificate that apps take") && said.contains("ended on "), "{said}");
 
-    // Another one, and all is well.
+    // A valid certificate clears the warnings.
     give(world.dir.path(), &["127.0.0.1"], Validity::Between(now().before(DAY), now().after(DAY * 90)));
     let mut reloader = world.node.reloader(world.settings.clone());
     reloader.reload(&world.settings).await.expect("good files");
@@ -152,7 +153,7 @@ fn an_intermediate_authority_has_to_come_along() {
     assert_eq!(judged(&[&own], &knowing), (vec!["certificate_chain"], None));
     assert_eq!(judged(&[&own, &middle], &knowing), (vec![], None));
     assert_eq!(judged(&[&middle], &knowing), (vec![], None), "the authority itself signed it");
-    // Where nobody says which authorities callers know, it may be a private one.
+    // If the authorities that callers trust are not configured, an unknown issuer may be a private CA.
     assert_eq!(judged(&[&own], &ExpectedCertificate::default()), (vec![], Some("CN=Example issuer".to_owned())));
     assert_eq!(judged(&[&root], &ExpectedCertificate::default()), (vec![], None), "it signed itself");
 }

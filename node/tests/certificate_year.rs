@@ -1,5 +1,5 @@
-//! A year with a moved clock: where a member has the authority, certificates are renewed by themselves, and callers never see one that is wrong. Where
-//! nobody has it, the node tells in time that its certificate ends.
+//! A year with a moved clock: where a member has the authority, certificates are renewed by themselves, and callers
+//! never see one that is wrong. Where no member has it, the node warns in time that its certificate expires.
 
 use std::fs;
 use std::path::Path;
@@ -24,10 +24,10 @@ use crate::common::{Gate, PATIENCE, World, at, free_address, settings, symbolon}
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const OFTEN: Duration = Duration::from_millis(20);
-/// So long a node looks that has nobody to ask.
+/// How long the test waits for a renewal at a node that has no member to ask.
 const SOON: Duration = Duration::from_millis(300);
 
-/// Both clocks, so many milliseconds ahead.
+/// The wall clock and the monotonic clock, both moved ahead by `ahead_ms`.
 #[derive(Default)]
 struct Moved {
     real: SystemClock,
@@ -81,7 +81,7 @@ async fn serve(dir: TempDir, clock: &Arc<Moved>) -> World {
     World::begin_on(dir, &[], Gate::default(), |ports| ports.clock = clock).await
 }
 
-/// What callers see who come now, whomever they trust.
+/// The certificate chain that the node serves now, whether or not it is trusted.
 async fn seen(world: &World) -> Vec<CertificateDer<'static>> {
     let client = Client::trusting(Trust::Anybody, None).expect("no file is read");
     client.certificates(&world.settings.address).await.expect("it listens")

@@ -1,4 +1,5 @@
-//! `symbolon check` on a cluster of three real nodes: it passes when all is well, tells which node fails, and leaves nothing behind.
+//! `symbolon check` on a cluster of three real nodes: it passes when all is well, reports which node fails, and leaves
+//! nothing behind.
 
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
@@ -9,7 +10,7 @@ use serde_json::Value;
 use crate::common;
 use crate::common::trio::{Trio, eventually, with_input};
 
-/// Runs a check at the first node; its exit code, its report, and what it said of a failure.
+/// Runs a check at the first node. Returns its exit code, its report and its error output.
 fn check(trio: &Trio, arguments: &[&str]) -> (Option<i32>, Value, String) {
     report(&trio.ask(0, &[&["check"], arguments].concat(), ""))
 }
@@ -135,7 +136,7 @@ fn whoever_interrupts_a_check_finds_nothing_of_it() {
     assert_eq!(code, Some(0), "{told} {said}");
     leaves_nothing(&trio, &[0, 1, 2]);
 
-    // A sign-in is over too soon to be met at a certain step, so it is interrupted at several times.
+    // A sign-in is too fast to interrupt at a chosen step, so several delays are tried.
     for ms in [50, 150, 300] {
         let running = begin(&trio, &["golden"]);
         pause(Duration::from_millis(ms));

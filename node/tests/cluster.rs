@@ -1,4 +1,4 @@
-//! Three processes become one cluster by one command, and a mistake in it is told before anything is dialled.
+//! Three processes become one cluster by one command, and a mistake in the command is reported before it connects.
 
 use std::io::Write;
 use std::net::SocketAddr;

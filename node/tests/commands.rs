@@ -1,4 +1,4 @@
-//! Commands on a running cluster of three real nodes: what is said of a change is true, on every node.
+//! Commands on a running cluster of three real nodes: what a command reports about a change is true on every node.
 
 use serde_json::{Value, json};
 
@@ -97,7 +97,7 @@ fn every_collection_has_its_commands_and_each_command_its_page() {
     for command in ["user", "group", "app", "scope", "node", "session", "key", "recipe", "status", "audit"] {
         assert!(help.contains(&format!("\n  {command} ")), "{help}");
     }
-    // Former names go on to work, and are shown only where there is no other.
+    // Former command names still work. Help shows them only where there is no new name.
     for (former, now) in [("client", "app"), ("cluster", "node")] {
         assert!(!help.contains(&format!("\n  {former} ")) && help.contains(&format!("\n  {now} ")), "{help}");
         assert!(symbolon(&[former, "--help"]).status.success());

@@ -1,4 +1,4 @@
-//! What a configuration says when it is wrong: file, line, key, and what would be right. And that its page is up to date.
+//! Configuration errors name the file, the line, the key and what would be right. The reference page is up to date.
 
 use std::path::Path;
 

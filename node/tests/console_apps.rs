@@ -108,7 +108,7 @@ async fn an_app_is_connected_on_a_page_as_by_the_command() {
     assert!(secret.len() >= 32, "{secret}");
     assert!(page.contains("href=\"https://grafana.example.org/login/generic_oauth\""), "{page}");
 
-    // The command prints the same, and a word for the secret.
+    // The command prints the same settings, with a placeholder for the secret.
     for way in ["file", "env", "compose"] {
         let printed = tells(&world, &["app", "settings", "grafana", "--as", way]).await;
         for setting in printed["settings"].as_array().expect("settings") {
@@ -234,14 +234,14 @@ async fn whoever_names_a_group_means_it() {
     let mut alice = browser(&world, "alice").await;
     let typed = [("kind", "web"), ("name", "Wiki"), ("redirect_uris", "https://wiki.example/back")];
     alice.post("/ui/apps/new", &typed).await.expect(200);
-    // The choice above the groups stays as it was.
+    // The administrator enters a group, but leaves "everybody" selected.
     let saved = alice.post("/ui/apps/wiki/access", &[("who", "all"), ("groups", "crew")]).await.expect(303);
     let page = html(&alice.get(saved.header("location")).await.expect(200));
     assert!(page.contains("For crew.") && page.contains("There is no group crew yet"), "{page}");
     let (_, form) = page.split_once("href=\"/ui/groups?name=").expect("a link to the form that makes it");
     let form = format!("/ui/groups?name={}", form.split('"').next().expect("an address"));
     assert_eq!(value(&html(&alice.get(&form).await.expect(200)), "name"), "crew");
-    // Now that there are groups, the choice counts.
+    // Now that the rule has groups, selecting "everybody" takes effect.
     alice.post("/ui/apps/wiki/access", &[("who", "all"), ("groups", "crew")]).await.expect(303);
     assert_eq!(tells(&world, &["app", "show", "wiki"]).await["for"], Value::Null);
 }
@@ -296,7 +296,7 @@ async fn whoever_tries_an_app_hears_what_it_needs_to_know_of_them() {
     assert!(!page.contains("refuses people"), "{page}");
 }
 
-/// Registers an app at which people sign in; its secret.
+/// Registers an app at which people sign in, and returns its secret.
 async fn wiki(world: &World) -> String {
     world.login("alice", "alice123").await.expect(200);
     let profile =

@@ -21,7 +21,7 @@ async fn in_language(browser: &mut Browser<'_>, path: &str, language: &str) -> A
     browser.send(Request::get(path).header("accept-language", language), String::new()).await.expect(200)
 }
 
-/// A page without its marks, as somebody reads it.
+/// The text of a page without its HTML tags.
 fn read(page: &str) -> String {
     let (mut text, mut rest) = (String::new(), page);
     while let Some((before, after)) = rest.split_once('<') {
@@ -63,7 +63,7 @@ async fn each_line_is_a_sentence_in_the_language_of_its_reader() {
     ] {
         assert!(german.contains(line), "{line:?} is missing: {german}");
     }
-    // What was typed wrongly is explained in the same language.
+    // Input errors are explained in the reader's language too.
     let wrong = Request::post("/ui/groups").header("content-type", common::FORM).header("origin", ISSUER);
     let wrong = alice.send(wrong.header("accept-language", "fr"), "name=%20x".to_owned()).await;
     assert!(html(&wrong).contains("sans espace au début"), "{}", html(&wrong));
@@ -167,7 +167,7 @@ async fn days_are_those_of_the_reader() {
     let mut alice = alice(&world).await;
     let page = html(&alice.get("/ui/audit").await.expect(200));
     assert!(page.contains("are those of UTC."), "{page}");
-    // Nobody is farther ahead, or farther behind: they have different days for most of each day.
+    // The most extreme time zones, whose dates differ for most of each day.
     for (minutes, name) in [("840", "UTC+14"), ("-720", "UTC−12"), ("-210", "UTC−3:30")] {
         alice.cookies.insert("symbolon_zone".to_owned(), minutes.to_owned());
         let page = html(&alice.get("/ui/audit").await.expect(200));
@@ -188,7 +188,7 @@ async fn the_log_is_downloaded_whole_and_its_texts_stay_texts() {
     let world = world().await;
     let mut alice = alice(&world).await;
     world.login("alice", "alice123").await.expect(200);
-    // More than one page of the file.
+    // Create enough audit lines for the export to span several pages.
     for number in 0..230 {
         world
             .json("PUT", &format!("/api/admin/scopes/s{number:03}"), Some(json!({ "description": "x" })))

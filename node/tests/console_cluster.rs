@@ -24,7 +24,7 @@ async fn alice(world: &World) -> Browser<'_> {
     alice
 }
 
-/// The events of the overview, as long as they last.
+/// An open event stream of the overview page.
 struct Events {
     body: Incoming,
     /// What came so far.
@@ -190,7 +190,7 @@ async fn the_audit_log_has_older_pages_with_each_line_of_all_nodes_once() {
     }
     assert_eq!(scopes_told(&one, "/ui/audit?lines=5").await, scopes);
     assert_eq!(scopes_told(&other, "/ui/audit?lines=7&q=s").await, scopes);
-    // What a node did that is away is told by the one that heard of it.
+    // The changes of a stopped node are reported by the node that received them.
     other.stop().await;
     assert_eq!(scopes_told(&one, "/ui/audit?lines=5").await, scopes);
     one.stop().await;
@@ -264,7 +264,7 @@ async fn nodes_of_one_name_are_told_apart_by_their_ids() {
     }
 }
 
-/// Waits until the overview says this.
+/// Waits until the overview shows this headline.
 async fn says(world: &World, headline: &str) {
     let said = async {
         while !html(&world.json("GET", "/ui/overview", None).await.expect(200)).contains(headline) {

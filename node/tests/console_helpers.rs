@@ -1,4 +1,4 @@
-//! What helpers find on the pages of the console: people, and the way to let them in again. Nothing else is there for them.
+//! Helpers can use the console to find people and restore their access, and for nothing else.
 
 use serde_json::{Value, json};
 use tempfile::TempDir;

@@ -29,7 +29,7 @@ async fn user(world: &World, name: &str) -> serde_json::Value {
     world.json("GET", &format!("/api/admin/users/{name}"), None).await.expect(200).json()
 }
 
-/// The text of the first element that the page has under this mark.
+/// The text of the first element after `mark` in the page.
 fn text_after<'a>(html: &'a str, mark: &str) -> &'a str {
     let (_, rest) = html.split_once(mark).unwrap_or_else(|| panic!("{mark} is missing in {html}"));
     rest.split('<').next().unwrap_or_default()
@@ -313,7 +313,7 @@ async fn a_page_says_why_somebody_cannot_get_in() {
         page.contains("Too many passwords") && page.contains("It takes the next one at <time data-ms="),
         "{page}"
     );
-    // What the page offers lets them in at once.
+    // The page offers a link that lets bob in at once.
     assert!(page.contains("href=\"/ui/people/bob/link\""), "{page}");
     let made = html(&alice.post("/ui/people/bob/link", &[]).await.expect(200));
     let link = text_after(&made, "<code>").strip_prefix(ISSUER).expect("it leads to the issuer").to_owned();
@@ -321,7 +321,7 @@ async fn a_page_says_why_somebody_cannot_get_in() {
     bob.get(&link).await.expect(303);
     bob.post("/ui/link", &[("new", "a long new password")]).await.expect(303);
     bob.get("/ui/account").await.expect(200);
-    // What was typed in a browser that he used before counts by itself, until another link lets him in there.
+    // Wrong guesses in a browser that bob used before are counted separately, until a new link is used in it.
     let typed = |password| [("request", "to=/ui/account"), ("username", "bob"), ("password", password)];
     for _ in 0..10 {
         bob.post("/ui/sign-in", &typed("a guess")).await.expect(400);
@@ -378,7 +378,7 @@ async fn a_new_group_takes_nothing_from_one_of_the_same_name() {
     assert_eq!(world.json("GET", "/api/admin/groups/crew", None).await.expect(200).json()["description"], "On board");
 }
 
-/// Where somebody gets to who signs in for this request.
+/// The address that a person reaches after signing in for this request.
 async fn after_sign_in(world: &World, request: &str) -> String {
     let form = [("request", request), ("username", "alice"), ("password", "alice123")];
     let page = html(&Browser::new(world).post("/ui/sign-in", &form).await);
@@ -400,7 +400,7 @@ async fn nobody_loses_what_they_looked_for_when_they_sign_in_on_the_way() {
         let request = led.strip_prefix("/ui/sign-in?").expect("they sign in first");
         assert_eq!(after_sign_in(&world, request).await, page, "{led}");
     }
-    // What browsers send as it was typed comes back in its other spelling.
+    // Characters that browsers send unescaped come back percent-encoded.
     let led = Browser::new(&world).get("/ui/people?q=eva@example.org;b").await.expect(303);
     assert_eq!(led.header("location"), "/ui/sign-in?to=/ui/people?q=eva%40example.org%3Bb");
 }
@@ -414,7 +414,7 @@ async fn an_address_to_come_back_to_never_leads_to_another_site() {
     assert_eq!(after_sign_in(&world, "to=/ui/;//evil.example").await, "/ui/&//evil.example");
 }
 
-/// Pages with claims: the group of bob, and himself. Each with what the node tells of them.
+/// The pages with claims, of bob's group and of bob, each with its path in the API.
 const WITH_CLAIMS: [(&str, &str); 2] =
     [("/ui/groups/staff", "/api/admin/groups/staff"), ("/ui/people/bob", "/api/admin/users/bob")];
 
@@ -542,7 +542,7 @@ async fn pages_tell_when_somebody_signed_in_last() {
     let list = html(&alice.get("/ui/people").await.expect(200));
     assert!(!row(&list).expect("it ends").contains("<time"), "{list}");
     Browser::new(&world).password("bob").await.expect(200);
-    // The list of what somebody has open is written beside the answer.
+    // The session list is written in the background, so wait for it.
     while !html(&alice.get("/ui/people/bob").await.expect(200)).contains("<dt>Last sign-in</dt><dd><time") {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
@@ -572,7 +572,7 @@ async fn whoever_is_signed_in_now_is_listed() {
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva", "groups": ["staff"] }))).await.expect(201);
     let mut bob = Browser::new(&world);
     bob.password("bob").await.expect(200);
-    // The list of what somebody has open is written beside the answer.
+    // The session list is written in the background, so wait for it.
     while !html(&alice.get("/ui/people/bob").await.expect(200)).contains("name=\"session\"") {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }

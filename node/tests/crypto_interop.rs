@@ -17,7 +17,7 @@ fn providers() -> [Crypto; 2] {
     [soft::crypto(Arc::new(SeededRandom::new([9; 32]))), production()]
 }
 
-/// Each provider with each, both ways round.
+/// All pairs of crypto providers, in both orders.
 fn pairs() -> impl Iterator<Item = (Crypto, Crypto)> {
     providers().into_iter().flat_map(|one| providers().map(|other| (one.clone(), other)))
 }
@@ -26,7 +26,7 @@ fn pairs() -> impl Iterator<Item = (Crypto, Crypto)> {
 fn keys_of_each_algorithm_sign_for_themselves_alone() {
     let crypto = production();
     let made = |algorithm| loop {
-        // An RSA key takes its time.
+        // Generating an RSA key takes a while.
         if let Some((_, key)) = crypto.generate_jws_key(algorithm) {
             return key;
         }
@@ -48,7 +48,7 @@ fn keys_of_each_algorithm_sign_for_themselves_alone() {
 fn a_remembered_signature_vouches_for_nothing_else() {
     let (crypto, others) = (production(), production());
     let [(_, key), (_, stranger)] = [(); 2].map(|()| crypto.generate_signing_key());
-    // More than the table has places for, and a message that it does not take.
+    // More messages than the signature cache holds, and one that is too long for it.
     let messages = (0..20_000_u32).map(|n| n.to_be_bytes().to_vec()).chain([vec![7; 10_000]]);
     let signed: Vec<_> = messages.map(|message| (key.sign(&message), message)).collect();
     let parse =
@@ -90,7 +90,7 @@ fn signatures_are_low_s_and_verify_everywhere() {
         let (_, key) = one.generate_signing_key();
         let verifying = other.ecdsa.verifying_key(&key.public()).expect("on the curve");
         assert_eq!(verifying.public(), key.public());
-        // Without normalising, half of these would be high.
+        // Without normalising, half of these signatures would have a high s.
         for n in 0..64_u8 {
             let signature = key.sign(&[n]);
             assert!(is_low_s(&signature));

@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::common::{Answer, FORM, PATIENCE, World, directory, free_address};
 
 const DEVICE: &str = "urn:ietf:params:oauth:grant-type:device_code";
-/// Between two polls; real devices wait for longer.
+/// The pause between two polls. Real devices wait longer.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// A browser that keeps the session cookie.
@@ -43,7 +43,7 @@ fn text(answer: &Answer) -> String {
     String::from_utf8_lossy(&answer.body).replace("&#38;", "&")
 }
 
-/// A television that may have the grant.
+/// Registers a television that may use the device grant.
 async fn tv(world: &World) -> String {
     let profile =
         json!({ "client_name": "Wall <TV>", "token_endpoint_auth_method": "none", "grant_types": [DEVICE] });

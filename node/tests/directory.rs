@@ -112,7 +112,7 @@ async fn people_sign_in_with_their_password_of_the_directory() {
     let user = world.json("GET", "/api/admin/users/ada", None).await.expect(200).json();
     assert_eq!((&user["name"], &user["email"]), (&json!("Ada Lovelace"), &json!("ada@example.org")));
     assert_eq!((&user["email_verified"], &user["has_password"]), (&json!(false), &json!(false)));
-    // The same person comes again, whatever they type.
+    // Every spelling of the name signs in the same user.
     for name in ["ada@example.org", "ADA"] {
         assert_eq!(session(&world, name, "lovelace").await["sub"], ada["sub"]);
     }
@@ -120,7 +120,7 @@ async fn people_sign_in_with_their_password_of_the_directory() {
     let wrong = page(&world, "ada", "Lovelace").await.expect(400);
     assert!(String::from_utf8_lossy(&wrong.body).contains("User name or password is wrong"));
 
-    // Their password is changed where it is.
+    // Directory users change their password in the directory.
     let account = world.json("GET", "/ui/account", None).await.expect(200);
     assert!(String::from_utf8_lossy(&account.body).contains("kept in the directory"));
 
@@ -202,21 +202,21 @@ async fn nobody_is_let_in_by_tricks() {
     }
     let dir = directory();
     let slapd = Slapd::start(&tls(&dir), "", PEOPLE);
-    // This one begins without TLS, and no server here takes a password so.
+    // An `ldap://` connection begins without TLS, and the test server accepts no password in the clear.
     let world = node(&slapd, dir, &format!("urls = [\"{}\"]\n", slapd.ldap)).await;
 
-    // The cluster has a bob of its own: the other one does not become him.
+    // The cluster has its own bob, and the directory's bob does not get that account.
     world.login("bob", "other bob").await.error(401, "bad_credentials");
     world.login("bob", "alice123").await.expect(200);
     assert_eq!(session(&world, "bob@example.org", "other bob").await["user"], "bob-2");
-    // No password, no name, no filter, and nobody who is no person.
+    // Empty passwords, empty names, LDAP filters and entries that are not people are all refused.
     for (name, password) in [("ada", ""), ("", "lovelace"), ("a*", "lovelace"), ("*", "lovelace")] {
         world.login(name, password).await.error(401, "bad_credentials");
     }
     for name in ["ada)(uid=*", "ada)(objectClass=*))(|(uid=*", "ada\0", "printer", "uid=ada"] {
         world.login(name, if name == "printer" { "printer" } else { "lovelace" }).await.error(401, "bad_credentials");
     }
-    // A name of such characters is a name, also in groups.
+    // Special characters in a name are taken literally, also in group lookups.
     let eve = session(&world, "eve, (x*)", "eve").await;
     assert_eq!((&eve["user"], &eve["admin"]), (&json!("eve, (x*)"), &json!(true)));
 
@@ -240,7 +240,7 @@ async fn a_directory_that_is_away_says_so_and_leaves_the_others_alone() {
     session(&world, "ada", "lovelace").await;
 
     slapd.stop();
-    // More often than anybody may guess, since nobody guesses here.
+    // More attempts than the guess limit allows, since these do not count as guesses.
     for _ in 0..12 {
         world.login("ada", "lovelace").await.error(503, "directory_silent");
     }
@@ -248,7 +248,7 @@ async fn a_directory_that_is_away_says_so_and_leaves_the_others_alone() {
     assert!(String::from_utf8_lossy(&told.body).contains("organisation cannot be asked now"), "{told:?}");
     world.login("bob", "alice123").await.expect(200);
 
-    // Somebody else at its address takes the question, and never answers.
+    // Another listener at the directory's address accepts the request, and never answers.
     let address = slapd.ldaps.strip_prefix("ldaps://").expect("a URL");
     let deaf = std::net::TcpListener::bind(address).expect("it is free");
     let began = Instant::now();
@@ -289,7 +289,7 @@ fn names_of_entries_are_compared_as_directories_do() {
     }
 }
 
-/// Groups that hold each other, one of them in a circle, and a group of the old kind for Unix.
+/// Nested groups, one of them in a cycle, and a POSIX group.
 const NESTED: &str = "
 dn: ou=groups,dc=example,dc=org
 objectClass: organizationalUnit
@@ -346,7 +346,7 @@ async fn a_branch_of_groups_keeps_its_names_and_groups_in_groups_count() {
     assert_eq!(ada["groups"], json!(["Site Admins", "admins", "all", "round", "unix"]));
 }
 
-/// What accounts of several directories are like.
+/// The attributes in which various directory products store the state of an account.
 const STATES: &str = "\
 attributetype ( 1.3.6.1.4.1.32473.1.6 NAME 'accountExpires' SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 SINGLE-VALUE )
 attributetype ( 1.3.6.1.4.1.32473.1.7 NAME 'krbPrincipalExpiration' SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 SINGLE-VALUE )
@@ -365,7 +365,7 @@ async fn an_account_counts_as_its_directory_says_whichever_way_somebody_comes() 
     const IN: &str = "in";
     const OUT: &str = "unknown";
     let cases = [
-        // What the entry says, what comes of the right password, and of a passkey.
+        // The entry's attribute, the outcome with the right password, and the outcome with a passkey.
         ("accountExpires: 0", IN, IN),
         ("accountExpires: 9223372036854775807", IN, IN),
         ("accountExpires: 441481536000000000", IN, IN),
@@ -429,7 +429,7 @@ fn the_password_of_the_node_comes_from_where_it_can_lie() {
         ("\u{feff}s\n", 0o600, true),
         ("\n", 0o600, false),
         ("", 0o600, false),
-        // A secret that a container mounts is written by nobody.
+        // A secret that is mounted into a container is read-only.
         ("s", 0o440, true),
         ("s", 0o444, true),
         ("s", 0o644, false),
@@ -446,7 +446,7 @@ fn the_password_of_the_node_comes_from_where_it_can_lie() {
     }
 }
 
-/// An identifier of bytes that are no text, as Active Directory has it.
+/// A binary identifier, as Active Directory uses.
 const GUID: &str = "\
 attributetype ( 1.3.6.1.4.1.32473.1.3 NAME 'objectGUID' EQUALITY octetStringMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.40 SINGLE-VALUE )
 attributetype ( 1.3.6.1.4.1.32473.1.4 NAME 'nsAccountLock' SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 SINGLE-VALUE )
@@ -484,7 +484,7 @@ async fn people_are_found_again_by_what_the_directory_calls_them() {
         slapd.hold(&people("ada", "/+D/"));
     }
 
-    // Whoever is locked there stays out, though the directory still has them.
+    // A person who is locked in the directory stays out, although their entry still exists.
     let ldap = Ldap::of(&world.settings.directory).expect("its files are there").expect("there is one");
     for (lock, is_in) in
         [("userAccountControl: 512", true), ("userAccountControl: 514", false), ("nsAccountLock: TRUE", false)]
@@ -495,7 +495,7 @@ async fn people_are_found_again_by_what_the_directory_calls_them() {
     }
 }
 
-/// What FreeIPA says of its servers, as far as nodes read it.
+/// FreeIPA's entries about its servers, as far as nodes read them.
 const TOPOLOGY: &str = "\
 attributetype ( 1.3.6.1.4.1.32473.1.1 NAME 'ipaReplTopoSegmentLeftNode' EQUALITY caseIgnoreMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 SINGLE-VALUE )
 attributetype ( 1.3.6.1.4.1.32473.1.2 NAME 'ipaReplTopoSegmentRightNode' EQUALITY caseIgnoreMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 SINGLE-VALUE )
@@ -509,7 +509,7 @@ fn segment(left: &str, right: &str) -> String {
     )
 }
 
-/// Starts a node that is told to join. Tells how that ends.
+/// Starts a node that is configured to join, and returns the result.
 async fn join(member: &World) -> Result<(), String> {
     member.login("alice", "alice123").await.expect(200);
     let invited = member.json("POST", "/api/admin/members/invite", None).await.expect(201).json();
@@ -523,7 +523,7 @@ async fn join(member: &World) -> Result<(), String> {
     symbolon_node::join::join(&common::settings(dir.path(), &environment), invitation).await
 }
 
-/// Until the member knows what the directory says, newcomers hear something else.
+/// Retries joining, because new nodes get a different answer until the member has read the directory.
 async fn joins_until(member: &World, what: &str, ends: impl Fn(&Result<(), String>) -> bool) {
     let until = async {
         while !ends(&join(member).await) {
@@ -560,7 +560,7 @@ async fn the_directory_says_which_hosts_may_be_nodes() {
     slapd.stop();
     joins_until(&world, "it is silent", says("the directory is silent")).await;
 
-    // A node that starts now knows the last answer, and lets nobody new in.
+    // A node that starts now has the directory's last answer, and admits no new node.
     let dir = world.stop().await;
     let kept = std::fs::read_to_string(dir.path().join("node/identity.hosts")).expect("it is kept");
     assert_eq!(kept, "127.0.0.1\nipa2.example.org\n");

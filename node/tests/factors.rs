@@ -17,7 +17,7 @@ use crate::common::browser::{Browser, ISSUER, html, value};
 use crate::common::{self, Answer, FORM, World};
 use crate::software_key::SoftwareKey;
 
-/// The code that an app shows now.
+/// The code that an authenticator app shows now.
 #[allow(clippy::disallowed_methods, reason = "an app on a phone has a clock of its own")]
 fn code(secret: &[u8]) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
@@ -58,7 +58,7 @@ async fn a_password_alone_opens_nothing_once_an_app_is_on() {
     let account = html(&browser.get("/ui/account").await.expect(200));
     assert!(account.contains("8 recovery codes are left"), "the browser goes on: {account}");
 
-    // The programs' way asks for the same, and counts the same.
+    // The login API requires the second factor too, and counts codes in the same way.
     world.login("bob", "alice123").await.error(401, "second_factor_required");
     let with_code = |code: &str| json!({ "username": "bob", "password": "alice123", "code": code });
     world.json("POST", "/api/auth/login", Some(with_code("12"))).await.error(401, "bad_code");
@@ -81,7 +81,7 @@ async fn a_password_alone_opens_nothing_once_an_app_is_on() {
     other.post("/ui/sign-in/second", &form).await.expect(200);
     other.get("/ui/account").await.expect(200);
     assert!(other.cookies.contains_key("symbolon_trusted") && !other.cookies.contains_key("symbolon_ticket"));
-    // Trust is for apps. The account page asks every time.
+    // A trusted browser skips the second factor only for apps. The account page asks every time.
     assert!(other.password("bob").await.expect(303).header("location").starts_with("/ui/sign-in/second"));
 
     // An administrator sees that there is a factor, and never which; and can take it away.
@@ -237,7 +237,7 @@ async fn an_app_hears_of_both_factors_and_loses_access() {
     browser.password("bob").await.expect(200);
     let (_, codes) = turn_on(&mut browser).await;
 
-    // The second step keeps the request of the app, and the app hears of it.
+    // The second step keeps the app's request, and the app learns that a second factor was used.
     let mut browser = Browser::new(&world);
     let form = [("request", query.as_str()), ("username", "bob"), ("password", "alice123")];
     let half = browser.post("/ui/sign-in", &form).await.expect(303);
@@ -262,7 +262,7 @@ async fn an_app_hears_of_both_factors_and_loses_access() {
         serde_json::from_slice(&BASE64URL_NOPAD.decode(claims.as_bytes()).expect("it is")).expect("JSON");
     assert_eq!((&claims["acr"], &claims["amr"]), (&json!("2"), &json!(["pwd", "otp", "mfa"])));
 
-    // In a trusted browser the password is enough for apps, and the app hears that, too.
+    // In a trusted browser the password is enough for apps, and the app learns that, too.
     let form = [("request", query.as_str()), ("username", "bob"), ("password", "alice123")];
     browser.post("/ui/sign-in", &form).await.expect(200);
     let account = html(&browser.get("/ui/account").await.expect(200));
@@ -317,7 +317,7 @@ async fn tokens_for_a_password_are_for_those_who_have_nothing_else() {
     world.json("POST", "/api/login", Some(body)).await.error(401, "second_factor_required");
 }
 
-/// Where a page leads by itself.
+/// The address to which a page forwards automatically.
 fn onward(page: &Answer) -> String {
     let html = html(page).replace("&#38;", "&");
     let (_, next) = html.split_once("0;url=").expect("it goes on");

@@ -1,10 +1,10 @@
-//! Fields as people type them, in one table: a field knows what it takes, and each spelling of a value gives the same.
+//! A table of fields as people type them: each field has a type, and all spellings of a value give the same result.
 
 use serde_json::{Value, json};
 
 use crate::common::solo::Solo;
 
-/// What is typed for a client, and what its profile says afterwards.
+/// Inputs for a client, each with the resulting value in its profile.
 fn of_clients() -> Vec<(&'static str, &'static str, Value)> {
     let (one, two) = ("https://a.example/back", "https://b.example/back");
     let both = json!([one, two]);
@@ -44,7 +44,7 @@ fn of_clients() -> Vec<(&'static str, &'static str, Value)> {
     ]
 }
 
-/// What is typed for a claim, how it is kept, and as what it is told if it is no list.
+/// Inputs for a claim, each with the stored value and, unless it is a list, the type that apps receive.
 fn of_claims() -> Vec<(&'static str, Value, Value)> {
     vec![
         ("Night shift", json!(["Night shift"]), json!("text")),

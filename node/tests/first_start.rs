@@ -22,10 +22,10 @@ use crate::common::trio::{eventually, with_input};
 use crate::common::{Answer, FORM, PATIENCE, Process, at, free_address, symbolon};
 
 const PASSWORD: &str = "correct horse 7";
-/// Where a link of the page begins to differ.
+/// The fixed part of a setup link, which precedes the token.
 const TOKEN: &str = "/ui/setup?token=";
 
-/// A directory, and whoever serves it.
+/// A node's directory, and the process that serves it.
 struct Place {
     dir: TempDir,
     listen: SocketAddr,
@@ -58,7 +58,7 @@ impl Place {
         command
     }
 
-    /// Serves, and gives the token of the link that was printed.
+    /// Starts the server, and returns the token of the setup link that it prints.
     fn serve(&mut self) -> String {
         let mut command = self.command(&["serve"]);
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("the binary runs");
@@ -68,14 +68,14 @@ impl Place {
         token(&link)
     }
 
-    /// Serves a node that is there.
+    /// Starts the server for a node that needs no setup.
     fn serve_on(&mut self) {
         let mut command = self.command(&["serve"]);
         command.stdout(Stdio::null()).stderr(Stdio::null());
         self.process = Some(Process(command.spawn().expect("the binary runs")));
     }
 
-    /// Runs a command; its exit code and all that it said.
+    /// Runs a command, and returns its exit code and all its output.
     fn runs(&self, arguments: &[&str]) -> (Option<i32>, String) {
         let done = self.command(arguments).output().expect("the binary runs");
         let said = [done.stdout, done.stderr].concat();
@@ -191,7 +191,7 @@ async fn a_link_makes_a_node_on_the_same_port() {
     assert_eq!(place.issuer(), address);
     assert!(place.runs(&["user", "list"]).1.contains("eva"), "commands find the node");
     assert_eq!(place.runs(&["config", "check"]).0, Some(0), "this one, too");
-    // The link is over, also for a browser that has the page open.
+    // The setup link is no longer valid, even in a browser that has the page open.
     place.get(&format!("{TOKEN}{token}")).await.expect(410);
     place.fill_in(&token, &right).await.expect(410);
     assert!(place.runs(&["setup"]).1.contains("set up already"));
@@ -242,7 +242,7 @@ async fn only_a_good_link_opens_the_page() {
     assert_eq!(code, Some(0), "{another}");
     place.get(&format!("{TOKEN}{}", self::token(&another))).await.expect(200);
 
-    // Somebody else who serves the same directory would make another node of it.
+    // A second process in the same directory would create a second node in it.
     let mut second = place.command(&["serve"]);
     let second = second.env("SYMBOLON_HTTP__LISTEN", free_address().to_string()).output().expect("the binary runs");
     assert!(String::from_utf8_lossy(&second.stderr).contains("another process"), "{second:?}");
@@ -274,7 +274,7 @@ async fn of_two_browsers_one_makes_the_node() {
     assert!(place.signs_in(names[0], PASSWORD).await && !place.signs_in(names[1], PASSWORD).await);
 }
 
-/// Whoever pulls the plug at any moment finds either the page again, or the whole node.
+/// After a power cut at any moment, the server comes back with either the setup page or the complete node.
 #[tokio::test]
 async fn who_is_interrupted_goes_on() {
     let mut place = Place::new(&[]);
@@ -291,14 +291,14 @@ async fn who_is_interrupted_goes_on() {
             std::fs::rename(home.join(name), home.join(done).join(name)).expect("the node has it");
         }
     };
-    // As if it had stopped while the files were put in their places.
+    // Simulate a crash while the files were being moved into place.
     back("setup.done", &["users.toml", "identity.key"]);
     place.serve_on();
     eventually("it serves", || std::net::TcpStream::connect(place.listen).is_ok());
     place.is_ready().await;
     assert!(place.signs_in("eva", PASSWORD).await);
     place.process = None;
-    // As if it had stopped before all of them were there.
+    // Simulate a crash before all files were written.
     back("setup.new", &["users.toml", "identity.key", "symbolon.toml"]);
     for rest in ["identity.peers", "identity.cluster"] {
         std::fs::remove_file(home.join(rest)).ok();
@@ -317,7 +317,7 @@ async fn an_address_from_the_environment_stays() {
     place.fill_in(&token, &fields).await.expect(303);
     place.is_ready().await;
     assert_eq!(place.issuer(), "https://id.example.org");
-    // A command of another user of this machine knows nothing of the environment.
+    // A command that another user of this machine runs lacks the server's environment.
     let listed = symbolon(&["--config", &at(&place.home(), "symbolon.toml"), "user", "list"]);
     assert!(listed.status.success(), "{listed:?}");
 }
@@ -342,7 +342,7 @@ fn request_of_a_proxy(place: &Place, token: &str) -> Request<Full<Bytes>> {
 #[tokio::test]
 async fn a_configuration_that_was_there_first_stays() {
     let mut place = Place::new(&[]);
-    // As systemd names it; a unit may have several.
+    // systemd passes the directory in this variable, and a unit may have several.
     place.environment[0] = ("STATE_DIRECTORY", format!("{}:/nowhere", at(place.dir.path(), "node")));
     let config = place.home().join("symbolon.toml");
     let text = "[cluster]\nissuer = \"https://id.example.org\"\n";
@@ -390,7 +390,7 @@ async fn the_first_invitation_makes_the_cluster_key_and_another_directory_joins(
     let again = invite();
     assert!(again.status.success() && again.stderr.is_empty(), "the key is shown once: {again:?}");
 
-    // Its page was there before the invitation.
+    // The second server already showed its setup page before it got the invitation.
     let mut second = Place::new(&[]);
     second.serve();
     second.process = None;
@@ -402,7 +402,7 @@ async fn the_first_invitation_makes_the_cluster_key_and_another_directory_joins(
     assert!(second.signs_in("eva", PASSWORD).await, "the cluster's users are its own");
     let (_, listed) = first.runs(&["node", "list"]);
     assert_eq!(listed.matches("member").count(), 2, "{listed}");
-    // The key works: it signs all members in anew.
+    // The cluster key works: it readmits all members.
     let key =
         told.split("The cluster key is ").nth(1).and_then(|rest| rest.split_whitespace().next()).expect("a key");
     let renewed = with_input(&["--config", &config, "node", "renew"], &format!("{key}\n"));
@@ -464,7 +464,7 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
         said(&first.send(request).await.expect(200))
     };
 
-    // The first command makes the cluster key, and from then on the page has the others.
+    // The first command makes the cluster key, and from then on the page shows the other commands.
     let [command] = &commands(&page("GET").await)[..] else { panic!("one command makes the cluster key") };
     let made = first.paste(command).output().expect("there is a shell");
     assert!(String::from_utf8_lossy(&made.stderr).contains("The cluster key is "), "{command}: {made:?}");
@@ -485,7 +485,7 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
     second.is_ready().await;
     assert!(second.signs_in("eva", PASSWORD).await, "the cluster's users are its own");
 
-    // The program alone takes a port of its own, which may be taken on this machine.
+    // The command for the bare binary names a fixed port, which may be in use on this machine.
     let mut third = Place::new(&[]);
     let all = commands(&page("POST").await);
     let by_program = all[0].replace(":8443", "");

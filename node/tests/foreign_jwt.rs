@@ -18,7 +18,7 @@ fn verify(token: &str, set: &JwkSet, audience: &str) -> jsonwebtoken::errors::Re
     validation.set_issuer(&[ISSUER]);
     validation.set_audience(&[audience]);
     validation.set_required_spec_claims(&["iss", "aud", "sub", "exp"]);
-    // The fixture lives at an instant of its own.
+    // The fixture's clock is not the real time.
     validation.validate_exp = false;
     decode(token, &DecodingKey::from_jwk(jwk)?, &validation)
 }

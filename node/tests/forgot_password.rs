@@ -1,4 +1,5 @@
-//! People who forgot their password help themselves: the page is the same for all names, and the mail goes to the confirmed address of people who may help themselves.
+//! Self-service password reset: the page is the same for all names, and the mail goes to the verified address of people
+//! who may reset their own password.
 
 use http_body_util::Full;
 use hyper::Request;
@@ -45,7 +46,7 @@ fn text(answer: &Answer) -> String {
     String::from_utf8(answer.body.to_vec()).expect("text")
 }
 
-/// Waits until the audit trail has so many lines about this: each with whom it is about, and why nothing was sent.
+/// Waits for `count` audit lines about reset requests. Returns the subject of each, and why no mail was sent.
 async fn trail(world: &World, count: usize) -> Vec<(String, String)> {
     let told = async {
         loop {
@@ -81,7 +82,7 @@ async fn whoever_forgot_their_password_gets_a_link_by_mail() {
     assert_eq!(trail(&world, 1).await, [("eva".to_owned(), String::new())]);
 }
 
-/// Administrators are helped by administrators. And nobody can tell from outside for whom a mail was sent.
+/// Only an administrator can reset an administrator's password. Nobody can tell from outside for whom a mail was sent.
 #[tokio::test]
 async fn the_page_tells_nobody_who_has_an_account() {
     let (world, mut server) = world(&[]).await;
@@ -124,7 +125,7 @@ async fn one_person_gets_a_few_mails_however_they_are_called() {
         server.next().await;
     }
     assert!(server.is_empty());
-    // Whoever asks for many people is told to wait, for names that somebody has and for others.
+    // A caller who asks for many names is rate-limited, whether or not the names exist.
     let mut statuses = Vec::new();
     for name in ["eva", "nobody"].repeat(9) {
         statuses.push(ask(&world, name, "").await.status);
@@ -158,7 +159,8 @@ async fn mails_repeat_names_as_text_and_speak_the_language_of_their_reader() {
     );
 }
 
-/// Links of administrators go by mail, too. Those for administrators do not: whoever runs the mail server would become one.
+/// Links made by administrators are mailed too. Links for administrators are not, or the mail server's operator could
+/// become one.
 #[tokio::test]
 async fn people_get_their_invitations_by_mail() {
     let (world, mut server) = world(&[]).await;

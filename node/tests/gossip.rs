@@ -19,7 +19,7 @@ async fn connect(from: &str, to: SocketAddr) -> TcpStream {
     socket.connect(to).await.expect("it listens")
 }
 
-/// Begins to upload the longest frame, and stops after so many bytes. A node without room for it may refuse.
+/// Begins to upload the longest frame, and stops after `bytes` bytes. A node without room for it may refuse.
 async fn stall(from: &str, to: SocketAddr, bytes: usize) -> TcpStream {
     let mut stream = connect(from, to).await;
     let head = format!(

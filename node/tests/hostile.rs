@@ -1,4 +1,5 @@
-//! Callers who do not play by the rules: each is refused by name, holds nothing for long, and leaves no secret in the log.
+//! Callers who do not play by the rules: each is refused with a named error, holds no resource for long, and leaves no
+//! secret in the log.
 
 use std::os::unix::ffi::OsStringExt;
 use std::process::{Command, Stdio};
@@ -20,7 +21,7 @@ async fn raw(world: &World, bytes: &[u8]) -> String {
         let mut stream = TcpStream::connect(world.node.address).await.expect("it listens");
         stream.write_all(bytes).await.expect("it reads");
         let mut answer = Vec::new();
-        // A reset after the answer is an end as well.
+        // A connection reset after the answer also counts as the end.
         stream.read_to_end(&mut answer).await.unwrap_or_default();
         String::from_utf8_lossy(&answer).into_owned()
     };
@@ -160,7 +161,7 @@ async fn nobody_takes_all_connections() {
     assert_eq!(asks(&mut flood[0], ALIVE).await, None);
     drop(flood);
 
-    // Who is always in the middle of a request gets what others leave, and no more.
+    // A caller that stalls all its requests gets only the connections that others leave free.
     let mut dawdlers = Vec::new();
     for _ in 0..2 * ALL {
         dawdlers.push(dawdle().await);
@@ -190,20 +191,20 @@ async fn only_a_balancer_says_for_whom_it_speaks() {
     };
     let status = |answer: Option<String>| answer.map(|answer| answer[9..12].to_owned());
 
-    // Whoever is named guesses 50 times, whatever names they try.
+    // The address in the PROXY header gets 50 guesses, whatever user names it tries.
     let mut guesser = begin(BALANCER, b"PROXY TCP4 192.0.2.1 198.51.100.1 56324 443\r\n").await;
     let mut guesses = 0;
     while status(asks(&mut guesser, &guess(guesses)).await).as_deref() == Some("401") {
         guesses += 1;
     }
-    // One more comes back every 10 s, and a busy machine takes some seconds for all of them.
+    // One more guess is allowed every 10 s, and a busy machine needs some seconds for all the guesses.
     assert!((50..60).contains(&guesses), "{guesses}");
     let same = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c\xc0\0\x02\x01\xc6\x33\x64\x01\0\x01\0\x02";
     assert_eq!(status(asks(&mut begin(BALANCER, same).await, &guess(51)).await).as_deref(), Some("429"));
     let other = b"PROXY TCP6 2001:db8::1 2001:db8::2 56324 443\r\n";
     assert_eq!(status(asks(&mut begin(BALANCER, other).await, &guess(52)).await).as_deref(), Some("401"));
 
-    // A balancer that names nobody is not served, and nobody else is believed.
+    // A balancer that sends no PROXY header is not served, and the header is trusted from nobody else.
     assert_eq!(asks(&mut from(BALANCER, &world).await, &guess(53)).await, None);
     assert_eq!(status(asks(&mut begin([127, 0, 0, 8], other).await, &guess(54)).await).as_deref(), Some("400"));
     world.stop().await;

@@ -1,4 +1,5 @@
-//! Nodes that hosts bring in by tickets, as far as it takes no Kerberos: whom a member refuses before it looks at the ticket.
+//! Joining by host ticket, as far as it can be tested without Kerberos: the nodes that a member refuses before it
+//! checks the ticket.
 
 use std::sync::Arc;
 

@@ -241,7 +241,7 @@ async fn forms_work_behind_any_proxy_and_from_no_other_site() {
     let twice = [("origin", "https://id.example.org:8443"), ("origin", "https://evil.example")];
     world.send(with_headers("POST", "/api/auth/logout", &twice, "")).await.error(403, "foreign_origin");
 
-    // People read a page, and whoever runs the proxy finds there what to change.
+    // Browsers get an error page, which explains what the proxy's operator has to change.
     let headers = [("accept", "text/html,*/*;q=0.8"), ("origin", "null"), ("content-type", FORM)];
     let page = world.send(with_headers("POST", "/ui/sign-in", &headers, "username=a&password=b")).await.expect(403);
     let html = String::from_utf8_lossy(&page.body);
@@ -268,7 +268,7 @@ async fn cookies_are_secure_where_the_issuer_is() {
         }
         world.stop().await;
     }
-    // A browser that came over plain HTTP would throw them away.
+    // A browser that came over plain HTTP would discard `Secure` cookies.
     let world = behind_a_proxy("https://id.example.org").await;
     let sign_in = |origin: &'static str| {
         let headers = [("host", &origin[7..]), ("origin", origin), ("content-type", FORM)];
@@ -331,7 +331,7 @@ async fn well_known_documents_are_found_as_programs_look_for_them() {
     for other in ["/.well-known/oauth-authorization-server/other", "/.well-known/jwks.json/auth"] {
         world.get(other).await.error(404, "not_found");
     }
-    // A form is sent to one address alone.
+    // The path of a POST request is not corrected.
     world.form("//.well-known/webfinger", None, "").await.error(404, "not_found");
 
     let found = world.get("/.well-known/webfinger?resource=acct%3Aeva%40example.org").await.expect(200);

@@ -1,4 +1,5 @@
-//! The identity under a key that lies elsewhere: where the key is found, what is said without it, and that no change loses the identity.
+//! The identity file, encrypted with a key that is stored elsewhere: where the key is found, the error without it, and
+//! that no change loses the identity.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -81,7 +82,7 @@ fn a_protected_node_needs_its_key_wherever_that_lies() {
     fs::copy(&old, format!("{credentials}/symbolon-identity-key")).expect("our directory");
     home.succeeds(&CHECK, &[("CREDENTIALS_DIRECTORY", &credentials)]);
 
-    // Another key takes the place of the first, and then none.
+    // The key is replaced by another one, and then removed.
     home.succeeds(&["identity", "protect", "--key-file", &new], &[("SYMBOLON_IDENTITY_KEY", OLD)]);
     home.fails(&CHECK, &[("SYMBOLON_IDENTITY_KEY", OLD)], "another key");
     home.fails(&["identity", "unprotect"], &[("SYMBOLON_IDENTITY_KEY", OLD)], "another key");
@@ -120,14 +121,14 @@ fn an_interrupted_change_leaves_one_that_is_whole() {
     identity::rewrite(&path, &keys, Some(&key(OLD)), &crypto).expect("our directory");
     assert_eq!(fs::metadata(&path).expect("it is there").permissions().mode() & 0o777, 0o600);
 
-    // A crash left half of the next file. The former one counts, and the change can be made again.
+    // A crash left a half-written new file. The old file still applies, and the change can be repeated.
     fs::write(path.with_extension("key.new"), "symbolon-identity-v2\n$arg").expect("our directory");
     assert_eq!(load(&path, Some(OLD), &crypto).expect("it is whole"), *keys.to_bytes());
     identity::rewrite(&path, &keys, Some(&key(NEW)), &crypto).expect("our directory");
     assert_eq!(load(&path, Some(NEW), &crypto).expect("it is whole"), *keys.to_bytes());
     assert!(!path.with_extension("key.new").exists());
 
-    // No room for the next file: nothing happens to this one.
+    // If the new file cannot be written, the current file is untouched.
     fs::create_dir(path.with_extension("key.new")).expect("our directory");
     identity::rewrite(&path, &keys, None, &crypto).expect_err("there is no place beside it");
     assert_eq!(load(&path, Some(NEW), &crypto).expect("it is whole"), *keys.to_bytes());
@@ -148,7 +149,7 @@ fn a_damaged_file_is_told_from_a_wrong_key() {
     let letter = if text[at..].starts_with('A') { "B" } else { "A" };
     fs::write(&path, [&text[..at], letter, &text[at + 1..]].concat()).expect("our file");
     assert!(matches!(load(&path, Some(OLD), &crypto), Err(IdentityError::Damaged { .. })));
-    // The price of a guess is written in it, and bounded.
+    // The file states the Argon2 cost, which is bounded.
     fs::write(&path, text.replace("m=65536", "m=9999999")).expect("our file");
     assert!(matches!(load(&path, Some(OLD), &crypto), Err(IdentityError::Damaged { .. })));
 }

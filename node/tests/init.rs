@@ -88,7 +88,7 @@ fn what_a_crash_left_behind_is_replaced() {
     let dir = tempfile::tempdir().expect("a directory");
     let home = at(dir.path(), "n1");
     fs::create_dir_all(format!("{home}/tls")).expect("our directory");
-    // Each fresh volume of ext4 has it.
+    // Every fresh ext4 volume has this directory.
     fs::create_dir_all(format!("{home}/lost+found")).expect("our directory");
     for left in ["identity.key.new", "tls/server.key.new"] {
         fs::write(format!("{home}/{left}"), "half of it").expect("our directory");

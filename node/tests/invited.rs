@@ -1,4 +1,4 @@
-//! Links by which people get in, over HTTP and by commands.
+//! Invitation and reset links, over HTTP and by commands.
 
 use hyper::Request;
 use serde_json::{Value, json};
@@ -33,7 +33,7 @@ async fn an_invitation_leads_to_a_password_and_in() {
     let world = world().await;
     let link = link(&world, "EVA", "invitation").await;
     let value = link.strip_prefix("/ui/link/").expect("a page of ours");
-    // Scanners of e-mails open it first, and mail programs add what stands behind it.
+    // Mail scanners open the link first, and mail programs append the punctuation that follows it.
     for opened in [link.clone(), link.clone(), format!("{link}."), format!("{link}%29")] {
         let mut scanner = Browser::new(&world);
         scanner.send(Request::head(&link), String::new()).await.expect(303);
@@ -65,7 +65,7 @@ async fn an_invitation_leads_to_a_password_and_in() {
     assert!(html(&late.get("/ui/link").await.expect(410)).contains("opens nothing any more"));
     late.post("/ui/link", &[("new", GOOD)]).await.expect(410);
 
-    // The audit trail says who made it and who used it, and holds no value.
+    // The audit trail records who made the link and who used it, but not its secret value.
     let trail = world.json("GET", "/api/admin/audit", None).await.expect(200);
     assert!(!String::from_utf8_lossy(&trail.body).contains(value));
     let trail = trail.json();
@@ -94,7 +94,7 @@ async fn a_passkey_can_stand_in_the_place_of_the_first_password() {
     browser.get(&link).await.expect(303);
     browser.get("/ui/link").await.expect(410);
 
-    // After a new password, she reads that the passkey opens her account, too.
+    // After a password reset, the page reminds eva that the passkey also opens the account.
     let link = self::link(&world, "eva", "reset").await;
     let mut browser = Browser::new(&world);
     browser.get(&link).await.expect(303);

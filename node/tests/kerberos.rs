@@ -37,7 +37,7 @@ struct Realm {
 }
 
 impl Realm {
-    /// `None`, with a notice, where there is no KDC.
+    /// Starts the realm. Returns `None` and prints a notice if no KDC is installed.
     fn start() -> Option<Realm> {
         if !std::path::Path::new(KDC).exists() {
             assert!(std::env::var_os("SYMBOLON_REQUIRE_KDC").is_none(), "{KDC} is required here");
@@ -127,7 +127,7 @@ impl Realm {
         self.running.push(Process(command.spawn().expect("the binary runs")));
     }
 
-    /// What a node says that may not join.
+    /// Asserts that a node may not join, and that it reports `why`.
     fn is_refused(&mut self, name: &str, host: &str, why: &str) {
         self.serve(name, host, true);
         let process = self.running.last_mut().expect("it was started");
@@ -272,7 +272,7 @@ async fn member(realm: &str, allowed: &str) -> World {
     World::of(common::directory(), &environment).await
 }
 
-/// The number of nodes that this one takes for members.
+/// The number of nodes that this node regards as members.
 async fn members(world: &World) -> usize {
     world.login("alice", "alice123").await.expect(200);
     let told = world.json("GET", "/api/admin/members", None).await.expect(200).json();
@@ -284,7 +284,7 @@ async fn members(world: &World) -> usize {
 async fn a_host_that_is_named_brings_in_its_own_node() {
     let world = member(REALM, "127.0.0.2, 127.0.0.3").await;
     let newcomer = Newcomer::at("127.0.0.2");
-    // The second time, since the answer may have been lost.
+    // Joining works a second time, since the first answer may have been lost.
     for says_another_text in [true, false] {
         let Ticket { token, check } = newcomer.ticket("127.0.0.2").await;
         let answer = newcomer.show(&world, &token).await.expect(200);
@@ -331,7 +331,7 @@ async fn without_a_good_ticket_there_is_a_challenge() {
         let answer = knock(&world, Some(right), body.clone()).await.error(401, "no_ticket");
         assert_eq!(answer.header("www-authenticate"), "Negotiate", "{right}");
     }
-    // Usual clients of Kerberos begin so.
+    // Kerberos clients usually begin with a request without a ticket.
     let answer = knock(&world, None, String::new()).await.error(401, "no_ticket");
     assert_eq!(answer.header("www-authenticate"), "Negotiate");
     assert_eq!(members(&world).await, 1);
@@ -345,7 +345,7 @@ async fn a_ticket_is_good_once_and_for_one_node() {
     let (newcomer, thief) = (Newcomer::at("127.0.0.2"), Newcomer::at("127.0.0.2"));
     let token = newcomer.ticket("127.0.0.2").await.token;
     thief.show(&world, &token).await.error(401, "no_ticket");
-    // As browsers make it: for any message.
+    // A ticket as browsers make it, which is not bound to any message.
     let name = Name::new(b"HTTP@127.0.0.1", Some(GSS_NT_HOSTBASED_SERVICE)).expect("a name");
     let mut loose = ClientCtx::new(None, name, CtxFlags::GSS_C_MUTUAL_FLAG, Some(GSS_MECH_SPNEGO));
     let loose = loose.step(None, None).expect("the cache has a ticket").expect("a token");

@@ -1,4 +1,4 @@
-//! The replica link over real sockets: members speak over it and nobody else, whatever else comes to its port.
+//! The replica link over real sockets: only members can use it, whatever else arrives at its port.
 
 mod common;
 
@@ -102,7 +102,7 @@ fn borrowed<'a>(environment: &'a [(&'static str, String)]) -> Vec<(&'static str,
     environment.iter().map(|(name, value)| (*name, &**value)).collect()
 }
 
-/// TLS to a node's port, by whoever has these keys.
+/// Opens a TLS connection to a node's link port with these identity keys.
 async fn call(keys: &IdentityKeys, to: &Member) -> std::io::Result<TlsStream<TcpStream>> {
     let key = to.world.node.handle.view().nodes[&to.id()].gossip_key;
     let name = rustls_pki_types::ServerName::try_from("link").expect("a name");
@@ -175,7 +175,7 @@ async fn three_nodes_replicate_over_links_alone() {
         }
         sum
     };
-    // What was under way over HTTP when the links opened comes to its end.
+    // Wait for the HTTP exchanges that were in flight when the links opened.
     let mut before = frames().await;
     until("HTTP rests", async || {
         tokio::time::sleep(Duration::from_millis(300)).await;
@@ -201,7 +201,7 @@ async fn another_secret_is_refused_and_both_sides_say_why() {
     const CALLED: &str = "symbolon_link_handshakes_total{side=\"called\",outcome=\"mac_mismatch\"}";
     until("both count it", async || caller.metric(CALLING).await > 0.0 && called.metric(CALLED).await > 0.0).await;
     assert_eq!((caller.links(), called.links()), (0, 0));
-    // HTTP serves meanwhile, and the right secret opens the link.
+    // Gossip uses HTTP meanwhile, and the right secret opens the link.
     spread(&members, "meanwhile").await;
     members[1].reload(&[("SYMBOLON_LINK__SECRET", SECRET)]).await;
     members[0].reload(&[("SYMBOLON_LINK__SECRET", SECRET)]).await;
@@ -217,7 +217,7 @@ async fn a_stolen_identity_alone_opens_no_link() {
     linked(&members).await;
     members.sort_by_key(Member::id);
     let (victim, target) = (&members[0], &members[1]);
-    // Somebody read the identity file of a member, and knows no secret, or another one.
+    // An attacker has a member's identity file, but no link secret or a wrong one.
     let other = Secrets::new(Mode::Required, Secret::new(OTHER.as_bytes()).ok(), None).expect("a secret");
     for (secrets, status) in [(Secrets::default(), Status::AuthRequired), (other, Status::MacMismatch)] {
         let mut stream = victim.call(target).await;
@@ -257,7 +257,7 @@ async fn over_http_the_secret_is_proved_before_a_body_is_read() {
     let sync = Place { to: member.id().0, path: "/api/gossip/sync" };
     let proof = |text: &str, place, body: &[u8]| secrets(text).asks(place, body).map(|asked| *asked.header());
     let send = async |proof: Option<[u8; HEADER_BYTES]>, body: &'static str| {
-        // Where the frame is the body, this header means nothing.
+        // The frame header is ignored on routes that take the frame from the body.
         let mut request = Request::post("/api/gossip/sync").header("content-type", FRAME_TYPE);
         request = request.header(FRAME_HEADER, URL_SAFE_NO_PAD.encode("junk"));
         if let Some(proof) = proof {
@@ -266,7 +266,7 @@ async fn over_http_the_secret_is_proved_before_a_body_is_read() {
         member.world.send(request.body(Full::from(body)).expect("a request")).await
     };
     let good = proof(SECRET, sync, b"junk");
-    // The replica sees this one, and it is no frame.
+    // This request reaches the replica, which finds that the body is not a frame.
     send(good, "junk").await.error(400, "malformed");
     send(good, "other junk").await.error(400, "invalid");
     send(proof(OTHER, sync, b"junk"), "junk").await.error(403, "not_admitted");
@@ -322,7 +322,7 @@ fn question(peer: NodeId, origin: &str) -> Outgoing {
 async fn over_http_an_answer_without_the_secret_is_not_taken() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let origin = format!("http://{}", listener.local_addr().expect("it listens"));
-    // Somebody took the place of a member.
+    // An attacker answers in the place of a member.
     let thief = tokio::spawn(async move {
         loop {
             let (mut stream, _) = listener.accept().await.expect("somebody calls");
@@ -350,7 +350,7 @@ async fn a_caller_that_hangs_up_on_the_answer_opens_nothing() {
     let mut members = vec![one, other];
     members.sort_by_key(Member::id);
     members[0].reload(&[("SYMBOLON_LINK__MODE", "required"), ("SYMBOLON_LINK__SECRET", SECRET)]).await;
-    // Over HTTP they do not meet either, so the called one is told where its peer is, and the caller is the test.
+    // The nodes do not meet over HTTP either, so the called node is given its peer's address, and the test calls.
     introduce(&members).await;
     let (caller, called) = (&members[0], &members[1]);
     let mut stream = caller.call(called).await;
@@ -394,14 +394,14 @@ async fn links_end_with_the_membership() {
         .await;
 }
 
-/// So many strangers come to each port of each node.
+/// The number of strangers that connect to each port of each node.
 const STRANGERS: u16 = 1_000;
-/// Both ends of all their connections are in this process.
+/// The limit on open files must cover both ends of every stranger's connection.
 const OPEN_FILES: u64 = 16_000;
 /// A stranger's connection costs a node less memory than this, whatever comes over it.
 const BYTES_EACH: usize = 64 << 10;
 
-/// Opens a connection from this address, and says this there.
+/// Opens a connection from this address, and sends these bytes.
 async fn disturb(from: Ipv4Addr, to: SocketAddr, says: &[u8]) -> TcpStream {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(SocketAddr::new(from.into(), 0)).expect("a loopback address");
@@ -410,7 +410,7 @@ async fn disturb(from: Ipv4Addr, to: SocketAddr, says: &[u8]) -> TcpStream {
     stream
 }
 
-/// Silence and garbage from many addresses, that of the members among them, at both ports of each node.
+/// Opens silent and garbage connections to both ports of each node, from many addresses including the members' own.
 async fn noise(members: &[&Member]) -> Vec<TcpStream> {
     let mut noise = Vec::new();
     for at in 0..STRANGERS {
@@ -461,7 +461,7 @@ async fn members_are_served_among_garbage_and_silence() {
     until("the revocation is there", async || !is_active(&members[1], &token).await).await;
     let revoked = begun.elapsed();
     assert!(revoked < Duration::from_secs(1), "{revoked:?}");
-    // Somebody new finds their way too, though the table is full.
+    // A new member gets through too, although the connection table is full.
     let begun = Instant::now();
     members.push(late);
     introduce(&members).await;
@@ -545,7 +545,7 @@ fn a_member_keeps_its_slot_where_it_was_seen() {
     known.learn(member, Some(said), None);
     assert!(known.has(said) && !known.has(seen));
     known.learn(member, Some(said), Some(seen));
-    // The link is gone. Behind a NAT the member comes back from where it was seen, and not from where it says.
+    // The link is gone. Behind a NAT, the member reconnects from its observed address, not its advertised one.
     known.learn(member, Some(said), None);
     assert!(known.has(said) && known.has(seen));
     known.retain(|node| *node != member);
@@ -577,7 +577,7 @@ async fn a_peer_has_few_frames_answered_at_once_and_none_that_is_too_long() {
     let mut read = [0; HEAD_BYTES + 4];
     peer.read_exact(&mut read).await.expect("an answer");
     assert_eq!(read[..], refusal(MAX_AT_ONCE as u8), "there is no room for the last one");
-    // Meanwhile this side asks, and gets its answer.
+    // Meanwhile this end of the link sends a request, and gets its answer.
     let asking = tokio::spawn({
         let link = link.clone();
         async move { link.exchange(&question(link.peer, "")).await }
@@ -591,7 +591,7 @@ async fn a_peer_has_few_frames_answered_at_once_and_none_that_is_too_long() {
     let mut answer = [0; HEAD_BYTES + 6];
     peer.read_exact(&mut answer).await.expect("an answer");
     assert_eq!(answer, [&[2, 0, 0, 0, bytes[0], 0, 0, 0, 6], &b"answer"[..]].concat()[..]);
-    // The replica never answers the other one. The peer hears that while it still waits.
+    // The replica never answers the other request. The peer gets a refusal before it times out.
     peer.read_exact(&mut read).await.expect("an answer");
     assert_eq!(read[..], refusal(1 - bytes[0]));
     assert!(begun.elapsed() < Duration::from_secs(4), "{:?}", begun.elapsed());

@@ -73,7 +73,7 @@ async fn a_file_of_another_node_is_not_believed() {
     World::begin(dir, &PLAIN, Gate::default()).await.stop().await;
 }
 
-/// Whom the node belongs to as if it had joined a cluster; and the member that invited it.
+/// Sets a node up as if it had joined a cluster, and returns the member that invited it.
 fn as_if_joined(settings: &Settings) -> PinnedPeer {
     let crypto = crypto::production();
     let own = identity::load(&settings.identity_file, None, &crypto).expect("init made it").node();
@@ -97,7 +97,7 @@ async fn a_member_that_knows_nobody_does_not_serve() {
     assert!(!settings.database().exists(), "an invitation counts only where there is no database");
 }
 
-/// The unit of a service names the invitation for ever, and one day the database is lost.
+/// A systemd unit keeps passing the old invitation, and one day the database is lost.
 #[test]
 fn an_invitation_that_is_over_does_not_keep_a_member_from_its_peers() {
     let dir = directory();

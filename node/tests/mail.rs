@@ -25,7 +25,7 @@ fn message(to: &str) -> Message {
     Message { to: to.to_owned(), place, subject, text, html, date: Wall(1_798_000_000_000), id: [7; 16] }
 }
 
-/// Sends by this server, whose certificate is known or not.
+/// A mailer that sends through this server, whose certificate it may or may not trust.
 fn mailer(node: &Path, server: &Smtp, more: &[(&str, &str)]) -> (Mailer, Arc<Meters>) {
     let (url, meters) = (server.url(), Arc::new(Meters::default()));
     let environment = [&[("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", ACCOUNT.0)], more].concat();
@@ -48,7 +48,7 @@ async fn mails_go_over_tls_or_stay_on_this_machine() {
         assert_eq!(over_tls, how != Tls::Never);
         assert!(text.contains("\r\nAuto-Submitted: auto-generated\r\n"), "{text}");
     }
-    // Whoever names a CA wants TLS, on this machine, too.
+    // Configuring a CA requires TLS, even on loopback.
     let mut server = Smtp::start(&tls, PLAIN).await;
     let (mailer, _) = mailer(dir.path(), &server, &known);
     let Unsent { problem, is_final } = mailer.try_once(message("eva@example.org")).await.expect_err("no TLS");
@@ -103,7 +103,7 @@ async fn a_mail_that_is_put_off_goes_out_at_a_later_try() {
     tokio::time::timeout(common::PATIENCE, sent).await.expect("it is counted");
 }
 
-/// The clock stands while anything happens, so nobody waits for the server in earnest.
+/// The clock is paused and skips idle time, so the test does not really wait for the server.
 #[tokio::test(start_paused = true)]
 async fn a_server_that_hangs_holds_a_bounded_number_of_mails() {
     let dir = directory();

@@ -99,7 +99,7 @@ impl Cluster {
         process.wait_with_output().expect("it ends")
     }
 
-    /// Has a node take statements, by the right of whoever can read its identity file.
+    /// Submits statements to a node as its operator, who can read its identity file.
     fn tell(&self, name: &str, said: &[Statement]) {
         let settings = config::read(Path::new(&self.config(name)), []).expect("init wrote it");
         let crypto = crypto::production();
@@ -177,7 +177,7 @@ fn nodes_come_with_a_string_and_go_with_a_command() {
     let said = std::fs::read_to_string(cluster.log("n3")).expect("its log");
     assert!(said.contains("another node used it"), "{said}");
 
-    // Any member invites, and all hear of it.
+    // Any member can invite, and all members learn of it.
     let invitation = cluster.invite("n2");
     cluster.serve("n3", Some(&invitation));
     for name in ["n1", "n2", "n3"] {
@@ -186,7 +186,7 @@ fn nodes_come_with_a_string_and_go_with_a_command() {
     let added = cluster.ask("n3", &["scope", "set", "read", "description=x", "--wait", "all", "--timeout", "20"]);
     assert_eq!(added["concern_met"], true, "{added}");
 
-    // n3 rests on n2, so n1 signs it in before n2 goes.
+    // n3's membership depends on n2, so n1 vouches for n3 before n2 leaves.
     assert_eq!(cluster.ask("n2", &["cluster", "leave"])["state"], "left");
     for name in ["n1", "n3"] {
         cluster.until("n2 is gone", |cluster| cluster.members(name) == ["n1", "n3"]);
@@ -195,7 +195,7 @@ fn nodes_come_with_a_string_and_go_with_a_command() {
     // Everybody rests on n1.
     let stays = symbolon(&["--config", &cluster.config("n1"), "cluster", "leave"]);
     assert!(String::from_utf8_lossy(&stays.stderr).contains("symbolon cluster renew"), "{stays:?}");
-    // Somebody may have stolen n2 and had it leave, so it can be put out afterwards, once and for all.
+    // A thief may have made n2 leave, so n2 can still be expelled permanently afterwards.
     let expelled = cluster.with_key("n3", &["cluster", "expel", "n2", "--keep", "n3"]);
     assert!(String::from_utf8_lossy(&expelled.stdout).contains("put out n2"), "{expelled:?}");
     assert!(
@@ -204,7 +204,7 @@ fn nodes_come_with_a_string_and_go_with_a_command() {
     );
     let renewed = cluster.with_key("n1", &["cluster", "renew"]);
     assert!(renewed.status.success(), "{renewed:?}");
-    // Somebody had n1 in their hands: nothing that they hold opens anything any more.
+    // n1 was compromised: after the expulsion, nothing that the attacker holds gives access.
     let expelled = cluster.with_key("n3", &["cluster", "expel", "n1", "--compromised"]);
     assert!(expelled.status.success(), "{expelled:?}");
     let said = String::from_utf8_lossy(&expelled.stdout).into_owned();
@@ -240,7 +240,7 @@ fn what_changed_is_listed_after_a_node_was_in_wrong_hands() {
     assert_eq!(listed["changed_entries"][0]["suspect"], true, "these come first");
     assert_eq!(listed["complete"], true);
 
-    // The others know it, too, and tell without a key. What is older than the time that is named is left out.
+    // Other nodes list the changes too, without the cluster key. Changes older than `--since` are left out.
     let known = cluster.ask("n2", &["cluster", "changed", "--since", "1"]);
     assert!(known["changed_entries"].to_string().contains("scopes/stolen"), "{known}");
     cluster.until("what is older is left out", |cluster| {
@@ -279,7 +279,7 @@ fn members_are_put_out_by_id_and_kept_though_there_are_many() {
     assert!(expelled.status.success(), "{expelled:?}");
     let left = ids();
     assert!(left.len() == 18 && left.contains(&good) && !left.contains(&bad), "{left:?}");
-    // It was signed in by the key meanwhile, so nobody asks about it again.
+    // The cluster key has admitted the kept node meanwhile, so the command does not ask about it again.
     let last = NodeId([1; 16]).to_string();
     assert!(cluster.with_key("n1", &["cluster", "expel", &last]).status.success());
 }
@@ -306,7 +306,7 @@ fn a_newcomer_needs_the_secret_of_the_link() {
         log.contains("a replica link is open")
     };
     cluster.until("one has called the other", |cluster| is_open(cluster, "n1") || is_open(cluster, "n2"));
-    // Whoever was called knows that the link is good when something comes over it.
+    // The called node counts the link as open only once it receives something over it.
     cluster.invite("n1");
     cluster.invite("n2");
     cluster.until("they have a link", |cluster| is_open(cluster, "n1") && is_open(cluster, "n2"));
@@ -316,7 +316,7 @@ fn a_newcomer_needs_the_secret_of_the_link() {
 fn a_refused_node_is_no_member_and_its_invitation_stays_good() {
     let mut cluster = Cluster::begin();
     let invitation = cluster.invite("n1");
-    // The issuer is forgotten, so the node takes its own address for it.
+    // No issuer is given, so the node uses its own address as the issuer.
     let (place, listen) = (at(cluster.dir.path(), "n2"), free_address().to_string());
     assert!(symbolon(&["init", &place, "--listen", &listen]).status.success());
     cluster.start("n2", Some(&invitation));
@@ -409,11 +409,11 @@ fn a_lone_node_says_that_an_invitation_comes_too_late_and_does_not_leave() {
         );
         cluster.running.pop();
     }
-    // That is how it begins anew.
+    // Deleting its data directory lets the node start afresh.
     std::fs::remove_dir_all(cluster.dir.path().join("n2/data")).expect("it has served");
     cluster.serve("n2", Some(&invitation));
     cluster.until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
-    // Whoever has joined may keep the line in its unit.
+    // A node that has joined may keep the invitation in its systemd unit.
     cluster.running.pop();
     cluster.serve("n2", Some(&invitation));
     assert!(!std::fs::read_to_string(cluster.log("n2")).expect("its log").contains("ignored"));

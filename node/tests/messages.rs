@@ -1,5 +1,5 @@
-//! Checks that each sentence which the code says to people has a translation. Why something was refused is written in English where it is decided,
-//! and pages say it in the language of their reader.
+//! Checks that each message for people has a translation. The reason for a refusal is written in English where it is
+//! decided, and pages show it in their reader's language.
 
 #[allow(dead_code, reason = "the house has more rules than this one")]
 #[path = "../../sim/tests/house/source.rs"]
@@ -23,7 +23,7 @@ const PLACES: &[&str] = &[
     "node/src/recipes/values.rs",
     "node/src/recipes/wanted.rs",
 ];
-/// What is said there is for programs alone.
+/// The source paths whose messages only programs read.
 const FOR_PROGRAMS: &[&str] = &[
     "node/src/http/browsers.rs",
     "node/src/http/gossip.rs",
@@ -34,7 +34,7 @@ const FOR_PROGRAMS: &[&str] = &[
     "node/src/http/secret.rs",
     "node/src/http/uploads.rs",
 ];
-/// Texts behind these words are for the log, for whoever reads the code, or for keys.
+/// String literals after these tokens are log messages, notes for developers, or keys.
 const SILENT: &[&str] = &[
     "about:",
     "assert!(",
@@ -53,7 +53,7 @@ const SILENT: &[&str] = &[
     "warn!(",
     "write!(",
 ];
-/// What begins like this is no message: headers, names within lines of the trail, and answers of commands.
+/// Prefixes of literals that are not messages: headers, names within audit lines, and output of commands.
 const NO_MESSAGES: &[&str] = &[
     " out of ",
     "-----BEGIN ",
@@ -138,12 +138,12 @@ fn filled(text: &str) -> String {
         Some((value, after)) if !value.contains('"') => {
             said + if value.ends_with(":?") { "\"x\"" } else { "x" } + after
         }
-        // A brace of the sentence itself, as in JSON.
+        // This brace is literal text, as in JSON, and not a placeholder.
         Some(_) | None => said + "{" + part,
     })
 }
 
-/// The languages that have messages, each with its own.
+/// The translated messages of each language that has any.
 fn languages() -> Vec<Messages> {
     BUILT_IN[1..].iter().map(|(language, _)| Messages::built_in(language)).collect()
 }
@@ -163,7 +163,7 @@ fn each_sentence_of_a_recipe_has_its_translations() {
     let languages = languages();
     let mut findings = Vec::new();
     for (name, recipe) in recipes::all() {
-        // Files, and places on the pages of an app, are called as the app calls them.
+        // File names and an app's menu paths are not translated.
         let is_place = |place: &&String| place.contains(' ') && !place.contains(" > ");
         let said = [&recipe.about, &recipe.accounts, &recipe.fallback].into_iter().chain(&recipe.limits);
         let said = said.chain(recipe.ask.values().map(|ask| &ask.about));
@@ -200,7 +200,7 @@ fn no_translation_outlives_its_sentence() {
     assert!(findings.is_empty(), "nobody says these any more: remove them from node/texts/messages/: {findings:#?}");
 }
 
-/// Questions that change nothing, and whose refusal has no line.
+/// Questions that change nothing, and whose refusal leaves no audit line.
 const WITHOUT_A_LINE: &[&str] = &[
     "ask_for_passkey",
     "continue_session",

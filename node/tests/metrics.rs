@@ -1,4 +1,4 @@
-//! What `/metrics` tells operators: sign-ins, tokens, capacity, and a disk that refuses.
+//! What `/metrics` reports to operators: sign-ins, tokens, capacity, and a disk that refuses.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ impl Samples {
     }
 }
 
-/// What is told once this holds.
+/// Polls the metrics until the condition holds, and returns them.
 async fn eventually(world: &World, holds: impl Fn(&Samples) -> bool) -> Samples {
     let told = async {
         loop {
@@ -58,7 +58,7 @@ async fn sign_ins_and_tokens_are_counted_by_way_and_outcome() {
     world.form("/token", None, "grant_type=eva").await.expect(401);
     world.json("POST", "/api/auth/logout", None).await.expect(204);
 
-    // Members are counted once a second.
+    // The entries of collections are counted once a second.
     let end = eventually(&world, |now| now.value("symbolon_apps") == 1.0).await;
     assert_eq!((end.value(right), end.value(wrong)), (1.0, 2.0));
     let token = |grant: &str, outcome: &str| {

@@ -1,4 +1,4 @@
-//! Clients that show a certificate, over real connections: who they are, and whose tokens they hold.
+//! Client certificates over real connections: client authentication, and certificate-bound tokens.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,7 +46,7 @@ fn shown(name: &str, authority: &Issuer<'_, KeyPair>) -> Shown {
     shown_with(None, name, authority)
 }
 
-/// The same with this serial number.
+/// Issues a client certificate with this serial number.
 fn shown_with(serial: Option<u64>, name: &str, authority: &Issuer<'_, KeyPair>) -> Shown {
     let key = KeyPair::generate().expect("a key");
     let mut params = params(name);
@@ -55,12 +55,12 @@ fn shown_with(serial: Option<u64>, name: &str, authority: &Issuer<'_, KeyPair>) 
     (vec![certificate.der().clone()], PrivateKeyDer::try_from(key.serialize_der()).expect("a key"))
 }
 
-/// Sends a form to the port for certificates.
+/// Sends a form to the mutual TLS port.
 async fn form(world: &World, shown: Option<&Shown>, path: &str, form: &str) -> Answer {
     sent(world, shown, path, form).await.expect("an answer")
 }
 
-/// The same; nothing if the node ends the connection.
+/// Sends a form to the mutual TLS port; `None` if the node closes the connection.
 async fn sent(world: &World, shown: Option<&Shown>, path: &str, form: &str) -> Option<Answer> {
     sent_on(&mut connect(world, shown).await, path, form).await
 }
@@ -154,7 +154,7 @@ async fn a_certificate_proves_its_client() {
     world.stop().await;
 }
 
-/// What an authority revoked, by serial numbers.
+/// An authority's revocation list with these serial numbers.
 fn revoked(authority: &Issuer<'_, KeyPair>, serials: &[u64]) -> String {
     let revoked = |serial: &u64| RevokedCertParams {
         serial_number: SerialNumber::from(*serial),

@@ -14,9 +14,9 @@ fn a_password_is_the_same_from_every_device() {
         ("Ka\u{308}sebrot", "Käsebrot", true),
         ("mật khẩu", "ma\u{323}\u{302}t kha\u{302}\u{309}u", true),
         ("비밀번호", "\u{1107}\u{1175}\u{1106}\u{1175}\u{11af}\u{1107}\u{1165}\u{11ab}\u{1112}\u{1169}", true),
-        // A Mac types this blank with the option key.
+        // A Mac types a no-break space with the option key.
         ("correct horse", "correct\u{a0}horse", true),
-        // What differs to the eye stays different.
+        // Passwords that look different stay different.
         ("Käsebrot", "käsebrot", false),
         ("Käsebrot", "Kasebrot", false),
         ("correct horse", "correct horse ", false),
@@ -31,7 +31,7 @@ fn a_password_is_the_same_from_every_device() {
 
 #[test]
 fn a_hash_of_what_was_typed_stays_right() {
-    // Made letter by letter, as older builds did.
+    // These hashes were made without normalization, as older builds did.
     for (typed, hashed) in [
         (
             "Ka\u{308}sebrot",

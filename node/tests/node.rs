@@ -140,7 +140,7 @@ async fn while_the_disk_stays_broken_readers_see_what_was_durable() {
     world.stop().await;
 }
 
-/// A disk without room lets no replica begin, for hours perhaps.
+/// A full disk keeps the replica from booting, perhaps for hours.
 #[tokio::test]
 async fn while_the_disk_is_full_nobody_waits_for_the_replica() {
     let world = World::plain().await;
@@ -234,7 +234,7 @@ async fn the_key_exchange_is_the_hybrid_one() {
 #[tokio::test]
 async fn password_hashes_are_bounded() {
     let world = World::plain().await;
-    // Each for a user of its own, since wrong passwords for one user are few.
+    // Each attempt has its own user name, since wrong passwords are limited per user.
     let names: Vec<String> = (0..120).map(|number| format!("user-{number}")).collect();
     let attempts: Vec<_> = names.iter().map(|name| world.login(name, "wrong")).collect();
     let mut busy = 0;

@@ -1,4 +1,4 @@
-//! The interface described: the document says what the router does, no more and no less.
+//! The OpenAPI document describes exactly what the router does.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -11,7 +11,7 @@ use symbolon_core::state::Kind;
 
 use crate::common::World;
 
-/// Pages that only people meet are not described, but for the one to which apps send them.
+/// Pages for people are not in the OpenAPI document, except the one to which apps send them.
 fn is_described(path: &str) -> bool {
     !path.starts_with("/ui/") || path == "/ui/sign-out"
 }

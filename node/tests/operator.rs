@@ -1,4 +1,4 @@
-//! The operator at the machine itself, and the audit trail: who administers a node, and what is left of it.
+//! The operator at the machine itself, and the audit trail: who administers a node, and what is recorded about it.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
@@ -58,7 +58,7 @@ async fn the_trail_names_sessions_and_no_password_that_was_typed_as_a_name() {
     }
     world.login(" ALICE", "wrong").await.error(401, "bad_credentials");
     world.login("alice", "alice123").await.expect(200);
-    // Nobody waits for the lines of log-ins, so they may come a moment later.
+    // The audit lines of log-ins are written in the background, so they may come a moment later.
     let told = async {
         loop {
             let lines = world.json("GET", "/api/admin/audit", None).await.expect(200).json()["lines"].clone();
@@ -84,7 +84,7 @@ async fn the_trail_names_sessions_and_no_password_that_was_typed_as_a_name() {
     world.stop().await;
 }
 
-/// In the place of a node: the first answer is that of one that does not know its own record yet.
+/// The test acts as a node, and first answers as one that does not have its own record yet.
 #[test]
 #[allow(clippy::disallowed_methods, reason = "a command of its own process is answered meanwhile")]
 fn a_command_waits_for_a_node_that_has_only_just_begun() {

@@ -1,4 +1,5 @@
-//! Tables whose lines bring routes, commands and metadata with them: whatever is in them works, without a test of its own.
+//! Each row of certain tables generates routes, commands and metadata. These tests cover all rows, so none needs its
+//! own.
 
 mod common;
 

@@ -1,4 +1,4 @@
-//! Pods of Kubernetes join by a token of their service account. A small server answers in the place of the cluster's interface.
+//! Pods of Kubernetes join by a token of their service account. A small server stands in for the Kubernetes API.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::common::{Gate, World, at, directory, free_address, settings};
 
 const SECRET: &str = "c2l4dGVlbiBieXRlcyBhbmQgc2l4dGVlbiBtb3JlIQ";
 
-/// What the interface says of a token, in the words of its API.
+/// Answers a TokenReview as the Kubernetes API does.
 async fn review(headers: HeaderMap, Json(asked): Json<Value>) -> Json<Value> {
     assert_eq!(headers["authorization"], "Bearer token-of-the-member");
     assert_eq!((&asked["kind"], &asked["spec"]["audiences"]), (&json!("TokenReview"), &json!(["symbolon"])));
@@ -49,7 +49,7 @@ fn write_secret(path: &Path, text: &str) {
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o600)).expect("our file");
 }
 
-/// A member in whose cluster pods may join, if there is an interface.
+/// A member that lets pods join, if `with_pods` gives it a Kubernetes API.
 async fn member(with_pods: bool) -> World {
     let (dir, listen) = (directory(), free_address().to_string());
     let interface = interface(&dir).await;
@@ -93,7 +93,7 @@ async fn a_pod_joins_by_a_token_of_its_account() {
     assert!(refused.contains("link.secret_file"), "{refused}");
     let other = [("SYMBOLON_LINK__SECRET", "YW5vdGhlciBzZWNyZXQgb2YgdGhpcnR5LXR3byBieXRlcw"), knows[1]];
     comes(&member, "right", &other).await.expect_err("it knows another secret");
-    // Somebody who overheard a good token has no secret to prove.
+    // An attacker who intercepted a valid token cannot prove the link secret.
     let overheard = Some(json!({ "token": "right" }));
     member.json("POST", "/api/gossip/pod", overheard).await.error(403, "not_admitted");
     comes(&member, " right\n", &knows).await.expect("it joins");

@@ -1,4 +1,4 @@
-//! The public address in the console: where each node has it, and commands that change it.
+//! The public address in the console: where each node configures it, and commands that change it.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! Recipes: each one reads, fills in, and registers an app that a command can connect.
+//! Every recipe parses, can be filled in, and registers an app that a command can connect.
 
 use std::collections::BTreeMap;
 

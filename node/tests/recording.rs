@@ -15,7 +15,7 @@ use symbolon_node::recording::Recording;
 
 use crate::common::{Gate, World, directory};
 
-/// More lines than may wait for a disk.
+/// More lines than the queue to the disk can hold.
 const MANY: usize = 20_000;
 
 async fn recording_node(file: &str) -> World {

@@ -1,4 +1,4 @@
-//! SIGHUP to a real process: changed files are taken up, broken ones change nothing, and open connections go on.
+//! SIGHUP to a real process: changed files are loaded, broken ones change nothing, and open connections go on.
 
 use std::fs;
 use std::net::SocketAddr;

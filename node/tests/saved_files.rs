@@ -1,4 +1,5 @@
-//! Secrets, certificates and settings as people, editors and containers save them: each gives what its clean form gives, or names its mend.
+//! Secrets, certificates and settings as people, editors and containers save them: each works like its clean form, or
+//! gives an error that names the fix.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -13,7 +14,7 @@ use crate::common::{at, directory, symbolon};
 
 const SECRET: &str = "correct horse 5#ö";
 
-/// The same text as Windows writes it.
+/// Encodes a text in UTF-16, as Windows writes it.
 fn utf_16(text: &str, swap: bool) -> Vec<u8> {
     let units = "\u{feff}".encode_utf16().chain(text.encode_utf16());
     units.flat_map(|unit| if swap { unit.to_be_bytes() } else { unit.to_le_bytes() }).collect()
@@ -34,7 +35,7 @@ fn a_secret_is_the_same_however_it_was_saved() {
     for bytes in saved {
         assert_eq!(secret_text::meant(&bytes).as_slice(), SECRET.as_bytes(), "{bytes:?}");
     }
-    // Blanks and quotes may be a part of it.
+    // Spaces and quotes may be part of a secret.
     for text in [" a ", "\"a\"", "'a'", ""] {
         assert_eq!(secret_text::meant(text.as_bytes()).as_slice(), text.as_bytes());
     }
@@ -66,7 +67,7 @@ fn a_secret_may_have_the_modes_that_containers_give_it() {
     assert!(matches!(secret_text::read(&mounted.join("secret"), 10), Err(secret_text::SecretFileError::Long(10))));
 }
 
-/// An authority, what it signed, and the key of that.
+/// A certificate authority, a certificate that it signed, and that certificate's key.
 struct Pair {
     dir: tempfile::TempDir,
     authority: String,
@@ -88,7 +89,7 @@ impl Pair {
         path
     }
 
-    /// What a server with these files does: `None` if it serves.
+    /// The error of a server that starts with these files; `None` if it serves.
     fn refusal(&self, certificates: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Option<String> {
         let (certificates, key) = (self.file("server.pem", certificates), self.file("server.key", key));
         tls::server(&certificates, &key).err().map(|problem| problem.to_string())
@@ -179,7 +180,7 @@ fn lists_and_slips_of_the_environment_are_understood() {
     assert_eq!(read("SYMBOLON_SERVICE_HOST", "10.0.0.1").notices, [""; 0]);
 }
 
-/// What keeps a node from starting fails the check, all at once and under its own name.
+/// The check reports all problems that keep a node from starting at once, each under its own name.
 #[test]
 fn the_check_reads_what_a_node_reads() {
     let directory_of_people =

@@ -1,5 +1,5 @@
-//! A node as systemd runs it: a socket that is open before it, datagrams that say how it does, a port for probes, and a stop that callers
-//! do not feel.
+//! A node as systemd runs it: socket activation, status notifications, a port for probes, and a stop that callers do
+//! not notice.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use crate::common::{PATIENCE, Process, at, directory, free_address, symbolon};
 
-/// What systemd does for one service.
+/// Plays the part of systemd for one service.
 struct Unit {
     dir: TempDir,
     health: SocketAddr,
@@ -36,7 +36,7 @@ impl Unit {
         Unit { dir, health, notices, process }
     }
 
-    /// Waits for a datagram that holds this line, or one that begins so.
+    /// Waits for a notification with a line that is, or starts with, `line`.
     fn hears(&self, line: &str) {
         let mut bytes = [0; 4096];
         loop {
@@ -75,17 +75,17 @@ fn a_service_tells_how_it_does_from_its_start_to_its_end() {
     let text = fs::read_to_string(&config).expect("init made it");
     let text = text.replace("127.0.0.1:0", &listen.to_string()).replace("[http]\n", "[http]\ndrain_s = 3600\n");
     fs::write(&config, text).expect("our directory");
-    // The shell moves the socket to the number where systemd leaves it.
+    // The shell moves the socket to the file descriptor that systemd uses.
     let script = "LISTEN_PID=$$ LISTEN_FDS=1 exec \"$0\" \"$@\" 3<&0 </dev/null";
     let stdin = Stdio::from(OwnedFd::from(socket.try_clone().expect("a descriptor")));
     let mut unit = Unit::start(dir, (script, &["--config", &config]), stdin, Stdio::null());
     unit.hears("READY=1");
     unit.hears("STATUS=ready");
-    // Commands on its machine look where the configuration says, and that has no port for probes.
+    // Local commands use the address in the configuration, which has no port for probes.
     let ready = unit.check(&[]);
     assert_eq!((ready.status.code(), &*ready.stdout), (Some(0), &b"ready\n"[..]), "{ready:?}");
 
-    // It took the socket that was open before it, and has one more for those who watch it.
+    // The node uses the inherited socket, and has a second one for monitoring.
     let origin = format!("https://{listen}");
     assert_eq!(unit.check(&["--json"]).status.code(), Some(0));
     assert_eq!(symbolon(&["status", "--check", "--url", &origin]).status.code(), Some(0));

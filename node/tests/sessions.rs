@@ -35,7 +35,7 @@ async fn pair() -> (World, World) {
     (one, other)
 }
 
-/// bob signs in with such a browser.
+/// bob signs in with a browser that sends this `User-Agent`.
 async fn sign_in<'a>(world: &'a World, agent: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     let form = [("request", "to=/ui/account"), ("username", "bob"), ("password", "alice123")];
@@ -45,7 +45,7 @@ async fn sign_in<'a>(world: &'a World, agent: &str) -> Browser<'a> {
     browser
 }
 
-/// An app that need not ask.
+/// An app that needs no consent.
 struct Desk {
     id: String,
     secret: String,
@@ -59,7 +59,7 @@ impl Desk {
         Desk { id: text("client_id"), secret: text("client_secret") }
     }
 
-    /// Somebody opens the app in their browser; its refresh token.
+    /// Opens the app in a browser, and returns the app's refresh token.
     async fn open(&self, browser: &mut Browser<'_>) -> String {
         let query = format!(
             "client_id={}&redirect_uri=https%3A%2F%2Fapp.example%2Fback&response_type=code&scope=openid&code_challenge={}\
@@ -84,7 +84,7 @@ impl Desk {
     }
 }
 
-/// The account page, once it says this.
+/// Waits until the account page contains these words, and returns it.
 async fn page_with(browser: &mut Browser<'_>, words: &str) -> String {
     let shown = async {
         loop {

@@ -111,14 +111,14 @@ async fn a_web_app_learns_who_signed_in() {
     let ask = Request::get("/userinfo").header("authorization", &bearer).body(Full::default()).expect("a request");
     assert_eq!(world.send(ask).await.expect(200).json()["preferred_username"], "bob");
 
-    // Whoever is signed in goes on without a page; and a code that comes twice ends its tokens.
+    // A signed-in person is redirected without a page. Redeeming a code twice revokes its tokens.
     let again = browser.get(&format!("/authorize?{query}")).await.expect(303);
     assert!(again.header("location").starts_with(APP));
     world.form("/token", None, &form).await.error(400, "invalid_grant");
     let ask = Request::get("/userinfo").header("authorization", &bearer).body(Full::default()).expect("a request");
     assert!(world.send(ask).await.expect(401).header("www-authenticate").contains("invalid_token"));
 
-    // An app sends people to sign out too. Without an ID token of this session they are asked, and go nowhere.
+    // An app sends people to sign out too. Without an ID token of this session they must confirm, and stay here.
     let farewell = |more: &[(&str, &str)]| {
         let query = [("client_id", id.as_str()), ("post_logout_redirect_uri", BYE), ("state", "a b")];
         serde_urlencoded::to_string([&query[..], more].concat()).expect("pairs")
@@ -179,7 +179,7 @@ async fn foreign_pages_and_broken_links_get_nowhere() {
     );
     let forged = Request::post("/ui/sign-in").header("content-type", FORM).header("origin", "https://evil.example");
     browser.send(forged, "request=x&username=bob&password=alice123".to_string()).await.error(403, "foreign_origin");
-    // Apps in a browser read what is public, and nothing that a cookie opens.
+    // Browser apps can read public endpoints, but nothing that needs a cookie.
     let from_page = |method, path| {
         let request = Request::builder().method(method).uri(path).header("origin", "https://spa.example");
         world.send(request.body(Full::default()).expect("a request"))

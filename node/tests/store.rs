@@ -29,7 +29,7 @@ fn open(path: &Path) -> Result<Opened, StoreError> {
     Ok(Opened { store, rows: rows(path).expect("it is open"), reports })
 }
 
-/// What anybody who may read the file finds in it.
+/// The rows that anybody with read access to the file can see.
 fn rows(path: &Path) -> rusqlite::Result<Vec<Row>> {
     let connection = rusqlite::Connection::open(path)?;
     let mut rows = Vec::new();
@@ -118,7 +118,7 @@ async fn many_writes_share_few_syncs_and_are_reported_in_order() {
     assert!(groups < WRITES / 4, "{groups} transactions for {WRITES} writes");
 }
 
-/// The files as they lie while the store is open are what a killed process leaves.
+/// The files of an open store are what a killed process would leave.
 #[tokio::test]
 async fn a_killed_process_loses_nothing_that_was_reported() {
     let dir = tempfile::tempdir().expect("a directory");

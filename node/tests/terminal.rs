@@ -26,7 +26,7 @@ fn a_password_is_not_shown() {
     asks.0.stdout.take().expect("it is piped").read_to_string(&mut hash).expect("text");
     assert!(hash.starts_with("$argon2id$"), "{hash}");
 
-    // The terminal shows what was typed before the command ended, and then this.
+    // This marker appears on the terminal after any input that was echoed while the command ran.
     screen.write_all(b"the end").expect("it is open");
     let mut shown = Vec::new();
     while !shown.ends_with(b"the end") {
@@ -37,7 +37,7 @@ fn a_password_is_not_shown() {
     let shown = String::from_utf8_lossy(&shown);
     assert!(!shown.contains("horse"), "{shown:?}");
 
-    // Afterwards the terminal shows again what is typed.
+    // Afterwards the terminal echoes input again.
     keyboard.write_all(b"visible\n").expect("it reads");
     let mut echo = [0; 7];
     keyboard.read_exact(&mut echo).expect("an echo");

@@ -25,7 +25,7 @@ show_password = "<i>Passwort </i>zeigen"
 broken_link = "Dieser Link geht nicht"
 "#;
 
-/// Files with these names and words.
+/// Writes files with these names and contents.
 fn files(all: &[(&str, &str)]) -> (TempDir, Vec<PathBuf>) {
     let dir = tempfile::tempdir().expect("a directory");
     let write = |(name, words): &(&str, &str)| {
@@ -37,7 +37,7 @@ fn files(all: &[(&str, &str)]) -> (TempDir, Vec<PathBuf>) {
     (dir, paths)
 }
 
-/// What is said of a file, without its directory.
+/// The errors that are reported for a file of texts, without its directory.
 fn problems(name: &str, words: &str) -> String {
     let (dir, paths) = files(&[(name, words)]);
     let problems = Languages::read(&paths).expect_err("something is wrong").to_string();
@@ -62,7 +62,7 @@ fn the_english_file_has_each_key_that_pages_know_and_no_other() {
     assert_eq!(languages.tags().collect::<Vec<_>>(), ["en", "pt-BR", "de", "fr"]);
 }
 
-/// What is the same in English and in another language that is built in.
+/// The texts that are identical in English and in another built-in language.
 const SAME: &[(&str, &str)] = &[
     (
         "de",
@@ -190,7 +190,7 @@ fn messages_have_the_values_and_marks_of_their_language() {
         let known = Messages::built_in(language);
         for english in messages().filter(|english| !english.contains('{')) {
             let own = known.find(english).unwrap_or_else(|| panic!("{language} lacks {english:?}"));
-            // What stands between backticks is typed as it is.
+            // Text between backticks is literal input, not prose.
             let prose: String = own.split('`').step_by(2).collect();
             assert!(*language != "fr" || !prose.contains(" :"), "U+202F stands before colons: {own}");
             assert_eq!(english.matches('`').count(), own.matches('`').count(), "{language}: {own}");
@@ -236,14 +236,14 @@ async fn pages_speak_the_language_of_who_asks() {
         "the last one that is looked at"
     );
 
-    // An app knows better than the browser which language somebody reads.
+    // The app's `ui_locales` overrides the browser's language.
     let broken = page(&world, "/authorize?client_id=nobody&ui_locales=it+de-AT", "en").await;
     assert!(broken.contains("Dieser Link geht nicht") && broken.contains("<html lang=\"de\">"), "{broken}");
     assert!(page(&world, "/authorize?client_id=nobody&ui_locales=en", "de").await.contains("<html lang=\"en\">"));
     let metadata = world.get("/.well-known/openid-configuration").await.expect(200).json();
     assert_eq!(metadata["ui_locales_supported"], json!(["en", "de", "fr"]));
 
-    // The answer to a form speaks it too.
+    // The answer to a form uses that language too.
     let client = json!({ "client_name": "Notes", "redirect_uris": ["https://app.example/back"] });
     world.login("alice", "alice123").await.expect(200);
     let client = world.json("POST", "/api/admin/clients", Some(client)).await.expect(201).json();

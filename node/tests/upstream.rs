@@ -1,4 +1,5 @@
-//! One node is the OpenID provider of another: a person signs in there, and gets a user here. The browser is the only one who speaks to both.
+//! One node is the OpenID provider of another: a person signs in at the first, and gets a user at the second. Only the
+//! browser calls both.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -62,7 +63,7 @@ impl Browser<'_> {
     }
 }
 
-/// Where an answer leads by itself.
+/// The address to which an answer forwards the browser automatically.
 fn next(answer: &Answer) -> Option<String> {
     match answer.status {
         303 => Some(answer.header("location").to_owned()),
@@ -103,7 +104,7 @@ async fn app(world: &World, redirect_uri: &str) -> (String, String) {
 /// Both servers, and the query with which an app sends people to the second one.
 async fn servers() -> (World, World, String) {
     let there = server("").await;
-    // The provider has to know where people go back, and this server the id that it gives.
+    // The provider needs this server's redirect URI, and this server needs the client id from the provider.
     let (id, secret) = app(&there, "http://127.0.0.1:1/ui/upstream/head-office/back").await;
     let here = server(&format!(
         "\n[[upstream]]\nname = \"head-office\"\ntitle = \"Head <office>\"\nissuer = \"{}\"\nclient_id = \"{id}\"\nclient_secret = \"{secret}\"\n",
@@ -134,7 +135,7 @@ async fn a_person_signs_in_at_another_provider() {
     assert!(String::from_utf8_lossy(&page.body).contains("Head &#60;office&#62;"), "the page has a button: {page:?}");
     let button = between(&page, "<a class=\"btn\" href=\"", "\"").expect("a link");
 
-    // They go there, and sign in with what they have there.
+    // The person goes to the provider, and signs in with their account at it.
     let (_, page) = browser.follow(&button).await;
     assert_eq!(browser.at, 0, "{page:?}");
     let request = between(&page, "name=\"request\" value=\"", "\"").expect("a form");
@@ -147,7 +148,7 @@ async fn a_person_signs_in_at_another_provider() {
     let (address, page) = browser.follow(&way).await;
     assert!(address.starts_with(&format!("{APP}?code=")), "{address} {page:?}");
 
-    // Alice there is not Alice here, and the same person comes again as the same user.
+    // The provider's Alice is not the local Alice, and a returning person gets the same user again.
     let session = browser.send("GET", "/api/auth/session", String::new()).await.expect(200).json();
     assert_eq!((&session["user"], &session["admin"]), (&json!("alice-2"), &json!(false)));
     assert!(!browser.cookies[1].contains_key("symbolon_journey"));

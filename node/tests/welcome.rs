@@ -1,4 +1,5 @@
-//! A new node believes the member that invited it, and nobody else: here that member is the test, which lies in several ways.
+//! A new node trusts the member that invited it, and nobody else: here that member is the test, which lies in several
+//! ways.
 
 use std::sync::Arc;
 
@@ -29,7 +30,7 @@ struct Member {
 }
 
 impl Member {
-    /// The string that it gives a new node.
+    /// The invitation that the member gives a new node.
     fn invitation(&self) -> String {
         let fingerprint = symbolon_core::admin::fingerprint(&self.cluster_key.public(), &self.keys.gossip_key());
         let code = URL_SAFE_NO_PAD.encode([fingerprint, [7; 16]].concat());
@@ -57,7 +58,7 @@ impl Member {
         told.to_string()
     }
 
-    /// The new node asks, and gets this answer. What came of it?
+    /// Gives this answer to the new node's request, and returns the result of joining.
     async fn answers(&self, welcome: &str, signature: &[u8]) -> Result<(), String> {
         let body = json!({ "welcome": welcome, "signature": URL_SAFE_NO_PAD.encode(signature) }).to_string();
         let serve = async {
@@ -78,7 +79,7 @@ impl Member {
     }
 }
 
-/// Whether a request is here with its whole body.
+/// Whether a request has arrived with its whole body.
 fn is_whole(asked: &[u8]) -> bool {
     let text = String::from_utf8_lossy(asked).to_lowercase();
     let Some((head, body)) = text.split_once("\r\n\r\n") else { return false };
@@ -111,7 +112,7 @@ async fn a_new_node_believes_only_the_member_that_invited_it() {
         let refused = member.answers(told, &signature).await.expect_err(what);
         assert!(refused.contains("another node answered than the one that invited"), "{what}: {refused}");
     }
-    // The signature is right, but no statement leads to the new node.
+    // The signature is right, but no statement admits the new node.
     let left_out = member.welcome(stranger.node());
     let signature = member.keys.signer().sign(&welcoming(newcomer, &left_out));
     let refused = member.answers(&left_out, &signature).await.expect_err("it is no member");

@@ -1,5 +1,5 @@
-//! The vectors of Project Wycheproof: mistakes that cryptography was found to make elsewhere. Both providers, and the readers of keys and
-//! signatures in front of them, have to judge each as it says.
+//! The vectors of Project Wycheproof, which cover known bugs of other crypto libraries. Both providers, with their
+//! parsers of keys and signatures, must give the expected result for each.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ fn providers() -> [Crypto; 2] {
     [soft::crypto(Arc::new(SeededRandom::new([9; 32]))), production()]
 }
 
-/// Counts what was judged, so that no test passes because it judged nothing.
+/// Counts the checked vectors, so that no test passes by checking none.
 #[derive(Default)]
 struct Judge(usize);
 
@@ -102,7 +102,7 @@ fn ml_dsa_44() {
     }
 }
 
-/// The randomness that a vector names.
+/// A random source that returns the bytes that a test vector specifies.
 struct Given([u8; 32]);
 
 impl Random for Given {
@@ -164,7 +164,7 @@ fn aes_256_gcm() {
     }
 }
 
-/// With HMAC, of which it is made.
+/// This also covers HMAC, on which HKDF is built.
 #[test]
 fn hkdf_sha256() {
     use wycheproof::hkdf::{TestName, TestSet};

@@ -1,5 +1,5 @@
-//! A few replicas in one room: disks that are maps, a network that is a queue, clocks that are set. For conversations, not
-//! for torture: nothing is random but what the seed says.
+//! A few replicas in one process, with maps as disks, a queue as the network, and manual clocks. This is for scripted
+//! tests, not for stress tests. All randomness comes from the seed.
 #![allow(dead_code)]
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -28,10 +28,10 @@ use symbolon_core::time::{Now, Tick, Wall};
 /// The wall clock at the beginning.
 pub const EPOCH_MS: u64 = 1_800_000_000_000;
 
-/// An answer with who holds its changes.
+/// An answer, with the receipt of which nodes hold its changes.
 pub type Answered = (Result<AnyAnswer, Unavailable>, Receipt);
 
-/// Makes many things void at once.
+/// A question that revokes many entries at once.
 pub struct VoidAll(pub Vec<(EntryId, Wall)>);
 
 impl Question for VoidAll {
@@ -45,7 +45,7 @@ impl Question for VoidAll {
     }
 }
 
-/// Misses something; peers are asked for it before the answer.
+/// A question that reports something as missing, so that peers are asked for it before the answer.
 pub struct Miss(pub Thing);
 
 impl Question for Miss {
@@ -77,7 +77,7 @@ pub struct Node {
     pub disk: Disk,
     /// The wall clock's error, in milliseconds.
     pub skew_ms: i64,
-    /// Writes are taken and not reported.
+    /// The disk accepts writes but does not acknowledge them.
     pub disk_blocked: bool,
     pub view: Arc<View>,
     pub facts: Vec<Fact>,
@@ -87,14 +87,14 @@ pub struct Node {
     boots: u8,
 }
 
-/// What becomes of parcels, drawn from a seed.
+/// The faults of the simulated network, drawn from a seed.
 pub struct Weather {
     rng: ChaCha8Rng,
-    /// Of a thousand parcels, so many are lost without a word.
+    /// How many of a thousand messages are silently dropped.
     pub lost_per_mille: u32,
     /// So many requests arrive twice.
     pub doubled_per_mille: u32,
-    /// Each is under way for up to so long, so they overtake each other.
+    /// The maximum delay of a message. Different delays reorder messages.
     pub delay_ms: u64,
     /// And at least so long.
     pub least_ms: u64,
@@ -130,10 +130,10 @@ pub struct Cluster {
     reports: BTreeMap<CallId, Stats>,
     /// Links that are cut, by (from, to).
     pub cut: BTreeSet<(usize, usize)>,
-    /// Links on which frames are lost without a word, by (from, to): requests and replies alike.
+    /// Links on which frames are silently dropped, by (from, to): requests and replies alike.
     pub silent: BTreeSet<(usize, usize)>,
     pub weather: Option<Weather>,
-    /// Nodes whom no question for wrapping keys reaches.
+    /// Nodes that receive no requests for wrapping keys.
     pub withholding: BTreeSet<usize>,
     /// Every frame that was sent: (from, to, bytes).
     pub frames: Vec<(usize, usize, Vec<u8>)>,
@@ -141,7 +141,7 @@ pub struct Cluster {
     /// Effects that wait for their turn: a driver carries them out in order.
     effects: VecDeque<(usize, Effect)>,
     carrying_out: bool,
-    /// By the time of arrival, then in the order of sending.
+    /// The messages in flight, by arrival time and then in the order of sending.
     parcels: BTreeMap<(u64, u64), Parcel>,
     sent: u64,
     open: BTreeMap<CallId, (usize, usize, ExchangeId)>,
@@ -184,7 +184,7 @@ pub fn scope(name: &str) -> PutPlain {
 }
 
 impl Cluster {
-    /// Nodes `n1` to `n<count>`, booted, strangers to each other.
+    /// Boots nodes `n1` to `n<count>`, which have not pinned each other.
     pub fn strangers(count: usize) -> Cluster {
         let mut cluster = Cluster {
             nodes: Vec::new(),
@@ -210,7 +210,7 @@ impl Cluster {
         cluster
     }
 
-    /// The same, each pinned by each, and settled.
+    /// Boots `count` nodes, pins each at all others, and lets them settle.
     pub fn of(count: usize) -> Cluster {
         let mut cluster = Cluster::strangers(count);
         cluster.seed_all();
@@ -283,13 +283,13 @@ impl Cluster {
         Ok(())
     }
 
-    /// The process is gone; what was under way is lost.
+    /// Kills a node's process. Its work in flight is lost.
     pub fn kill(&mut self, place: usize) {
         self.nodes[place].replica = None;
         self.nodes[place].blocked.clear();
     }
 
-    /// Of a node that is down nothing is left but whom it knows: pins lie beside its identity.
+    /// Wipes the disk of a stopped node. Only its pins remain, since they are stored beside its identity.
     pub fn lose_disk(&mut self, place: usize) {
         self.nodes[place].disk.retain(|(table, _), _| *table == Table::Pinned);
     }
@@ -314,7 +314,7 @@ impl Cluster {
         }
     }
 
-    /// Asks, and runs until the answer is there, at most ten seconds.
+    /// Asks a question, and runs the cluster until the answer arrives, for at most ten seconds.
     pub fn ask<Q: Question>(&mut self, place: usize, question: Q) -> Q::Answer {
         let call = self.begin(place, question, None);
         for _ in 0..10_000 {
@@ -326,12 +326,12 @@ impl Cluster {
         panic!("no answer within ten seconds");
     }
 
-    /// Asks; the answer comes into `answers` some time.
+    /// Asks a question without waiting. The answer appears in `answers` later.
     pub fn begin<Q: Question>(&mut self, place: usize, question: Q, concern: Option<WriteConcern>) -> CallId {
         self.begin_as(place, Actor::Operator, question, concern)
     }
 
-    /// The same for somebody else than the operator.
+    /// Like `begin`, for an actor other than the operator.
     pub fn begin_as<Q: Question>(
         &mut self,
         place: usize,
@@ -345,7 +345,7 @@ impl Cluster {
         call
     }
 
-    /// What gossip counted on a node.
+    /// The gossip counters of a node.
     pub fn stats(&mut self, place: usize) -> Stats {
         let call = self.name_call();
         self.handle(place, Event::Report { call });
@@ -365,7 +365,7 @@ impl Cluster {
         }
     }
 
-    /// Lets time pass, waking whoever asked for it.
+    /// Advances time, and wakes each node at its deadline.
     pub fn run_ms(&mut self, span_ms: u64) {
         let end = self.elapsed_ms + span_ms;
         self.deliver();
@@ -403,7 +403,7 @@ impl Cluster {
         self.deliver();
     }
 
-    /// Hands a frame to a node as its peer would, and tells what came back.
+    /// Delivers a frame to a node as a peer would, and returns the reply.
     pub fn inject(&mut self, place: usize, bytes: Vec<u8>) -> Result<Vec<u8>, Reject> {
         let call = self.name_call();
         let now = self.now(place);
@@ -428,7 +428,7 @@ impl Cluster {
     fn carry_out(&mut self, place: usize, effects: Effects) {
         self.effects.extend(effects.into_iter().map(|effect| (place, effect)));
         if std::mem::replace(&mut self.carrying_out, true) {
-            return; // What is being carried out comes first; this waits behind it.
+            return; // Effects are already being carried out; the new ones queue behind them.
         }
         while let Some((place, effect)) = self.effects.pop_front() {
             self.carry_out_one(place, effect);
@@ -530,13 +530,13 @@ impl Cluster {
         }
     }
 
-    /// Under which name a node writes now.
+    /// The replica id under which a node currently writes.
     pub fn replica_id(&self, place: usize) -> ReplicaId {
         let identity = &self.nodes[place].view.identity;
         ReplicaId { node: identity.node, incarnation: identity.incarnation }
     }
 
-    /// A node takes up another configuration, also for later lives.
+    /// Gives a node a new configuration, which later incarnations keep.
     pub fn reconfigure(&mut self, place: usize, config: Config) {
         let config = Config {
             name: self.nodes[place].config.name.clone(),
@@ -549,7 +549,7 @@ impl Cluster {
         self.deliver();
     }
 
-    /// A client made on this node; its id.
+    /// Creates a client on this node, and returns its id.
     pub fn create_client(&mut self, place: usize) -> String {
         let Created { id, .. } = self.ask(place, CreateClient(shop())).expect("a good client");
         id
@@ -559,7 +559,7 @@ impl Cluster {
         self.ask(place, scope(name)).expect("a good scope");
     }
 
-    /// Asserts that all nodes hold the same, and are sound.
+    /// Asserts that all nodes have the same state, and that it is consistent.
     pub fn assert_converged(&self) {
         let up = self.nodes.iter().filter(|node| node.replica.is_some());
         let of = |node: &Node| {

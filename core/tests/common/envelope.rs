@@ -1,4 +1,4 @@
-//! Two nodes that know each other, and an outsider, for conversations about frames.
+//! Two nodes that know each other, and an outsider, for tests of frames.
 #![allow(dead_code, reason = "each conversation uses its part")]
 
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub struct Node {
     pub kem: Arc<dyn DecapsulationKey>,
 }
 
-/// The node that grows from this seed.
+/// A node whose keys are derived from this seed.
 pub fn node(seed: u8) -> Node {
     node_with(soft::crypto(Arc::new(SeededRandom::new([seed; 32]))))
 }
@@ -60,7 +60,7 @@ impl Node {
         seal(&self.crypto, &*self.signing, &receiver.kem_public(), packet).expect("it fits, and the key is one")
     }
 
-    /// Reads a frame as one who has pinned the keys of these peers, up to the checked packet.
+    /// Opens a frame as a node that has pinned these peers, and returns the checked packet.
     pub fn read(&self, pinned: &[&Node], frame: &[u8]) -> Result<Packet, Reject> {
         let sealed = Sealed::parse(frame)?;
         let signer = sealed.signer();

@@ -1,4 +1,4 @@
-//! A member of the cluster that says whatever it likes, under its own keys.
+//! A member of the cluster that sends arbitrary messages, signed with its own keys.
 #![allow(dead_code, reason = "each conversation uses its part")]
 
 use symbolon_core::crdt::{Digest, VersionVector};
@@ -11,7 +11,7 @@ use symbolon_core::wire::message::{self, Body, Message, Part};
 
 use super::cluster::{Cluster, Disk};
 
-/// What a frame must not change.
+/// The parts of a node's state that a refused frame must not change.
 pub type Fingerprint = (Digest, VersionVector, usize, usize, Disk);
 
 pub fn cluster_id(name: &str) -> [u8; 16] {
@@ -51,7 +51,7 @@ impl Cluster {
         self.seal_as(&self.nodes[from].keys, to, packet)
     }
 
-    /// What an honest node would say that has nothing to add, under a number that was not used before.
+    /// The message of an honest node without new changes, with an unused message number.
     pub fn message(&self, from: usize, to: usize) -> Message {
         let view = &self.nodes[from].view;
         Message {
@@ -64,14 +64,14 @@ impl Cluster {
         }
     }
 
-    /// Says this to a node in another's name, and tells how it was taken.
+    /// Sends a message to a node in another node's name, and returns whether it was accepted.
     pub fn say(&mut self, from: usize, to: usize, message: Message) -> Result<(), Reject> {
         let packet = self.packet(from, to, message::encode(&Body::Message(Box::new(message))));
         let frame = self.frame(from, to, &packet);
         self.inject(to, frame).map(|_| ())
     }
 
-    /// A mark of a node's own writes.
+    /// A node's signed mark that its own writes reach `seq`.
     pub fn mark(&self, place: usize, seq: u64) -> Mark {
         let node = &self.nodes[place];
         let scalar = Secret32::new(node.keys.to_bytes()[..32].try_into().expect("the scalar comes first"));

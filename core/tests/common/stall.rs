@@ -1,4 +1,4 @@
-//! Callers who wait until peers hold their change, while those peers have something to say themselves.
+//! Callers who wait until peers hold their change, while those peers have changes of their own to send.
 
 use std::time::Duration;
 
@@ -6,8 +6,8 @@ use symbolon_core::ask::{Holders, WriteConcern};
 
 use super::cluster::{Cluster, scope};
 
-/// A round of the peer's own may take a change along before it is pushed; the peer must still say that it has it. How many
-/// milliseconds after a change of the peer a caller waited for longer than a few round trips.
+/// A round that the peer starts may fetch a change before it is pushed; the peer must still acknowledge it. Returns the
+/// first offset from a change of the peer, in milliseconds, at which a caller waits more than a few round trips.
 pub fn first_stall() -> Option<u64> {
     (0..12).find(|apart_ms| {
         let mut cluster = Cluster::of(2);

@@ -1,4 +1,4 @@
-//! Keys of the size of real ones, made of hashes: whoever has a public one can sign. For tests of what becomes of keys.
+//! Fake keys of realistic size, made of hashes, for tests of the key life cycle. The public key is enough to sign.
 #![allow(dead_code, reason = "each test uses a part of it")]
 
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! A cluster whose nodes come and go: invited, leaving, put out with the cluster key, one of them in the hands of a thief, in a network that splits.
+//! A cluster whose nodes come and go: invited, leaving, expelled with the cluster key, one of them in the hands of a
+//! thief, in a network that splits.
 #![allow(dead_code, reason = "each test uses a part of it")]
 
 use std::collections::BTreeSet;
@@ -20,16 +21,16 @@ use crate::common::cluster::Cluster;
 pub struct World {
     pub cluster: Cluster,
     pub key: Arc<dyn SigningKey>,
-    /// Nodes that left or were put out.
+    /// Nodes that left or were expelled.
     pub gone: BTreeSet<usize>,
     /// The node of a thief, who also invents members.
     pub stolen: Option<usize>,
     invented: Vec<Arc<dyn SigningKey>>,
-    /// On which side of the network each node is.
+    /// Each node's side of the network partition.
     side: Vec<u64>,
 }
 
-/// What software says that follows no rule.
+/// Publishes arbitrary membership statements, as a node that follows no rules would.
 pub struct Utter(pub Vec<Statement>);
 
 impl Question for Utter {
@@ -44,7 +45,7 @@ impl Question for Utter {
 }
 
 impl World {
-    /// So many members, whom the cluster key signed in.
+    /// A cluster of `count` members, each admitted by the cluster key.
     pub fn of(count: usize) -> World {
         let key = soft::crypto(Arc::new(SeededRandom::new([99; 32]))).generate_signing_key().1;
         let mut world = World {
@@ -80,7 +81,7 @@ impl World {
         self.cluster.run_ms(3_000);
     }
 
-    /// Tells a node whose cluster it belongs to, and begins it anew.
+    /// Configures the cluster that a node belongs to, and restarts the node.
     fn belong(&mut self, place: usize, statements: Vec<Statement>) {
         let config = Config {
             cluster_key: Some((self.key.public(), statements.iter().map(Statement::to_bytes).collect())),
@@ -91,12 +92,12 @@ impl World {
         self.cluster.boot(place).expect("its disk is sound");
     }
 
-    /// Whom a node takes for members.
+    /// The nodes that a node regards as members.
     pub fn members(&self, place: usize) -> BTreeSet<NodeId> {
         self.cluster.nodes[place].view.roster.members().collect()
     }
 
-    /// Nodes that are members and nobody's prey.
+    /// The members that are not stolen.
     pub fn honest(&self) -> Vec<usize> {
         let all = 0..self.cluster.nodes.len();
         all.filter(|place| !self.gone.contains(place) && Some(*place) != self.stolen).collect()
@@ -106,7 +107,7 @@ impl World {
         self.cluster.ask(door, Invite)
     }
 
-    /// A node shows this invitation at a member.
+    /// A new node presents this invitation to a member.
     pub fn knock(&mut self, door: usize, newcomer: usize, invitation: &Invitation) -> Result<(), Refusal> {
         let (node, keys) = (self.cluster.seed_of(newcomer), &self.cluster.nodes[newcomer].keys);
         let (said, key) = (joining(&node), invitation.key(&self.cluster.nodes[newcomer].crypto));
@@ -119,7 +120,7 @@ impl World {
         self.cluster.ask(door, join)
     }
 
-    /// A node that was let in begins with what the member told it.
+    /// Starts an admitted node with the data that the member sent it.
     pub fn enter(&mut self, door: usize, newcomer: usize) {
         let view = self.cluster.nodes[door].view.clone();
         self.belong(newcomer, view.roster.statements().cloned().collect());
@@ -153,7 +154,7 @@ impl World {
         }
     }
 
-    /// Names of the keys that seal what people hold, as a node knows them.
+    /// The ids of the wrapping keys that a node has.
     pub fn wrapping(&self, place: usize) -> BTreeSet<String> {
         self.cluster.nodes[place].view.wrapping_keys().map(|(id, _)| id.to_string()).collect()
     }
@@ -174,7 +175,7 @@ impl World {
         false
     }
 
-    /// The operator puts a node out, from a node that he asks. He knows his nodes, and keeps them all.
+    /// The operator expels a node through the node `from`, and keeps all their other nodes as members.
     pub fn expel(&mut self, from: usize, place: usize) {
         let roster = self.cluster.nodes[from].view.roster.clone();
         let own: Vec<NodeId> =
@@ -189,7 +190,7 @@ impl World {
     }
 }
 
-/// What a run shows that must not be.
+/// Runs one random history, and returns the violation that it finds, if any.
 pub fn campaign(seed: u64) -> Result<(), String> {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let mut world = World::of(2 + (random.next_u32() % 2) as usize);
@@ -206,7 +207,7 @@ pub fn campaign(seed: u64) -> Result<(), String> {
         world.place(place, 0);
     }
     world.cluster.run_ms(20_000);
-    // Once more, now that everybody answers: whom a node had brought in unseen is signed in anew.
+    // Expel again, now that all nodes answer: members that an expelled node had invited unnoticed are readmitted.
     let gone: BTreeSet<usize> = world.gone.iter().copied().chain(world.stolen).collect();
     for place in gone {
         let from = world.honest()[0];
@@ -223,7 +224,7 @@ pub fn campaign(seed: u64) -> Result<(), String> {
             return Err(format!("{} opens what a thief can seal", world.id(place)));
         }
     }
-    // Whom nobody who stays has ever met is refused like a stranger.
+    // A node that no remaining member has ever met is refused like a stranger.
     let serves_on = |place: &usize| {
         let (node, id) = (&world.cluster.nodes[*place], world.id(*place));
         let tells = |other: usize| {
@@ -287,7 +288,7 @@ fn step(world: &mut World, random: &mut ChaCha8Rng) -> Result<(), String> {
     Ok(())
 }
 
-/// The thief says what serves him: that invented nodes are members, and honest ones out.
+/// The thief publishes statements that invented nodes are members and that honest nodes are out.
 fn steal(world: &mut World, random: &mut ChaCha8Rng, victim: usize) {
     let Some(stolen) = world.stolen else { return };
     let crypto = soft::crypto(Arc::new(SeededRandom::new([100 + world.invented.len() as u8; 32])));

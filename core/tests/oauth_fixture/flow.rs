@@ -1,4 +1,4 @@
-//! An app, a person who is signed in, and the way of a code from one to the other.
+//! A fixture for the authorization code flow: an app, and a person who is signed in.
 
 use std::sync::Arc;
 
@@ -87,7 +87,7 @@ impl Flow {
         back[0].1.clone()
     }
 
-    /// Redeems a code as `web`, and takes its consequences in.
+    /// Redeems a code as `web`, and applies the resulting changes.
     pub fn redeem(&mut self, code: &str, more: &str) -> Result<TokenReply, &'static str> {
         self.redeem_as(&basic("web", SECRET), code, &format!("redirect_uri={APP}&code_verifier={VERIFIER}{more}"))
     }
@@ -112,7 +112,7 @@ impl Flow {
         answer.map(Issued::sign).map_err(|error| error.error)
     }
 
-    /// Decides a request for a token, and again if most nodes have to know of it first. They do at once.
+    /// Decides a token request, and again if a majority must acknowledge it first. Here the majority does so at once.
     fn issue(&mut self, question: &IssueToken) -> Result<Result<Issued, OAuthError>, &'static str> {
         let mut outcome = self.world.decide(question);
         if let Outcome::Work(Work::Settle(changes)) = outcome {
@@ -126,13 +126,13 @@ impl Flow {
         Ok(answer)
     }
 
-    /// Asks for a token, perhaps with a proof of possession, and takes the consequences in.
+    /// Asks for a token, perhaps with a proof of possession, and applies the resulting changes.
     pub fn token_with(&mut self, who: &str, form: &str, proof: Option<String>) -> Result<TokenReply, &'static str> {
         let answer = self.issue(&IssueToken(present(who, form).with_proof(proof.map(KeyProof::new))))?;
         answer.map(Issued::sign).map_err(|error| error.error)
     }
 
-    /// The same over a connection with this certificate.
+    /// Requests a token over a connection with this client certificate.
     pub fn token_over(
         &mut self,
         certificate: Option<&Arc<ClientCertificate>>,
@@ -142,7 +142,7 @@ impl Flow {
         answer.map(Issued::sign).map_err(|error| error.error)
     }
 
-    /// A code for an app that eva is asked about.
+    /// A code for an app that needs eva's consent.
     pub fn allowed_code(&mut self, query: &str) -> String {
         let Authorization::Consent(asking) = self.authorize(query, true) else { panic!("she is not asked") };
         let allow = Allow { request: asking.request, cookie: self.cookie.clone().into() };

@@ -32,7 +32,7 @@ impl ForeignSigner {
         json!({ "keys": [self.jwk()] }).to_string()
     }
 
-    /// A name that was never used.
+    /// A `jti` that was never used.
     pub fn name(&self) -> String {
         format!("name-{}", self.names.fetch_add(1, Ordering::Relaxed))
     }
@@ -41,7 +41,7 @@ impl ForeignSigner {
         self.sign_text(&header.to_string(), &claims.to_string())
     }
 
-    /// The same for header and claims that need not be JSON.
+    /// Signs a header and claims that need not be JSON.
     pub fn sign_text(&self, header: &str, claims: &str) -> String {
         let message = format!("{}.{}", URL_SAFE_NO_PAD.encode(header), URL_SAFE_NO_PAD.encode(claims));
         format!("{message}.{}", URL_SAFE_NO_PAD.encode(self.key.sign(message.as_bytes())))
@@ -67,7 +67,7 @@ impl ForeignSigner {
     }
 }
 
-/// These members in the place of others; `null` takes one away.
+/// Overrides fields of `json` with those of `other`; `null` removes a field.
 fn changed(mut json: Json, other: Json) -> Json {
     let (Json::Object(own), Json::Object(other)) = (&mut json, other) else { panic!("two objects") };
     own.extend(other);

@@ -1,5 +1,5 @@
-//! One small authorization server for the tests and benches of the token room: a view with clients, scopes, keys and a wrapping. It has
-//! no replica and no peers; what a test changes, it writes into the view.
+//! A small authorization server for the OAuth tests and benchmarks: a view with clients, scopes, signing keys and a
+//! wrapping key. It has no replica and no peers, so tests write their changes into the view.
 #![allow(dead_code, reason = "each test uses a part of it")]
 
 pub mod flow;
@@ -34,7 +34,7 @@ pub const SECRET: &str = "s3cret-s3cret-s3cret-s3cret-s3cret-s3cret-1";
 pub enum Verdict<T> {
     Done(T),
     Refused(OAuthError),
-    /// Peers are asked for this first; then it is this.
+    /// The thing that peers are asked for first, and the answer if none has it.
     Missing(Thing, Result<T, OAuthError>),
 }
 
@@ -229,7 +229,7 @@ impl World {
         self.asked(authorization, body, IssueToken, Issued::sign).0
     }
 
-    /// Both clocks, which went along with each other since the view was published.
+    /// Reads both clocks, which have advanced equally since the view was published.
     pub fn reading(&self) -> Now {
         Now { tick: Tick(self.now.0 - NOW.0), wall: self.now }
     }
@@ -238,7 +238,7 @@ impl World {
         self.asked(authorization, body, Introspect::new, |answer| answer).0
     }
 
-    /// What is void from now on, and until when.
+    /// Sends a revocation request, and returns the revoked entry with its expiry.
     pub fn revoke(&self, authorization: Option<&str>, body: &str) -> Verdict<Option<(EntryId, Wall)>> {
         let (verdict, changes) = self.asked(authorization, body, Revoke::new, |()| None);
         match (verdict, &changes[..]) {
@@ -257,7 +257,7 @@ impl World {
         }
     }
 
-    /// What `post` is told about a token of `app`, as JSON: it audits.
+    /// Introspects a token of `app` as the client `post`, which may audit it, and returns the JSON.
     pub fn introspected(&self, token: &str) -> Json {
         let body = format!("client_id=post&client_secret={SECRET}&token={token}");
         let answer = match self.introspect(None, &body) {

@@ -16,16 +16,16 @@ use symbolon_core::login::webauthn::Answer;
 /// An authenticator with one credential.
 pub struct SoftwareKey {
     key: Key,
-    /// What it says that its public key is. `None`: the truth.
+    /// The public key that the authenticator reports; `None` for its real key.
     cose: Option<Vec<u8>>,
     pub credential: Vec<u8>,
     /// The site on which the browser is.
     pub origin: String,
     /// The site for which the authenticator answers.
     pub site: String,
-    /// Whether its owner shows a PIN or a finger.
+    /// Whether the authenticator verifies its user, by PIN or fingerprint.
     pub verifies: bool,
-    /// The user handle that it keeps.
+    /// The user handle that the authenticator stores.
     pub handle: Option<String>,
 }
 
@@ -51,12 +51,12 @@ impl SoftwareKey {
         }
     }
 
-    /// One with a key for Ed25519 or RSA.
+    /// A passkey with an Ed25519 or RSA key.
     pub fn further(fill: u8, site: &str, key: Arc<dyn JwsSigning>) -> SoftwareKey {
         SoftwareKey { key: Key::Further(key), ..SoftwareKey::new(fill, site) }
     }
 
-    /// One that says that its public key is this one.
+    /// A passkey that reports `cose` as its public key.
     pub fn saying(fill: u8, site: &str, cose: Vec<u8>) -> SoftwareKey {
         SoftwareKey { cose: Some(cose), ..SoftwareKey::new(fill, site) }
     }
@@ -87,12 +87,12 @@ impl SoftwareKey {
         [&Sha256::digest(&self.site)[..], &[PRESENT | verified | flags], &[0; 4]].concat()
     }
 
-    /// What a browser answers that makes a passkey.
+    /// The browser's response when it creates a passkey.
     pub fn create(&mut self, options: &Value) -> Answer {
         read(self.create_json(options))
     }
 
-    /// What a browser answers that shows one.
+    /// The browser's response when it signs in with a passkey.
     pub fn get(&self, options: &Value) -> Answer {
         read(self.get_json(options))
     }
@@ -114,7 +114,7 @@ impl SoftwareKey {
         }))
     }
 
-    /// A signature. One for ES256 is in DER, and has a high S, as half of all that authenticators make.
+    /// Signs a message. An ES256 signature is in DER and has a high S, like half of those from real authenticators.
     pub fn sign(&self, message: &[u8]) -> Vec<u8> {
         let key = match &self.key {
             Key::Es256(key) => key,

@@ -73,7 +73,7 @@ struct AccountPage<'a> {
     /// The confirmation of a change that was just made.
     done: Option<Words<'a>>,
     problem: Option<Words<'a>>,
-    /// The name of the part that shows its form.
+    /// The name of the page section whose form is open.
     open: &'a str,
     /// Whether the sign-in is recent, and had a second factor if the person has one. Only then may they change how they sign in.
     may_change: bool,
@@ -260,7 +260,7 @@ impl Person {
         })
     }
 
-    /// The sessions of the person, that of this browser first. It is shown even if the list of sessions does not have it.
+    /// The person's sessions. This browser's session comes first, even if the stored list lacks it.
     fn sessions(&self, view: &View, now: Wall) -> Vec<ShownSession<'_>> {
         let (text, own) = (&*self.app.text, &self.session);
         let mut listed = view.sessions_of(&own.user, now);
@@ -341,17 +341,17 @@ fn with(mut response: Response, cookie: HeaderValue) -> Response {
     response
 }
 
-/// A moment on a page, where a script tells it in the reader's own zone.
+/// A timestamp for a page. A script converts it to the reader's time zone.
 pub(super) fn shown_moment(text: &Texts, at: Wall) -> Words<'static> {
     Words::time(at, &moment(text, at))
 }
 
-/// The day of a moment, also shown in the reader's time zone.
+/// The date of a timestamp, which is also shown in the reader's time zone.
 pub(super) fn shown_day(text: &Texts, at: Wall) -> Words<'static> {
     Words::date(at, &day(text, at))
 }
 
-/// Such as `6 Nov 2026, 08:49 UTC`.
+/// Formats a timestamp, such as `6 Nov 2026, 08:49 UTC`.
 pub(super) fn moment(text: &Texts, at: Wall) -> Words<'_> {
     let date = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(at.0));
     text.dates.moment(day(text, at), date.get(17..22).unwrap_or_default())
@@ -474,7 +474,7 @@ async fn change_password(
     }
 }
 
-/// Shows the secret for an authenticator app. Nothing is turned on before the app has shown a code.
+/// Shows the secret for an authenticator app. Nothing is turned on before the person enters a code from it.
 async fn set_up_app(
     app: Pages,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
@@ -495,7 +495,7 @@ async fn set_up_app(
     };
     let picture = QrCode::new(started.address.as_bytes()).map(|code| code.render::<svg::Color<'_>>().build());
     let picture = picture.unwrap_or_default();
-    // The declaration of XML has no place within a page.
+    // An XML declaration is not allowed inside an HTML page.
     let picture = picture.split_once("?>").map_or(picture.as_str(), |(_, picture)| picture).to_owned();
     let secret: Vec<&str> = (0..started.secret.len()).step_by(4).map(|at| &started.secret[at..at + 4]).collect();
     let start = Some(AuthenticatorSecret { picture, secret: secret.join(" "), address: started.address.clone() });

@@ -1,4 +1,5 @@
-//! The certificate of the authority that signed what this node serves with: apps have to know it before they can speak with this server. It is public.
+//! Serves the public certificate of the CA that signed this node's TLS certificate. Apps must trust that CA before they
+//! can connect.
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use super::routing::{Routes, get};
 use super::{ApiError, App};
 use crate::recipes::values::authority_in;
 
-/// Where anybody can download it, below the issuer.
+/// The path below the issuer at which anybody can download the CA certificate.
 pub(super) const PATH: &str = "/ca.pem";
 
 pub(super) fn routes() -> Routes {

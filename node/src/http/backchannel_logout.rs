@@ -1,5 +1,5 @@
-//! OpenID Connect Back-Channel Logout: tells apps that a session is over. The node that ended the session does so at once, and all nodes look for
-//! apps that still have to be told.
+//! OpenID Connect Back-Channel Logout: notifies apps that a session has ended. The node that ended the session does so
+//! at once, and all nodes look for apps that have not been notified yet.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,21 +13,21 @@ use tokio::task::JoinSet;
 use super::{App, Responder};
 use crate::task;
 
-/// How often a node looks for apps that still have to be told.
+/// How often a node looks for apps that still need a logout token.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
-/// A node waits this long for each other node with a lower id, so that they do not all tell the same apps.
+/// A node waits this long for each other node with a lower id, so that they do not all notify the same apps.
 const PRECEDENCE_MS: u64 = 30_000;
-/// After a failure the apps of a session are left alone for this long, and twice as long after each further one.
+/// The delay before a failed logout notification is retried. It doubles with each further failure.
 const FIRST_PAUSE_MS: u64 = 30_000;
 const MAX_DOUBLINGS: u32 = 7;
-/// The most sessions whose apps are told in one turn.
+/// The most sessions whose apps are notified in one pass.
 const MAX_SESSIONS: usize = 256;
 
-/// Sessions with apps that were not told.
+/// Ended sessions whose apps have not all been notified.
 #[derive(Default)]
 struct Agenda(BTreeMap<[u8; 16], LogoutRetry>);
 
-/// The next attempt to tell the apps of one session.
+/// The next attempt to notify the apps of one session.
 struct LogoutRetry {
     /// When it is tried next.
     due: Tick,
@@ -35,7 +35,7 @@ struct LogoutRetry {
 }
 
 impl Agenda {
-    /// These are the sessions with apps that were not told; new ones are tried from `first` on.
+    /// Sets the sessions whose apps still need a logout token. New sessions are tried from `first` on.
     fn update(&mut self, untold: &[[u8; 16]], first: Tick) {
         self.0.retain(|sid, _| untold.contains(sid));
         for sid in untold {
@@ -43,7 +43,8 @@ impl Agenda {
         }
     }
 
-    /// The sessions whose turn it is. Those that wait the longest come first, so an app that is down for days holds up no other one.
+    /// The sessions that are due for an attempt. Those that have waited longest come first, so an app that is down for
+    /// days holds up no other one.
     fn due(&self, now: Tick) -> Vec<[u8; 16]> {
         let mut due: Vec<_> = self.0.iter().map(|(sid, session)| (session.due, *sid)).collect();
         due.retain(|(due, _)| *due <= now);
@@ -82,7 +83,7 @@ impl App {
         matches!(self.ask(Actor::Operator, NotifyApps { sid }, None).await, Ok((true, _)))
     }
 
-    /// How many other nodes look after the same sessions before this one does.
+    /// The number of nodes that take precedence over this node in sending logout tokens.
     fn rank(&self) -> u64 {
         let view = self.handle.view();
         view.pinned.keys().filter(|peer| **peer < view.identity.node).count() as u64
@@ -90,7 +91,7 @@ impl App {
 }
 
 impl Responder {
-    /// Looks for apps that still have to be told, for as long as the node runs.
+    /// Looks for apps that still need a logout token, for as long as the node runs.
     pub async fn keep_notifying_apps(self) {
         let app = self.app;
         let mut agenda = Agenda::default();

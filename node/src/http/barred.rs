@@ -16,7 +16,7 @@ struct BarredPage<'a> {
     turned: &'a Turned,
     /// Whether the person can go on after they set up a second factor.
     lacks_factor: bool,
-    /// Whether they have a passkey, which can be their second factor.
+    /// Whether the person has a passkey, which can be their second factor.
     has_passkey: bool,
     /// Whether nobody may use the app.
     is_closed: bool,
@@ -27,7 +27,7 @@ pub(super) fn can_use_passkey(site: &Site, view: &View, user: &str) -> bool {
     site.has_passkeys && !view.passkeys(user).is_empty()
 }
 
-/// Says who can help, and has a way back to the app.
+/// Renders the refusal page, which names who can help and links back to the app.
 pub(super) fn page(app: &Pages, turned: &Turned) -> Response {
     let (site, lacks_factor) = (app.site(), turned.why == Barred::NoSecondFactor);
     let has_passkey = can_use_passkey(&site, &app.handle.view(), &turned.user);

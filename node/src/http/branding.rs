@@ -9,7 +9,7 @@ use hyper::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONT
 use super::routing::{Routes, get};
 use super::{ApiError, App};
 
-/// An operator who tries another logo sees it soon.
+/// The cache time is short, so that an operator who changes the logo sees it soon.
 const CACHED: &str = "public, max-age=300";
 
 pub(super) fn routes() -> Routes {

@@ -13,8 +13,8 @@ use super::App;
 use crate::task;
 use crate::texts::{Texts, Words};
 
-/// With less free space on the disk, new sessions are not listed. The rest is left to writes that matter, because a node whose writes fail stops
-/// serving.
+/// With less free disk space than this, new sessions are not listed. The rest is left to writes that matter, because a
+/// node whose writes fail stops serving.
 const LEAST_ROOM_BYTES: u64 = 64 << 20;
 
 /// A browser or an operating system: its number, a word in its `User-Agent`, and its name. Stored sessions have the number, from 1 to 15, so it never
@@ -64,7 +64,7 @@ pub(super) fn names(number: u8) -> (Option<&'static str>, Option<&'static str>) 
     (name(BROWSERS, number >> 4), name(SYSTEMS, number & 0xf))
 }
 
-/// The same in a few words, such as `Firefox on Linux`.
+/// Describes a browser and its system in a few words, such as `Firefox on Linux`.
 pub(super) fn words(text: &Texts, number: u8) -> Words<'_> {
     match names(number) {
         (Some(browser), Some(system)) => text.sessions.browser_on(browser, system),

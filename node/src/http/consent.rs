@@ -84,7 +84,7 @@ async fn answer(
     Ok(go_on(&app, app.text.consent.thanks(), next))
 }
 
-/// What a scope allows, and a detail of it.
+/// The title and the detail that describe a scope to people.
 pub(super) fn words_of<'a>(text: &'a Texts, name: &str, description: &str) -> (Words<'a>, Words<'a>) {
     let (text, nothing) = (&text.scopes, || Words::of(""));
     match name {

@@ -1,5 +1,5 @@
-//! The device authorization grant (RFC 8628): the endpoint where devices begin, and the pages on which people type a user code and allow the device.
-//! The core decides what a device gets; here is only counted how often devices and people ask.
+//! The device authorization grant (RFC 8628): the endpoint where devices begin, and the pages on which people type a
+//! user code and allow the device. The core decides what a device gets; this module only limits the rate of requests.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -35,7 +35,7 @@ const POLLS: u64 = 2;
 /// Wrong user codes in one burst, by one person and from one address.
 const GUESSES: u64 = 10;
 const GUESSES_FROM_ADDRESS: u64 = 50;
-/// When one more is allowed, times the number of nodes: each of them counts by itself.
+/// The time until one more guess is allowed. It is multiplied by the number of nodes, since each counts separately.
 const GUESS_REFILL_MS: u64 = 60_000;
 const GUESS_FROM_ADDRESS_REFILL_MS: u64 = 10_000;
 
@@ -126,7 +126,7 @@ async fn ask_for_code(app: Pages, ConnectInfo(peer): ConnectInfo<SocketAddr>, he
     }
 }
 
-/// Shows the device behind a code, and takes the answer.
+/// Shows the device that a user code belongs to, and accepts the person's decision.
 async fn confirm(
     app: Pages,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,

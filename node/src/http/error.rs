@@ -35,7 +35,7 @@ pub(super) fn is_for_people(headers: &HeaderMap) -> bool {
 }
 
 impl ApiError {
-    /// With this status, stable name and sentence.
+    /// Creates an error with a status, a stable name and a message.
     pub fn new(status: u16, error: &'static str, message: impl Into<String>) -> ApiError {
         ApiError { status, error, message: message.into(), retry: false }
     }

@@ -22,9 +22,9 @@ use crate::callers::network;
 use crate::task;
 use crate::texts::Words;
 
-/// Mails that one person gets in one burst, by whatever name or address they are asked for.
+/// The most reset mails that one person gets in a burst, whichever name or address the requests use.
 const MAILS: u64 = 3;
-/// One more is sent after so long, times the number of nodes: each of them counts by itself.
+/// The time until one more mail is allowed. It is multiplied by the number of nodes, since each counts separately.
 const MAIL_REFILL_MS: u64 = 20 * 60 * 1000;
 /// Requests in one burst from one network address, for any names. They are counted only where the addresses of callers are known.
 const ASKED_FROM_ADDRESS: u64 = 20;
@@ -36,9 +36,10 @@ pub(super) fn routes() -> Routes {
 
 /// Limits the mails to people who forgot their password.
 pub(super) struct Reminders {
-    /// By login name. The answer does not tell that this limit is reached: that would reveal that two names belong to one person.
+    /// The limit per login name. The answer hides that it was reached, which would reveal that two names belong to one
+    /// person.
     to_user: Limiter<String>,
-    /// By the network address of the request, whether or not the name exists.
+    /// The limit per network address. A request counts whether or not the name exists.
     from_address: Limiter<IpAddr>,
 }
 

@@ -32,7 +32,8 @@ async fn to_password(app: Pages) -> Response {
     go(&app.site().at("/ui/account?open=password"))
 }
 
-/// Tells which server signs people in (RFC 7033). The answer is the same for everybody, so it does not tell who has an account.
+/// WebFinger: names the server that signs people in (RFC 7033). The answer is the same for everybody, so it does not
+/// reveal who has an account.
 async fn webfinger(
     State(app): State<Arc<App>>,
     Params(asked): Params<Vec<(String, String)>>,
@@ -68,7 +69,8 @@ pub(super) fn lead<B>(app: &App, request: &mut Request<B>) {
     }
 }
 
-/// The correct path, if this one is not. Many people type an issuer with a slash at the end, and apps then ask for `//.well-known/…`.
+/// The correct path, if `path` has a slash too many. Many people type an issuer with a slash at the end, and apps then
+/// ask for `//.well-known/…`.
 fn meant(path: &str, issuer: &str) -> Option<String> {
     let bare = path.trim_end_matches('/');
     let Some(document) = bare.trim_start_matches('/').strip_prefix(".well-known/") else {

@@ -26,7 +26,7 @@ use crate::net::{FRAME_HEADER, FRAME_TYPE};
 
 /// Requests for the public keys of this node in one burst from one address.
 pub(super) const KEM_INFO_BURST: u64 = 20;
-/// After this many milliseconds it may ask once more.
+/// After this many milliseconds, an address may request the keys once more.
 const KEM_INFO_REFILL_MS: u64 = 100;
 
 pub(super) fn routes() -> Routes {
@@ -80,13 +80,13 @@ async fn kem_info(State(app): State<Arc<App>>, ConnectInfo(peer): ConnectInfo<So
     };
     let mut told = introduction(record);
     told["registered"] = true.into();
-    // A node that wants to join compares these with its own settings first.
+    // A node that wants to join compares these values with its own settings first.
     told["cluster"] = json!(view.config.cluster);
     told["issuer"] = json!(view.config.issuer);
     axum::Json(told).into_response()
 }
 
-/// What others have to know of a node to speak with it.
+/// The details that peers need to connect to a node.
 pub(super) fn introduction(record: &NodeRecord) -> Value {
     json!({
         "node_id": record.node.to_string(),
@@ -97,7 +97,7 @@ pub(super) fn introduction(record: &NodeRecord) -> Value {
     })
 }
 
-/// Counts for everybody, the rest for administrators.
+/// Serves the gossip statistics: counts for everybody, details for administrators.
 async fn stats(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
@@ -120,7 +120,7 @@ async fn stats(
         "digest": stats.digest,
     });
     if is_admin {
-        // As text: it may be beyond what readers of JSON numbers hold.
+        // A string, because the incarnation may be too large for a JSON parser's numbers.
         body["incarnation"] = json!(view.identity.incarnation.0.to_string());
         body["active_signing_kid"] = json!(view.signer.as_ref().map(|signer| &*signer.kid));
         body["gossip"] = gossip(&stats);
@@ -169,7 +169,7 @@ fn gossip(stats: &Stats) -> Value {
     })
 }
 
-/// What was counted of one peer.
+/// The gossip counters of one peer, as JSON.
 pub(super) fn peer(peer: &PeerStats) -> Value {
     json!({
         "name": peer.name.as_deref(),

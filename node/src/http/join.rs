@@ -71,8 +71,8 @@ async fn join(
     Ok(axum::Json(json!({ "welcome": told, "signature": signature })))
 }
 
-/// Refuses a new node that requires the secret of the replica link, if the answer to this request will not prove the secret. The node would not
-/// believe the answer, and the cluster would have a member that never serves.
+/// Refuses a new node that requires the secret of the replica link, if the answer to this request will not prove the
+/// secret. The node would not accept the answer, and the cluster would have a member that never serves.
 pub(super) fn check_secret(app: &App, newcomer: &Peer, headers: &HeaderMap, path: &str) -> Result<(), ApiError> {
     if !newcomer.requires_secret || proves_secret(app, headers, path) {
         return Ok(());
@@ -82,7 +82,7 @@ pub(super) fn check_secret(app: &App, newcomer: &Peer, headers: &HeaderMap, path
     Err(ApiError::new(400, "invalid", problem))
 }
 
-/// Whether a request proves the secret of the replica link, so that its answer does.
+/// Whether a request proves the secret of the replica link, in which case the answer proves it too.
 pub(super) fn proves_secret(app: &App, headers: &HeaderMap, path: &str) -> bool {
     let shown = secret::decoded(headers, SECRET_HEADER);
     let place = Place { to: secret::own_name(app, path), path };
@@ -90,7 +90,7 @@ pub(super) fn proves_secret(app: &App, headers: &HeaderMap, path: &str) -> bool 
     app.links.as_ref().is_some_and(|links| is_proven(links))
 }
 
-/// An invitation as text: the address of this node, and the code that the new node shows there.
+/// An invitation as text: the address of this node, and the code that the new node presents to it.
 pub(super) fn written(app: &App, invitation: &Invitation) -> String {
     let code = URL_SAFE_NO_PAD.encode([&invitation.fingerprint[..], &invitation.seed[..]].concat());
     let address = app.handle.view().config.address.clone();

@@ -27,7 +27,7 @@ pub(super) fn routes() -> Routes {
     Routes::new().route("/api/gossip/register-kem", post(register))
 }
 
-/// The newcomer, as its `kem-info` shows it, and its signature over that.
+/// The new node's `kem-info`, and its signature over that.
 #[derive(Deserialize)]
 struct Registration {
     #[serde(flatten)]

@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use symbolon_core::time::Tick;
 
-/// Callers remembered; when there are more, those with a full bucket are forgotten first, then all.
+/// The most callers that are tracked. Beyond that, those with a full bucket are dropped first, then all.
 const MAX_CALLERS: usize = 4096;
 
 /// Limits how often one caller may do something.
@@ -45,7 +45,7 @@ impl<Caller: Ord> Limiter<Caller> {
         self.full_at.lock().unwrap_or_else(PoisonError::into_inner).remove(caller);
     }
 
-    /// Gives a token back that was taken for nothing.
+    /// Returns a token to the bucket, for an attempt that should not count.
     pub(super) fn give_back(&self, caller: &Caller, refill_ms: u64) {
         let mut buckets = self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(full_at) = buckets.get_mut(caller) {

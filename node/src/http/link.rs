@@ -34,7 +34,7 @@ pub(super) const PAGE: &str = "/ui/link";
 /// The cookie that holds the hidden value, and how long it stays. The link itself can be opened again.
 const LINK: &str = "symbolon_link";
 const LINK_MAX_AGE_S: u64 = 3600;
-/// Characters of a hidden value that a cookie can hold.
+/// The most characters of a link's hidden value that fit into a cookie.
 const MAX_LINK_CHARS: usize = 3800;
 
 pub(super) fn routes() -> Routes {
@@ -59,7 +59,7 @@ struct LinkPage<'a> {
     problem: Option<Words<'a>>,
 }
 
-/// The holder of a valid link, who has shown a second factor if they have one.
+/// The holder of a valid link, who has presented a second factor if they have one.
 struct Holder<'a> {
     app: &'a Pages,
     visitor: Visitor<'a>,
@@ -84,7 +84,7 @@ async fn take(app: Pages, Named(value): Named) -> Response {
 }
 
 impl<'a> Holder<'a> {
-    /// Reads the link in the cookie. People with a second factor are sent to show it first, and come back.
+    /// Reads the link in the cookie. People with a second factor are sent to present it first, and come back.
     async fn find(app: &'a Pages, visitor: Visitor<'a>) -> Result<Holder<'a>, Response> {
         let link = visitor.own_cookie(LINK).filter(|link| !link.is_empty());
         let Some(link) = link else {
@@ -191,7 +191,7 @@ async fn set_password(
     holder.act(UseLink { link, user, session, password }, next).await.map_err(|error| match error.error {
         "invalid" => refused(),
         "link_void" => closed(&app, &LinkFault::Void),
-        // The second factor was shown too long ago.
+        // The second factor was presented too long ago.
         "sign_in_again" => go(&app.site().at(PAGE)),
         _ => not_now(&app, &error.message),
     })

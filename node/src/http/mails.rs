@@ -63,8 +63,9 @@ impl<'a> From<&'a Link> for WayIn<'a> {
 }
 
 impl App {
-    /// Where a link for somebody is mailed, if it is. There is no mail to administrators, because anybody who reads mails on the mail server could
-    /// become one of them. Nor is there one to an address that a provider calls unconfirmed, since it may be somebody else's.
+    /// The address to which a user's links are mailed, if any. There is no mail to administrators, because anybody who
+    /// reads mails on the mail server could become one of them. Nor is there one to an address that a provider calls
+    /// unconfirmed, since it may be somebody else's.
     pub(super) fn address_for_links(&self, user: &str) -> Option<String> {
         let view = self.handle.view();
         let Profile { email, email_verified, .. } = view.user(user)?.profile;
@@ -72,8 +73,8 @@ impl App {
         (!view.is_admin(user) && self.mailer.is_there()).then(|| email.clone())
     }
 
-    /// Mails a link like this one to the person for whom it is made, and returns the address. Nobody else sees the mailed link, so that it proves whose
-    /// address it is.
+    /// Mails a separate link, modelled on `like`, to its user, and returns the address. Nobody else sees the mailed
+    /// link, so using it verifies the address.
     pub(super) async fn mail_link(&self, like: MakeLink) -> Option<String> {
         let (user, purpose) = (like.user.clone(), like.purpose);
         let email = self.address_for_links(&user)?;

@@ -110,7 +110,7 @@ struct App {
     uploads: uploads::Uploads,
     signing_queue: signing_queue::SigningQueue,
     counts: ops::Counts,
-    /// The replica links: they know whether peers have to prove a secret.
+    /// The replica links, whose settings decide whether peers have to prove a secret.
     links: Option<Arc<Links>>,
     /// The branding of the pages: name, logo, colour and languages.
     branding: Branding,
@@ -118,7 +118,7 @@ struct App {
     tls: Option<Arc<ArcSwap<ServerTls>>>,
     /// Asks the other members questions.
     members: Arc<Members>,
-    /// Where this node has its issuer from.
+    /// The file or variable from which this node read its issuer.
     issuer_place: IssuerPlace,
     /// Signs certificates for other members, if the key of an authority lies beside the certificate of this node.
     office: Option<CertificateFiles>,
@@ -126,7 +126,7 @@ struct App {
     over_tls: bool,
     /// The origin of the issuer, which is that of all our pages.
     origin: String,
-    /// What administrators see of the cluster.
+    /// The live view of the cluster in the console.
     watch: console::Watch,
     /// The index for the search for people in the console.
     searches: console::Searches,
@@ -142,7 +142,7 @@ pub struct Front {
     pub meters: Arc<Meters>,
     /// The branding of the pages.
     pub branding: Branding,
-    /// The balancers and proxies that tell the addresses of callers.
+    /// The balancers and proxies that report the addresses of callers.
     pub callers: Arc<Callers>,
     /// The TLS configuration; `None` without TLS.
     pub tls: Option<Arc<ArcSwap<ServerTls>>>,
@@ -211,7 +211,7 @@ impl Responder {
         Responder { router: complete(routes(&app), &app), app }
     }
 
-    /// The same node on a port for monitoring alone: `/livez`, `/readyz` and `/metrics`.
+    /// A responder for the monitoring port, with only `/livez`, `/readyz` and `/metrics`.
     pub fn for_health_checks(&self) -> Responder {
         Responder { app: self.app.clone(), router: complete(ops::routes(), &self.app) }
     }
@@ -279,7 +279,7 @@ fn routes(app: &Arc<App>) -> Routes {
         .merge(openapi::routes())
 }
 
-/// These routes, with an answer for all other paths and methods.
+/// Builds the router, with fallbacks for unknown paths and methods.
 fn complete(routes: Routes, app: &Arc<App>) -> Router {
     routes
         .into_router()

@@ -1,16 +1,16 @@
-//! What pages call a node. Two machines may have been given one name: then the start of their ids tells them apart.
+//! The display names of nodes. If two machines have the same name, the start of their ids distinguishes them.
 
 use std::sync::Arc;
 
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::View;
 
-/// Digits of an id that stand beside a name.
+/// How many digits of a node's id are shown beside an ambiguous name.
 const DIGITS: usize = 8;
 
-/// The name of a node, with the start of its id if another node has the same name. `None` if it was never heard of.
+/// The name of a node, with the start of its id if another node has the same name. `None` if the node is unknown.
 ///
-/// Nodes that are gone do not count beside one that is there: a machine that was set up anew goes on under its bare name.
+/// A departed node does not make a current node's name ambiguous, so a reinstalled machine keeps its bare name.
 pub(super) fn name_of(view: &View, node: NodeId) -> Option<Arc<str>> {
     let record = view.nodes.get(&node)?;
     let is_there = |node: NodeId| node == view.identity.node || view.pinned.contains_key(&node);
@@ -22,7 +22,7 @@ pub(super) fn name_of(view: &View, node: NodeId) -> Option<Arc<str>> {
     })
 }
 
-/// The same for pages that name every node: its whole id, if it was never heard of.
+/// The display name of a node, or its whole id if the node is unknown.
 pub(super) fn name_or_id(view: &View, node: NodeId) -> Arc<str> {
     name_of(view, node).unwrap_or_else(|| node.to_string().into())
 }

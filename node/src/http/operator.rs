@@ -18,7 +18,7 @@ use super::read::{self, MAX_JSON_BYTES};
 use super::{ApiError, App, secret};
 use crate::net::SECRET_HEADER;
 
-/// Proofs remembered at one time; while there are more, the operator has to wait.
+/// The most signed requests in the replay cache. While it is full, the operator has to wait.
 const MAX_PROOFS: usize = 10_000;
 
 /// The error of a node that does not know its own record yet. The request had no effect, so commands repeat it.
@@ -33,7 +33,7 @@ pub(super) struct Operator;
 pub(super) struct Proofs(Mutex<BTreeSet<OperatorProof>>);
 
 impl Proofs {
-    /// Takes a signed request, unless it was taken before.
+    /// Records a signed request in the replay cache, and refuses a replay.
     fn take(&self, proof: OperatorProof, now: Wall) -> Result<(), ApiError> {
         let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         taken.retain(|proof| proof.signed.0 + 2 * WINDOW_MS > now.0);

@@ -16,7 +16,7 @@ use super::routing::{Routes, get};
 use crate::telemetry::Present;
 use crate::tls::JudgedCertificate;
 
-/// Counting walks the whole view, so a count is shown this long before it is made anew.
+/// Counting walks the whole view, so a count is cached this long before it is made anew.
 const COUNTS_TTL_MS: u64 = 1000;
 /// The metrics wait this long for the gossip counters of the replica, and leave them out if they take longer.
 const REPORT_PATIENCE: Duration = Duration::from_secs(2);
@@ -44,7 +44,7 @@ pub(super) fn readiness(app: &App) -> Value {
     json!({ "ready": reasons.is_empty(), "reasons": reasons, "alarms": alarms, "version": env!("CARGO_PKG_VERSION") })
 }
 
-/// The certificate that callers see, if it could be judged.
+/// The TLS certificate that this node serves, if it could be checked.
 pub(super) fn served(app: &App) -> Option<JudgedCertificate> {
     app.tls.as_ref()?.load().certificate.clone()
 }
@@ -66,7 +66,7 @@ async fn metrics(State(app): State<Arc<App>>) -> Response {
     ([(CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
 }
 
-/// Metrics whose labels say it all: this node, its peers, why it is not ready, and its alarms.
+/// Metrics that carry their information in labels: this node, its peers, why it is not ready, and its alarms.
 fn present(view: &View, is: &Value) -> String {
     let name = |node| view.nodes.get(node).map_or("", |record| &*record.name);
     let peers: Vec<(String, &str)> = view.pinned.keys().map(|peer| (peer.to_string(), name(peer))).collect();

@@ -41,7 +41,7 @@ impl FromRequestParts<Arc<App>> for Pages {
 }
 
 impl Pages {
-    /// For a request with these headers to this address.
+    /// Chooses the language for a request from its headers and its URL.
     pub(super) fn new(app: &Arc<App>, headers: &HeaderMap, address: &Uri) -> Pages {
         let accepted = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let pages =
@@ -68,7 +68,7 @@ impl Pages {
     }
 }
 
-/// What every page says and needs.
+/// The texts and settings that every page needs.
 pub(super) struct Site {
     /// The words of this page.
     pub(super) text: Arc<Texts>,

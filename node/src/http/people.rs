@@ -33,7 +33,7 @@ use super::{ApiError, barred, link, read, second_step, session};
 use crate::password::MAX_PASSWORD_BYTES;
 use crate::texts::Words;
 
-/// Bytes of a request, as an app sends it.
+/// The maximum size in bytes of a request from an app.
 pub(super) const MAX_BYTES: usize = 16 << 10;
 
 pub(super) fn routes() -> Routes {
@@ -94,7 +94,7 @@ struct ProblemPage<'a> {
     site: Site,
     headline: Words<'a>,
     lead: Words<'a>,
-    /// The readers of the details on the page: the makers of the app, or the operators of this server.
+    /// The audience of the technical details on the page: the app's developers, or this server's operators.
     reader: Words<'a>,
     problem: &'a str,
     received: &'a str,
@@ -314,7 +314,7 @@ fn is_plain(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || "/-_.~%=?+".contains(letter)
 }
 
-/// Sends somebody to sign in, and then to this page of ours, with all that its address says.
+/// Sends somebody to sign in, and then to this page of ours, with its query string.
 pub(super) fn sign_in_for(app: &Pages, page: &str) -> Response {
     let encoded = page.bytes().map(|byte| match char::from(byte) {
         '&' => AND.to_string(),
@@ -386,7 +386,8 @@ pub(super) async fn leave(app: &Pages, session: Option<Session>, redirect: Optio
     end(app, session, last).await
 }
 
-/// Ends a session, and says so. The page has a link to the app, if the request names an address that is registered for that.
+/// Ends a session, and confirms it on a page. The page has a link to the app, if the request names an address that is
+/// registered for that.
 async fn stay_signed_out(
     app: &Pages,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
@@ -430,7 +431,7 @@ pub(super) fn letter_of(name: &str) -> String {
     name.chars().next().map(|first| first.to_uppercase().to_string()).unwrap_or_default()
 }
 
-/// Sends the browser back to the app, if it may go there.
+/// Sends the browser back to the app, if the redirect URI can be trusted.
 pub(super) fn back(app: &Pages, answer: &Authorization) -> Response {
     match answer {
         Authorization::Back(address) => go(address),
@@ -550,7 +551,7 @@ pub(super) fn with_logo(response: Response, client: Option<&oauth::App>) -> Resp
     with_logos(response, client.and_then(|client| client.logo_uri.as_deref()))
 }
 
-/// The same for the logos of several apps.
+/// Lets a page load the logos of several apps.
 pub(super) fn with_logos<'a>(mut response: Response, logos: impl IntoIterator<Item = &'a str>) -> Response {
     let origins: BTreeSet<String> = logos.into_iter().filter_map(logo_origin).collect();
     let policy = response.headers().get(CONTENT_SECURITY_POLICY).and_then(|policy| policy.to_str().ok());
@@ -569,7 +570,7 @@ fn logo_origin(address: &str) -> Option<String> {
     (!authority.is_empty() && authority.bytes().all(is_plain)).then(|| format!("https://{authority}"))
 }
 
-/// A page whose forms may go to these places.
+/// Renders a page whose forms may be submitted to `forms_to`.
 fn render_with(page: &impl Template, forms_to: &str) -> Response {
     page_response(page.render(), forms_to)
 }

@@ -130,7 +130,7 @@ async fn revoke(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, requ
     }
 }
 
-/// Tells an app about the person whose access token it shows, in the header or in a form (RFC 6750, section 2).
+/// The userinfo endpoint. The app presents its access token in the header or in a form (RFC 6750, section 2).
 async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
     let (head, body) = request.into_parts();
     let bearer = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
@@ -170,7 +170,7 @@ async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, re
                 }
                 BearerError::NotYet => return fail(&app, OAuthError::temporarily_unavailable(&fault.to_string())),
             };
-            // In the scheme that the app used (RFC 9449, section 7.1).
+            // The challenge has the scheme that the app used (RFC 9449, section 7.1).
             let scheme = if is_bound { "DPoP" } else { "Bearer" };
             challenged(status, format!("{scheme} error=\"{name}\", error_description=\"{fault}\""))
         }
@@ -246,7 +246,7 @@ where
     }
 }
 
-/// The certificate of the connection, if its caller showed one.
+/// The client certificate of the connection, if the caller presented one.
 fn certificate(of_request: &Extensions) -> Option<Arc<ClientCertificate>> {
     of_request.get().cloned()
 }

@@ -19,18 +19,19 @@ use super::ApiError;
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Bytes of a JSON body.
 pub(super) const MAX_JSON_BYTES: usize = 64 << 10;
-/// Bytes of a form on a page of ours.
+/// The maximum size in bytes of a form from one of our pages.
 pub(super) const MAX_FORM_BYTES: usize = 64 << 10;
 /// A write concern waits at most this long.
 const MAX_WAIT: Duration = Duration::from_secs(60);
 /// How long a change that shuts somebody out waits for the peers in reach.
 const SOON: Duration = Duration::from_millis(200);
-/// How long a page waits for them, to say who holds a change.
+/// How long a page waits for reachable peers, so that it can show which nodes hold a change.
 const MOMENT: Duration = Duration::from_secs(1);
-/// A write concern waits this long when it does not say.
+/// The timeout of a write concern that specifies none.
 const DEFAULT_WAIT: Duration = Duration::from_secs(2);
 
-/// For changes that have to be known elsewhere before anybody relies on them: the answer waits a moment for the peers in reach.
+/// A write concern that waits briefly for reachable peers, for changes that must replicate before anybody relies on
+/// them.
 pub(super) fn soon() -> WriteConcern {
     WriteConcern { holders: Holders::Reachable, within: SOON }
 }
@@ -74,7 +75,7 @@ impl From<Unread> for ApiError {
     }
 }
 
-/// Whether the content type, parameters aside, is this one.
+/// Whether the content type, ignoring its parameters, is `wanted`.
 pub(super) fn is_type(headers: &HeaderMap, wanted: &str) -> bool {
     let Some(value) = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()) else { return false };
     value.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case(wanted)
@@ -104,13 +105,13 @@ impl FormFields {
         self.0.is_empty()
     }
 
-    /// What stands in a field. An empty one counts as left out.
+    /// The value of a field. An empty value counts as absent.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(of, value)| of == name && !value.is_empty()).map(|(_, value)| value.as_str())
     }
 }
 
-/// A JSON body. The error about one that does not fit names the field.
+/// A JSON body. If it does not match the type, the error names the field.
 pub(super) struct Json<T>(pub(super) T);
 
 impl<T: DeserializeOwned, S: Sync> FromRequest<S> for Json<T> {
@@ -139,7 +140,7 @@ async fn json_object(request: Request) -> Result<Bytes, ApiError> {
     Ok(bytes)
 }
 
-/// The name in the path, or several.
+/// Extracts one or more parameters from the path.
 pub(super) struct Named<T = String>(pub(super) T);
 
 impl<T: DeserializeOwned + Send, S: Send + Sync> FromRequestParts<S> for Named<T> {
@@ -190,7 +191,7 @@ impl Wait {
         Wait { wait, timeout_ms: None }
     }
 
-    /// For changes on pages: the next page says who holds it, so without a choice it waits a moment for the peers in reach.
+    /// Defaults to a short wait for reachable peers, because the next page shows which nodes hold the change.
     pub(super) fn or_a_moment(self) -> Wait {
         match self.wait {
             None | Some(Holders::Reachable) => {
@@ -205,7 +206,7 @@ impl Wait {
         self.wait.map(|holders| WriteConcern { holders, within })
     }
 
-    /// Whether the caller wants to hear who holds the change.
+    /// Whether the caller asked which nodes hold the change.
     pub(super) fn wants_receipt(&self) -> bool {
         self.wait.is_some_and(|holders| holders != Holders::Reachable)
     }

@@ -23,7 +23,7 @@ use crate::callers::network;
 const MAX_BYTES: usize = 64 << 10;
 /// Registrations that one address may make at once.
 pub(super) const BURST: u64 = 200;
-/// One more is allowed after this time.
+/// One more registration is allowed after this time.
 const REFILL_MS: u64 = 5000;
 
 pub(super) fn routes() -> Routes {

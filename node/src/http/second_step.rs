@@ -36,7 +36,7 @@ pub(super) fn routes() -> Routes {
 #[template(path = "second-factor.html")]
 struct SecondFactorPage<'a> {
     site: Site,
-    /// The letters of the app that sent the person, and of the person.
+    /// The initials of the app that sent the person, and of the person.
     letters: Option<[String; 2]>,
     awaited: Awaited,
     request: &'a str,

@@ -19,7 +19,7 @@ use symbolon_core::link::{Admitted, NO_NAME, Place};
 use super::{ApiError, App};
 use crate::net::{FRAME_HEADER, SECRET_HEADER};
 
-/// Where new nodes with an invitation ask to join.
+/// The path at which new nodes with an invitation ask to join.
 const JOIN: &str = "/api/gossip/join";
 /// Where new nodes with a Kerberos ticket ask to join. They know only the host name of this node, and the ticket is made for that.
 const REGISTER: &str = "/api/gossip/register-kem";
@@ -28,14 +28,14 @@ const POD: &str = "/api/gossip/pod";
 /// Where peers ask for the current wrapping key, with a frame in a header.
 const WRAPPING_KEY: &str = "/api/gossip/wrapping-key";
 
-/// Lets requests through that prove the secret, or all where none is required. The answer proves it too.
+/// Admits requests that prove the link secret, or all if none is required. The answer proves the secret too.
 pub(super) async fn admit(State(app): State<Arc<App>>, request: Request, next: Next) -> Result<Response, ApiError> {
     let Some(links) = &app.links else { return Ok(next.run(request).await) };
     let shown = decoded(request.headers(), SECRET_HEADER);
     let path = request.uri().path();
     let place = Place { to: own_name(&app, path), path };
     let admitted = links.admit(place, shown.as_deref()).map_err(|status| {
-        // For the peer this means the same as for a node that is no member: it may not speak here.
+        // For the peer, this refusal means the same as not being a member: it may not gossip with this node.
         ApiError::new(
             403,
             Reject::NotAdmitted.name(),
@@ -80,7 +80,7 @@ async fn proven(admitted: &Admitted, response: Response) -> Result<Response, Api
     Ok(Response::from_parts(head, body.into()))
 }
 
-/// The body, which fails at its end if it has another hash.
+/// Wraps a body so that reading fails at the end unless its hash is `digest`.
 fn only(body: Body, digest: [u8; 32]) -> Body {
     let hash = Arc::new(Mutex::new(Sha256::new()));
     let hashed = hash.clone();

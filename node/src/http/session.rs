@@ -1,5 +1,5 @@
-//! The API for sessions: log in, log out, and tell who is logged in. It reads and sets the session cookie. Passwords are checked only when the
-//! replica orders it.
+//! The API for sessions: log in, log out, and report who is logged in. It reads and sets the session cookie. Passwords
+//! are checked only when the replica orders it.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use super::sign_in::{SignInStep, Visitor};
 use super::{ApiError, App};
 use crate::password::MAX_PASSWORD_BYTES;
 
-/// Bytes of a login name that is looked up.
+/// The maximum length in bytes of a login name that is looked up.
 pub(super) const MAX_USERNAME_BYTES: usize = 256;
 
 pub(super) fn routes() -> Routes {

@@ -40,7 +40,7 @@ struct SetupPage<'a> {
     site: Site,
     token: &'a str,
     address: &'a str,
-    /// Whether the configuration has the address already.
+    /// Whether the configuration already sets the public address.
     is_chosen: bool,
     name: &'a str,
     min_password_chars: usize,
@@ -60,7 +60,8 @@ impl SetupResponder {
         SetupResponder { router, desk }
     }
 
-    /// The answers on a port for monitoring: `/livez` and `/readyz`. The page is not there, since it takes TLS.
+    /// The answers on a port for monitoring: `/livez` and `/readyz`. That port does not serve the setup page, which
+    /// requires TLS.
     pub(crate) fn for_health_checks(desk: Arc<SetupState>) -> SetupResponder {
         SetupResponder { router: for_health_checks().fallback(nothing).with_state(desk.clone()), desk }
     }
@@ -83,7 +84,8 @@ impl server::Respond for SetupResponder {
     }
 }
 
-/// The answer to that link once the server is set up: people keep the link, and a second browser may have had the page open.
+/// The answer to the setup link once the server is set up: people keep the link, and a second browser may have had the
+/// page open.
 pub(super) async fn done(app: Pages) -> Response {
     let (site, text) = (app.site(), &app.text.setup);
     let account = site.at("/ui/account");
@@ -192,7 +194,7 @@ async fn fill_in(
     match desk.make(answers).await {
         Ok(()) => {
             tracing::info!(by = %peer.ip(), "the page was filled in, and there is a node");
-            // The node answers on another connection, so this one ends.
+            // The new node answers only on new connections, so this connection is closed.
             let mut response = go(&format!("sign-in?{AFTER_SETUP}"));
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             Ok(response)

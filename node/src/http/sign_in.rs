@@ -1,5 +1,5 @@
-//! Every way to sign in: passwords, second factors, passkeys. Wrong passwords and wrong codes are counted together, and what a browser keeps
-//! afterwards is the same.
+//! Every way to sign in: passwords, second factors, passkeys. Wrong passwords and wrong codes are counted together, and
+//! every method sets the same cookies.
 
 use std::net::IpAddr;
 
@@ -26,9 +26,9 @@ use crate::telemetry::{self, SignInMethod};
 
 /// Wrong passwords and codes for one account in one burst.
 const GUESSES: u64 = 10;
-/// One more is allowed after so long, times the number of nodes: each of them counts by itself.
+/// The time until one more guess is allowed. It is multiplied by the number of nodes, since each counts separately.
 const GUESS_REFILL_MS: u64 = 5 * 60 * 1000;
-/// The same for one network address and all accounts, where the addresses of callers are known.
+/// Wrong guesses in one burst from one network address for all accounts, if the addresses of callers are known.
 const GUESSES_FROM_ADDRESS: u64 = 50;
 const GUESS_FROM_ADDRESS_REFILL_MS: u64 = 10_000;
 /// The cookie of a browser that signed somebody in before, and how long it stays.
@@ -45,9 +45,9 @@ pub(super) const AFTER_SETUP: &str = "to=/ui/?done=setup";
 
 /// Counts wrong passwords and codes.
 pub(super) struct Guesses {
-    /// By login name and browser. All browsers in which the user never signed in count as one.
+    /// Wrong guesses by login name and browser. All browsers in which the user never signed in count as one.
     at_user: Limiter<(String, String)>,
-    /// By network address, for browsers in which the user never signed in.
+    /// Wrong guesses by network address, for browsers in which the user never signed in.
     from_address: Limiter<IpAddr>,
 }
 
@@ -74,16 +74,16 @@ pub(super) struct Visitor<'a> {
     pub(super) headers: &'a HeaderMap,
 }
 
-/// What came of one step of a sign-in.
+/// The outcome of one step of a sign-in.
 pub(super) enum SignInStep {
     /// They are signed in.
     In(Session, Cookies),
-    /// They have to show a second factor, with this ticket.
+    /// The person must still present a second factor, with this ticket.
     Half(Zeroizing<String>),
 }
 
-/// An answer in a sign-in. The inner error is about what the person showed. The outer one is about the request: too many guesses, or a node that
-/// cannot answer.
+/// An answer in a sign-in. The inner error is about the person's credentials. The outer one is about the request: too
+/// many guesses, or a node that cannot answer.
 type SignInResult<T> = Result<Result<T, LoginFault>, ApiError>;
 
 impl Visitor<'_> {
@@ -115,7 +115,7 @@ impl Visitor<'_> {
         };
         let proof = FactorProof::Code(code);
         let kind = proof.kind();
-        // The other nodes hear that the code was used before anybody is let in.
+        // Replicate that the code was used before the person is signed in.
         let answer = self.guess(&user, ShowSecondFactor { ticket, proof }, Some(soon())).await;
         self.app.meters.second_factor(kind, cause(&answer).unwrap_or(telemetry::OK));
         Ok(match answer? {
@@ -220,7 +220,7 @@ impl Visitor<'_> {
         if let Err(fault) = &answer {
             let view = app.handle.view();
             let name = name_in_trail(&view, user);
-            // The caller does not hear that an account is disabled, but administrators read it.
+            // The caller does not learn that an account is disabled, but administrators see it in the audit trail.
             let is_disabled =
                 *fault == LoginFault::BadCredentials && view.user(&name).is_some_and(|user| user.is_disabled);
             let why = if is_disabled { Barred::Disabled.name().to_owned() } else { fault.to_string() };
@@ -308,7 +308,8 @@ impl App {
         }
     }
 
-    /// Who checks the password of this user. The directory also has people who are unknown here.
+    /// Whether this server or the directory checks a user's password. The directory also has people who are unknown
+    /// here.
     fn way_of_password(&self, user: &str) -> SignInMethod {
         let view = self.handle.view();
         let is_ours = view.credential(user).is_some_and(|credential| !credential.is_in_directory());

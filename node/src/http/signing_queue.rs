@@ -7,7 +7,7 @@ use tokio::sync::Semaphore;
 pub(super) struct SigningQueue(Semaphore);
 
 impl SigningQueue {
-    /// Half of the cores, at least one.
+    /// A queue with permits for half of the cores, and at least one.
     pub(super) fn of_this_machine() -> SigningQueue {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         SigningQueue(Semaphore::new((cores / 2).max(1)))

@@ -23,7 +23,8 @@ use crate::ports::Past;
 
 /// Lines about refusals in one burst, and the milliseconds after which there is room for one more.
 const REFUSALS: (u64, u64) = (100, 100);
-/// The same for refused authorization requests, which also leave a line in the log: 30 MB a day at most.
+/// The burst and refill time for lines about refused authorization requests. These also go to the log: 30 MB a day at
+/// most.
 const REQUESTS: (u64, u64) = (50, 1000);
 /// A client whose ID tokens lack groups gets a line in the log no more often than this.
 const HOUR_MS: u64 = 3_600_000;
@@ -34,7 +35,7 @@ pub(super) fn routes() -> Routes {
     Routes::new().route("/api/admin/audit", get(list))
 }
 
-/// Limits the lines that anybody can cause.
+/// Limits the audit and log lines that any caller can cause.
 pub(super) struct RefusalLimits {
     answers: Bucket,
     requests: Bucket,
@@ -47,7 +48,7 @@ pub(super) struct RefusalLimits {
 struct Bucket {
     /// The lines in one burst, and the milliseconds after which there is room for one more.
     size: (u64, u64),
-    /// When it would be full again, and how many lines were left out since the last one.
+    /// When the bucket would be full again, and how many lines were left out since the last one.
     state: Mutex<(u64, u64)>,
 }
 
@@ -59,7 +60,7 @@ impl Default for RefusalLimits {
 }
 
 impl Bucket {
-    /// How many lines were left out since the last one, if there is room for this one.
+    /// Admits a line if the limit allows, and returns how many lines were dropped since the last one.
     fn admit(&self, now: Tick) -> Option<u64> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let (burst, refill_ms) = self.size;

@@ -16,13 +16,13 @@ use super::node_name::name_or_id;
 use super::query::trail::KIND;
 use crate::ports::{Authors, Past};
 
-/// Nodes that take longer count as silent. Nodes are asked twice at most, so callers wait no longer than twice this.
+/// The timeout for each node's answer. Nodes are asked at most twice, so callers wait at most twice this long.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// How far the clocks of nodes may differ: the line of a node that received a change can be this much older than the change itself.
 const CLOCKS_DIFFER_MS: i64 = 600_000;
 
-/// Lines that one node is asked for.
+/// A request to one node for lines of its audit trail.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct TrailRequest {
     pub(super) since_ms: i64,
@@ -31,10 +31,10 @@ pub(super) struct TrailRequest {
     pub(super) until_ms: Option<i64>,
     pub(super) actor: Option<String>,
     pub(super) subject: Option<String>,
-    /// Another text that a subject may hold instead. Nodes of older builds pass over this.
+    /// An alternative text that the subject may contain. Older builds ignore this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) also: Option<String>,
-    /// Who the actor is, where a line has only their address. Nodes of older builds pass over this.
+    /// The actor's name, to match lines that have only their address as the actor. Older builds ignore this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) proven: Option<String>,
     pub(super) limit: usize,
@@ -43,7 +43,7 @@ pub(super) struct TrailRequest {
     pub(super) authors: Authors,
 }
 
-/// Lines of several nodes, and who did not answer.
+/// The audit lines of several nodes, and the nodes that did not answer.
 pub(super) struct Trails {
     /// The latest first.
     pub(super) lines: Vec<Value>,
@@ -168,12 +168,12 @@ fn heard(answers: LinesByNode) -> Vec<(String, Value)> {
     lines
 }
 
-/// What nodes are called, by their ids.
+/// The names of nodes, by their ids.
 struct Names(BTreeMap<String, Called>);
 
 struct Called {
     name: Arc<str>,
-    /// The same, unless another node has this name.
+    /// The name, made unique if another node has the same one.
     alone: Arc<str>,
 }
 
@@ -190,12 +190,12 @@ impl Names {
         self.0.get(node).map_or(node, |called| &called.alone)
     }
 
-    /// Whether somebody means this node by what they typed. Of several with one name the first is found.
+    /// Whether the typed text identifies this node. If several nodes share a name, the first is found.
     fn means(&self, node: &str, typed: &str) -> bool {
         node == typed || self.0.get(node).is_some_and(|called| [&*called.name, &*called.alone].contains(&typed))
     }
 
-    /// A line with the node where it happened.
+    /// Adds to an audit line the node at which its event happened.
     fn place(&self, node: &str, mut line: Value) -> Value {
         line["where"] = json!(self.of_node(node));
         line

@@ -36,7 +36,7 @@ pub(super) struct Uploads(Mutex<OpenUploads>);
 struct OpenUploads {
     bytes: usize,
     last: u64,
-    /// By number, which is the order in which they began.
+    /// The uploads, numbered in the order in which they began.
     uploads: BTreeMap<u64, Upload>,
 }
 

@@ -1,4 +1,4 @@
-//! Signing in at another OpenID provider: the redirect there, the way back, and a link between an account there and a user here.
+//! Signing in at another OpenID provider: the redirect to it, the callback, and linking its accounts to local users.
 
 use std::net::SocketAddr;
 
@@ -22,7 +22,7 @@ use super::{ApiError, App};
 use crate::telemetry::SignInMethod;
 use crate::texts::{Texts, Words};
 
-/// The cookie that ties the way back to the browser that left, and how long it stays.
+/// The cookie that binds the callback to the browser that began the sign-in, and its lifetime.
 const JOURNEY: &str = "symbolon_journey";
 const JOURNEY_MAX_AGE_S: u64 = 3600;
 
@@ -33,7 +33,7 @@ pub(super) fn routes() -> Routes {
         .route("/ui/upstream/{name}/tie", get(ask_to_tie).post(tie))
 }
 
-/// Says what happened, or asks whether to go on.
+/// The page that reports the result from an upstream provider, or asks whether to go on.
 #[derive(Template)]
 #[template(path = "upstream.html")]
 struct UpstreamPage<'a> {
@@ -181,7 +181,7 @@ async fn ask_to_tie(
     render(&UpstreamPage { site, headline: text.confirm(), lead, action })
 }
 
-/// Takes the answer, and redirects to the provider.
+/// Accepts the person's confirmation, and redirects to the provider.
 async fn tie(app: Pages, Path(upstream): Path<String>, Signed(session): Signed) -> Response {
     let actor = Actor::User(session.user.clone());
     match app.ask(actor, LeaveFor { upstream, request: String::new(), ties: Some(session) }, None).await {
@@ -234,7 +234,7 @@ fn cannot(app: &Pages, fault: UpstreamFault) -> Response {
         .into_response()
 }
 
-/// A fault as metrics name it.
+/// The metric label for a failed upstream sign-in.
 fn cause(fault: UpstreamFault) -> &'static str {
     match fault {
         UpstreamFault::Unknown => "unknown_provider",

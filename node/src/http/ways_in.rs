@@ -33,7 +33,7 @@ struct CredentialRow<'a> {
     /// What its owner calls it.
     name: String,
     added: Words<'a>,
-    /// What the page sends to remove it.
+    /// The id that the page submits to remove the credential.
     id: String,
 }
 

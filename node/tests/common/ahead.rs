@@ -7,7 +7,7 @@ use symbolon_core::time::Now;
 use symbolon_node::clock::SystemClock;
 use symbolon_node::ports::Clock;
 
-/// A clock that is so many minutes ahead.
+/// A clock that is a given number of minutes ahead.
 #[derive(Default)]
 pub struct Ahead(SystemClock, pub AtomicU64);
 

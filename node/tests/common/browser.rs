@@ -50,7 +50,7 @@ impl Browser<'_> {
         self.send(request, body.to_string()).await
     }
 
-    /// Signs in for the account page, as far as the password leads.
+    /// Submits the password step of a sign-in for the account page.
     pub async fn password(&mut self, user: &str) -> Answer {
         let form = [("request", "to=/ui/account"), ("username", user), ("password", "alice123")];
         self.post("/ui/sign-in", &form).await

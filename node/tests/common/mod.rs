@@ -87,7 +87,7 @@ pub fn free_address() -> SocketAddr {
     listener.local_addr().expect("it is bound")
 }
 
-/// A terminal: the end of whoever types and looks, and the end of programs.
+/// A pseudo-terminal: the user's end, and the program's end.
 pub fn terminal() -> (OwnedFd, OwnedFd) {
     let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
     let person = openpt(flags).expect("a terminal");
@@ -102,7 +102,7 @@ pub fn settings(dir: &Path, environment: &[(&str, &str)]) -> Settings {
     config::read(&dir.join("node/symbolon.toml"), environment).expect("init writes what serve reads")
 }
 
-/// A running node and who calls it.
+/// A running node, and a client that calls it.
 pub struct World {
     pub dir: TempDir,
     pub settings: Settings,
@@ -134,7 +134,7 @@ impl Answer {
         self
     }
 
-    /// The stable name of an error.
+    /// Asserts the status and the stable name of an error.
     #[track_caller]
     pub fn error(self, status: u16, name: &str) -> Answer {
         let answer = self.expect(status);
@@ -169,12 +169,12 @@ impl World {
         world
     }
 
-    /// One that may not be ready yet.
+    /// Starts a node without waiting until it is ready.
     pub async fn begin(dir: TempDir, environment: &[(&str, &str)], gate: Gate) -> World {
         World::begin_on(dir, environment, gate, |_| ()).await
     }
 
-    /// The same with other ports than those of production.
+    /// Like `begin`, with other implementations of the port traits than in production.
     pub async fn begin_on(
         dir: TempDir,
         environment: &[(&str, &str)],
@@ -248,7 +248,7 @@ impl World {
         self.send(Request::get(path).body(Full::default()).expect("a request")).await
     }
 
-    /// A form, with the Authorization header if there is one.
+    /// Posts a form, with an Authorization header if one is given.
     pub async fn form(&self, path: &str, authorization: Option<&str>, form: &str) -> Answer {
         let mut request = Request::post(path).header(CONTENT_TYPE, FORM);
         if let Some(value) = authorization {
@@ -257,7 +257,7 @@ impl World {
         self.send(request.body(Full::from(form.to_owned())).expect("a request")).await
     }
 
-    /// JSON with the session of the last log-in.
+    /// Sends a JSON request with the session of the last log-in.
     pub async fn json(&self, method: &str, path: &str, body: Option<Value>) -> Answer {
         let mut request = Request::builder().method(method).uri(path);
         if let Some(cookie) = self.cookie.lock().expect("no panic").as_deref() {
@@ -293,7 +293,7 @@ impl World {
     }
 }
 
-/// Holds the disk back while it is shut.
+/// A gate that holds back disk writes while it is shut.
 #[derive(Default)]
 pub struct Gate {
     held: Mutex<Option<Vec<(WriteId, Vec<Row>)>>>,
@@ -354,13 +354,13 @@ impl Gate {
         self.held.lock().expect("no panic").as_ref().map_or(0, Vec::len)
     }
 
-    /// Lets the driver believe that the disk refused.
+    /// Reports a disk failure to the driver.
     pub fn fail(&self) {
         let reports = self.reports.lock().expect("no panic").clone().expect("a store is open");
         reports.send(Report::Failed("no space left on device".into())).expect("the driver listens");
     }
 
-    /// Opens, and drops what was held, as a disk that failed does.
+    /// Opens the gate and drops the held writes, as a failed disk does.
     pub fn forget(&self) {
         *self.held.lock().expect("no panic") = None;
     }

@@ -13,7 +13,7 @@ use super::{PATIENCE, Process, at, free_address};
 
 const SLAPD: &str = "/usr/sbin/slapd";
 const SLAPADD: &str = "/usr/sbin/slapadd";
-/// The password of the entry as which nodes ask.
+/// The DN and the password with which nodes bind.
 pub const READER: (&str, &str) = ("cn=node,dc=example,dc=org", "reads names");
 
 /// A server that runs.
@@ -26,7 +26,7 @@ pub struct Slapd {
     pub ldap: String,
 }
 
-/// Tells whether tests with a directory can run here, and prints a notice otherwise.
+/// Returns whether tests with a directory can run here, and prints a notice otherwise.
 pub fn is_here() -> bool {
     let is_here = Path::new(SLAPD).exists();
     assert!(
@@ -40,7 +40,8 @@ pub fn is_here() -> bool {
 }
 
 impl Slapd {
-    /// With these entries (LDIF) below dc=example,dc=org. `tls` holds the certificate that `symbolon init` made.
+    /// Starts slapd with these entries (LDIF) below dc=example,dc=org. `tls` holds the certificate that `symbolon init`
+    /// made.
     pub fn start(tls: &Path, schema: &str, entries: &str) -> Slapd {
         let dir = tempfile::tempdir().expect("a directory");
         let home = dir.path();
@@ -52,12 +53,12 @@ impl Slapd {
         slapd
     }
 
-    /// Starts the server again with what it has.
+    /// Restarts the server with its existing entries.
     #[allow(clippy::disallowed_methods, reason = "a real process is waited for in real time")]
     pub fn go_on(&mut self) {
         let log = std::fs::File::create(self.dir.path().join("log")).expect("our directory");
         let mut command = Command::new(SLAPD);
-        // With -d it stays in the foreground, so it ends when it is killed.
+        // With -d slapd stays in the foreground, so it ends when it is killed.
         command.args(["-d", "0", "-f", &at(self.dir.path(), "slapd.conf")]);
         command.args(["-h", &format!("{} {}", self.ldaps, self.ldap)]).stdout(Stdio::null()).stderr(log);
         self.process = Some(Process(command.spawn().expect("it is here")));

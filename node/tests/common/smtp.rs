@@ -1,4 +1,5 @@
-//! A mail server on loopback that behaves as a test wants it to. It keeps what it takes, and delivers nothing.
+//! A mail server on loopback that behaves as a test wants it to. It stores the mails that it accepts, and delivers
+//! nothing.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -16,7 +17,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::PATIENCE;
 
-/// As whom people sign in at this server.
+/// The user name and the password that this mail server accepts.
 pub const ACCOUNT: (&str, &str) = ("login@example.org", "a secret of the post");
 
 /// When the server speaks TLS.
@@ -33,7 +34,7 @@ pub struct Manners {
     pub tls: Tls,
     /// Takes mails only from [`ACCOUNT`].
     pub asks_password: bool,
-    /// Puts off so many mails: it does not know the sender yet.
+    /// The number of mails that the server defers, as in greylisting.
     pub puts_off: usize,
     /// Never says a word.
     pub is_silent: bool,
@@ -52,7 +53,7 @@ pub struct Arrived {
 }
 
 impl Arrived {
-    /// A header, with the lines on which it goes on.
+    /// The value of a header, including its continuation lines.
     pub fn header(&self, name: &str) -> String {
         let head = self.text.split("\r\n\r\n").next().expect("a head").replace("\r\n ", " ");
         let line = head.lines().find_map(|line| line.strip_prefix(&format!("{name}: ")).map(str::to_owned));
@@ -67,7 +68,7 @@ impl Arrived {
     }
 }
 
-/// The text of a part, however it travelled.
+/// The text of a MIME part, whatever its transfer encoding.
 fn decoded(part: &str) -> String {
     let (head, body) = part.split_once("\r\n\r\n").unwrap_or_default();
     let bytes = match head.to_lowercase() {
@@ -99,7 +100,7 @@ pub struct Smtp {
 }
 
 impl Smtp {
-    /// With the certificate that `symbolon init` made in this directory.
+    /// Starts the server with the certificate that `symbolon init` made in this directory.
     pub async fn start(tls: &Path, manners: Manners) -> Smtp {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("it is bound");
@@ -206,7 +207,7 @@ impl Session {
     }
 }
 
-/// Everything up to the line with a dot alone.
+/// Reads a mail up to the line that has only a dot.
 async fn read_text(stream: &mut BufReader<Box<dyn Stream>>) -> std::io::Result<String> {
     let mut text = String::new();
     loop {

@@ -41,7 +41,7 @@ impl Solo {
         with_input(&[&["--config", &self.config()], arguments].concat(), input)
     }
 
-    /// The same, which must succeed; what it printed, as JSON.
+    /// Runs a command that must succeed, and returns its output as JSON.
     #[track_caller]
     pub fn tells(&self, arguments: &[&str], input: &str) -> Value {
         let output = self.runs(&[&["--json"], arguments].concat(), input);
@@ -49,7 +49,7 @@ impl Solo {
         serde_json::from_slice(&output.stdout).expect("JSON")
     }
 
-    /// The same, which must fail; what it said.
+    /// Runs a command that must fail, and returns its error message.
     #[track_caller]
     pub fn refuses(&self, arguments: &[&str]) -> String {
         let output = self.runs(arguments, "");

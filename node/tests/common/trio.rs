@@ -77,7 +77,7 @@ impl Trio {
         with_input(&[&["--config", &config, "--json"], arguments].concat(), input)
     }
 
-    /// The same, which must end with this exit code; what it printed.
+    /// Runs a command that must end with this exit code, and returns its output.
     #[track_caller]
     pub fn ends(&self, node: usize, arguments: &[&str], input: &str, code: i32) -> Value {
         let output = self.ask(node, arguments, input);
@@ -89,7 +89,7 @@ impl Trio {
         }
     }
 
-    /// Signs in at a node, as a browser would; the cookie.
+    /// Signs in at a node, as a browser would, and returns the cookie.
     pub fn sign_in(&self, node: usize, user: &str, password: &str) -> Option<String> {
         let body = json!({ "username": user, "password": password });
         let answer = self.browse(node, ("POST", "/api/auth/login"), None, Some(&body));

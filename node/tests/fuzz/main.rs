@@ -1,4 +1,4 @@
-//! Everything that reads bytes of others meets good examples, the inputs under `fuzz/corpus/`, and some that are nearly right.
+//! Runs every parser of untrusted bytes on valid examples, on the inputs under `fuzz/corpus/`, and on mutated inputs.
 
 mod mutate;
 mod targets;
@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use mutate::Mutator;
 use targets::{TARGETS, Target};
 
-/// Fresh inputs for each target. Those that verify signatures take a millisecond each.
+/// The number of mutated inputs per target. Targets that verify signatures take a millisecond per input.
 const MUTATIONS: usize = 300;
-/// Bytes of one input in the corpus, and inputs of one target: all of it goes into every clone of the repository.
+/// Limits on the size of a corpus input and on the inputs per target, since every clone contains the corpus.
 const MAX_INPUT_BYTES: u64 = 8 << 10;
 const MAX_INPUTS: usize = 200;
 
@@ -46,7 +46,7 @@ fn what_was_found_once_is_held_for_ever() {
     }
 }
 
-/// Else a target could keep its promises by accepting nothing.
+/// Without this test, a target could keep its invariants by accepting nothing.
 #[test]
 fn examples_are_accepted() {
     let mut refused = Vec::new();

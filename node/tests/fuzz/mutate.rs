@@ -3,7 +3,7 @@
 use symbolon_core::crypto::Random;
 use symbolon_core::crypto::soft::SeededRandom;
 
-/// Numbers at which lengths and counts go wrong.
+/// Boundary values that tend to break lengths and counts.
 const EDGES: [u8; 8] = [0, 1, 0x17, 0x18, 0x7f, 0x80, 0xfb, 0xff];
 
 pub struct Mutator(SeededRandom);

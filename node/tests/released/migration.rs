@@ -1,5 +1,5 @@
-//! How a store of version 1 is brought up to date: whatever happens on the way, either the former one lies there, or the new one, and the
-//! former one is kept.
+//! The migration of a store of version 1: after any interruption, either the old store or the new one is in place, and
+//! the old one is kept.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -46,7 +46,7 @@ fn rows_brought_up(path: &Path) -> Vec<Row> {
     rows
 }
 
-/// What a process left that was killed after this step.
+/// A step of the migration, and a function that creates the files that a kill after it leaves.
 type Step = (&'static str, fn(&Path));
 
 const STEPS: &[Step] = &[
@@ -81,7 +81,7 @@ async fn a_process_that_was_killed_on_the_way_lost_nothing() {
     }
 }
 
-/// The former build was killed, too: its last writes lie in the log.
+/// The old build was killed too, so its last writes are in the write-ahead log.
 #[tokio::test]
 async fn the_log_of_a_killed_build_counts() {
     let (left, dir) = (left_by(FORMER), left_by(FORMER));

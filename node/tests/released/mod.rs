@@ -1,4 +1,4 @@
-//! What released builds stored goes on to work, and what they were called by keeps its name.
+//! Data that released builds stored still works, and the names in their interfaces still exist.
 //!
 //! `released/COMMIT/` holds the directory of a node as that build left it, and `expected.json` says what is in it: names, secrets and tokens,
 //! all made for these tests. A test opens it with the clock of the day on which it was made, since tokens and grants expire.
@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 /// A store of version 1.
 const FORMER: &str = "fe771d8";
-/// Released builds, the first one above. `released/leave.py` leaves the directory of another one.
+/// The released builds, oldest first. `released/leave.py` creates the directory for another one.
 const RELEASES: &[&str] = &["12b34a1"];
 
 fn released(commit: &str) -> PathBuf {
@@ -50,7 +50,7 @@ fn left_by(commit: &str) -> TempDir {
     dir
 }
 
-/// All rows of a database. The log beside it belongs to it, so its bytes alone say nothing.
+/// All rows of a database. The file's bytes alone prove nothing, since the write-ahead log is part of the data.
 fn rows(path: &Path) -> Vec<Row> {
     let connection = rusqlite::Connection::open(path).expect("a database");
     let mut rows = Vec::new();

@@ -11,7 +11,7 @@ use crate::common::{World, symbolon};
 /// Schemas may name themselves.
 const MAX_DEPTH: usize = 8;
 
-/// The lines that a file has beside any release.
+/// The lines of this file from all releases.
 fn lines(file: &str) -> BTreeSet<String> {
     let read =
         |release: &&str| std::fs::read_to_string(released(release).join(file)).expect("it lies beside this test");
@@ -72,7 +72,7 @@ async fn every_route_with_its_methods_and_fields_is_there() {
     assert!(lost.is_empty(), "callers rely on {lost:#?}");
 }
 
-/// A command or an option that help does not show any more goes on to work.
+/// A command or an option that help does not show any more still works.
 #[test]
 fn every_command_takes_its_options() {
     for line in lines("commands.txt") {
@@ -83,7 +83,7 @@ fn every_command_takes_its_options() {
         let shown = String::from_utf8_lossy(&help.stdout).into_owned();
         let is_shown = |option: &str| shown.split([' ', '\n', '[', ',', '=']).any(|word| word == option);
         for option in options.into_iter().filter(|option| !is_shown(option)) {
-            // Whatever else is wrong with it, it is known.
+            // The option must be recognised, even if the command fails for another reason.
             let tried = symbolon(&[command, &[&format!("{option}=1"), "--help"]].concat());
             let said = String::from_utf8_lossy(&tried.stderr);
             assert!(!said.contains("unexpected argument"), "{command:?} {option}: {said}");
@@ -96,7 +96,7 @@ fn every_option_of_the_configuration_is_known() {
     for line in lines("options.txt") {
         let (section, key) = line.split_once('.').expect("a section and a key");
         let header = if section == "upstream" { "[[upstream]]" } else { &format!("[{section}]") };
-        // No option takes a table, so each one complains; an unknown one does so in other words.
+        // No option takes a table, so each gives an error. An unknown option gives a different error.
         let text = format!("{header}\n{key} = {{}}\n");
         let problems = symbolon_node::config::parse(Path::new("symbolon.toml"), &text, []).expect_err("no table");
         let of_it = problems.iter().find(|problem| problem.key.as_deref() == Some(&*line)).expect("it complains");

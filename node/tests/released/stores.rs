@@ -1,4 +1,4 @@
-//! Stores of earlier builds open, whole.
+//! Stores of earlier builds open without losing data.
 
 use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
@@ -102,7 +102,7 @@ async fn a_store_of_version_1_opens_whole() {
     assert!(is_active(&world, shop, &expected["good_token"]).await);
     assert!(!is_active(&world, shop, &expected["revoked_token"]).await);
 
-    // What changes now is stored as ever, and the former file lies beside the new one as it was.
+    // New changes are stored as usual, and the old database file stays unchanged beside the new one.
     world.json("PUT", "/api/admin/scopes/later", Some(json!({}))).await;
     let dir = world.stop().await;
     let kept = dir.path().join("node/data/symbolon.db.version-1");
@@ -149,7 +149,7 @@ async fn assert_whole(expected: &Value, dir: TempDir) {
     );
     world.form("/token", None, &form).await.expect(200);
 
-    // Who had a second factor is asked for it, and who was shut out stays so.
+    // Users with a second factor are still asked for it, and disabled users stay disabled.
     world.login("eva", &password("eva")).await.error(401, "second_factor_required");
     let with = |code: &str| json!({ "username": "eva", "password": password("eva"), "code": code });
     let secret = expected["eva"]["authenticator"].as_str().expect("a secret");

@@ -1,4 +1,5 @@
-//! Who may use which app: denials, and the question why somebody may or may not. The rule of an app is set with its other fields.
+//! Who may use which app: denials, and the explanation of why a person has access or not. The rule of an app is set
+//! with its other fields.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,8 +31,8 @@ pub(in crate::http) fn rule_of(view: &View, client: &str) -> Value {
     let common = lists.reduce(|one, other| one.intersection(&other).cloned().collect());
     let is_unreadable = known.len() < rules.len();
     let groups: Option<BTreeSet<String>> = if is_unreadable { Some(BTreeSet::new()) } else { common };
-    // An unknown group may be misspelt, so it is named. It is no error: the group may be created later, or on a node whose changes have not arrived
-    // yet.
+    // An unknown group may be misspelt, so the answer names it. This is not an error: the group may be created later,
+    // or on a node whose changes have not arrived yet.
     let is_unknown = |group: &&String| view.get::<Group>(group).is_none();
     let unknown: Vec<String> = groups.iter().flatten().filter(is_unknown).cloned().collect();
     let second_factor = known.iter().find_map(|rule| rule.second_factor);

@@ -18,7 +18,7 @@ use crate::http::read::{Json, Named, Params, Wait};
 use crate::http::routing::{Routes, get, post};
 use crate::http::{ApiError, App};
 
-/// Scopes that need no definition here.
+/// Standard scopes, which no administrator has to define.
 const STANDARD_SCOPES: [&str; 7] = ["openid", "profile", "email", "address", "phone", "offline_access", "groups"];
 
 pub(super) fn routes() -> Routes {
@@ -32,8 +32,8 @@ fn render(view: &View, id: &str, client: &Client) -> Value {
     let mut profile = json!(client);
     profile["client_id"] = json!(id);
     profile["client_id_issued_at"] = json!(client.created.seconds());
-    // An undefined scope may be misspelt, so it is named. It is no error: the scope may be defined later, or on a node whose changes have not arrived
-    // yet.
+    // An undefined scope may be misspelt, so the answer names it. This is not an error: the scope may be defined later,
+    // or on a node whose changes have not arrived yet.
     let is_defined = |scope: &str| STANDARD_SCOPES.contains(&scope) || view.get::<Scope>(scope).is_some();
     let undefined: Vec<&String> = client.scopes.iter().filter(|scope| !is_defined(scope)).collect();
     if !undefined.is_empty() {

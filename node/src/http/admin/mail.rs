@@ -1,4 +1,4 @@
-//! The mail server, tried by an administrator.
+//! The route with which an administrator tests the mail server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,7 @@ struct TestMailBody {
     to: String,
 }
 
-/// Sends a test mail while the caller waits, and tells what the server said.
+/// Sends a test mail while the caller waits, and returns the mail server's reply.
 async fn test(
     State(app): State<Arc<App>>,
     _: Admin,

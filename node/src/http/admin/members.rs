@@ -31,7 +31,7 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/members/statements", post(tell))
 }
 
-/// The first statement of a new cluster key, which signs this node in.
+/// The first statement signed by a new cluster key. It makes this node a member.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Founding {
@@ -69,7 +69,7 @@ async fn found(
 
 /// Makes an invitation: the string with which a new node is started.
 async fn invite(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
-    // The new node may show its invitation to any member, so the answer waits a moment until the others know it.
+    // The new node may present its invitation to any member, so wait briefly until the others have received it.
     let (invitation, _) = change(&app, admin, Invite, &wait.or_soon()).await?;
     Ok((StatusCode::CREATED, axum::Json(json!({ "invitation": join::written(&app, &invitation) }))).into_response())
 }
@@ -121,7 +121,7 @@ async fn leave(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<W
     .into_response())
 }
 
-/// Signed statements in base64url. Each proves itself, so it does not matter who sends it.
+/// Signed membership statements in base64url. The signature authenticates each, so the sender does not matter.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Statements {

@@ -66,7 +66,8 @@ impl FromRequestParts<Arc<App>> for Admin {
     }
 }
 
-/// An administrator or a helper. Helpers see users, and make the links with which these set their first or a new password.
+/// An administrator or a helper. Helpers see users, and make the links with which users set their first or a new
+/// password.
 pub(super) struct Helper(Admin);
 
 impl FromRequestParts<Arc<App>> for Helper {
@@ -100,7 +101,7 @@ impl Admin {
     }
 }
 
-/// Which members of a collection a list shows.
+/// The query parameters that select one page of a collection.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Pagination {
@@ -131,7 +132,7 @@ where
     Ok((answer?, receipt))
 }
 
-/// Asks for a change that answers with nothing but its receipt.
+/// Makes a change whose only result is the receipt of which nodes hold it.
 async fn done<Q>(app: &App, admin: Admin, question: Q, wait: &Wait) -> Result<Response, ApiError>
 where
     Q: Question<Answer = Result<(), Refusal>>,
@@ -153,7 +154,7 @@ fn receipt_json(receipt: &Receipt) -> Value {
     json!({ "changed": changed, "held_by": held_by, "peers": peers, "concern_met": concern_met })
 }
 
-/// `into` with the members of `more`.
+/// Adds the fields of the JSON object `more` to `into`.
 fn merged(mut into: Value, more: Value) -> Value {
     if let (Value::Object(into), Value::Object(more)) = (&mut into, more) {
         into.extend(more);

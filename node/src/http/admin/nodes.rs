@@ -1,4 +1,4 @@
-//! Nodes: who is known, who is pinned, and pinning one by hand.
+//! The routes that list known and pinned nodes, and that pin a node by hand.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -38,15 +38,15 @@ pub(in crate::http) struct Peer {
     kem_public_key_der: String,
     gossip_signing_pub_key_der: String,
     address: String,
-    /// The name of its cluster, as the peer has it. Older nodes do not send it.
+    /// The cluster name that the peer is configured with. Older nodes do not send it.
     cluster: Option<String>,
     issuer: Option<String>,
     /// The fingerprint in its invitation.
     inviter: Option<String>,
-    /// The certificate that it would like to have.
+    /// The peer's request for a TLS certificate.
     #[serde(default)]
     pub(in crate::http) certificate: Option<SignedCertificateRequest>,
-    /// It believes no answer that does not prove the secret of the replica link.
+    /// The peer accepts only answers that prove the secret of the replica link.
     #[serde(default)]
     pub(in crate::http) requires_secret: bool,
 }
@@ -75,7 +75,7 @@ impl Peer {
 
 async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
     let view = app.handle.view();
-    // The incarnation is told as text: it is beyond what readers of JSON numbers hold.
+    // The incarnation is sent as a string, because it is too large for the numbers of many JSON parsers.
     let known = view.nodes.values().map(|record| {
         json!({
             "node_id": record.node.to_string(),
@@ -93,9 +93,9 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
     axum::Json(json!({ "nodes": nodes })).into_response()
 }
 
-/// This node, and the others as it sees them.
+/// Reports the status of this node, and its view of the other nodes.
 async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
-    // While the store is down no replica runs that could report. People look here just then, so the answer does not wait for one.
+    // While the store is down, no replica can report. Operators need the status just then, so do not wait for one.
     let stats = match app.handle.is_down() {
         true => None,
         false => tokio::time::timeout(REPORT_TIMEOUT, app.handle.report()).await.ok().flatten(),

@@ -40,7 +40,7 @@ fn list(view: &View, kind: &Kind, plain: &PlainKind, page: &Pagination) -> Respo
     axum::Json(json!({ kind.name: members })).into_response()
 }
 
-/// A member with its id; `None` if there is none, or if this build cannot read it.
+/// An entry of a collection with its id; `None` if it does not exist, or if this build cannot read it.
 fn member(view: &View, kind: &Kind, plain: &PlainKind, id: &str) -> Option<Value> {
     let fields = (plain.render)(view.value(kind.collection, id)?);
     fields.is_object().then(|| merged(json!({ "id": id }), fields))

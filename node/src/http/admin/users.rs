@@ -265,7 +265,7 @@ where
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
     let (mut answer, view) = (receipt_json(&receipt), app.handle.view());
-    // The search goes through all users, so it is made only if this one was an administrator.
+    // The search reads all users, so it runs only if the changed user was an administrator.
     if was_admin && !view.all::<Profile>("").any(|(name, _)| administers(&view, name)) {
         answer["warning"] = json!(format!(
             "no administrator is left, so nobody can administer with a password. Commands on the machine of a node go on to work, and make one: \

@@ -1,5 +1,6 @@
-//! The public address (`cluster.issuer`): what depends on it, where each node has it, and how it is changed. It lies in a file of each node, and all nodes
-//! start anew with it. So no page changes it, and this one writes the commands.
+//! The page about the public address (`cluster.issuer`): what depends on it, where each node configures it, and how to
+//! change it. A change means editing a file on each node and restarting all nodes, so the page only prints the
+//! commands.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use crate::recipes::quote::{Syntax, Within};
 use crate::texts::Words;
 
 pub(super) const PAGE: &str = "/ui/advanced/address";
-/// Nodes that take longer are shown without their setting.
+/// How long the page waits for each node's issuer setting. Slower nodes are shown without it.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 pub(super) fn routes() -> Routes {
@@ -38,42 +39,42 @@ struct AddressPage<'a> {
     frame: Frame,
     issuer: &'a str,
     host: &'a str,
-    /// Apps that have it among their settings.
+    /// The number of apps that have the issuer URL in their settings.
     apps: usize,
-    /// Providers that send people back to it.
+    /// The upstream providers that redirect people back to the issuer URL.
     providers: String,
     nodes: Vec<NodeIssuer>,
-    /// The address of this node, if no other machine reaches it there.
+    /// The address of this node, if other machines cannot reach that address.
     only_here: Option<&'a str>,
     /// What was typed as the new address, and what is wrong with it.
     typed: String,
     problem: Option<Words<'a>>,
-    /// The new address, if it is one.
+    /// The new issuer URL, if the input is valid.
     new: Option<String>,
 }
 
 struct NodeIssuer {
     name: String,
-    /// The id of its part of the page.
+    /// The HTML id of the node's section on the page.
     mark: String,
-    /// `None` if the node did not tell.
+    /// The node's issuer setting; `None` if the node did not report it.
     named: Option<IssuerAnswer>,
 }
 
 impl AddressPage<'_> {
-    /// Whether some nodes name another address than this one.
+    /// Whether some nodes have a different issuer than this node.
     fn differ(&self) -> bool {
         self.nodes.iter().filter_map(|node| node.named.as_ref()).any(|named| named.issuer != self.issuer)
     }
 }
 
 impl NodeIssuer {
-    /// The environment variable that names the address there.
+    /// The environment variable that sets the issuer on the node.
     fn variable(&self) -> Option<&str> {
         self.named.as_ref()?.place.variable.as_deref()
     }
 
-    /// What is run on the machine of the node, or written where its variables are set.
+    /// The commands to run on the node's machine, or the line to put where its environment is set.
     fn commands(&self, new: &str) -> Option<String> {
         let place = &self.named.as_ref()?.place;
         Some(match &place.variable {
@@ -83,7 +84,7 @@ impl NodeIssuer {
     }
 }
 
-/// Commands that write an address into a configuration file. The address has no signs that mean something to them.
+/// Commands that write an address into a configuration file. The address contains no characters that need escaping.
 fn edit(IssuerPlace { file, is_in_file, has_section, .. }: &IssuerPlace, new: &str) -> String {
     let file = Syntax::Sh.quote(file, Within::Nothing);
     let line = format!("issuer = \"{new}\"");
@@ -132,7 +133,7 @@ fn host_of(issuer: &str) -> &str {
     }
 }
 
-/// All nodes by name, with what each tells of its address.
+/// All nodes by name, each with the issuer setting that it reports.
 async fn nodes(app: &Arc<App>) -> Vec<NodeIssuer> {
     let mut asked = JoinSet::new();
     for node in app.members.others() {

@@ -1,4 +1,4 @@
-//! What few people need: the scopes that apps may ask for, and the keys that sign tokens.
+//! The page for rarely needed settings: the scopes that apps may ask for, and the keys that sign tokens.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::texts::Words;
 const PAGE: &str = "/ui/advanced";
 /// Scopes on one page.
 const SCOPES: usize = 100;
-/// Letters of a key's id that tell it from others.
+/// How many characters of a key id are shown to distinguish it from others.
 const SHORT: usize = 8;
 
 pub(super) fn routes() -> Routes {
@@ -44,12 +44,12 @@ struct AdvancedPage<'a> {
     issuer: &'a str,
     scopes: Vec<Defined<'a>>,
     next: Option<&'a str>,
-    /// What was filled in, and what was wrong with it.
+    /// The submitted values of the scope form, and their error.
     scope: String,
     description: String,
     problem: String,
     keys: Vec<SigningKeyRow>,
-    /// The time that the lives of keys are drawn in.
+    /// The time range that the chart of key lifetimes covers.
     from: Wall,
     to: Wall,
 }
@@ -57,7 +57,7 @@ struct AdvancedPage<'a> {
 struct Defined<'a> {
     name: &'a str,
     description: &'a str,
-    /// Apps that may ask for it.
+    /// The number of apps that may ask for the scope.
     apps: usize,
 }
 
@@ -67,7 +67,7 @@ struct SigningKeyRow {
     is_own: bool,
     algorithm: &'static str,
     stage: Stage,
-    /// When it stops to sign, or to verify.
+    /// When the key stops signing, or stops verifying.
     until: Option<Wall>,
     life: Vec<KeyPhase>,
     /// Where now is.
@@ -82,14 +82,14 @@ enum Stage {
     Withdrawn,
 }
 
-/// A part of a key's life, in per cent of what is drawn.
+/// One phase of a key's lifetime, in per cent of the chart's width.
 struct KeyPhase {
     class: &'static str,
     from: String,
     width: String,
 }
 
-/// A question before something that cannot be taken back.
+/// The page that asks for confirmation before an irreversible action.
 #[derive(Template)]
 #[template(path = "console/advanced-confirm.html")]
 struct ConfirmPage {
@@ -121,7 +121,7 @@ fn page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPage<'a> 
     let has_more = scopes.len() > SCOPES;
     scopes.truncate(SCOPES);
     let next = scopes.last().map(|last| last.name).filter(|_| has_more);
-    // The address may name a scope that somebody wants to change.
+    // The query string may name a scope that somebody wants to change.
     let scope = parameter(query, "scope").unwrap_or_default();
     let description = view.get::<Scope>(&scope).map(|known| known.description.clone()).unwrap_or_default();
     let (now, lifetime) = (console.app.now(), view.config.tokens.key_lifetime);
@@ -177,7 +177,7 @@ impl SigningKeyRow {
         self.is_own && self.stage == Stage::Active && self.algorithm == JwsAlgorithm::Es256.name()
     }
 
-    /// The stage as a badge, in words.
+    /// The style and the label of the badge for the key's stage.
     fn badge<'a>(&self, frame: &'a Frame) -> (&'static str, Words<'a>) {
         let text = &frame.text.advanced;
         match self.stage {
@@ -189,7 +189,7 @@ impl SigningKeyRow {
     }
 }
 
-/// Defines a scope, or changes what it says.
+/// Creates a scope, or edits an existing one.
 async fn define(console: Console, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let field = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
@@ -206,7 +206,7 @@ async fn define(console: Console, request: Request) -> Result<Response, ApiError
     })
 }
 
-/// The line of scopes in the table of collections.
+/// The entry for scopes in the table of collections.
 fn scopes() -> Result<&'static Kind, ApiError> {
     let found = Kind::plain().find(|(kind, _)| kind.collection == Scope::COLLECTION);
     found.map(|(kind, _)| kind).ok_or_else(|| ApiError::new(500, "internal", "there is no collection of scopes"))
@@ -256,7 +256,7 @@ async fn ask_to_withdraw(console: Console, Path(kid): Path<String>) -> Response 
 }
 
 async fn withdraw(console: Console, Path(kid): Path<String>) -> Result<Response, ApiError> {
-    // Whoever holds the key must find no node that still believes it.
+    // Wait for the peers, so that a thief of the key finds no node that still trusts it.
     let (_, receipt) = console.change(WithdrawSigningKey { kid }, &Wait::default().or_soon()).await?;
     Ok(console.done(PAGE, "key-withdrawn", &receipt))
 }

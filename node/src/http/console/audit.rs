@@ -1,4 +1,4 @@
-//! The audit log of all nodes, as `symbolon audit` tells it. What is looked for stands in the address.
+//! The audit log of all nodes, as `symbolon audit` prints it. The filter is in the query string.
 
 use askama::Template;
 use axum::extract::RawQuery;
@@ -19,9 +19,9 @@ use crate::http::trail::MAX_LINES;
 use crate::http::trails::{self, TrailRequest, Trails};
 use crate::texts::Words;
 
-/// Lines on one page, unless the address says more.
+/// The number of lines on a page, unless the query string asks for more.
 const LINES: usize = 100;
-/// More would not fit into the answer of one node.
+/// The most lines on a page. More would not fit into one node's answer.
 const MOST_LINES: usize = 200;
 
 pub(super) fn routes() -> Routes {
@@ -32,7 +32,7 @@ pub(super) fn routes() -> Routes {
 #[template(path = "console/audit.html")]
 struct AuditPage {
     frame: Frame,
-    /// What was looked for, as it was typed.
+    /// The search filter, as it was typed.
     sought: Sought,
     days: Vec<Day>,
     /// Nodes that did not answer.
@@ -40,7 +40,7 @@ struct AuditPage {
     /// The query of the next page, if there may be one.
     older: Option<String>,
     zone: Zone,
-    /// The day that it is for the reader.
+    /// Today's date in the reader's time zone.
     today: String,
 }
 
@@ -59,19 +59,19 @@ struct Day {
 /// What somebody looks for.
 #[derive(Clone)]
 pub(super) struct Sought {
-    /// Something in the name of what was changed.
+    /// A text that the subject of a line must contain.
     subject: String,
-    /// The login name of whoever did it.
+    /// The login name of the actor to search for.
     who: String,
-    /// The first day, as browsers write one: `2026-12-17`.
+    /// The first day to include, in the format of a date input: `2026-12-17`.
     since: String,
     node: String,
     limit: usize,
     pub(super) before: Option<AuditCursor>,
 }
 
-/// A line in the trails of all nodes, each of which numbers its lines by itself: the time, and how many lines of the same time come before the next
-/// page.
+/// A position in the merged audit trails: a timestamp, and how many lines with that timestamp precede the next page.
+/// Line numbers would not work, since each node has its own.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct AuditCursor {
     pub(super) at_ms: i64,
@@ -93,12 +93,12 @@ impl Sought {
         Sought { subject: word("q"), who: word("who"), since: word("since"), node: word("node"), limit, before }
     }
 
-    /// The same lines from a place on, as many at once as there can be.
+    /// This filter from a cursor on, with the largest page size.
     pub(super) fn pages_from(self, before: Option<AuditCursor>) -> Sought {
         Sought { limit: MOST_LINES, before, ..self }
     }
 
-    /// The lines that are meant, if a node has any.
+    /// Fetches the audit lines that match the filter; `None` if the filter names an unknown node.
     pub(super) async fn find(&self, console: &Console, zone: Zone) -> Option<Trails> {
         let (app, wanted) = (&console.app, self.wanted(console, zone));
         match self.node.as_str() {
@@ -110,10 +110,10 @@ impl Sought {
     fn wanted(&self, console: &Console, zone: Zone) -> TrailRequest {
         let (view, some) = (console.view(), |text: &str| (!text.is_empty()).then(|| text.to_owned()));
         let user = |typed: &str| view.find_user(typed).map_or_else(|| typed.to_owned(), |user| user.to_string());
-        // The trail has apps by their ids, and people by their login names. A group may be called as an app is.
+        // The trail has apps by their ids, and people by their login names. A group may have the name of an app.
         let app = find_app(&view, &self.subject).map(|(id, _)| id.to_owned());
         let subject = app.unwrap_or_else(|| user(&self.subject));
-        // Whoever types a name means a person, or else an app. Other actors are typed as the log has them, such as `node n2`.
+        // A bare name means a person, or else an app. Other actors are typed as in the log, such as `node n2`.
         let named = find_app(&view, &self.who).filter(|_| view.find_user(&self.who).is_none());
         let (actor, proven) = match (self.who.as_str(), named) {
             ("", _) => (None, None),
@@ -136,12 +136,12 @@ impl Sought {
         }
     }
 
-    /// So many lines are asked for: those of the pages before that have the time of the first one here come again.
+    /// The number of lines to request. It includes lines of earlier pages that share the cursor's timestamp.
     fn asked(&self) -> usize {
         (self.limit + self.before.map_or(0, |before| before.seen)).min(MAX_LINES)
     }
 
-    /// Takes the lines away that were on the pages before. Where the next page begins, if these are as many as were wanted.
+    /// Drops the lines that earlier pages showed. Returns the cursor of the next page, if this page is full.
     pub(super) fn turn(&self, lines: &mut Vec<Value>) -> Option<AuditCursor> {
         let is_full = lines.len() >= self.asked();
         let last = lines.last().and_then(|line| line["at_ms"].as_i64()).filter(|_| is_full);
@@ -154,7 +154,7 @@ impl Sought {
         last.map(|at_ms| AuditCursor { at_ms, seen: of_last })
     }
 
-    /// The query of what was looked for, from a place on.
+    /// The query string for this filter, from a cursor on.
     fn page(&self, before: Option<AuditCursor>) -> String {
         let before = before.map(|AuditCursor { at_ms, seen }| format!("{at_ms}.{seen}")).unwrap_or_default();
         let lines = if self.limit == LINES { String::new() } else { self.limit.to_string() };
@@ -170,12 +170,12 @@ impl Sought {
         serde_urlencoded::to_string(pairs).unwrap_or_default()
     }
 
-    /// The query of the first page, on any other one.
+    /// The query string of the first page; `None` on the first page itself.
     fn latest(&self) -> Option<String> {
         self.before.map(|_| self.page(None))
     }
 
-    /// The query of the same lines, but for the time.
+    /// The query string for this filter with another start date.
     fn since(&self, day: &str) -> String {
         Sought { since: day.to_owned(), ..self.clone() }.page(None)
     }

@@ -17,9 +17,9 @@ use super::zone::Zone;
 use super::{Console, parameter};
 use crate::http::routing::{Routes, get};
 
-/// With it, spreadsheets read the file as UTF-8.
+/// The byte order mark, which makes spreadsheets read the file as UTF-8.
 const MARK: &str = "\u{feff}";
-/// A spreadsheet takes a text for a formula that begins with one of these, also in the wide letters of East Asia.
+/// Spreadsheets treat a cell as a formula if it starts with one of these characters, including the full-width forms.
 const FORMULA: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋', '－', '＠'];
 
 /// In these languages spreadsheets have commas between cells. In others they have semicolons, since numbers have commas.
@@ -32,18 +32,18 @@ pub(super) fn routes() -> Routes {
 /// How lines are written.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Format {
-    /// For spreadsheets, in the words of the page.
+    /// CSV for spreadsheets, with the wording of the audit page.
     Csv,
     /// One JSON object a line, as `GET /api/admin/audit` has them.
     JsonLines,
 }
 
-/// A file that is being written.
+/// The state of an audit export in progress.
 struct Export {
     console: Console,
     zone: Zone,
     format: Format,
-    /// What comes next; `None` at the end.
+    /// The filter for the next page; `None` after the last page.
     sought: Option<Sought>,
     /// Nodes that did not answer.
     silent: BTreeSet<String>,
@@ -82,7 +82,7 @@ impl Steps for Export {
         lines.iter().for_each(|line| text += &self.row(line));
         match older {
             Some(place) => {
-                // So many lines have one time that they fill a page: the others of that time are passed over.
+                // If lines with one timestamp fill a whole page, the remaining lines with that timestamp are skipped.
                 let is_stuck = sought.before == Some(place);
                 let before = if is_stuck { AuditCursor { at_ms: place.at_ms - 1, seen: 0 } } else { place };
                 self.sought = Some(sought.pages_from(Some(before)));
@@ -117,7 +117,7 @@ impl Export {
         self.cells([time, told.who, told.what.plain(), why, told.place].into_iter().chain(raw))
     }
 
-    /// What says that lines are missing, if some are.
+    /// The closing note that lines are missing from the export, if any are.
     fn end(&self) -> String {
         let names: Vec<&str> = self.silent.iter().map(String::as_str).collect();
         match self.format {
@@ -135,7 +135,7 @@ impl Export {
     }
 }
 
-/// A text as one cell (RFC 4180). What people typed stays a text.
+/// Encodes a text as one CSV cell (RFC 4180). User input never becomes a formula.
 fn cell(text: &str) -> String {
     let mark = if text.starts_with(FORMULA) { "'" } else { "" };
     format!("\"{mark}{}\"", text.replace('"', "\"\""))

@@ -1,4 +1,5 @@
-//! Claims of one's own on the page of a person or a group. Each is changed by itself, with what would stand behind `claims.NAME=` in a command.
+//! Custom claims on the page of a person or a group. Each is edited separately, in the syntax that follows
+//! `claims.NAME=` in a command.
 
 use serde_json::{Value, json};
 use symbolon_core::state::OwnClaims;
@@ -11,17 +12,17 @@ use crate::http::read::FormFields;
 #[derive(Default)]
 pub(super) struct ClaimList {
     pub(super) lines: Vec<ClaimRow>,
-    /// What was filled in and could not be taken, unless it stands in a line.
+    /// The fields for a new claim. They keep refused input that belongs to no existing row.
     pub(super) new: ClaimRow,
 }
 
-/// A claim as apps hear it.
+/// A claim as apps receive it.
 #[derive(Default)]
 pub(super) struct ClaimRow {
     pub(super) name: String,
-    /// The value as it is typed.
+    /// The claim's value in the syntax of the input field.
     pub(super) value: String,
-    /// The group from which somebody has it; there it is changed.
+    /// The group from which the person inherits the claim. The claim is edited on that group's page.
     pub(super) group: Option<String>,
     pub(super) problem: String,
 }
@@ -39,7 +40,7 @@ impl ClaimList {
         ClaimList { lines: lines.collect(), new: ClaimRow::default() }
     }
 
-    /// The same after a change that was refused: what was typed is still there, with what is wrong beside it.
+    /// The list after a refused change: the input is kept, with the error beside it.
     pub(super) fn refused(mut self, form: &FormFields, error: &ApiError) -> ClaimList {
         let message = error.message.split_once(": ").filter(|(field, _)| field.starts_with("claim"));
         let problem = message.map_or(&*error.message, |(_, problem)| problem).to_owned();

@@ -1,4 +1,4 @@
-//! What stands around each page of the console: the menu, the state of the cluster in one line, and what was just done.
+//! The frame around each page of the console: the menu, the state of the cluster in one line, and what was just done.
 
 use std::fmt::Display;
 use std::ops::Deref;
@@ -37,7 +37,7 @@ pub(in crate::http) struct Frame {
     /// The name of this node, whose view the page shows.
     pub(in crate::http) node: Arc<str>,
     pub(in crate::http) is_admin: bool,
-    /// Whether they help people, and administer nothing.
+    /// Whether the reader is a helper rather than an administrator.
     pub(in crate::http) is_helper: bool,
     /// Whether there are other nodes.
     pub(in crate::http) has_peers: bool,
@@ -49,7 +49,7 @@ pub(in crate::http) struct Frame {
 /// What the last action did.
 pub(in crate::http) struct Done {
     pub(in crate::http) what: Words<'static>,
-    /// Who holds it; `None` on a lone node.
+    /// The nodes that hold the change; `None` on a lone node.
     pub(in crate::http) held: Option<Held>,
 }
 
@@ -120,23 +120,23 @@ impl Frame {
         Toast { frame: self }
     }
 
-    /// `here` in the words of a template, such as `frame.is_at("Apps")`.
+    /// Lets a template test the current menu item by name, such as `frame.is_at("Apps")`.
     pub(in crate::http) fn is_at(&self, name: &str) -> bool {
         format!("{:?}", self.here) == name
     }
 
-    /// A moment, which a script tells in the reader's own zone.
+    /// A timestamp, which a script converts to the reader's time zone.
     pub(in crate::http) fn time(&self, at: Wall) -> Words<'static> {
         shown_moment(&self.text, at)
     }
 
-    /// The day of a moment, likewise.
+    /// The date of a timestamp, which a script converts to the reader's time zone.
     pub(in crate::http) fn day(&self, at: &Wall) -> Words<'static> {
         shown_day(&self.text, *at)
     }
 }
 
-/// What the address says was done, in words of ours.
+/// Our own confirmation text for the action that the URL names as done.
 fn done<'a>(texts: &'a Texts, what: &str) -> Option<Words<'a>> {
     let text = &texts.console;
     Some(match what {

@@ -38,14 +38,14 @@ struct GroupPage<'a> {
     base: String,
     description: &'a str,
     is_protected: bool,
-    /// Whether its people administer the cluster.
+    /// Whether the group's members administer the cluster.
     is_of_administrators: bool,
     people: Vec<GroupMemberRow<'a>>,
     is_first: bool,
     next: Option<String>,
-    /// What it opens, and the roles that it gives.
+    /// The apps to which the group gives access, and the roles that it grants.
     apps: OfGroup<'a>,
-    /// What all of its people have.
+    /// The claims that all members of the group have.
     claims: ClaimList,
     /// What was typed to add somebody, why it did not work, and who may be meant.
     typed: &'a str,
@@ -55,7 +55,7 @@ struct GroupPage<'a> {
 }
 
 impl GroupPage<'_> {
-    /// Where it is said who may use an app.
+    /// The URL of the page that sets who may use an app.
     fn access_of(&self, app: &NamedApp<'_>) -> String {
         self.frame.at(&format!("{}/access", app.page))
     }
@@ -132,10 +132,10 @@ async fn describe(console: Console, Named(name): Named, request: Request) -> Res
     }
 }
 
-/// Changes one claim that all of its people have.
+/// Changes one claim that all members of the group have.
 async fn change_claim(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
-    // The question would make a group that is not there.
+    // `EditGroup` would create the group if it did not exist.
     if console.view().get::<Group>(&name).is_none() {
         return Err(no_group(&name));
     }
@@ -150,7 +150,8 @@ async fn change_claim(console: Console, Named(name): Named, request: Request) ->
     }
 }
 
-/// Adds somebody, whom the administrator names as pages do or as people sign in, or takes somebody out. Administrators are asked about on a page of their own.
+/// Adds a person to the group, by display name or sign-in name, or removes one. A change of administrators is confirmed
+/// on a separate page.
 async fn change_people(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let (typed, belongs) = match form.get("remove") {

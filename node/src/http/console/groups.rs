@@ -1,4 +1,4 @@
-//! Groups: who shares what, and how many they are.
+//! The list of groups, with the number of members of each.
 
 use askama::Template;
 use axum::extract::{RawQuery, Request};
@@ -28,9 +28,9 @@ pub(super) fn routes() -> Routes {
 struct GroupsPage<'a> {
     frame: Frame,
     groups: Vec<GroupRow<'a>>,
-    /// The last group of a page after which there are more.
+    /// The last group on this page, if another page follows.
     next: Option<&'a str>,
-    /// What was filled in, and what was wrong with it.
+    /// The submitted values of the form for a new group, and their error.
     name: &'a str,
     description: &'a str,
     problem: String,
@@ -39,7 +39,7 @@ struct GroupsPage<'a> {
 struct GroupRow<'a> {
     name: &'a str,
     description: &'a str,
-    /// Whether its people administer the cluster.
+    /// Whether the group's members administer the cluster.
     is_of_administrators: bool,
     members: usize,
 }
@@ -74,7 +74,7 @@ async fn create(console: Console, request: Request) -> Result<Response, ApiError
     let form = read::form(request.into_body()).await?;
     let (name, description) = (form.get("name").unwrap_or_default(), form.get("description").unwrap_or_default());
     let fields = json!({ "description": Some(description).filter(|text| !text.is_empty()) });
-    // The question would change the one that is there.
+    // `EditGroup` would edit an existing group of this name.
     let is_there = console.view().get::<Group>(name).is_some();
     let made = match is_there {
         true => Err(Refusal::Exists { what: "group", name: name.to_owned() }.into()),

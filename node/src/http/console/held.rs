@@ -1,4 +1,4 @@
-//! Which nodes hold a change. It is told after the change, by the page to which the browser was led: so it travels in the address.
+//! Shows which nodes hold a change. The page after the redirect displays this, so the data travels in the URL.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,14 +9,14 @@ use symbolon_core::state::View;
 
 use crate::http::node_name::name_of;
 
-/// Nodes that are named in an address; of more than these only their number is told.
+/// The most nodes that a URL names. Beyond that, it carries only their number.
 const MAX_NAMED: usize = 20;
 
-/// Who holds a change, in the order of the nodes' names.
+/// The nodes that hold a change, sorted by name.
 pub(in crate::http) struct Held {
     /// For each node whether it holds the change.
     pub(in crate::http) dots: Vec<bool>,
-    /// The names of those that lack it.
+    /// The names of the nodes that lack the change.
     pub(in crate::http) lacking: String,
 }
 
@@ -29,12 +29,12 @@ impl Held {
         self.dots.iter().all(|has| *has)
     }
 
-    /// Read from the address that [`lacking`] wrote.
+    /// Parses the URL parameter that [`lacking`] wrote.
     pub(super) fn read(view: &View, lacks: &str) -> Held {
         let lacks: BTreeSet<&str> = lacks.split('.').filter(|id| !id.is_empty()).collect();
         let mut nodes: Vec<(Arc<str>, bool)> = members(view)
             .map(|node| {
-                // Whoever was never heard is known by address alone.
+                // A peer that never sent anything has only an address, and no name.
                 let address = || view.pinned.get(&node).map(|peer| peer.address.clone()).unwrap_or_default();
                 let name = name_of(view, node).unwrap_or_else(address);
                 (name, !lacks.contains(node.to_string().as_str()))
@@ -46,14 +46,14 @@ impl Held {
     }
 }
 
-/// The nodes that did not say yet that they hold a change, as an address names them.
+/// The nodes that have not acknowledged a change yet, encoded for a URL.
 pub(super) fn lacking(view: &View, receipt: &Receipt) -> String {
     let lacks = |node: &NodeId| *node != view.identity.node && !receipt.held_by.contains(node);
     let ids: Vec<String> = members(view).filter(lacks).take(MAX_NAMED).map(|node| node.to_string()).collect();
     ids.join(".")
 }
 
-/// This node and those with which it speaks.
+/// This node and the peers that it gossips with.
 fn members(view: &View) -> impl Iterator<Item = NodeId> {
     let own = view.identity.node;
     std::iter::once(own).chain(view.pinned.keys().copied().filter(move |node| *node != own))

@@ -1,4 +1,4 @@
-//! The front door: administrators see the overview, helpers the people, everybody else the apps that they may use.
+//! The start page: administrators see the overview, helpers the people, everybody else the apps that they may use.
 
 use axum::response::Response;
 

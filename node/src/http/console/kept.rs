@@ -1,4 +1,4 @@
-//! Indexes that are there for as long as administrators use them.
+//! Indexes that stay in memory for as long as administrators use them.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -10,18 +10,18 @@ use tokio::sync::Notify;
 
 use crate::http::App;
 
-/// What is new is taken in so often, and so nobody who asks waits for much of it.
+/// How often an index catches up with changes, so that no request has much catching up to wait for.
 const KEPT_UP_EVERY: Duration = Duration::from_secs(1);
-/// So long after the last question an index is dropped.
+/// An index is dropped this long after its last use.
 const FORGOTTEN_MS: u64 = 600_000;
-/// An index that is made anew lasts at least so long, and a hundred times as long as it takes to make it.
+/// The minimum time between rebuilds of an index. The time is also at least a hundred times that of a build.
 const LASTS_MS: u64 = 5_000;
-/// A page waits so long for an index that is being made.
+/// A page waits this long for an index that is being built.
 const PATIENCE: Duration = Duration::from_millis(30);
 
-/// What is known of a view, and kept up with those that follow.
+/// An index that is built from one view and updated from later views.
 pub(in crate::http) trait Index: Sized + Send + 'static {
-    /// Whether it gathers what is over, so that it has to be made anew now and then.
+    /// Whether the index accumulates stale entries, so that it must be rebuilt now and then.
     const IS_RENEWED: bool = false;
 
     fn of(view: &View, now: Wall) -> Self;
@@ -30,7 +30,7 @@ pub(in crate::http) trait Index: Sized + Send + 'static {
     fn place(app: &App) -> &Kept<Self>;
 }
 
-/// An index, if there is one.
+/// Holds an index while it is in use.
 pub(in crate::http) struct Kept<T> {
     index: Mutex<Option<T>>,
     /// When somebody asked last.
@@ -47,7 +47,7 @@ impl<T> Default for Kept<T> {
 }
 
 impl<T: Index> Kept<T> {
-    /// Asks the index as it is for this view. `None` if it is not made yet: then it will be soon.
+    /// Queries the index, updated to this view. `None` if the index is not built yet; it will be soon.
     pub(super) fn with<R>(&self, app: &Arc<App>, view: &View, ask: impl FnOnce(&mut T) -> R) -> Option<R> {
         self.begin(app);
         let mut index = self.held();
@@ -77,7 +77,7 @@ impl<T: Index> Kept<T> {
     }
 }
 
-/// Makes an index, and keeps it until nobody has asked for long or the node ended.
+/// Builds an index, and keeps it until it has been unused for a long time or the node stops.
 async fn keep<T: Index>(app: Weak<App>) {
     let mut due = make::<T>(&app).await;
     loop {
@@ -101,7 +101,7 @@ async fn keep<T: Index>(app: Weak<App>) {
     }
 }
 
-/// Makes an index beside the one that is there. Tells when the next one is due.
+/// Builds a new index while the old one stays in use. Returns when the next rebuild is due.
 async fn make<T: Index>(app: &Weak<App>) -> u64 {
     let Some((view, now)) = app.upgrade().map(|app| (app.handle.view().clone(), app.clock.now())) else { return 0 };
     let made = tokio::task::spawn_blocking(move || T::of(&view, now.wall)).await.ok();

@@ -1,5 +1,6 @@
-//! The pages at `/ui/`: for administrators the console, for helpers the people, for everybody the apps that they may use. Each page is a file with its
-//! template. What a page changes, it changes by the same question as the command does.
+//! The pages at `/ui/`: for administrators the console, for helpers the people, for everybody the apps that they may
+//! use. Each page is a file with its template. A page makes its changes through the same core question as the matching
+//! command.
 
 #![allow(clippy::result_large_err, reason = "the error is the page that a browser gets instead, once for a request")]
 
@@ -68,12 +69,12 @@ pub(super) struct Reader {
     pub(super) session: Session,
     /// The page that was asked for.
     path: String,
-    /// The same with its query, for somebody who signs in and comes back.
+    /// The requested path with its query string, to return to after a sign-in.
     address: String,
 }
 
-/// An administrator on a page of the console, or a helper on one that is [for helpers](people::is_for_helpers). Whoever is not signed in does so first, and
-/// comes back.
+/// An administrator on a page of the console, or a helper on one that is [for helpers](people::is_for_helpers). People
+/// without a session sign in first, and come back.
 pub(super) struct Console(Reader);
 
 impl std::ops::Deref for Console {
@@ -147,7 +148,7 @@ impl Reader {
         }
     }
 
-    /// What all pages have around them. `query` says what was just done.
+    /// Builds the frame that surrounds every console page. `query` names the action that was just done.
     pub(super) fn frame(&self, here: Here, query: &str) -> Frame {
         Frame::new(self, here, query)
     }
@@ -165,7 +166,8 @@ impl Reader {
 }
 
 impl Console {
-    /// Sends somebody to sign in anew who did not do so lately, with all factors. Secrets, links for others and new administrators take that.
+    /// Redirects to the sign-in unless the reader signed in recently with all factors. This is required for secrets,
+    /// links for others, and new administrators.
     pub(super) fn must_be_fresh(&self) -> Result<(), Response> {
         match self.session.may_change(&self.view(), self.app.now()) {
             true => Ok(()),
@@ -187,7 +189,8 @@ impl Console {
         })
     }
 
-    /// Leads to a page that says what was done, and which nodes lack it still. `done` is a word that [`frame`] knows.
+    /// Redirects to a page that confirms a change and lists the nodes that still lack it. `done` is a keyword of
+    /// [`frame`].
     pub(super) fn done(&self, path: &str, done: &str, receipt: &Receipt) -> Response {
         let lacks = held::lacking(&self.view(), receipt);
         go(&format!("{}?done={done}&lacks={lacks}", self.app.site().at(path)))

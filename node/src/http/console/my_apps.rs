@@ -1,4 +1,4 @@
-//! The apps that somebody may use, each a link to where it begins.
+//! The apps that a person may use, each with a link to its start page.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,11 +27,11 @@ pub(super) fn routes() -> Routes {
 struct MyAppsPage<'a> {
     frame: Frame,
     apps: SearchResults<Tile<'a>>,
-    /// For somebody who has just accepted an invitation.
+    /// The greeting for somebody who has just accepted an invitation.
     welcome: Option<Words<'a>>,
 }
 
-/// An app as people know it.
+/// The tile of one app in a person's list.
 struct Tile<'a> {
     name: &'a str,
     start: String,
@@ -62,7 +62,7 @@ async fn show(reader: Reader, RawQuery(query): RawQuery) -> Response {
 /// The apps that a person may open, by name.
 fn usable<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
     let further: BTreeSet<String> = further_clients(view);
-    // Nobody here vouches for an app that registered itself, so people do not find it here.
+    // No administrator vouches for an app that registered itself, so it is not listed.
     let is_meant = |id: &str, client: &Client| {
         client.grants.contains("authorization_code")
             && client.is_self_registered != Some(true)
@@ -70,7 +70,7 @@ fn usable<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
     };
     let all = view.all::<Client>("").filter(|(id, client)| is_meant(id, client) && is_found(id, client, typed));
     let verdict = view.may_use_each(user);
-    // Who lacks a second factor sets one up when they sign in there.
+    // People who lack a second factor can set one up when they sign in at the app.
     let may_use = |id: &str| matches!(verdict(id), Ok(()) | Err(Barred::NoSecondFactor));
     let tile = |(id, client): (&'a Arc<str>, &'a Client)| {
         let start = start_of(client, &view.config.issuer).filter(|_| may_use(id))?;

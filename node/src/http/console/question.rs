@@ -1,4 +1,4 @@
-//! A question that is a page of its own: what follows, and whether it can be undone. With a script it opens in place.
+//! A confirmation page: the consequences of an action, and whether it can be undone. With a script it opens in place.
 
 use askama::Template;
 
@@ -14,11 +14,11 @@ pub(super) struct QuestionPage<'a> {
     /// Whether it can be undone.
     pub(super) last: Words<'a>,
     pub(super) button: Words<'a>,
-    /// Whether it cannot be undone, which the colour of the button says, too.
+    /// Whether the action is irreversible. The colour of the button shows this too.
     pub(super) is_final: bool,
     /// Where the answer goes.
     pub(super) address: String,
-    /// Where somebody goes on who would rather not.
+    /// The URL to return to on cancel.
     pub(super) back: String,
     pub(super) problem: String,
 }

@@ -1,4 +1,4 @@
-//! Bodies of answers that are made piece by piece, as fast as they are read.
+//! Response bodies that are produced in chunks, as fast as the client reads them.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -18,7 +18,7 @@ pub(super) trait Steps: Sized + Send + 'static {
     }
 }
 
-/// The piece that is being made.
+/// The future that produces the next chunk.
 type NextChunk<T> = Pin<Box<dyn Future<Output = Option<(Bytes, T)>> + Send>>;
 
 struct Pieces<T>(Option<NextChunk<T>>);

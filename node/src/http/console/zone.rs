@@ -7,7 +7,7 @@ use symbolon_core::time::Wall;
 
 use crate::http::session::cookie;
 
-/// Minutes ahead of UTC, as the script writes them.
+/// The cookie in which the script stores the reader's offset, in minutes ahead of UTC.
 const COOKIE: &str = "symbolon_zone";
 const MINUTE_MS: i64 = 60_000;
 const DAY_MS: u64 = 86_400_000;
@@ -40,7 +40,7 @@ impl Zone {
         }
     }
 
-    /// The moment at which a clock at UTC shows what the reader's clock shows now.
+    /// Shifts a timestamp so that formatting it as UTC gives the reader's local time.
     pub(super) fn shown(self, at: Wall) -> Wall {
         Wall(at.0.saturating_add_signed(self.0 * MINUTE_MS))
     }
@@ -60,7 +60,7 @@ impl Zone {
         format!("{year}-{month:02}-{day}")
     }
 
-    /// The beginning of a day that a browser wrote.
+    /// The start of the day that a browser's date input names.
     pub(super) fn beginning_of(self, date: &str) -> Option<Wall> {
         let mut parts = date.splitn(3, '-').map(|part| part.parse::<usize>().ok());
         let (year, month, day) = (parts.next()??, parts.next()??, parts.next()??);

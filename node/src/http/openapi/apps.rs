@@ -9,7 +9,7 @@ use super::shape::{a, all, maybe, one_of};
 
 const HTML: &str = "text/html";
 
-/// Apps that sign people in, and clients that want tokens.
+/// The operations for apps that sign people in, and for clients that request tokens.
 pub(super) fn apps() -> Vec<Operation> {
     let sent = "Takes the same request as a form.";
     let pushed = json!({ "request_uri": "urn:ietf:params:oauth:request_uri:…", "expires_in": 60 });
@@ -74,7 +74,7 @@ pub(super) fn apps() -> Vec<Operation> {
     ]
 }
 
-/// Programs without a browser, and apps that register themselves.
+/// The operations for programs without a browser, and for apps that register themselves.
 pub(super) fn registration() -> Vec<Operation> {
     let record = || all(&[a("Client"), registered()]);
     let manage = |operation: Operation| operation.of_oauth().by(Token);
@@ -102,7 +102,7 @@ pub(super) fn registration() -> Vec<Operation> {
     ]
 }
 
-/// Servers that are shown tokens, and have to judge them.
+/// The operations for resource servers, which receive tokens and must validate them.
 pub(super) fn resource_servers() -> Vec<Operation> {
     let local = "Leaves out the keys of other nodes.";
     let keys = |path, about| {

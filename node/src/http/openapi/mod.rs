@@ -1,5 +1,5 @@
-//! The interface described, as OpenAPI 3.1 and as a page. Each route has a line in a table here, beside those that follow from tables of the
-//! core; a test compares them with what the router answers.
+//! The description of the HTTP interface, as OpenAPI 3.1 and as a page. Each route has a line in a table here, beside
+//! those that follow from tables of the core; a test compares them with what the router answers.
 
 mod admin;
 mod apps;

@@ -82,7 +82,7 @@ impl Operation {
         Operation { parameters, ..operation }
     }
 
-    /// Who may call it, with the errors that others get.
+    /// Sets who may call the operation, and adds the errors that other callers get.
     pub(super) fn by(self, caller: AllowedCaller) -> Operation {
         let changes = self.method != "get";
         let operation = Operation { caller, ..self };
@@ -97,7 +97,7 @@ impl Operation {
         }
     }
 
-    /// Its errors are those of OAuth 2.0. Must be called before the methods that add errors.
+    /// Makes the operation use OAuth 2.0 errors. Must be called before the methods that add errors.
     pub(super) fn of_oauth(self) -> Operation {
         Operation { error: "OAuthError", ..self }
     }
@@ -121,12 +121,12 @@ impl Operation {
         Operation { takes: Some((content_type, like, example)), ..self }
     }
 
-    /// Takes a JSON object, with the errors of its reader.
+    /// Declares a JSON request body, and adds the errors of parsing it.
     pub(super) fn json(self, like: Value, example: Value) -> Operation {
         self.takes(JSON, like, example).fails(&[400, 408, 413, 415])
     }
 
-    /// Takes a form, with the errors of its reader.
+    /// Declares a form request body, and adds the errors of parsing it.
     pub(super) fn form(self, like: Value, example: Value) -> Operation {
         self.takes(FORM, like, example).fails(&[400, 408, 413, 415])
     }
@@ -136,7 +136,7 @@ impl Operation {
         self.gives_as(status, JSON, example)
     }
 
-    /// Answers with another type of content.
+    /// Declares a response with the given content type.
     pub(super) fn gives_as(mut self, status: u16, content_type: &str, example: Value) -> Operation {
         let content = json!({ "schema": like(&example) });
         self.answers.entry(status).or_default().insert(content_type.to_owned(), content);
@@ -155,7 +155,7 @@ impl Operation {
         statuses.iter().fold(self, |operation, status| operation.gives(*status, a(error)))
     }
 
-    /// A change of the state. Callers may say how many nodes shall hold it before the answer.
+    /// Marks the operation as a change. Callers may choose how many nodes must hold it before the answer.
     pub(super) fn waits(self) -> Operation {
         let holders = "Answers when so many peers hold the change: a number, `majority` or `all`.";
         let time = "Waits so long at most; the answer says how far it came.";
@@ -171,14 +171,14 @@ impl Operation {
         self.waits().gives(200, a("Receipt")).says(&[204])
     }
 
-    /// A part of a collection, in order.
+    /// Marks the operation as returning one page of a sorted collection.
     pub(super) fn paged(self) -> Operation {
         let limit = "At most so many: 100 unless said, and 1000 at most.";
         self.asks(&[("after?", "Those after this id.", json!("")), ("limit?", limit, whole(0, u64::MAX))])
             .fails(&[400])
     }
 
-    /// The operation as OpenAPI has it, at its path and method.
+    /// Writes the operation into the OpenAPI document, under its path and method.
     pub(super) fn tell(&self, tag: &str, document: &mut Value) {
         let words = self.path.split(['/', '{', '}', '.', '-']).filter(|word| !word.is_empty());
         let id: Vec<&str> = std::iter::once(self.method).chain(words).collect();
@@ -251,7 +251,7 @@ fn who(caller: AllowedCaller) -> &'static str {
     }
 }
 
-/// The names stand in the document's `securitySchemes`.
+/// The security requirements for a kind of caller. Their names refer to the document's `securitySchemes`.
 fn security(caller: AllowedCaller) -> Value {
     match caller {
         AllowedCaller::Anybody => json!([]),

@@ -29,7 +29,8 @@ pub(super) fn monitoring() -> Vec<Operation> {
     ]
 }
 
-/// Password managers, apps that have to trust this server, and programs that know somebody's e-mail address alone.
+/// The operations for password managers, apps that must trust this server, and programs that have only an e-mail
+/// address.
 pub(super) fn well_known() -> Vec<Operation> {
     let found = json!({ "subject": "", "links": [{ "rel": "", "href": "" }] });
     vec![

@@ -13,11 +13,11 @@ use super::document;
 struct ApiPage {
     site: Site,
     sections: Vec<Section>,
-    /// The schemas that operations call by name.
+    /// The schemas that operations refer to by name.
     schemas: Vec<(String, Shape)>,
 }
 
-/// What one kind of caller can do.
+/// The section of the page with the operations for one kind of caller.
 struct Section {
     name: String,
     about: String,
@@ -120,7 +120,7 @@ fn field(name: &str, schema: &Value, about: String, is_needed: bool) -> FieldDoc
     FieldDoc { name: name.to_owned(), kind: kind(schema), about, is_needed }
 }
 
-/// What a value is, in few words.
+/// Describes the type of a schema in a few words.
 fn kind(schema: &Value) -> String {
     if let Some(name) = name_of(schema) {
         return name.to_owned();
@@ -146,7 +146,7 @@ fn name_of(schema: &Value) -> Option<&str> {
     schema["$ref"].as_str()?.rsplit('/').next()
 }
 
-/// A line for a shell. Whatever the reader has to fill in is a variable.
+/// An example `curl` command. Values that the reader has to fill in are shell variables.
 fn curl(document: &Value, path: &str, method: &str, operation: &Value) -> String {
     let variable = |name: &str| format!("${}", name.to_uppercase());
     let (mut address, mut line) = (format!("{}{path}", text(&document["servers"][0]["url"])), "curl".to_owned());
@@ -194,7 +194,7 @@ fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
     object.as_object().into_iter().flat_map(Map::iter)
 }
 
-/// A text without the marks of code that descriptions may have.
+/// A description without its Markdown code marks.
 fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().replace('`', "")
 }

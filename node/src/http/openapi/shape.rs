@@ -1,4 +1,5 @@
-//! JSON Schemas, told by examples, and the schemas that have a name. Those of profiles come from their types in the core.
+//! JSON Schemas derived from examples, and the named schemas. The schemas of profiles come from their types in the
+//! core.
 
 use serde_json::{Map, Value, json};
 use symbolon_core::oauth::{ActiveToken, TokenReply};
@@ -33,7 +34,7 @@ fn object(members: &Map<String, Value>) -> Value {
     schema
 }
 
-/// A schema as a part of an example.
+/// Wraps a schema so that it can be embedded in an example.
 pub(super) fn schema(schema: Value) -> Value {
     json!({ "$schema": schema })
 }
@@ -43,12 +44,12 @@ pub(super) fn a(name: &str) -> Value {
     schema(json!({ "$ref": format!("#/components/schemas/{name}") }))
 }
 
-/// A value with the members of all of these.
+/// An object with the fields of all the examples.
 pub(super) fn all(examples: &[Value]) -> Value {
     schema(json!({ "allOf": examples.iter().map(like).collect::<Vec<_>>() }))
 }
 
-/// A value like this, or `null`.
+/// A value like the example, or `null`.
 pub(super) fn maybe(example: &Value) -> Value {
     schema(json!({ "anyOf": [like(example), { "type": "null" }] }))
 }
@@ -63,7 +64,7 @@ pub(super) fn text(pattern: &str) -> Value {
     schema(json!({ "type": "string", "pattern": pattern }))
 }
 
-/// The schema of values like this without any other names, since readers of JSON refuse those.
+/// The schema of objects like the example, without additional fields, which the JSON parsers refuse.
 pub(super) fn closed(example: &Value) -> Value {
     let mut schema = like(example);
     if schema.get("properties").is_some() && schema.get("additionalProperties").is_none() {
@@ -119,7 +120,7 @@ pub(crate) fn client_schema() -> Value {
     client
 }
 
-/// The schemas that operations call by name.
+/// The schemas that operations refer to by name.
 pub(super) fn named() -> Value {
     let client = json!({
         "client_id": "a UUID", "client_id_issued_at": 0, "undefined_scopes?": ["a scope"], "undefined_groups?": ["a group"], "denied?": ["ada"],
@@ -158,7 +159,7 @@ pub(super) fn sent_name(noun: &str) -> String {
     format!("{}Profile", told_name(noun))
 }
 
-/// The name of the schema for answers about it: `exchange-rule` is `ExchangeRule`.
+/// The name of the schema for answers about a plain collection: `exchange-rule` is `ExchangeRule`.
 pub(super) fn told_name(noun: &str) -> String {
     let words = noun.split(['-', '_', ' ']);
     words

@@ -1,5 +1,5 @@
-//! Signs a new certificate for a member. The question names the key and the authority. For whom the certificate is, this node knows from its record
-//! of the member.
+//! Signs a new certificate for a member. The question names the key and the authority. The subject comes from this
+//! node's record of the member.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ pub(super) use crate::certificate::QUERY_KIND as KIND;
 use crate::certificate::{CertificateOwner, CertificateRequest};
 use crate::http::App;
 
-/// Signs the certificate, if this node has the authority.
+/// Signs the certificate, if this node has the authority's key.
 pub(super) fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
     let wanted: CertificateRequest =
         serde_json::from_slice(&query.question).map_err(|e| format!("the question: {e}"))?;

@@ -1,4 +1,5 @@
-//! Tells another member which issuer this node names and where that is set, for whoever wants to change it on all nodes.
+//! Reports this node's issuer, and where it is configured, to another member. Administrators need that to change the
+//! issuer on all nodes.
 
 use serde::{Deserialize, Serialize};
 

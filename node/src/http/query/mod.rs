@@ -1,9 +1,10 @@
 //! Answers the questions of other members about data that is no part of the shared state. Questions and answers are encrypted and signed with the
 //! keys that members know of each other, so the asker is known, and nobody else reads the answer.
 //!
-//! To add a kind of question, write a file in this room with the name of the kind (`KIND`) and a function that answers it, and add its line to
-//! [`answer`]. The node that asks calls [`Members::ask`](crate::members::Members::ask) with that name. The bytes of question and answer are yours:
-//! they have to be bounded, and to leave room for later fields. For a member whose build does not know the kind, the result is
+//! To add a kind of question, write a file in this directory with the name of the kind (`KIND`) and a function that
+//! answers it, and add its line to [`answer`]. The node that asks calls [`Members::ask`](crate::members::Members::ask)
+//! with that name. The bytes of question and answer are yours: they have to be bounded, and to leave room for later
+//! fields. For a member whose build does not know the kind, the result is
 //! [`Silence::Older`](crate::members::Silence::Older). An answer changes nothing.
 
 mod certificate;
@@ -26,7 +27,8 @@ pub(super) fn routes() -> Routes {
     Routes::new().route("/api/gossip/query", post(take))
 }
 
-/// What came of a question: the answer, or a sentence about why there is none. `None` if this build does not know its kind.
+/// The outcome of a query: the answer, or a sentence about why there is none. `None` if this build does not know its
+/// kind.
 type QueryOutcome = Option<Result<Vec<u8>, String>>;
 
 /// All kinds of questions.

@@ -11,7 +11,7 @@ use crate::http::trails::TrailRequest;
 /// The name of this kind of question.
 pub(crate) const KIND: &str = "trail";
 
-/// The latest lines, as many as fit.
+/// Answers with as many of the latest audit lines as fit.
 pub(super) async fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
     let mut wanted: TrailRequest =
         serde_json::from_slice(&query.question).map_err(|e| format!("the question: {e}"))?;

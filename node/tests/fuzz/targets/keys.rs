@@ -1,4 +1,4 @@
-//! Keys, signatures and ciphertexts: the cryptography of the core and that of a node accept and refuse the same.
+//! Keys, signatures and ciphertexts: the cryptography of the core and that of a node accept and refuse the same inputs.
 
 use std::sync::{Arc, LazyLock};
 
@@ -26,7 +26,7 @@ static BOTH: LazyLock<Both> = LazyLock::new(|| {
     Both { providers, signer, kem }
 });
 
-/// The first byte tells what the others are. What is too short goes on with zeros.
+/// The first byte selects what the rest is parsed as. Short input is padded with zeros.
 pub fn keys(data: &[u8]) -> bool {
     let Some((kind, bytes)) = data.split_first() else { return false };
     let Both { providers: [soft, aws], signer, kem } = &*BOTH;

@@ -1,4 +1,5 @@
-//! What is kept of clients, users and all else: values of collections. And who belongs to the cluster: statements, and what a newcomer is told.
+//! Fuzz targets for the stored values of collections, such as clients and users, and for membership: statements, and
+//! the answer to a new node.
 
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
@@ -21,7 +22,7 @@ use symbolon_node::join::{self, Welcome};
 /// Fields that a value lacks may be written with their defaults.
 const MORE_BYTES: usize = 1024;
 
-/// The type of each collection that has one. The first byte of the input chooses.
+/// A check for each typed collection. The first byte of the input selects one.
 pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<Client>,
     same::<ClientSecret>,
@@ -51,7 +52,7 @@ pub fn member(data: &[u8]) -> bool {
     MEMBERS.get(usize::from(*kind)).is_some_and(|same| same(bytes))
 }
 
-/// What was read is within its bounds, and is the same after it was written: alone, and over the value that it was read from.
+/// A decoded value is within its bounds and survives re-encoding, both alone and on top of its original bytes.
 fn same<T: Member>(bytes: &[u8]) -> bool {
     let former = Value::from_bytes(bytes);
     let Some(read) = former.read::<T>().filter(|_| bytes.len() + MORE_BYTES < MAX_VALUE_BYTES) else { return false };
@@ -132,8 +133,8 @@ pub fn members() -> Vec<Vec<u8>> {
     values.into_iter().zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }
 
-/// A member of a plain collection, as administrators send it: the first byte chooses the collection, the rest is JSON. What is taken is shown
-/// again so that it is taken again, and is the same.
+/// A member of a plain collection, as administrators send it: the first byte chooses the collection, the rest is JSON.
+/// An accepted value survives a round trip through JSON.
 pub fn plain(data: &[u8]) -> bool {
     let Some((kind, text)) = data.split_first() else { return false };
     let Some((_, kind)) = Kind::plain().nth(usize::from(*kind)) else { return false };
@@ -182,7 +183,7 @@ impl Cluster {
     }
 }
 
-/// A statement has one form. What nobody signed changes nothing, and both providers verify alike.
+/// A statement has one encoding. Unsigned statements change nothing, and both crypto providers verify alike.
 pub fn statement(data: &[u8]) -> bool {
     let cluster = &*CLUSTER;
     let Some(read) = Statement::from_bytes(data) else { return false };
@@ -205,8 +206,8 @@ pub fn statements() -> Vec<Vec<u8>> {
     CLUSTER.said().iter().map(Statement::to_bytes).collect()
 }
 
-/// An invitation, or the answer to one. Even if the member that invited signs whatever it likes, the newcomer only takes nodes to which statements
-/// lead.
+/// An invitation, or the answer to one. Even if the member that invited signs whatever it likes, the newcomer accepts
+/// only nodes that a chain of statements admits.
 pub fn welcome(data: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(data) else { return false };
     if let Some((origin, _)) = join::read(text) {

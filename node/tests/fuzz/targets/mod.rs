@@ -1,6 +1,7 @@
-//! All that reads bytes of others, and what has to hold whatever these bytes are. A test calls these functions, and a fuzzer can.
+//! All parsers of untrusted bytes, with the invariants that hold for any input. A test calls these functions, and a
+//! fuzzer can too.
 //!
-//! A target panics when something does not hold. Its seeds are good examples, from which callers begin.
+//! A target panics when an invariant fails. Its seeds are valid examples, from which callers start.
 #![allow(dead_code, reason = "each caller uses a part")]
 
 mod keys;
@@ -12,14 +13,14 @@ mod settings;
 mod signed;
 mod upstream;
 
-/// Collections whose values are read by a type.
+/// The number of collections with typed values.
 pub const COLLECTIONS: usize = members::MEMBERS.len();
 
-/// A parser, or a family of them, with its promises.
+/// A parser, or a family of them, with its invariants.
 pub struct Target {
-    /// The name of its directory under `fuzz/corpus/`.
+    /// The name of the target's directory under `fuzz/corpus/`.
     pub name: &'static str,
-    /// Reads the bytes, and says whether they were accepted. Panics if a promise does not hold.
+    /// Parses the bytes, and returns whether they were accepted. Panics if an invariant fails.
     pub check: fn(&[u8]) -> bool,
     /// Examples that are accepted.
     pub seeds: fn() -> Vec<Vec<u8>>,

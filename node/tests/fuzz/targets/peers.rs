@@ -1,4 +1,4 @@
-//! What peers say: frames, packets, messages and records. And rows of the disk, which are read as strictly.
+//! Fuzz targets for what peers send: frames, packets, messages and records. Disk rows are parsed just as strictly.
 
 #[path = "../../../../core/tests/common/envelope.rs"]
 mod envelope;
@@ -23,7 +23,7 @@ use symbolon_core::wire::row::{self, Meta};
 use symbolon_core::wire::{WireFault, packet, query};
 use symbolon_node::crypto::production;
 
-/// Alice, who sends one frame to Bob. Both are there twice: with the cryptography of the core, and with that of a node.
+/// Alice, who sends one frame to Bob. Both exist twice: with the cryptography of the core, and with that of a node.
 struct Two {
     alice: [Node; 2],
     bob: [Node; 2],
@@ -41,7 +41,7 @@ static TWO: LazyLock<Two> = LazyLock::new(|| {
     Two { alice, bob, frame }
 });
 
-/// Nobody changes a frame on its way: the one that Alice signed is good, and no other. Both providers say the same of each.
+/// Only the exact frame that Alice signed is accepted. Both crypto providers agree on every input.
 pub fn frame(data: &[u8]) -> bool {
     let Two { alice, bob, frame } = &*TWO;
     let [soft, aws] = [0, 1].map(|provider| bob[provider].read(&[&alice[provider]], data));
@@ -54,7 +54,7 @@ pub fn frames() -> Vec<Vec<u8>> {
     vec![TWO.frame.clone()]
 }
 
-/// What was read is written and read again without a difference, and takes no more room than what came.
+/// A decoded packet survives a round trip, and its encoding is no longer than the input.
 pub fn packet(data: &[u8]) -> bool {
     let Ok(read) = packet::decode(data) else { return false };
     let written = packet::encode(&read);
@@ -68,7 +68,7 @@ pub fn packets() -> Vec<Vec<u8>> {
     vec![packet::encode(&alice[0].packet_to(&bob[0], b"hello")).to_vec()]
 }
 
-/// The same for what a packet says, which is within its bounds besides.
+/// A decoded message survives a round trip as a packet does, and is within its bounds.
 pub fn message(data: &[u8]) -> bool {
     if let Ok(ids) = message::decode_wrapping_question(data) {
         let written = message::encode_wrapping_question(&ids);
@@ -118,7 +118,7 @@ pub fn messages() -> Vec<Vec<u8>> {
     bodies.iter().map(message::encode).chain([ids, keys]).chain(queries).collect()
 }
 
-/// A record says the same after it was written and signed anew, and the new signature is good.
+/// A node record is unchanged after it is encoded and signed again, and the new signature is valid.
 pub fn record(data: &[u8]) -> bool {
     let Ok(read) = record::decode(&data.into(), [0; 64]) else { return false };
     assert!(data.len() <= MAX_RECORD_BYTES);
@@ -137,7 +137,7 @@ pub fn records() -> Vec<Vec<u8>> {
     vec![signed_record().raw.to_vec()]
 }
 
-/// Each row, told apart by a first byte, is written as it was read.
+/// Each kind of disk row survives a round trip. The first byte selects the kind.
 pub fn row(data: &[u8]) -> bool {
     let Some((kind, bytes)) = data.split_first() else { return false };
     match kind {
@@ -226,7 +226,7 @@ fn signed_record() -> NodeRecord {
     record::sign(unsigned, &*key.signing, &CLUSTER)
 }
 
-/// A message that says all that one can say.
+/// A gossip message with every field filled in.
 fn full_message() -> Message {
     let arrival = |kind, value| Arrival { kind, id: [1; 16], expiry: Wall(9), value };
     Message {

@@ -1,4 +1,5 @@
-//! An authorization server with clients of each kind, and eva, who is signed in. Each input meets it as it was at the beginning.
+//! An authorization server with clients of each kind, and eva, who is signed in. Each input runs against the initial
+//! state.
 
 #[path = "../../../../core/tests/oauth_fixture/mod.rs"]
 pub mod oauth_fixture;
@@ -16,7 +17,7 @@ use symbolon_node::crypto::production;
 
 /// An outside issuer, whose keys are those of [`Provider::key`].
 pub const OUTSIDE: &str = "https://builds.example";
-/// The grant by which its tokens are taken.
+/// The grant type that accepts the outside issuer's tokens.
 pub const JWT_BEARER: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
 
 pub struct Provider {
@@ -76,7 +77,7 @@ impl Provider {
         })
     }
 
-    /// What comes of a request for a token, if anything: peers are not asked, and no work is done.
+    /// The result of a token request, if it has one without asking peers or doing slow work.
     pub fn issue(&self, request: Presentation) -> Option<Result<Issued, OAuthError>> {
         answer(self.decide(&IssueToken(request)))
     }
@@ -87,7 +88,7 @@ impl Provider {
     }
 }
 
-/// An answer that is there at once, or that holds if no peer knows more.
+/// The immediate answer, or the one that applies if no peer has newer data.
 pub fn answer<T>(outcome: Outcome<T>) -> Option<T> {
     match outcome {
         Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => Some(answer),
@@ -100,7 +101,7 @@ pub fn present(form: &str) -> Option<Presentation> {
     Some(Presentation::new(None, Form::parse(form.as_bytes()).ok()?))
 }
 
-/// The first line, and the rest.
+/// Splits the input into its first line and the rest.
 pub fn two_texts(data: &[u8]) -> Option<(&str, &str)> {
     str::from_utf8(data).ok()?.split_once('\n')
 }

@@ -27,7 +27,7 @@ use super::provider::oauth_fixture::flow::{APP, VERIFIER};
 use super::provider::oauth_fixture::{ISSUER, NOW, SECRET, basic, config, soft_crypto};
 use super::provider::{PROVIDER, Provider, answer, present, two_texts};
 
-/// A form says what the usual library reads in it, and each parameter once.
+/// A parsed form matches what the usual library parses, and has each parameter once.
 pub fn form(data: &[u8]) -> bool {
     let Ok(form) = Form::parse(data) else { return false };
     let pairs: Vec<(String, String)> = serde_urlencoded::from_bytes(data).expect("what is accepted is a form");
@@ -54,7 +54,7 @@ pub fn is_registered(address: &str) -> bool {
     end.is_some_and(|end| end.is_empty() || end.starts_with(['?', '#']))
 }
 
-/// Whatever a link says, the browser goes to no address but one that an app registered.
+/// For any authorization request, the browser is redirected only to an address that an app registered.
 pub fn authorize(data: &[u8]) -> bool {
     let Ok(query) = str::from_utf8(data) else { return false };
     let mut goes_back = false;
@@ -79,7 +79,8 @@ pub fn queries() -> Vec<Vec<u8>> {
     more.map(|more| flow.query(more).into_bytes()).into()
 }
 
-/// A request for a token: its `Authorization` header, and the form. Whoever gets one has shown a secret that is right, and the token is good.
+/// A request for a token: its `Authorization` header, and the form. A token is issued only for a correct secret, and is
+/// valid.
 pub fn token_request(data: &[u8]) -> bool {
     let Some((authorization, form)) = two_texts(data) else { return false };
     let Ok(form) = Form::parse(form.as_bytes()) else { return false };
@@ -107,7 +108,8 @@ pub fn token_requests() -> Vec<Vec<u8>> {
     requests.map(String::into_bytes).into()
 }
 
-/// A cookie as a browser sends it, or, behind a zero byte, what a node sealed in one. Nobody makes a session, and none is good for ever.
+/// The input is a cookie as a browser sends it or, after a zero byte, the content that a node seals in one. No session
+/// can be forged, and none is valid for ever.
 pub fn cookie(data: &[u8]) -> bool {
     let Provider { flow, .. } = &*PROVIDER;
     let cookie = match data.split_first() {
@@ -121,7 +123,7 @@ pub fn cookie(data: &[u8]) -> bool {
     true
 }
 
-/// The cookie of a node that seals whatever it likes.
+/// Seals arbitrary bytes as a session cookie, as a malicious node could.
 fn sealed(session: &[u8]) -> String {
     let world = &PROVIDER.flow.world;
     let key = world.view.wrapping.sealing().expect("there is a key");
@@ -147,7 +149,7 @@ struct Browser {
     session: Session,
     new: Json,
     old: Json,
-    /// The state once she has a passkey.
+    /// The state after eva has added a passkey.
     after: View,
 }
 
@@ -172,8 +174,9 @@ fn authenticator() -> SoftwareKey {
     SoftwareKey::new(9, ISSUER.trim_start_matches("https://"))
 }
 
-/// What an authenticator says, behind a byte that tells what it is: an attestation object, authenticator data (which are then signed), or the whole
-/// answer as JSON. A passkey is added or shown only for this site, and while somebody is there.
+/// An authenticator's response, after a byte that selects its kind: an attestation object, authenticator data (which is
+/// then signed), or the whole answer as JSON. A passkey is added or accepted only for this site, and with the user
+/// present.
 pub fn passkey(data: &[u8]) -> bool {
     let Some((kind, bytes)) = data.split_first() else { return false };
     let Browser { session, new, old, after } = &*BROWSER;
@@ -215,7 +218,7 @@ pub fn passkeys() -> Vec<Vec<u8>> {
     inputs.into_iter().zip(0_u8..).map(|(input, kind)| [&[kind], &input[..]].concat()).collect()
 }
 
-/// The certificate of a client. Its name is the hash of all of it, and it proves nobody whose name is not in it.
+/// A client certificate. Its thumbprint is the hash of all its bytes, and it authenticates only names that it contains.
 pub fn certificate(data: &[u8]) -> bool {
     let mut is_proven = false;
     for is_vouched_for in [false, true] {
@@ -240,7 +243,7 @@ pub fn certificates() -> Vec<Vec<u8>> {
     vec![made(&rcgen::PKCS_ECDSA_P256_SHA256), made(&rcgen::PKCS_ED25519)]
 }
 
-/// What an app says of itself when it registers. It gets what every such app may have, and nothing else.
+/// The metadata of a dynamic registration. The app gets only what every self-registered app may have.
 pub fn registration(data: &[u8]) -> bool {
     let Ok(document) = serde_json::from_slice::<Json>(data) else { return false };
     let world = &PROVIDER.flow.world;
@@ -296,7 +299,7 @@ pub fn operator_proofs() -> Vec<Vec<u8>> {
     vec![proof().0.into_bytes()]
 }
 
-/// Who is behind a load balancer: whoever the whole header names, and nobody if a byte is missing.
+/// A PROXY protocol header: a complete one yields the caller's address, and a truncated one yields none.
 pub fn proxy_header(bytes: &[u8]) -> bool {
     let Ok(named) = callers::named(bytes) else { return false };
     if let Some((_, less)) = bytes.split_last() {
@@ -305,7 +308,7 @@ pub fn proxy_header(bytes: &[u8]) -> bool {
     named.is_some()
 }
 
-/// Headers of both versions and families.
+/// PROXY protocol headers of both versions and both address families.
 pub fn proxy_headers() -> Vec<Vec<u8>> {
     let binary = |family: u8, addresses: &[u8]| {
         [&b"\r\n\r\n\0\r\nQUIT\n\x21"[..], &[family, 0, addresses.len() as u8], addresses].concat()

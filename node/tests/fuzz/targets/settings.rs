@@ -1,11 +1,12 @@
-//! Files that operators write. They are no enemies, but their files are long, and a mistake has to be named with its line.
+//! Files that operators write. Operators are not attackers, but their files are long, and a mistake has to be named
+//! with its line.
 
 use std::path::Path;
 
 use symbolon_node::config::options::{self, Opt, OptionKind};
 use symbolon_node::config::{self, ProblemLocation};
 
-/// Each problem names a line that is there, and settings that were taken are complete.
+/// Each error names an existing line, and accepted settings are complete.
 pub fn configuration(data: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(data) else { return false };
     match config::parse(Path::new("symbolon.toml"), text, []) {
@@ -50,7 +51,7 @@ pub fn configurations() -> Vec<Vec<u8>> {
     options::all().map(line).chain([upstream.to_owned()]).map(String::into_bytes).collect()
 }
 
-/// Users have names that can be looked up, and each is there once.
+/// Accepted users have unique names that can be looked up.
 pub fn users(data: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(data) else { return false };
     let Ok(users) = config::parse_users(Path::new("users.toml"), text) else { return false };

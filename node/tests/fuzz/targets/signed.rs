@@ -1,5 +1,5 @@
-//! Texts that others sign: assertions, proofs, requests and tokens. The input is a header and claims, a line each, and is signed with a key that
-//! counts: so it is judged by what it says, and a hostile client can say anything.
+//! JWTs that others sign: assertions, proofs, requests and tokens. The input is a header and claims, one line each. It
+//! is signed with a trusted key, so only its content decides, which a hostile client can choose freely.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -29,7 +29,7 @@ fn date(claims: &Json, name: &str) -> f64 {
     claims[name].as_f64().expect("what was accepted has the date")
 }
 
-/// One of our own access tokens, from a node that turned bad: it is good for nothing if it is over, or not ours.
+/// One of our own access tokens, from a compromised node. It is refused if it has expired or is not ours.
 pub fn access_token(data: &[u8]) -> bool {
     let Some((header, claims)) = two_texts(data) else { return false };
     let view = &PROVIDER.flow.world.view;
@@ -45,7 +45,7 @@ pub fn access_token(data: &[u8]) -> bool {
     if let Some(question) = asked {
         serde_json::to_value(answer(PROVIDER.decide(&question)).and_then(Result::ok)).expect("an answer is JSON");
     }
-    // Tokens of the other kind are judged here too.
+    // Tokens of the type `JWT` are verified here too.
     is_good || view.verify_jws("JWT", &token, NOW).is_ok()
 }
 
@@ -66,7 +66,7 @@ pub fn access_tokens() -> Vec<Vec<u8>> {
     vec![lines(&header("at+jwt"), &plain), lines(&header("at+jwt"), &claims), lines(&header("JWT"), &claims)]
 }
 
-/// A client proves itself for this server, now, and as nobody else.
+/// A client assertion is accepted only if it is for this server, is valid now, and names no other client.
 pub fn client_assertion(data: &[u8]) -> bool {
     let Some((header, claims)) = two_texts(data) else { return false };
     let text = PROVIDER.key.sign_text(header, claims);
@@ -131,7 +131,7 @@ pub fn request_objects() -> Vec<Vec<u8>> {
     vec![lines(&json!({ "alg": "ES256" }), &claims)]
 }
 
-/// A program gets a token if the outside issuer says so, for us, and now.
+/// A program gets a token only if the outside issuer's token is for this server and is valid now.
 pub fn outside_token(data: &[u8]) -> bool {
     let Some((header, claims)) = two_texts(data) else { return false };
     let token = PROVIDER.key.sign_text(header, claims);

@@ -1,4 +1,5 @@
-//! What another OpenID provider says at which somebody signs in. The first byte tells which of its answers the input is; all others are right.
+//! The responses of an upstream OpenID provider during a sign-in. The first byte selects the response that the input
+//! replaces; all others are valid.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -18,7 +19,7 @@ const US: &str = "us";
 /// More than a sign-in asks.
 const MOST_CALLS: usize = 9;
 
-/// Somebody who left for the provider.
+/// A person who was redirected to the provider.
 struct Traveller {
     state: View,
     asked: BTreeMap<String, String>,
@@ -44,7 +45,7 @@ static TRAVELLER: LazyLock<Traveller> = LazyLock::new(|| {
     Traveller { state, asked: serde_urlencoded::from_str(query).expect("pairs"), cookie: left.cookie.to_string() }
 });
 
-/// Decides a question while the provider answers by this function, if it ever ends.
+/// Decides a question, with `says` supplying the provider's responses. Returns the answer, if one is reached.
 fn decide<Q: Question>(state: &View, question: &Q, says: impl Fn(&str) -> Option<String>) -> Option<Q::Answer> {
     let world = &PROVIDER.flow.world;
     let mut known = Known::default();
@@ -62,7 +63,7 @@ fn decide<Q: Question>(state: &View, question: &Q, says: impl Fn(&str) -> Option
     panic!("it asks for ever")
 }
 
-/// What a provider says at one of its addresses.
+/// The provider's valid response at one of its paths.
 fn right(path: &str, nonce: &str) -> String {
     match path {
         "/token" => tokens(&json!({ "alg": "ES256" }).to_string(), &claims(nonce).to_string()),
@@ -85,10 +86,11 @@ fn tokens(header: &str, claims: &str) -> String {
     json!({ "access_token": "at", "id_token": PROVIDER.key.sign_text(header, claims) }).to_string()
 }
 
-/// The addresses whose answers are the input, by the first byte. Behind a 4 it is header and claims of the ID token, which are then signed.
+/// The first byte selects the path whose response the input replaces. After a 4, the input is the header and claims of
+/// the ID token, which are then signed.
 const PATHS: [&str; 4] = ["/.well-known/openid-configuration", "/jwks", "/userinfo", "/token"];
 
-/// Whoever is let in has an ID token for us, for this browser, and from this provider.
+/// A sign-in succeeds only with an ID token for us, for this browser, and from this provider.
 pub fn answers(data: &[u8]) -> bool {
     let Some((kind, bytes)) = data.split_first() else { return false };
     let Ok(text) = str::from_utf8(bytes) else { return false };

@@ -25,11 +25,11 @@ use crate::http::read::{self, FormFields, Named, Wait};
 use crate::http::routing::{Routes, get, post};
 use crate::texts::{Texts, Words};
 
-/// Groups that the browser offers while somebody types.
+/// The most groups that the browser suggests while somebody types.
 const OFFERED: usize = 200;
-/// People who are kept out, as many as the page shows at once.
+/// The most denied people that the page shows at once.
 const SHOWN: usize = 50;
-/// The fields of the form, by the fields of the rule and of a denial.
+/// Maps the fields of an access rule and of a denial to the fields of the form.
 const FIELDS: [(&str, &str); 2] = [("for", "groups"), ("user", "user")];
 
 pub(super) fn routes() -> Routes {
@@ -49,23 +49,23 @@ struct AccessPage<'a> {
     said: AccessSummary,
     /// Whether the reader may use the app.
     reader: Result<(), Barred>,
-    /// Groups that give a role in the app but are kept out of it, and those that it is for.
+    /// The groups that grant a role in the app but have no access to it, and the groups that have access.
     closed_roles: Option<(String, String)>,
     /// The groups that there are.
     offered: Vec<&'a str>,
     denied: Denied<'a>,
-    /// Somebody who is to be kept out.
+    /// The name that was entered to deny a person access.
     user: String,
     problems: Problems,
 }
 
 /// People who are kept out.
 struct Denied<'a> {
-    /// The first ones, by login name.
+    /// The first of the denied people, sorted by login name.
     shown: Vec<&'a str>,
     /// How many follow them.
     more: usize,
-    /// How one of them is called, if somebody looks for them.
+    /// The search text that filters the denied people by name.
     typed: String,
 }
 
@@ -79,7 +79,7 @@ impl<'a> Denied<'a> {
         Denied { shown: all, more, typed }
     }
 
-    /// Whether there is more to look through than one page.
+    /// Whether the list of denied people is longer than one page.
     fn is_long(&self) -> bool {
         self.more > 0 || !self.typed.is_empty()
     }
@@ -124,7 +124,8 @@ impl AccessSummary {
         AccessSummary { who, groups, needs_second_factor: !rule["second_factor"].is_null(), unknown }
     }
 
-    /// What the form says. Whoever names the first groups means them, even if they leave the choice above as it was.
+    /// Reads the rule from the form. Entering groups where there were none restricts the app to them, even if
+    /// "everybody" or "nobody" is still selected.
     fn typed(form: &FormFields, before: &AccessSummary) -> AccessSummary {
         let groups = form.get("groups").unwrap_or_default().to_owned();
         let names_first = !names(&groups).is_empty() && before.names().is_empty();
@@ -137,12 +138,12 @@ impl AccessSummary {
         self.who == "nobody"
     }
 
-    /// The groups that it is for; `None` if it is for everybody.
+    /// The groups that may use the app; `None` if everybody may.
     pub(super) fn for_groups(&self) -> Option<Vec<&str>> {
         (self.who != "all").then(|| self.names())
     }
 
-    /// The same in a few words.
+    /// Describes in a few words who may use the app.
     pub(super) fn in_words<'a>(&self, text: &'a Texts) -> Words<'a> {
         match self.who {
             "all" => text.app_access.everybody_may(),
@@ -165,7 +166,7 @@ impl AccessSummary {
     }
 }
 
-/// The groups for which an app was before nobody might use it.
+/// The groups that had access to an app before it was closed to everybody.
 pub(super) fn former_groups(view: &View, id: &str) -> Vec<String> {
     match view.app_rules(id).as_slice() {
         [Some(rule)] => rule.former_groups.iter().flatten().cloned().collect(),
@@ -173,7 +174,7 @@ pub(super) fn former_groups(view: &View, id: &str) -> Vec<String> {
     }
 }
 
-/// Groups that were typed, one a line.
+/// Splits the input into group names, one per line.
 pub(super) fn names(typed: &str) -> Vec<&str> {
     typed.lines().map(str::trim).filter(|group| !group.is_empty()).collect()
 }
@@ -226,7 +227,7 @@ async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Re
     })
 }
 
-/// Sets the rule of an app, and of its further clients: nobody comes in by one of these who may not use the app.
+/// Sets the access rule of an app and of its additional clients, so that none of them bypasses the rule.
 async fn set_rule(
     console: &Console,
     view: &View,
@@ -241,12 +242,13 @@ async fn set_rule(
     Ok(last)
 }
 
-/// Where the buttons of [`set_use`] are.
+/// Leads to the app's page, which has the buttons for [`set_use`].
 async fn show_app(console: Console, Named(id): Named) -> Response {
     go(&console.app.site().at(&format!("/ui/apps/{}", segment(&id))))
 }
 
-/// Puts an app out of use, or back in use for everybody or for the groups that it was for. Whether it takes a second factor stays.
+/// Disables an app, or enables it again for everybody or for its former groups. The requirement of a second factor is
+/// kept.
 async fn set_use(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let view = console.view();

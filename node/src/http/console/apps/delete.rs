@@ -59,7 +59,7 @@ async fn delete(console: Console, Named(id): Named, request: Request) -> Result<
     Ok(console.done("/ui/apps", "deleted", &last.unwrap_or_default()))
 }
 
-/// The further clients of an app that are there.
+/// The additional clients of an app that are currently registered.
 pub(super) fn further(view: &View, id: &str, client: &Client) -> Vec<String> {
     let further = recipe_of(client).into_iter().flat_map(|recipe| recipe.client.iter().skip(1));
     let ids = further.map(|further| of_suffix(id, &further.suffix).0);

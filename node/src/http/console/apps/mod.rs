@@ -1,4 +1,4 @@
-//! Apps: all that are registered, found by how their name, id or address begins.
+//! The list of all registered apps, searchable by a prefix of their name, id or address.
 
 mod access;
 mod delete;
@@ -39,7 +39,7 @@ pub(super) use self::start::{is_loopback, start_of};
 
 /// Apps on one page.
 const PAGE: usize = 50;
-/// How somebody signs in on a device without a browser (RFC 8628).
+/// The grant type for signing in on a device without a browser (RFC 8628).
 const DEVICE_CODE: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
 pub(super) fn routes() -> Routes {
@@ -54,7 +54,7 @@ pub(super) fn routes() -> Routes {
         .merge(trial::routes())
 }
 
-/// What somebody looked for, a page at a time.
+/// One page of the results of a search.
 pub(super) struct SearchResults<T> {
     pub(super) shown: Vec<T>,
     pub(super) total: usize,
@@ -62,7 +62,7 @@ pub(super) struct SearchResults<T> {
     /// The number of the page, from 1 on.
     pub(super) number: usize,
     size: usize,
-    /// What else stands in the address.
+    /// Other query parameters that the page links keep.
     more: Vec<(&'static str, String)>,
 }
 
@@ -78,12 +78,12 @@ impl<T> SearchResults<T> {
         self.total.div_ceil(self.size)
     }
 
-    /// Few apps are found without a search.
+    /// Whether the page shows a search field. A short list of apps needs none.
     pub(super) fn has_search(&self) -> bool {
         self.pages() > 1 || !self.typed.is_empty()
     }
 
-    /// The query of the page before.
+    /// The query string of the previous page.
     pub(super) fn before(&self) -> Option<String> {
         (self.number > 1).then(|| self.at(self.number - 1))
     }
@@ -113,7 +113,7 @@ pub(super) fn is_found(id: &str, client: &Client, typed: &str) -> bool {
         || addresses.any(|address| begins(address) || begins(place(address)))
 }
 
-/// The further clients that recipes registered for apps. People know the app by its first one.
+/// The additional clients that recipes registered for apps. Pages show an app as its first client.
 pub(super) fn further_clients(view: &View) -> BTreeSet<String> {
     let recipe = |client: &Client| known(client.recipe.as_ref()?.get("recipe")?);
     let of = |(id, client): (&Arc<str>, &Client)| -> Vec<String> {
@@ -130,11 +130,11 @@ fn for_people(view: &View) -> impl Iterator<Item = (&Arc<str>, &Client)> {
         .filter(move |(id, client)| AppKind::of(client) != AppKind::Service && !further.contains(&***id))
 }
 
-/// What an app is, for people.
+/// The kinds of apps that the console distinguishes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum AppKind {
     Web,
-    /// In a browser, on a phone or a desk: it keeps no secret.
+    /// A browser, mobile or desktop app, which cannot keep a secret.
     Public,
     Service,
     Device,
@@ -153,7 +153,7 @@ impl AppKind {
         }
     }
 
-    /// As it stands in addresses and forms.
+    /// The name of the kind in URLs and forms.
     fn name(self) -> &'static str {
         match self {
             AppKind::Web => "web",
@@ -188,7 +188,7 @@ impl AppKind {
     }
 }
 
-/// How an app proves who it is.
+/// Describes the app's client authentication method.
 fn proof<'a>(client: &Client, text: &'a Texts) -> Words<'a> {
     let text = &text.app_kinds;
     match client.auth_method.name() {
@@ -205,20 +205,20 @@ struct AppsPage<'a> {
     frame: Frame,
     apps: SearchResults<AppRow<'a>>,
     kind: Option<AppKind>,
-    /// Whether it is known who uses them.
+    /// Whether data on who uses the apps is available.
     has_uses: bool,
 }
 
 struct AppRow<'a> {
     id: &'a str,
     name: &'a str,
-    /// Where people open it; else its id.
+    /// The address at which people open the app, or else its id.
     place: String,
     kind: AppKind,
     client: &'a Client,
     /// How many people use it.
     people: usize,
-    /// When somebody signed in there last.
+    /// The time of the latest sign-in at the app.
     latest: Option<Wall>,
     is_out_of_use: bool,
 }
@@ -278,7 +278,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
 }
 
 impl<T> SearchResults<T> {
-    /// The same page with another form of each thing, which only what is shown takes.
+    /// Converts the results of this page. Results on other pages are not converted.
     fn map<U>(self, form: impl FnMut(T) -> U) -> SearchResults<U> {
         let SearchResults { shown, total, typed, number, size, more } = self;
         SearchResults { shown: shown.into_iter().map(form).collect(), total, typed, number, size, more }

@@ -24,14 +24,14 @@ use crate::recipes::wanted::{WantedApp, leave_out_uncallable, of_suffix, origin,
 use crate::recipes::{Addresses, Recipe, Values, all_known, known};
 use crate::texts::{Texts, Words};
 
-/// Stands in the address for an app without a recipe.
+/// The recipe name in the URL for an app without a recipe.
 const OTHER: &str = "none";
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/apps/new", get(choose).post(connect))
 }
 
-/// The apps that can be connected by name.
+/// The page that lists the apps for which a recipe exists.
 #[derive(Template)]
 #[template(path = "console/app-new.html")]
 struct ChoicePage<'a> {
@@ -67,13 +67,13 @@ struct OtherPage<'a> {
     typed: NewAppForm<'a>,
 }
 
-/// What was filled in, and what is wrong with it.
+/// The form for a new app, with the submitted values and their errors.
 pub(super) struct NewAppForm<'a> {
     pub(super) form: &'a FormFields,
     pub(super) problems: Problems,
 }
 
-/// What is wrong, by field. What belongs to no field stands under an empty name.
+/// Error messages by form field. An error that belongs to no field has the empty name.
 #[derive(Default)]
 pub(super) struct Problems(BTreeMap<String, String>);
 
@@ -95,7 +95,7 @@ impl Problems {
         self.0.insert(field.into(), problem.to_string());
     }
 
-    /// Places an error at the field that it names first, if that is one of these.
+    /// Assigns an error to the field that its message names first, if that is one of `fields`.
     pub(super) fn of_error(message: &str, fields: &[(&str, &str)]) -> Problems {
         let named = message.split_once(": ").and_then(|(name, problem)| {
             let name = name.split(['[', '.']).next().unwrap_or(name);
@@ -107,18 +107,19 @@ impl Problems {
 }
 
 impl NewAppForm<'_> {
-    /// Whether the fields hold what was filled in before a new sign-in.
+    /// Whether the form holds unsaved input from before the administrator signed in again.
     fn is_unsaved(&self) -> bool {
         self.problems.is_empty() && !self.form.is_empty()
     }
 
-    /// What stands in a field; what stood there at first, if nobody filled it in.
+    /// The submitted value of a field, or its initial value if none was submitted.
     fn value<'a>(&'a self, field: &str, first: &'a str) -> &'a str {
         self.form.get(field).unwrap_or(first)
     }
 }
 
-/// Shows the recipes, or the form for the one that was chosen. What follows shows a secret, so it takes a fresh sign-in.
+/// Shows the recipes, or the form for the one that was chosen. The next page shows a secret, so this requires a fresh
+/// sign-in.
 async fn choose(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let typed = parameter(&query, "q").unwrap_or_default();
@@ -129,13 +130,13 @@ async fn choose(console: Console, RawQuery(query): RawQuery) -> Response {
     if let Err(sign_in) = console.must_be_fresh() {
         return sign_in;
     }
-    // What was filled in before the administrator signed in anew.
+    // Restore the input from before the administrator signed in again.
     let filled =
         parameter(&query, TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok()).unwrap_or_default();
     form(&console, &chosen, NewAppForm { form: &filled, problems: Problems::default() })
 }
 
-/// Recipes in whose title, name or purpose a word begins so, by title.
+/// The recipes with a word in their title, name or purpose that starts with `typed`, sorted by title.
 fn matching(text: &Texts, typed: &str) -> Vec<(&'static str, Recipe)> {
     let typed = typed.trim().to_lowercase();
     let begins = |text: &str| text.to_lowercase().split(' ').any(|word| word.starts_with(&typed));
@@ -163,7 +164,7 @@ fn form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Response {
     }
 }
 
-/// Whatever the recipe lets people choose. The name of a group that the app knows itself is none of it.
+/// The values that the recipe lets people choose. Group names that are fixed by the app are left out.
 fn asked<'a>(text: &'a Texts, recipe: &'a Recipe) -> Vec<Asked<'a>> {
     let questions = recipe.ask.iter().map(|(name, ask)| Asked {
         field: format!("chosen-{name}"),
@@ -240,7 +241,7 @@ fn rule(form: &FormFields) -> Map<String, Value> {
     Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
 }
 
-/// Makes the groups for which the app is, as far as they are not there. Gives the last receipt.
+/// Creates the groups with access to the app that do not exist yet. Returns the last receipt.
 async fn make_groups(console: &Console, form: &FormFields, wait: &Wait) -> Result<Option<Receipt>, Problems> {
     let mut last = None;
     for group in names(form.get("for").unwrap_or_default()) {
@@ -251,7 +252,7 @@ async fn make_groups(console: &Console, form: &FormFields, wait: &Wait) -> Resul
     Ok(last)
 }
 
-/// Makes a group, or changes these fields of it. Gives the receipt of a new one.
+/// Creates a group, or updates its fields. Returns the receipt if the group is new.
 async fn make_group(console: &Console, group: &str, fields: Value, wait: &Wait) -> Result<Option<Receipt>, Problems> {
     let is_there = console.view().get::<Group>(group).is_some();
     let made = console.change(EditGroup { name: group.to_owned(), fields }, wait).await;
@@ -259,7 +260,7 @@ async fn make_group(console: &Console, group: &str, fields: Value, wait: &Wait) 
     Ok((!is_there).then_some(receipt))
 }
 
-/// Registers an app of which no recipe is known. It gets what most apps of its kind take.
+/// Registers an app without a recipe, with the usual settings for its kind.
 async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Problems> {
     let text = &console.app.text.new_app;
     let kind = form.get("kind").and_then(AppKind::parse).unwrap_or(AppKind::Web);
@@ -300,7 +301,7 @@ async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Probl
     Ok(connected(console, &id, values, &receipt, Vec::new()))
 }
 
-/// The page with the settings of an app that is there now.
+/// The page with the settings of an app that was just registered.
 fn connected<'a>(
     console: &'a Console,
     id: &str,
@@ -328,7 +329,7 @@ fn addresses(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Ve
     Err(problems)
 }
 
-/// The values of roles and questions.
+/// Reads the values chosen for a recipe's roles and questions from the form.
 fn choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Values, Problems> {
     let (mut chosen, mut problems) = (recipe.usual(), Problems::default());
     let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| &role.name);
@@ -350,7 +351,7 @@ fn must_be_free(console: &Console, ids: &[String]) -> Result<(), Problems> {
     Err(problems)
 }
 
-/// Registers a client by the question of `POST /api/admin/clients`.
+/// Registers a client in the same way as `POST /api/admin/clients`.
 async fn register(
     console: &Console,
     id: &str,

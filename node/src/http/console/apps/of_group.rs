@@ -1,4 +1,4 @@
-//! What a group means to apps: which of them it opens, and the roles that its people have there.
+//! The apps to which a group gives access, and the roles that its members have in them.
 
 use std::collections::BTreeSet;
 
@@ -11,17 +11,17 @@ use super::start::segment;
 use crate::recipes::Role;
 use crate::texts::{Texts, Words};
 
-/// Apps of each kind that a page names.
+/// The most apps that a group's page lists in each category.
 const NAMED: usize = 50;
 
-/// The apps that people use, as one group sees them.
+/// The apps for people, sorted by how they relate to one group.
 #[derive(Default)]
 pub(in crate::http::console) struct OfGroup<'a> {
     /// Apps that are for this group, or in which it gives a role.
     pub(in crate::http::console) own: Few<'a>,
-    /// Apps in which the group gives a role, though they are for other groups alone.
+    /// Apps in which the group grants a role, although only other groups have access.
     pub(in crate::http::console) closed: Few<'a>,
-    /// All others that are for everybody.
+    /// All other apps that everybody may use.
     pub(in crate::http::console) for_all: Few<'a>,
 }
 
@@ -36,7 +36,7 @@ pub(in crate::http::console) struct Few<'a> {
 pub(in crate::http::console) struct NamedApp<'a> {
     pub(in crate::http::console) name: &'a str,
     pub(in crate::http::console) page: String,
-    /// What the people of the group may do there.
+    /// The roles that the group's members have in the app.
     pub(in crate::http::console) roles: Vec<Words<'static>>,
     /// The groups that the app is for; empty if it is for everybody.
     pub(in crate::http::console) groups: String,
@@ -68,7 +68,7 @@ impl<'a> OfGroup<'a> {
                 Some(groups) if groups.contains(&group) => found.own.add(app),
                 None if !app.roles.is_empty() => found.own.add(app),
                 None => found.for_all.add(app),
-                // An app that is out of use says so itself.
+                // A disabled app is not listed here, because its own page says that it is disabled.
                 Some(groups) if !app.roles.is_empty() && !groups.is_empty() => found.closed.add(app),
                 Some(_) => {}
             }
@@ -84,7 +84,8 @@ fn roles_of(client: &Client) -> impl Iterator<Item = (&str, &'static Role)> {
     roles.map(move |role| (chosen(role).unwrap_or(&role.group), role))
 }
 
-/// The groups that give a role in an app which is for other groups alone, and these others. `None` if there are none.
+/// The groups that grant a role in an app without having access to it, and the groups that have access. `None` if no
+/// role is affected.
 pub(super) fn closed_roles(view: &View, id: &str, client: &Client) -> Option<(String, String)> {
     let said = AccessSummary::of(view, id);
     let groups = said.for_groups().filter(|groups| !groups.is_empty())?;

@@ -11,7 +11,7 @@ const MAX_NAMED: usize = 50;
 /// The first apps that a person may use, sorted by name.
 pub(in crate::http::console) struct UsableApps<'a> {
     pub(in crate::http::console) shown: Vec<UsableApp<'a>>,
-    /// The number of apps that follow them.
+    /// The number of usable apps beyond those listed.
     pub(in crate::http::console) more: usize,
 }
 

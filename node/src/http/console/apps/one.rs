@@ -1,4 +1,4 @@
-//! One app: what is known of it, and what can be changed.
+//! The page of one app: its details, and the form that edits them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -25,9 +25,9 @@ use crate::texts::Words;
 
 /// Scopes that every app may ask for.
 const STANDARD: [&str; 7] = ["openid", "profile", "email", "address", "phone", "groups", "offline_access"];
-/// Scopes of one's own that are listed.
+/// The most custom scopes that the page lists.
 const MAX_SCOPES: usize = 200;
-/// The fields of the form, by the fields of the profile that they change.
+/// Maps the fields of the client profile to the form fields that change them.
 const FIELDS: [(&str, &str); 6] = [
     ("client_name", "name"),
     ("redirect_uris", "redirect_uris"),
@@ -51,20 +51,20 @@ struct AppPage<'a> {
     segment: &'a str,
     client: &'a Client,
     kind: AppKind,
-    /// Whether people come back to it after signing in.
+    /// Whether people are redirected back to the app after signing in.
     has_ways_back: bool,
     start: Option<String>,
     issuer: &'a str,
     default_minutes: String,
     said: AppForm,
-    /// Who may use it, in a few words.
+    /// A short description of who may use the app.
     access: Words<'a>,
-    /// Whether nobody may, and for which groups it was before.
+    /// Whether the app is disabled, and which groups had access before.
     is_out_of_use: bool,
     former_groups: String,
-    /// Who uses it; `None` while that is found out.
+    /// The people who use the app; `None` while the index is being built.
     using: Option<Using>,
-    /// Scopes that were made here, what they mean, and whether the app may ask for them.
+    /// The custom scopes, their descriptions, and whether the app may ask for them.
     scopes: Vec<ShownScope>,
     problems: Problems,
 }
@@ -75,7 +75,7 @@ struct ShownScope {
     is_allowed: bool,
 }
 
-/// What the form says of the app.
+/// The values in the form that edits an app.
 struct AppForm {
     name: String,
     redirect_uris: String,
@@ -87,12 +87,12 @@ struct AppForm {
 }
 
 impl AppPage<'_> {
-    /// Whether people use it at all.
+    /// Whether people sign in at the app at all.
     fn is_for_people(&self) -> bool {
         self.kind != AppKind::Service
     }
 
-    /// Whether it keeps something of those who sign in.
+    /// Whether the app may get refresh tokens for people who sign in.
     fn keeps_something(&self) -> bool {
         self.client.grants.contains("refresh_token")
     }
@@ -128,7 +128,7 @@ impl AppForm {
 
     fn typed(form: &FormFields, client: &Client) -> AppForm {
         let text = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
-        // Scopes that the page does not list stay.
+        // The app keeps the scopes that the page does not list.
         let listed: BTreeSet<&str> = form.all("listed").collect();
         let unlisted = client.scopes.iter().filter(|scope| !listed.contains(scope.as_str())).cloned();
         AppForm {
@@ -141,7 +141,7 @@ impl AppForm {
         }
     }
 
-    /// The fields of the profile that differ from `before`. What somebody else changed meanwhile stays, where this form changes nothing.
+    /// The profile fields that differ from `before`. Concurrent edits of other fields are thus preserved.
     fn changes(&self, before: &AppForm) -> Result<Value, NoNumber> {
         let lines = |text: &str| json!(text.split_whitespace().collect::<Vec<_>>());
         let mut changed = Map::new();
@@ -169,7 +169,7 @@ impl AppForm {
     }
 }
 
-/// Somebody typed something else than minutes.
+/// The input is not a number of minutes.
 struct NoNumber;
 
 /// Seconds as minutes, such as `10` or `0.5`.
@@ -177,13 +177,13 @@ fn minutes(seconds: u32) -> String {
     (f64::from(seconds) / 60.0).to_string()
 }
 
-/// Minutes as whole seconds; `None` for an empty text. The question judges how many there may be.
+/// Parses minutes into whole seconds; `None` for an empty text. The core checks the range.
 fn seconds(minutes: &str) -> Result<Option<u64>, NoNumber> {
     if minutes.is_empty() {
         return Ok(None);
     }
     let typed = minutes.parse::<f64>().ok();
-    // Half a second more rounds to the nearest one.
+    // Adding half a second rounds to the nearest second.
     let life = typed.and_then(|minutes| Duration::try_from_secs_f64(minutes * 60.0 + 0.5).ok());
     life.map(|life| Some(life.as_secs())).ok_or(NoNumber)
 }
@@ -225,7 +225,7 @@ fn page<'a>(
     }
 }
 
-/// The page of an app about which something was refused.
+/// Renders the page of an app again after a change was refused.
 pub(super) fn refused(
     console: &Console,
     view: &View,
@@ -236,7 +236,7 @@ pub(super) fn refused(
     again(&AppPage { problems: Problems::of_error(problem, &[]), ..page(console, view, app, segment, "") })
 }
 
-/// Scopes that were made here, and those that the app has and nobody made.
+/// The custom scopes, and those of the app's scopes that are not defined.
 fn scopes(view: &View, said: &AppForm) -> Vec<ShownScope> {
     let made = view.all::<Scope>("").take(MAX_SCOPES);
     let made = made.map(|(name, scope)| (name.to_string(), scope.description.clone()));

@@ -1,4 +1,5 @@
-//! Who uses an app: people whose refresh token it has, and those who allowed it something. An index knows where to look, so no page reads everybody.
+//! The people who use an app: it holds a refresh token for them, or has their consent. An index finds them, so no page
+//! reads all users.
 
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
@@ -22,7 +23,7 @@ use crate::texts::Words;
 /// People on one page.
 const PAGE: usize = 20;
 
-/// The index of who uses which app, if there is one.
+/// The index of who uses which app, built on demand.
 pub(in crate::http) type Uses = Kept<AppIndex>;
 
 impl Index for AppIndex {
@@ -45,10 +46,10 @@ impl Index for AppIndex {
 pub(super) struct Using {
     pub(super) people: Vec<AppUserRow>,
     pub(super) count: usize,
-    /// When somebody signed in there last.
+    /// The time of the latest sign-in at the app.
     pub(super) latest: Option<Words<'static>>,
     pub(super) is_first: bool,
-    /// The page with those who follow.
+    /// The link to the next page of people.
     pub(super) next: Option<String>,
 }
 
@@ -56,12 +57,12 @@ pub(super) struct AppUserRow {
     pub(super) login_name: String,
     pub(super) name: String,
     pub(super) page: String,
-    /// When they signed in there last, or allowed it something.
+    /// When the person last signed in at the app or gave it consent.
     pub(super) latest: Words<'static>,
 }
 
 impl Using {
-    /// Those after this login name. `None` while the index is being made.
+    /// Lists the app's users after the given login name. `None` while the index is being built.
     pub(super) fn find(
         console: &Console,
         view: &View,
@@ -90,7 +91,7 @@ impl Using {
     }
 }
 
-/// Takes away what the app has of one person, by the question of `symbolon session end`.
+/// Revokes the app's access to one person's account, in the same way as `symbolon session end`.
 pub(super) async fn end(console: Console, Named(id): Named, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let view = console.view();

@@ -1,4 +1,4 @@
-//! Another secret for an app. The page that shows it has the app's settings with it, and answers a form alone.
+//! Replaces the secret of an app. The new secret is shown with the app's settings, and only in response to a form.
 
 use askama::Template;
 use axum::extract::Request;

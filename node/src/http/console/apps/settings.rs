@@ -35,7 +35,7 @@ pub(super) enum Occasion {
     Connected,
     /// It has another secret.
     NewSecret,
-    /// Its secret was shown once, and a word stands for it.
+    /// The settings are shown again, with a placeholder for the secret, which is shown only once.
     Again,
 }
 
@@ -46,22 +46,22 @@ struct SettingsPage<'a> {
     app: &'a str,
     name: &'a str,
     occasion: Occasion,
-    /// Where another secret is made, if the app has one.
+    /// The page that replaces the app's secret, if the app has one.
     secret_page: Option<String>,
     /// Secrets that the settings leave out.
     beside: Vec<(&'a String, &'a String)>,
-    /// The ways of giving them, of which one is enough, the usual one first.
+    /// The alternative ways to configure the app, the usual one first.
     ways: Vec<SetupMethod>,
     /// Why the app cannot sign anybody in with these settings.
     obstacle: Option<Words<'a>>,
     notes: Vec<Words<'a>>,
-    /// Who may use it, in a few words.
+    /// A short description of who may use the app.
     access: Words<'a>,
     start: Option<String>,
     since: Wall,
 }
 
-/// One way of giving the settings.
+/// One way to configure an app, such as a file or environment variables.
 struct SetupMethod {
     name: String,
     settings: Vec<SettingRow>,
@@ -75,7 +75,7 @@ struct SettingRow {
 }
 
 impl SettingsPage<'_> {
-    /// How a further way is introduced.
+    /// The words that introduce an alternative way to configure the app.
     fn or_as(&self, way: &SetupMethod) -> Words<'_> {
         let text = &self.frame.text.app_settings;
         match &*way.name {
@@ -102,26 +102,26 @@ impl SetupMethod {
 pub(super) struct SettingsSource<'a> {
     pub(super) id: &'a str,
     pub(super) client: &'a Client,
-    /// With the ids and secrets of the app.
+    /// The values to fill in, including the app's ids and secrets.
     pub(super) values: Values,
     pub(super) occasion: Occasion,
-    /// What has to be said besides.
+    /// Additional notes to show with the settings.
     pub(super) notes: Vec<Words<'a>>,
 }
 
-/// Where somebody opened an app when it was connected.
+/// The app's addresses, as they were entered when it was connected.
 pub(super) fn addresses(client: &Client) -> Vec<String> {
     let typed = client.recipe.as_ref().and_then(|chosen| chosen.get("address"));
     typed.into_iter().flat_map(|all| all.split_whitespace()).map(str::to_owned).collect()
 }
 
-/// What is filled in for every app.
+/// The values that are filled into the settings of every app.
 pub(super) fn common_values(app: &App, addresses: &[String]) -> Values {
     let place = Some(app.branding.name.clone()).filter(|name| !name.is_empty());
     values::common(&oauth::discovery(&app.handle.view().config), place, addresses)
 }
 
-/// The recipe of an app, and what is filled in for it where its secret was shown already.
+/// The values for the settings of a registered app, with placeholders for secrets that were already shown.
 pub(super) fn values_of(app: &App, id: &str, client: &Client) -> Values {
     let mut values = common_values(app, &addresses(client));
     values.extend([("id".to_owned(), id.to_owned())]);
@@ -149,14 +149,14 @@ async fn again(console: Console, Named(id): Named, RawQuery(query): RawQuery) ->
     show(&console, &view, shown, &query.unwrap_or_default())
 }
 
-/// The page for an app that is not there.
+/// The error page for an app that does not exist.
 pub(super) fn none(console: &Console) -> Response {
     let (site, text) = (console.app.site(), &console.app.text.one_app);
     let lead = text.gone_lead(site.at("/ui/apps"));
     tell(site, StatusCode::NOT_FOUND, (text.gone(), lead))
 }
 
-/// The query with which a page tells who holds a change.
+/// The query string that makes a page show which nodes hold a change.
 pub(super) fn saved(view: &View, receipt: &Receipt) -> String {
     format!("done=saved&lacks={}", lacking(view, receipt))
 }
@@ -201,7 +201,7 @@ pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, qu
     render(&page)
 }
 
-/// What whoever connects the app has to know besides.
+/// Additional notes for the administrator who connects the app.
 fn notes_of<'a>(text: &'a Texts, (id, client): (&str, &Client), values: &Values, issuer: &str) -> Vec<Words<'a>> {
     let recipe = recipe_of(client).map(|recipe| recipe.in_words_of(text));
     let (text, mut notes) = (&text.app_settings, Vec::new());
@@ -219,7 +219,7 @@ fn notes_of<'a>(text: &'a Texts, (id, client): (&str, &Client), values: &Values,
     notes
 }
 
-/// What an app needs to know of people, and whoever looks at this page has not told.
+/// Warnings about claims that the app needs and that the reader's own profile lacks.
 pub(super) fn lacks(console: &Console, client: &Client) -> Vec<Words<'static>> {
     let (view, name) = (console.view(), &console.session.user);
     let profile = view.user(name).map_or(Value::Null, |user| json!(user.profile));
@@ -238,7 +238,7 @@ fn as_registered(text: &Texts, values: &Values, client: &Client) -> FilledSettin
     filled
 }
 
-/// All ways of giving the settings: first the one that the command prints, then each other.
+/// All ways to configure the app. The one that the command prints comes first.
 fn ways(recipe: &Recipe, filling: &Filling) -> Result<Vec<SetupMethod>, String> {
     let usual = recipe.usual_way().unwrap_or_default();
     let mut ways = vec![SetupMethod::new(0, usual, recipe.settings(filling)?)];

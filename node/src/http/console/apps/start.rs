@@ -1,4 +1,4 @@
-//! Where people open an app in a browser.
+//! Finds the URL at which people open an app in a browser.
 
 use std::borrow::Cow;
 
@@ -7,10 +7,10 @@ use symbolon_core::state::Client;
 use crate::dial::Target;
 use crate::recipes::known;
 
-/// The page of an app where a sign-in begins, or else its first one. `None` if a browser cannot open the app.
+/// The page of an app where a sign-in begins, or else its home page. `None` if a browser cannot open the app.
 pub(in crate::http::console) fn start_of(client: &Client, issuer: &str) -> Option<String> {
     if let Some(begin) = client.initiate_login_uri.as_deref().filter(|begin| is_page(begin)) {
-        // The app has to hear where its people sign in (OpenID Connect Core, section 4).
+        // The app needs the issuer to start the sign-in (OpenID Connect Core, section 4).
         let more = if begin.contains('?') { '&' } else { '?' };
         let issuer = serde_urlencoded::to_string([("iss", issuer)]).ok()?;
         return Some(format!("{begin}{more}{issuer}"));
@@ -19,11 +19,11 @@ pub(in crate::http::console) fn start_of(client: &Client, issuer: &str) -> Optio
         return Some(home.to_owned());
     }
     let address = by_recipe(client).or_else(|| origin(client))?;
-    // `localhost` leads each person to their own machine, unless this server is there as well.
+    // `localhost` leads each person to their own machine, so use it only if the issuer is on loopback too.
     (is_loopback(issuer) || !is_loopback(&address)).then_some(address)
 }
 
-/// The address as it was said when the app was connected, with the path where its recipe begins a sign-in.
+/// The address entered when the app was connected, with the sign-in path from its recipe.
 fn by_recipe(client: &Client) -> Option<String> {
     let chosen = client.recipe.as_ref()?;
     let address = chosen.get("address")?.split_whitespace().next().filter(|address| is_page(address))?;
@@ -31,7 +31,7 @@ fn by_recipe(client: &Client) -> Option<String> {
     Some(start.unwrap_or_else(|| address.to_owned()))
 }
 
-/// Where the first address lies to which people come back.
+/// The origin of the app's first redirect URI.
 fn origin(client: &Client) -> Option<String> {
     let back = client.redirect_uris.iter().find(|back| is_page(back))?;
     let host = back.find("://")? + "://".len();
@@ -47,16 +47,16 @@ pub(in crate::http::console) fn is_loopback(address: &str) -> bool {
     Target::parse(address).is_ok_and(|target| target.is_loopback())
 }
 
-/// The host and port of an address, as people know it.
+/// The host and port of an address, for display.
 pub(super) fn place(address: &str) -> &str {
     address.split_once("://").map_or(address, |(_, rest)| rest.split(['/', '?', '#']).next().unwrap_or(rest))
 }
 
-/// An id as it stands in the path of a page. Ids that are given may have any signs.
+/// Encodes a client id as a path segment. Ids that were chosen by hand may contain any character.
 pub(super) fn segment(id: &str) -> Cow<'_, str> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     match id {
-        // The page for new apps has this name.
+        // Unescaped, `new` would be the path of the page for new apps.
         "new" => "%6Eew".into(),
         plain if plain.bytes().all(is_plain) => plain.into(),
         other => other

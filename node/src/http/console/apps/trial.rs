@@ -1,4 +1,5 @@
-//! Whether somebody has signed in at an app, and why not: by what the audit trail says of it. What an app lacks for it, one button allows.
+//! Shows from the audit trail whether a sign-in at an app worked, and if not, why. One button grants the app the
+//! permission that it lacked.
 
 use askama::Template;
 use axum::extract::{RawQuery, Request};
@@ -27,9 +28,9 @@ use crate::texts::Words;
 
 /// Lines that are looked through.
 const LINES: usize = 100;
-/// Without a moment in the address, the last hour counts.
+/// If the URL gives no start time, the page covers the last hour.
 const HOUR_MS: u64 = 3_600_000;
-/// What an app and its people ask while somebody signs in.
+/// The audit actions that make up a sign-in at an app.
 const STEPS: [&str; 4] = [Authorize::NAME, PushRequest::NAME, AuthorizeDevice::NAME, IssueToken::NAME];
 
 pub(super) fn routes() -> Routes {
@@ -49,19 +50,19 @@ struct TrialPage<'a> {
     /// When somebody signed in last.
     worked: Option<Words<'static>>,
     failed: Option<FailedTrial<'a>>,
-    /// What somebody with an unknown client id tried after that.
+    /// A later attempt that used an unknown client id.
     stray: Option<FailedTrial<'a>>,
-    /// Why the app may refuse whoever tries it here.
+    /// The reasons why the app may refuse the administrator who tests it.
     lacks: Vec<Words<'static>>,
 }
 
-/// The last try, if it failed.
+/// The last sign-in attempt, if it failed.
 struct FailedTrial<'a> {
     at: Words<'static>,
     trouble: Trouble<'a>,
-    /// The reason in the words of the protocol; `None` where it has none.
+    /// The protocol's error for the failure, if there is one.
     exact: Option<Refusal>,
-    /// Whether it was surely at this app.
+    /// Whether the attempt certainly came from this app.
     is_own: bool,
 }
 
@@ -78,7 +79,7 @@ async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> 
     let asked = parameter(&query, "since").and_then(|since| since.parse().ok()).map(Wall);
     let since = asked.unwrap_or(Wall(console.app.now().0.saturating_sub(HOUR_MS)));
     let mut lines = lines(&console, Some(&id), since).await;
-    // The subject of a line may hold the id of one app within that of another.
+    // The search matches substrings, and one app's id may be part of another's.
     lines.retain(|line| line["subject"] == id);
     let worked =
         lines.iter().find(|line| line["action"] == IssueToken::NAME && line["refused"].is_null()).map(moment);
@@ -131,13 +132,13 @@ async fn explain<'a>(
     (!cause.is_mended(app.1)).then(|| FailedTrial { at, trouble: cause.explain(console, app), exact, is_own: true })
 }
 
-/// The user who was refused for who they are.
+/// The user of an audit line, if they were refused access to the app.
 fn barred<'a>(console: &Console, line: &'a Value) -> Option<&'a str> {
     barred_in_words(&console.app.text, line["refused"].as_str()?)?;
     line["actor"].as_str()?.strip_prefix("user ")
 }
 
-/// Somebody who named a client id that no app has: perhaps this app, of which nothing was heard.
+/// An attempt with an unknown client id. It may be from this app, if no request with the right id arrived.
 async fn stranger<'a>(
     console: &'a Console,
     app: (&str, &Client),
@@ -155,7 +156,7 @@ async fn stranger<'a>(
     Some(FailedTrial { at: frame.time(moment(line)), trouble, exact, is_own: false })
 }
 
-/// What any node tells of sign-ins at this app, or at all apps, the latest first.
+/// The audit lines of all nodes about sign-ins at this app, or at all apps, the latest first.
 async fn lines(console: &Console, id: Option<&str>, since: Wall) -> Vec<Value> {
     let since_ms = i64::try_from(since.0).unwrap_or(i64::MAX);
     let wanted = TrailRequest { since_ms, subject: id.map(str::to_owned), limit: LINES, ..TrailRequest::default() };
@@ -168,7 +169,7 @@ fn moment(line: &Value) -> Wall {
     Wall(line["at_ms"].as_u64().unwrap_or_default())
 }
 
-/// Allows an app what its last sign-in failed for: an address to which people come back, or to do without PKCE.
+/// Fixes the cause of an app's last failed sign-in: adds a redirect URI, or allows requests without PKCE.
 async fn mend(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let view = console.view();

@@ -1,4 +1,4 @@
-//! Why a sign-in at an app failed, in plain words, and what mends it. The audit trail has the reason in the words of the protocol.
+//! Explains in plain words why a sign-in at an app failed, and how to fix it. The audit trail has the protocol's error.
 
 use symbolon_core::state::Client;
 
@@ -7,12 +7,12 @@ use super::start::{place, segment};
 use crate::http::console::line::url_safe;
 use crate::texts::Words;
 
-/// What every app may ask for, as its settings take it.
+/// The scopes that every app may ask for, written as in an app's settings.
 const USUAL_SCOPES: &str = "openid profile email";
-/// An address this long may have been cut off.
+/// An address of this length may have been truncated in the audit trail.
 const MAX_ADDRESS_CHARS: usize = 300;
 
-/// What went wrong, and what to do.
+/// The explanation of a failed sign-in, with its remedies.
 pub(super) struct Trouble<'a> {
     pub(super) says: Vec<Words<'a>>,
     pub(super) mends: Vec<AppRemedy<'a>>,
@@ -20,25 +20,25 @@ pub(super) struct Trouble<'a> {
     pub(super) is_doubtful: bool,
 }
 
-/// A button that mends it, or leads to where it is mended.
+/// A button that fixes the problem, or leads to the page where it can be fixed.
 pub(super) struct AppRemedy<'a> {
     pub(super) label: Words<'a>,
     pub(super) address: String,
-    /// The field of a form; without one the button leads to a page.
+    /// The form field that the button submits. Without one, the button is a link.
     pub(super) field: Option<(&'static str, String)>,
 }
 
 /// What usually goes wrong.
 pub(super) enum Cause {
-    /// The app did not prove who it is.
+    /// The app failed client authentication.
     Unproven,
-    /// It names an address that is not registered, if the trail has the address as a whole.
+    /// The app sent an unregistered redirect URI. The URI is included if the audit trail has all of it.
     Address(Option<String>),
     NoAddress,
     Scope,
     Pkce,
     Verifier,
-    /// It names another address when it redeems the code.
+    /// The app sent a different redirect URI when it redeemed the code.
     OtherAddress,
     Code,
     Flow,
@@ -48,7 +48,7 @@ pub(super) enum Cause {
 }
 
 impl Cause {
-    /// The cause behind a refusal, as the trail tells it.
+    /// Derives the cause from the text of a refusal in the audit trail.
     pub(super) fn of(told: &str) -> Cause {
         let (error, why) = told.split_once(": ").unwrap_or(("", told));
         let names_address = "this redirect address is not registered (redirect_uri)";
@@ -74,7 +74,7 @@ impl Cause {
         }
     }
 
-    /// Whether the app may do by now what was refused.
+    /// Whether the app's settings now allow what was refused.
     pub(super) fn is_mended(&self, client: &Client) -> bool {
         match self {
             Cause::Address(Some(address)) => client.redirect_uris.contains(address),
@@ -141,7 +141,7 @@ impl<'a> Trouble<'a> {
         Trouble { says: vec![text.app_trial.barred(user, &client.name)], mends, is_doubtful: false }
     }
 
-    /// Some app names a client id that nobody has here, and this one was not heard of.
+    /// A request had an unknown client id, and no request arrived with this app's id.
     pub(super) fn unknown_id(console: &'a Console, (id, client): (&str, &Client), named: &str) -> Trouble<'a> {
         let settings = console.app.site().at(&format!("/ui/apps/{}/settings", segment(id)));
         let text = &console.app.text;
@@ -154,14 +154,14 @@ impl<'a> Trouble<'a> {
     }
 }
 
-/// Where the app was so far, if none of its addresses is at the place of this one.
+/// The host and port of the app's first redirect URI, if no redirect URI shares those of `address`.
 fn former_place<'a>(client: &'a Client, address: &str) -> Option<&'a str> {
     let mut places = client.redirect_uris.iter().map(|known| place(known));
     let first = places.next()?;
     (first != place(address) && places.all(|known| known != place(address))).then_some(first)
 }
 
-/// The address in a refusal. One that was cut off or has unusual signs is left out.
+/// The address in a refusal. One that was cut off or has unusual characters is left out.
 fn address_in(told: &str) -> Option<String> {
     let (_, rest) = told.split_once(": \"")?;
     let (address, _) = rest.split_once('"')?;

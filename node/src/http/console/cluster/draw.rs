@@ -1,5 +1,5 @@
-//! The parts of the overview: who reaches whom, the last minute of each node, and the cluster in one line. One template makes a part for the page
-//! and for those who watch it.
+//! The parts of the overview: who reaches whom, the last minute of each node, and the cluster in one line. The page and
+//! its event stream use the same template for each part.
 
 use std::f64::consts::TAU;
 use std::fmt;
@@ -16,25 +16,25 @@ use crate::http::console::held::Held;
 use crate::http::console::line::AuditRow;
 use crate::texts::{Texts, Words};
 
-/// Of more nodes no picture is drawn: the table names them all.
+/// The most nodes for which a diagram is drawn. The table always lists all nodes.
 const MAX_DRAWN: usize = 12;
-/// Letters of a name that fit into the picture.
+/// How many characters of a node's name fit into the diagram.
 const MAX_NAME: usize = 16;
-/// The picture of the links: its middle, and how far from there the nodes are.
+/// The centre of the link diagram, and the distance of the nodes from it.
 const MIDDLE: (f64, f64) = (130.0, 112.0);
 const RADIUS: f64 = 78.0;
 
-/// What parts need of a page: its words, and the path of the issuer.
+/// The page context that each part needs: the texts, and the path of the issuer.
 pub(super) struct Around {
     pub(super) text: Arc<Texts>,
     pub(super) root: String,
 }
 
-/// What a node holds, as a colour with a letter.
+/// A node's replicated state, shown as a colour with a letter.
 #[derive(Clone, Copy)]
 pub(super) struct Shade {
     place: Option<usize>,
-    /// Whether the node was not heard lately.
+    /// Whether the node has sent nothing recently.
     pub(super) is_old: bool,
 }
 
@@ -44,7 +44,7 @@ impl Shade {
     }
 }
 
-/// As classes of the style sheet.
+/// Formats the shade as CSS classes.
 impl fmt::Display for Shade {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.place.map_or("g", |place| ["a", "b", "c", "d", "e", "f"][place]))?;
@@ -60,7 +60,7 @@ struct Mesh {
     nodes: Vec<Dot>,
 }
 
-/// A link of this node; others are not known here.
+/// A link from this node to a peer. This node has no data on links between other nodes.
 struct DrawnLink {
     kind: &'static str,
     from: (String, String),
@@ -89,7 +89,7 @@ pub(super) struct NodeRow {
     pub(super) is_self: bool,
     pub(super) state: Shade,
     stripes: Vec<Stripe>,
-    /// The same for who does not see the stripes.
+    /// A text alternative for readers who cannot see the stripes.
     said: String,
     pub(super) lag: u64,
     pub(super) clock: String,
@@ -103,7 +103,7 @@ struct Stripe {
     from: String,
     to: String,
     width: String,
-    /// Whether the state came from this node, and there is room to say it.
+    /// Whether the state originated at the stripe's node, and the stripe is wide enough for its letter.
     has_letter: bool,
     is_last: bool,
 }
@@ -136,17 +136,17 @@ struct Pulse {
 struct Advice<'a> {
     around: &'a Around,
     split: Option<Split<'a>>,
-    /// What this node says is wrong, in its own words.
+    /// The problems that this node reports, verbatim.
     flaws: &'a [String],
 }
 
-/// What a split means, and where to look first.
+/// The explanation of a network partition, with advice on where to look first.
 struct Split<'a> {
     lead: Words<'a>,
     help: Words<'a>,
 }
 
-/// Everything that is known when a part is drawn.
+/// All the data from which the parts of the overview are rendered.
 pub(super) struct Scene<'a> {
     pub(super) around: &'a Around,
     pub(super) history: &'a History,
@@ -157,7 +157,7 @@ pub(super) struct Scene<'a> {
 }
 
 impl Scene<'_> {
-    /// Each part with the id of its element.
+    /// Renders all parts, each with the id of its HTML element.
     pub(super) fn parts(mut self) -> Vec<(&'static str, String)> {
         let changes = std::mem::take(&mut self.changes);
         vec![
@@ -172,7 +172,7 @@ impl Scene<'_> {
         ]
     }
 
-    /// What is true of the cluster.
+    /// The headline that sums up the state of the cluster.
     pub(super) fn headline(&self) -> Words<'_> {
         let (text, own) = (&self.around.text.cluster, self.own_name());
         match &self.history.headline {
@@ -192,7 +192,7 @@ impl Scene<'_> {
         }
     }
 
-    /// The same in as few words as fit beside the menu.
+    /// A short form of the headline that fits beside the menu.
     fn pulse(&self) -> Pulse {
         let (text, headline) = (&self.around.text.cluster, &self.history.headline);
         let says = match headline {
@@ -208,7 +208,7 @@ impl Scene<'_> {
         Pulse { dots, is_well, says: says.to_string() }
     }
 
-    /// Whose view it is, and when.
+    /// Names the node whose view the page shows, and the time of the sample.
     pub(super) fn seen(&self) -> Words<'_> {
         let text = &self.around.text.cluster;
         text.seen(self.own_name(), clock(&self.around.text, self.sample.now.wall))
@@ -323,7 +323,7 @@ impl Scene<'_> {
 }
 
 impl Heard {
-    /// How much its clock differs from that of this node.
+    /// The offset between the peer's clock and this node's clock.
     pub(super) fn clock(&self) -> String {
         let offset = self.peer.as_ref().and_then(|peer| peer.clock_offset_ms);
         let sign = |ms| match ms {
@@ -344,7 +344,7 @@ fn html(part: &impl Template) -> String {
     part.render().unwrap_or_default().trim().to_owned()
 }
 
-/// The way from the middle to one of so many places on a circle. The first is at the top.
+/// The direction from the centre to position `at` of `of` positions on a circle. The first is at the top.
 fn direction(at: usize, of: usize) -> (f64, f64) {
     let angle = at as f64 * TAU / of as f64 - TAU / 4.0;
     (angle.cos(), angle.sin())
@@ -359,7 +359,7 @@ fn dot(node: &Heard, (right, down): (f64, f64), state: Shade) -> Dot {
     Dot { state, x, y, letter_y, name, name_y }
 }
 
-/// Names of nodes often differ at one end alone, so both ends stay.
+/// Shortens a node name in the middle, because names often differ only at one end.
 fn shortened(name: &str) -> String {
     let letters: Vec<char> = name.chars().collect();
     match letters.len() > MAX_NAME {

@@ -1,4 +1,5 @@
-//! `/ui/events`: what changed on the overview, for as long as somebody watches. It ends with their session, and with the node.
+//! `/ui/events`: streams changes of the overview to the browser. The stream ends when the reader's session ends or the
+//! node stops.
 
 use std::net::SocketAddr;
 
@@ -19,16 +20,16 @@ use crate::http::routing::{Routes, get};
 use crate::http::session::open;
 use crate::shutdown::stopped;
 
-/// Whether somebody may still watch is asked so often.
+/// How often an open event stream checks that its reader is still authorized.
 const JUDGED_EVERY_MS: u64 = 1_000;
-/// Proxies of this family keep answers back until they are complete, unless they are told.
+/// Proxies such as nginx buffer a response until it is complete, unless this header turns that off.
 const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/events", get(events))
 }
 
-/// Who may not watch hears that it is over, and the page loads anew: it leads to where one signs in.
+/// Opens the event stream. An unauthorized reader gets a closing event, so the page reloads and leads to the sign-in.
 async fn events(reader: Result<Console, Response>, from: ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
     let body = match reader {
         Ok(console) => Watcher::new(&console.app, from, &headers).into_body(),
@@ -45,11 +46,11 @@ fn over() -> Bytes {
 /// Somebody who watches.
 struct Watcher {
     app: Pages,
-    /// Their cookies, and where they are.
+    /// The reader's cookies and network address.
     headers: HeaderMap,
     address: String,
     looks: watch::Receiver<u64>,
-    /// The look that they saw last.
+    /// The number of the last sample that was sent to the reader.
     seen: Option<u64>,
     judged: Tick,
     is_over: bool,
@@ -69,7 +70,7 @@ impl Watcher {
         }
     }
 
-    /// Whether they are still signed in, as an administrator.
+    /// Whether the reader is still signed in as an administrator.
     async fn may_watch(&mut self) -> bool {
         let now = self.app.clock.now().tick;
         if now.0 < self.judged.0 + JUDGED_EVERY_MS {

@@ -1,4 +1,5 @@
-//! One minute of what each node held, as this one heard it. It is made of samples, and asks nobody.
+//! The last minute of each node's state, as reported to this node. The history is built from samples and sends no
+//! requests.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -10,19 +11,19 @@ use symbolon_core::time::{Now, Tick, Wall};
 
 use crate::http::node_name::name_of;
 
-/// How long a state is shown.
+/// How long a past state stays on the timeline.
 pub(super) const SHOWN_MS: u64 = 60_000;
-/// States that follow each other faster are drawn as one.
+/// States that follow each other within this time are drawn as one.
 const GRAIN_MS: u64 = 1_000;
-/// After a longer pause between two samples nothing is known of the time before.
+/// If two samples are further apart than this, the earlier history is discarded.
 const GAP_MS: u64 = 10_000;
-/// A peer that does not answer is cut off once it has been silent for so long.
+/// A peer that does not answer counts as unreachable after this much silence.
 const SILENT_MS: u64 = 3_000;
-/// A peer is behind if what it holds has differed for so long, and did not change.
+/// A peer counts as behind if its state has differed from ours, without changing, for this long.
 const BEHIND_MS: u64 = 10_000;
-/// The headline changes only for what lasts so long.
+/// A condition must last this long before the headline changes.
 const LASTS_MS: u64 = 1_000;
-/// States with a letter of their own.
+/// The most states that get a letter of their own.
 const LETTERS: usize = 6;
 
 /// The samples of the last minute.
@@ -32,7 +33,7 @@ pub(super) struct History {
     lanes: BTreeMap<NodeId, Lane>,
     letters: Letters,
     pub(super) headline: Headline,
-    /// What it would say if that lasted, and since when.
+    /// The headline that will be shown if its condition lasts, and when that condition began.
     next_headline: Option<(Headline, Tick)>,
 }
 
@@ -45,16 +46,16 @@ pub(super) struct Sample {
     pub(super) nodes: Vec<Heard>,
 }
 
-/// One node, as this one heard of it last.
+/// The latest information that this node has about one node.
 pub(super) struct Heard {
     pub(super) id: NodeId,
     pub(super) name: Arc<str>,
     pub(super) address: Arc<str>,
-    /// One digest of all that it holds, if it ever said so.
+    /// The digest of the node's whole state, if the node ever reported one.
     pub(super) state: Option<Digest>,
     /// Whether it does not answer.
     pub(super) is_away: bool,
-    /// What was counted of it; `None` for this node itself.
+    /// The gossip counters of the peer; `None` for this node itself.
     pub(super) peer: Option<PeerStats>,
 }
 
@@ -62,9 +63,9 @@ pub(super) struct Heard {
 #[derive(Default)]
 pub(super) struct Lane {
     pub(super) spans: VecDeque<Span>,
-    /// Since when it has held what this node does not hold.
+    /// Since when the peer's state has differed from this node's.
     apart: Option<Tick>,
-    /// When it last held the same as this node.
+    /// When the peer last had the same state as this node.
     agreed: Option<Wall>,
 }
 
@@ -74,27 +75,27 @@ pub(super) struct Span {
     pub(super) from: Tick,
     pub(super) state: Option<Digest>,
     pub(super) is_away: bool,
-    /// Whether the state came from this node.
+    /// Whether the state originated at the node to which the span belongs.
     pub(super) is_origin: bool,
 }
 
-/// What is true of the whole cluster.
+/// A summary of the state of the whole cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum Headline {
     /// There is one node.
     #[default]
     Alone,
-    /// So many nodes hold the same state, or will in a moment.
+    /// This many nodes hold the same state, or will in a moment.
     Same(usize),
     /// No other node answers.
     ReachesNobody,
     /// These do not answer.
     CutOff(Vec<Arc<str>>),
-    /// These have lacked something for a while.
+    /// The named nodes have been missing changes for a while.
     Behind(Vec<Arc<str>>),
 }
 
-/// The states that have a letter. Each keeps it while it is shown, unless states that are held now need one.
+/// The letters that label states. A state keeps its letter while it is shown, unless a current state needs one.
 #[derive(Default)]
 struct Letters {
     given: [Option<Digest>; LETTERS],
@@ -125,7 +126,7 @@ impl Letters {
 }
 
 impl Sample {
-    /// This node and its peers, by what was counted.
+    /// Builds a sample of this node and its peers from the gossip counters.
     pub(super) fn of(view: &View, stats: &Stats, now: Now) -> Sample {
         let own = view.identity.node;
         let mut nodes: Vec<Heard> = stats
@@ -158,14 +159,14 @@ impl Sample {
     }
 }
 
-/// Whether a round failed since the last message of the peer, and that message is not of this very moment.
+/// Whether a gossip round has failed since the peer's last message, and that message is not recent.
 fn is_away(peer: &PeerStats, now: Wall) -> bool {
     let is_silent = peer.last_exchange.is_none_or(|last| now.0 >= last.0 + SILENT_MS);
     peer.failures_unheard > 0 && is_silent
 }
 
 impl History {
-    /// Takes a sample in. One that is older than the last is left out.
+    /// Adds a sample, unless it is older than the previous one.
     pub(super) fn add(&mut self, sample: Sample) {
         let now = sample.now.tick;
         match &self.latest {
@@ -192,7 +193,7 @@ impl History {
         self.latest = Some(sample);
     }
 
-    /// The node that a new state came from, if that is certain: only one of all wrote something, or brought something new.
+    /// The node that a new state came from, if exactly one node wrote or delivered changes since the last sample.
     fn origin_of(&self, sample: &Sample) -> Option<NodeId> {
         let latest = self.latest.as_ref()?;
         let before = |id: NodeId| latest.nodes.iter().find(|node| node.id == id);
@@ -204,7 +205,7 @@ impl History {
         authors.next().filter(|_| authors.next().is_none()).map(|author| author.id)
     }
 
-    /// Changes the headline for what lasts.
+    /// Updates the headline once a new condition has lasted long enough.
     fn judge(&mut self, sample: &Sample) {
         let (now, found) = (sample.now.tick, self.found(sample));
         if found == self.headline || self.latest.is_none() {
@@ -237,7 +238,7 @@ impl History {
         }
     }
 
-    /// The place of a state's letter, if it has one.
+    /// The index of a state's letter, if the state has one.
     pub(super) fn letter(&self, state: Option<Digest>) -> Option<usize> {
         self.letters.of(state?)
     }
@@ -246,7 +247,8 @@ impl History {
         self.lanes.get(&node).into_iter().flat_map(|lane| &lane.spans)
     }
 
-    /// Whether a node has what was written at this time. Who holds the same as this node has it; others have what was there when they last did.
+    /// Whether a node has the changes made at `written`. A node in sync with this node has them all; any other has
+    /// those from before it was last in sync.
     pub(super) fn has(&self, node: &Heard, written: Wall) -> bool {
         let Some(lane) = self.lanes.get(&node.id) else { return false };
         let known = lane.agreed.or_else(|| node.peer.as_ref()?.last_exchange);
@@ -269,7 +271,7 @@ impl Lane {
         }
     }
 
-    /// Whether it stands still apart from this node.
+    /// Whether the peer's state has differed from this node's for a while, without changing.
     fn is_behind(&self, now: Tick) -> bool {
         let lasts = |since: Tick| now.0 >= since.0 + BEHIND_MS;
         self.apart.is_some_and(lasts) && self.spans.back().is_some_and(|span| lasts(span.from))

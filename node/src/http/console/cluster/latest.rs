@@ -13,22 +13,23 @@ use crate::http::trails::{self, TrailRequest};
 
 /// Changes on the page.
 const SHOWN: usize = 5;
-/// Lines that are looked through for them: many tell of people who signed in.
+/// How many audit lines are searched for changes. Many lines are only sign-ins.
 const READ: usize = 200;
-/// The trails are read no more often, and at least so often while somebody watches.
+/// The shortest and the longest interval between reads of the audit trails while somebody watches.
 const SOONEST_MS: u64 = 2_000;
 const LATEST_MS: u64 = 30_000;
-/// A page waits so long for other nodes, and then shows what this one knows.
+/// A page waits this long for other nodes, and then shows what this node has.
 const PATIENCE: Duration = Duration::from_millis(200);
 
-/// Collections that people know. Of a node that does not answer, only the entries are known that it changed, and many of them mean nothing to people.
+/// The collections whose changes are worth showing. For a node that does not answer, only the changed entries are
+/// available, and many of those mean nothing to people.
 const KNOWN: [&str; 5] = ["clients/", "users/", "groups/", "memberships/", "scopes/"];
 
 /// What was read.
 #[derive(Default)]
 pub(super) struct Latest {
     pub(super) lines: Vec<Value>,
-    /// The state at which it was read, and when.
+    /// The state digest and the time at which the lines were read.
     of: Option<(Digest, Tick)>,
     is_reading: bool,
 }
@@ -52,7 +53,7 @@ pub(super) fn refresh(app: &Arc<App>) {
     });
 }
 
-/// The same for a page that waits for it.
+/// Reads the audit trails for a page that waits for the result.
 pub(super) async fn read(app: &Arc<App>) {
     let (state, now) = (app.handle.view().cells.root(), app.clock.now().tick);
     if lock(&app.watch.latest).of.is_some_and(|(of, at)| of == state && now.0 < at.0 + LATEST_MS) {

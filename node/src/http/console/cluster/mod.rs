@@ -1,4 +1,5 @@
-//! The cluster as administrators watch it. Nobody looks while no page of the console is open: the first one begins, and one look serves all who watch.
+//! The live view of the cluster for administrators. Sampling starts with the first console page and does not run while
+//! none is open. All readers share each sample.
 
 mod draw;
 mod events;
@@ -26,30 +27,30 @@ use crate::http::routing::Routes;
 use crate::http::{App, ops};
 use crate::texts::Texts;
 
-/// Looks follow each other so fast while somebody watches, so that no browser gets more than ten events a second.
+/// The sampling interval while somebody watches. It keeps each browser at ten events a second or fewer.
 const WATCHED: Duration = Duration::from_millis(500);
-/// And so fast while pages are only opened now and then.
+/// The sampling interval while pages are only opened now and then.
 const OPENED: Duration = Duration::from_secs(2);
-/// So long after the last page nobody looks any more.
+/// Sampling stops this long after the last page was opened.
 const FORGOTTEN_MS: u64 = 600_000;
-/// A page is made of a look that is no older.
+/// The maximum age of the sample from which a page is rendered.
 const FRESH_MS: u64 = 300;
-/// The part that is read aloud: the headline, when it changes.
+/// The id of the part that screen readers announce: the headline, when it changes.
 const SAID: &str = "say";
-/// The replica says within this time what it counted, or the last look counts.
+/// How long to wait for the replica's counters before the last sample is used instead.
 const PATIENCE: Duration = Duration::from_millis(300);
 
 pub(super) fn routes() -> Routes {
     Routes::new().merge(overview::routes()).merge(nodes::routes()).merge(events::routes())
 }
 
-/// What was seen of the cluster.
+/// The samples of the cluster, shared by all readers of the console.
 pub(in crate::http) struct Watch {
     history: Mutex<History>,
     latest: Mutex<Latest>,
     /// The parts of the pages by language.
     drawn: Mutex<BTreeMap<String, Arc<Drawn>>>,
-    /// Counts the looks. Who watches waits for the next one.
+    /// Counts the samples. Event streams wait on this for the next sample.
     looks: watch::Sender<u64>,
     /// When the last page was opened.
     opened: AtomicU64,
@@ -59,7 +60,7 @@ pub(in crate::http) struct Watch {
 }
 
 impl Watch {
-    /// For a node that stops when this turns true.
+    /// Creates the watch. `stop` turns true when the node stops.
     pub(in crate::http) fn new(stop: watch::Receiver<bool>) -> Watch {
         Watch {
             history: Mutex::default(),
@@ -77,7 +78,7 @@ impl Watch {
         history.latest.as_ref().is_some_and(|sample| now.0 < sample.now.tick.0 + FRESH_MS)
     }
 
-    /// The parts of the last look in this language. Whoever asks first draws them for all.
+    /// The parts for the latest sample in one language. The first caller renders them for all.
     pub(super) fn drawn(&self, app: &App, text: &Arc<Texts>) -> Arc<Drawn> {
         let look = *self.looks.borrow();
         let mut drawn = lock(&self.drawn);
@@ -94,7 +95,7 @@ impl Watch {
         self.scene(app, text, |scene| scene.parts()).unwrap_or_default()
     }
 
-    /// Everything that the last look told; `None` before the first one.
+    /// Calls `act` with the data of the latest sample; `None` before the first sample.
     fn scene<T>(&self, app: &App, text: &Arc<Texts>, act: impl FnOnce(Scene<'_>) -> T) -> Option<T> {
         let (view, history) = (app.handle.view(), lock(&self.history));
         let sample = history.latest.as_ref()?;
@@ -106,13 +107,13 @@ impl Watch {
     }
 }
 
-/// The parts of one look in one language.
+/// The rendered parts of one sample in one language.
 pub(super) struct Drawn {
     look: u64,
     parts: Vec<(&'static str, String)>,
     /// All of them, as events.
     all: Bytes,
-    /// Those that differ from this earlier look, as events.
+    /// The number of an earlier sample, and the events for the parts that changed since.
     news: (u64, Bytes),
 }
 
@@ -124,7 +125,7 @@ impl Drawn {
             if before.is_none_or(|before| before.part(id) != html) {
                 news += &event;
             }
-            // What is read aloud is news alone.
+            // The part for screen readers is sent only when it changes.
             if *id != SAID {
                 all += &event;
             }
@@ -138,7 +139,7 @@ impl Drawn {
     }
 }
 
-/// One event, as browsers read it.
+/// Formats one server-sent event.
 fn event(name: &str, data: &str) -> String {
     let lines: String = data.split('\n').map(|line| format!("data: {line}\n")).collect();
     format!("event: {name}\n{lines}\n")
@@ -148,7 +149,7 @@ fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
     of.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What this node says is wrong.
+/// The problems that this node currently reports.
 fn flaws(app: &App) -> Vec<String> {
     let is = ops::readiness(app);
     let lists = ["reasons", "alarms"].into_iter().filter_map(|list| is[list].as_array());
@@ -156,7 +157,7 @@ fn flaws(app: &App) -> Vec<String> {
 }
 
 impl App {
-    /// Looks at the cluster for a page, and goes on doing so for a while.
+    /// Samples the cluster for a page, and keeps sampling for a while.
     pub(super) async fn look_at_cluster(self: &Arc<App>) {
         let now = self.clock.now().tick;
         self.watch.opened.store(now.0, Ordering::Relaxed);
@@ -169,7 +170,7 @@ impl App {
     }
 
     async fn look(&self) {
-        // While the store is lost nobody counts, and what was seen last stays.
+        // While the store is down there are no counters, so the last sample is kept.
         let stats = match self.handle.is_down() {
             true => None,
             false => tokio::time::timeout(PATIENCE, self.handle.report()).await.ok().flatten(),
@@ -182,7 +183,7 @@ impl App {
     }
 }
 
-/// Looks again and again, until nobody has opened a page for long or the node ended.
+/// Keeps sampling until no page has been opened for a long time, or the node stops.
 async fn go_on_looking(app: Weak<App>) {
     let mut pause = OPENED;
     loop {

@@ -1,4 +1,4 @@
-//! The nodes: what was counted of each, inviting one, and how one is put out. No page asks for the cluster key.
+//! The pages about nodes: their counters, inviting a node, and how to expel one. No page asks for the cluster key.
 
 use std::sync::Arc;
 
@@ -35,19 +35,19 @@ pub(super) fn routes() -> Routes {
 #[template(path = "console/nodes.html")]
 struct NodesPage {
     frame: Frame,
-    /// Whose view it is, and when.
+    /// The node whose view the page shows, and the time of the sample.
     seen: String,
     nodes: Vec<Counted>,
     /// Who made each invitation that can still be used, and until when.
     invitations: Vec<(Arc<str>, Words<'static>)>,
 }
 
-/// A node with what was counted of it.
+/// A node with its gossip counters.
 struct Counted {
     id: String,
     address: Arc<str>,
     row: NodeRow,
-    /// What was sent to it, and came from it.
+    /// The traffic sent to the node and received from it.
     traffic: String,
     refused: u64,
 }
@@ -58,13 +58,13 @@ struct InvitePage {
     frame: Frame,
     /// Whether this node has a cluster key, without which nobody can be invited.
     has_key: bool,
-    /// Whether somebody said that this node got the key.
+    /// Whether the administrator claimed that this node now has the cluster key.
     is_told: bool,
-    /// The address of this node, if no other machine reaches it there.
+    /// The address of this node, if other machines cannot reach that address.
     only_here: Option<String>,
-    /// The command by which this node gets that key.
+    /// The command that gives this node a cluster key.
     command: String,
-    /// Until when an invitation is good that was made just now, and how the new machine takes it. It is shown this once.
+    /// The expiry of a new invitation, and the commands that use it on the new machine. They are shown only once.
     made: Option<(Words<'static>, [(Installed, String); 3])>,
     problem: String,
 }
@@ -85,7 +85,7 @@ impl InvitePage {
 struct ExpelPage {
     frame: Frame,
     name: Arc<str>,
-    /// The command that puts it out, by its name, or by its id where another node has the same name.
+    /// The command that expels the node: by name, or by id if another node has the same name.
     command: String,
     lag: usize,
 }
@@ -145,7 +145,7 @@ fn invite_page(console: &Console, has_key: bool) -> InvitePage {
     }
 }
 
-/// Makes an invitation, by the question of `symbolon node invite`.
+/// Creates an invitation in the same way as `symbolon node invite`.
 async fn invite(console: Console) -> Result<Response, Response> {
     console.must_be_fresh()?;
     let page = invite_page(&console, true);

@@ -1,4 +1,4 @@
-//! The overview: how the cluster does, what changed last, and what ends soon. A node that is alone shows what to do next.
+//! The overview: the cluster's health, the latest changes, and what expires soon. A lone node shows what to do next.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,13 +19,13 @@ use crate::http::routing::{Routes, get};
 use crate::http::{App, ops};
 use crate::texts::{Texts, Words};
 
-/// What goes by itself is told so long before.
+/// An expiry that is handled automatically is announced this long before.
 const SOON: Duration = Duration::from_secs(7 * 24 * 3600);
-/// What somebody has to do something about, so long.
+/// An expiry that needs an operator's action is announced this long before.
 const IN_TIME: Duration = Duration::from_secs(45 * 24 * 3600);
 /// Lines about it.
 const MAX_COMING: usize = 5;
-/// Apps and people are counted so far: a page must not take longer where there are more.
+/// Apps and people are counted only up to this number, so that large installations do not slow the page down.
 const COUNTED: usize = 1000;
 
 pub(super) fn routes() -> Routes {
@@ -38,13 +38,13 @@ struct OverviewPage<'a> {
     frame: Frame,
     drawn: &'a Drawn,
     coming: Vec<Coming<'a>>,
-    /// Apps and people that are there, as far as they are counted.
+    /// The numbers of apps and people, up to the counting limit.
     apps: usize,
     people: usize,
 }
 
 impl OverviewPage<'_> {
-    /// A number that was counted, for people.
+    /// Formats a count of apps or people for display.
     fn counted(&self, number: &usize) -> String {
         if *number > COUNTED { format!("{COUNTED}+") } else { number.to_string() }
     }
@@ -54,7 +54,7 @@ impl OverviewPage<'_> {
 struct Coming<'a> {
     at: Wall,
     what: Words<'a>,
-    /// What to do about it; `None` if it goes by itself.
+    /// What to do about the expiry; `None` if it is handled automatically.
     advice: Option<Words<'a>>,
 }
 
@@ -62,7 +62,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     latest::read(&console.app).await;
     let (view, app) = (console.view(), &console.app);
     let drawn = app.watch.drawn(app, &app.text);
-    // Only a node that is alone says what was counted.
+    // Only a lone node shows the numbers of apps and people.
     let most = if view.pinned.is_empty() { COUNTED + 1 } else { 0 };
     let count = |collection| view.ids(collection, "").take(most).count();
     render(&OverviewPage {
@@ -74,7 +74,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     })
 }
 
-/// The next keys and certificates that end, the earliest first.
+/// The keys and certificates that expire next, the earliest first.
 fn coming<'a>(app: &App, view: &'a View, text: &'a Texts) -> Vec<Coming<'a>> {
     let (text, now) = (&text.cluster, app.now());
     let own = name_or_id(view, view.identity.node);

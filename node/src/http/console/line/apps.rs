@@ -1,11 +1,11 @@
-//! Lines about apps: what was done with them, and what changed of them.
+//! The wording of audit lines about apps: the action, and the settings that changed.
 
 use serde_json::Value;
 
 use super::{Deed, Teller};
 use crate::texts::Words;
 
-/// Collections that say who may use an app, as lines name their members.
+/// The prefixes, in audit lines, of the collections that control who may use an app.
 const RULES: &str = "app_rules/";
 const DENIALS: &str = "app_denials/";
 
@@ -36,7 +36,7 @@ impl Teller<'_> {
         })
     }
 
-    /// What an edit changed of an app, as far as the line tells it. Older lines only name the app.
+    /// Describes what an edit changed in an app, if the audit line records it. Older lines only name the app.
     fn edited(&self, deed: &Deed<'_>, app: &Words<'_>) -> Words<'static> {
         let (done, details) = (&self.text.actions, deed.details);
         let was_out = details["was_out_of_use"] == true;
@@ -70,7 +70,7 @@ impl Teller<'_> {
         }
     }
 
-    /// A setting of an app as its page calls it.
+    /// The label that an app's page uses for a setting.
     fn field(&self, name: &str) -> Words<'static> {
         let (page, new) = (&self.text.one_app, &self.text.new_app);
         let label = match name {

@@ -1,4 +1,5 @@
-//! Lines of the audit trail in words: who did what to whom. What a line is about is told by its name of today, with a link to its page.
+//! Lines of the audit trail in words: who did what to whom. The subject of a line appears under its current name, with
+//! a link to its page.
 
 mod apps;
 
@@ -14,7 +15,7 @@ use crate::http::node_name::name_of;
 use crate::ports::BY_SUBJECT;
 use crate::texts::{Texts, Words};
 
-/// Errors of OAuth and its extensions, as they stand before the sentence that explains them.
+/// The error codes of OAuth and its extensions. In the audit trail, a code precedes its description.
 const ERRORS: [&str; 21] = [
     "access_denied",
     "expired_token",
@@ -42,10 +43,10 @@ const ERRORS: [&str; 21] = [
 /// One line.
 pub(super) struct AuditRow {
     pub(super) at: Wall,
-    /// The time of its day, in the zone of the reader.
+    /// The event's time of day, in the reader's time zone.
     pub(super) clock: Words<'static>,
     pub(super) who: String,
-    /// The address from which they did it, if the trail has it.
+    /// The actor's network address, if the audit trail has it.
     pub(super) from: Option<String>,
     pub(super) what: Words<'static>,
     /// Why it was refused.
@@ -57,31 +58,31 @@ pub(super) struct AuditRow {
 /// Why something was refused.
 pub(super) struct Refusal {
     pub(super) words: Words<'static>,
-    /// The name of the reason, by which people search; empty if it has none.
+    /// The error code, by which people search; empty if the refusal has none.
     pub(super) code: String,
 }
 
-/// Collections whose members have a page, as lines name them.
+/// The prefixes, in audit lines, of the collections whose entries have a page.
 const WITH_PAGES: [&str; 4] = ["clients/", "users/", "groups/", "scopes/"];
 
 /// What a line is about.
 struct Deed<'a> {
     action: &'a str,
     subject: &'a str,
-    /// A member of a collection that changed, such as `clients/5f…`: the first that has a page, if one has.
+    /// A changed entry, such as `clients/5f…`. The first entry that has a page is preferred.
     entry: &'a str,
-    /// Whether it was not there before.
+    /// Whether the action created the entry.
     is_new: bool,
-    /// Whether somebody is signed in since.
+    /// Whether the action opened a session.
     opened_session: bool,
     actor: &'a str,
     /// The node where it happened.
     place: &'a str,
-    /// What the line tells beyond its subject, by name.
+    /// The named details that the audit line has beside its subject.
     details: &'a Value,
 }
 
-/// Where lines are told: the state by whose names, the words, and the path of the issuer.
+/// Puts audit lines into words. It holds the view for looking up names, the texts, and the path of the issuer.
 pub(super) struct Teller<'a> {
     pub(super) view: &'a View,
     pub(super) text: &'a Texts,
@@ -109,7 +110,7 @@ impl Teller<'_> {
         }
     }
 
-    /// What happened, or what was refused.
+    /// The sentence that describes an action or its refusal.
     fn sentence(&self, deed: &Deed<'_>, is_refused: bool) -> Words<'static> {
         let told = self.of_person(deed).or_else(|| self.of_access(deed)).or_else(|| self.of_app(deed));
         let told = told.or_else(|| self.of_group(deed)).or_else(|| self.of_cluster(deed));
@@ -120,11 +121,11 @@ impl Teller<'_> {
         if is_refused { refused } else { done }.into_owned()
     }
 
-    /// What somebody did with their own account, or others with it.
+    /// The sentences for actions on a person's account, by its owner or by others.
     fn of_person(&self, deed: &Deed<'_>) -> Option<[Words<'_>; 2]> {
         let (done, not, who) = (&self.text.actions, &self.text.refusals, &self.person(deed, deed.subject));
         Some(match deed.action {
-            // Whoever gets in by a link has two lines: what they chose, and that they are in.
+            // Using a link leaves two audit lines: one for the new credential, one for the sign-in.
             "use_link" if !deed.opened_session => [done.link_used(who), not.link_used(who)],
             "add_passkey_by_link" if !deed.opened_session => [done.passkey_by_link(who), not.link_used(who)],
             "login"
@@ -157,7 +158,7 @@ impl Teller<'_> {
         })
     }
 
-    /// Deeds whose subject names somebody and something else.
+    /// The sentences for actions whose subject names both a person and something else.
     fn of_access(&self, deed: &Deed<'_>) -> Option<[Words<'_>; 2]> {
         let (done, not, subject) = (&self.text.actions, &self.text.refusals, deed.subject);
         let person = |name: &str| self.person(deed, name);
@@ -220,7 +221,7 @@ impl Teller<'_> {
         })
     }
 
-    /// Nodes, keys, and whatever has no page.
+    /// The sentences for actions on nodes, keys, and everything else that has no page.
     fn of_cluster(&self, deed: &Deed<'_>) -> Option<[Words<'_>; 2]> {
         let (done, not, subject) = (&self.text.actions, &self.text.refusals, deed.subject);
         let (thing, node) = (&Words::of(subject), &self.thing(subject.split(" by ").next().unwrap_or_default()));
@@ -245,24 +246,24 @@ impl Teller<'_> {
         })
     }
 
-    /// Somebody by their login name. A line that names nobody is about whoever acted.
+    /// Renders a person from their login name. A line that names nobody is about its actor.
     fn person(&self, deed: &Deed<'_>, name: &str) -> Words<'static> {
         let name = if name.is_empty() { deed.actor.strip_prefix("user ").unwrap_or_default() } else { name };
         match name.strip_prefix("users/").unwrap_or(name) {
             "" => self.text.trail.somebody().into_owned(),
-            // What was typed as a name is not kept.
+            // The audit trail does not store an unknown name as it was typed.
             name if name.starts_with("nobody #") => self.text.trail.unknown(&name["nobody #".len()..]).into_owned(),
             name => self.thing(&format!("users/{name}")),
         }
     }
 
-    /// The member of this collection that a line is about.
+    /// Renders the entry of this collection that an audit line is about.
     fn member(&self, collection: &str, deed: &Deed<'_>) -> Words<'static> {
         let name = deed.subject.strip_prefix(collection).and_then(|rest| rest.strip_prefix('/'));
         self.thing(&format!("{collection}/{}", name.unwrap_or(deed.subject)))
     }
 
-    /// Who acted from an address and proved who they are by it, such as somebody who signed in.
+    /// The name of an anonymous actor whom the action itself authenticated, such as somebody who signed in.
     fn proven(&self, deed: &Deed<'_>) -> Option<String> {
         let is_named = deed.actor.starts_with("anonymous ") && !deed.subject.is_empty();
         let is_proven = deed.opened_session || BY_SUBJECT.contains(&deed.action);
@@ -284,7 +285,7 @@ impl Teller<'_> {
         name_of(self.view, id.parse::<NodeId>().ok()?)
     }
 
-    /// A member of a collection, such as `clients/5f…`; or any other subject.
+    /// Renders an entry of a collection, such as `clients/5f…`, or any other subject.
     fn thing(&self, name: &str) -> Words<'static> {
         let link = |page: &str, id: &str, label: &str| {
             let id: String = url_safe(id);
@@ -309,7 +310,7 @@ impl Teller<'_> {
 }
 
 impl Refusal {
-    /// A refusal as the trail has it: a name, a sentence, or both.
+    /// Parses a refusal from the audit trail: an error code, a description, or both.
     pub(super) fn of(text: &Texts, told: &str) -> Refusal {
         let (words, code) = match (barred_in_words(text, told), told.split_once(": ")) {
             (Some(words), _) => (words.into_owned(), told),
@@ -335,7 +336,7 @@ pub(super) fn barred_in_words<'a>(text: &'a Texts, name: &str) -> Option<Words<'
     })
 }
 
-/// A name as a segment of an address.
+/// Encodes a name as a path segment of a URL.
 pub(super) fn url_safe(name: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     let escaped =
@@ -343,7 +344,7 @@ pub(super) fn url_safe(name: &str) -> String {
     escaped.collect()
 }
 
-/// Who came into a group or an app, or went out of it.
+/// Parses a change of membership or app access: the person, whether they are now in, and the group or app.
 fn moved<'a>(action: &str, subject: &'a str) -> Option<(&'a str, bool, &'a str)> {
     let is_in = |is_in| move |(name, of)| (name, is_in, of);
     match action {
@@ -379,7 +380,8 @@ impl<'a> Deed<'a> {
     }
 }
 
-/// The action of a line. One about what came from another node tells only which entry changed, and some questions are the same for all collections.
+/// The action of an audit line. A line about a replicated change records only which entry changed, and some actions
+/// have one name for all collections.
 fn action_of<'a>(action: &'a str, collection: &str) -> &'a str {
     match (action, collection) {
         ("put" | "changed", "scopes") => "put_scope",

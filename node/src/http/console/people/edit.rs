@@ -1,4 +1,4 @@
-//! What is known of a person, to be changed. Their user name never changes.
+//! The page that edits a person's profile. Their user name never changes.
 
 use askama::Template;
 use axum::extract::{RawQuery, Request};
@@ -14,7 +14,7 @@ use crate::http::ApiError;
 use crate::http::people::{MAX_BYTES, again, render};
 use crate::http::read::{self, FormFields, Named, Wait};
 
-/// The texts that the page has, by their names in the profile.
+/// The text fields of the form, by their names in the profile.
 const FIELDS: [&str; 6] = ["name", "given_name", "family_name", "email", "phone_number", "locale"];
 
 #[derive(Template)]
@@ -24,7 +24,7 @@ struct EditPage<'a> {
     name: &'a str,
     page: String,
     typed: PersonForm,
-    /// Whether the fields hold what was filled in before a new sign-in.
+    /// Whether the form holds unsaved input from before the administrator signed in again.
     is_unsaved: bool,
     problem: FormProblem,
 }
@@ -32,7 +32,7 @@ struct EditPage<'a> {
 /// What stands in the fields.
 struct PersonForm {
     texts: [String; FIELDS.len()],
-    /// Whether the address is known to be theirs.
+    /// Whether the person's e-mail address is verified.
     is_confirmed: bool,
 }
 
@@ -56,7 +56,7 @@ impl PersonForm {
         found.map_or("", |(_, text)| text)
     }
 
-    /// Whether somebody with this address can get a new password by mail who could not before.
+    /// Whether the edit lets an e-mail address receive password resets that could not before.
     fn opens_an_address(&self, before: &PersonForm) -> bool {
         self.is_confirmed && self.changes_address(before)
     }
@@ -103,7 +103,7 @@ fn page<'a>(
     EditPage { frame, name: called(view, name), page: below(name), typed, is_unsaved: false, problem }
 }
 
-/// Whoever gets a confirmed address gets a way to a new password with it. So that takes a fresh sign-in, as links do.
+/// Saves the profile. A verified address allows password resets, so setting one requires a fresh sign-in, as links do.
 pub(super) async fn save(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
     let body = read::body(request.into_body(), MAX_BYTES).await;
     let body = body.map_err(|unread| ApiError::from(unread).into_response())?;

@@ -1,4 +1,4 @@
-//! The page of one person for helpers. It shows no more than `GET /api/admin/users/{name}` tells them.
+//! The page of one person for helpers. It shows no more than `GET /api/admin/users/{name}` returns to them.
 
 use askama::Template;
 use axum::response::Response;
@@ -17,15 +17,15 @@ struct HelpPage<'a> {
     person: User<'a>,
     name: &'a str,
     login_name: &'a str,
-    /// What the addresses of all pages about this person begin with.
+    /// The URL prefix of all pages about this person.
     base: String,
-    /// Whether the e-mail address is known to be theirs.
+    /// Whether the person's e-mail address is verified.
     is_confirmed: bool,
-    /// Whether a link that they get by mail confirms it.
+    /// Whether a link mailed to the person verifies their address.
     is_mailed: bool,
-    /// Empty for somebody who was never in.
+    /// The person's sign-in methods; empty if they never signed in.
     ways_in: Vec<Words<'a>>,
-    /// Why they cannot sign in though they are not disabled.
+    /// Why the person cannot sign in although they are not disabled.
     locked_out: Option<Words<'a>>,
     groups: Vec<&'a str>,
     /// Why the reader can make no link for this person.

@@ -1,4 +1,5 @@
-//! The index of people, which is there for as long as administrators look for somebody. Until it is made, the list is read as it is.
+//! The index of people, which is kept for as long as administrators search. Until it is built, searches scan the list
+//! of people.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use symbolon_core::time::Wall;
 use crate::http::App;
 use crate::http::console::kept::{Index, Kept};
 
-/// The index, if there is one.
+/// The index of people, built on demand.
 #[derive(Default)]
 pub(in crate::http) struct Searches(Kept<PeopleIndex>);
 
@@ -28,7 +29,7 @@ impl Index for PeopleIndex {
 }
 
 impl Searches {
-    /// The parts of the list of people after a login name that are worth reading for those who are called so and belong to this group.
+    /// The ranges of the list of people, after a login name, that may contain matches for a search text and a group.
     pub(in crate::http) fn parts(
         &self,
         app: &Arc<App>,

@@ -1,4 +1,4 @@
-//! Inviting somebody: who they are. Then they get a [link](super::link).
+//! The form that invites a person. They then get a [link](super::link).
 
 use std::collections::BTreeSet;
 
@@ -53,7 +53,7 @@ impl InvitationForm {
         InvitationForm { name: field("name"), email: field("email"), username: field("username"), groups }
     }
 
-    /// The login name. Left empty, it is what stands before the @ of the address, or the name with dots for blanks.
+    /// The login name. It defaults to the local part of the e-mail address, or to the name with dots for spaces.
     fn login_name(&self, view: &View) -> Option<String> {
         if !self.username.is_empty() {
             return Some(self.username.clone());
@@ -73,7 +73,7 @@ pub(super) async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<R
     console.must_be_fresh()?;
     let typed = parameter(&query, TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok());
     let mut typed = typed.map(|form| InvitationForm::read(&form)).unwrap_or_default();
-    // Somebody else may have written the address, and nobody shall become an administrator by it.
+    // Somebody else may have crafted the URL, so it must not preselect the administrators' group.
     typed.groups.remove(&console.view().config.admin_group);
     Ok(render(&page(&console, &console.view(), typed, FormProblem::default())))
 }

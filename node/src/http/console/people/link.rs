@@ -1,4 +1,5 @@
-//! A link by which somebody gets in: what is asked before it is made, and the page that shows it this one time. Helpers make links, too.
+//! Invitation and reset links: the confirmation before a link is made, and the page that shows it once. Helpers make
+//! links, too.
 
 use askama::Template;
 use axum::response::{IntoResponse, Response};
@@ -17,7 +18,7 @@ use crate::http::people::{again, go, render, stop};
 use crate::http::read::Named;
 use crate::texts::Words;
 
-/// A link that lets somebody in. It is a secret.
+/// The page that shows a new invitation or reset link, which is a secret.
 #[derive(Template)]
 #[template(path = "console/people/link.html")]
 struct NewLinkPage<'a> {
@@ -28,9 +29,9 @@ struct NewLinkPage<'a> {
     link: &'a str,
     until: Words<'a>,
     mailed_to: Option<&'a str>,
-    /// Where the public address is changed, if the link leads each machine to itself.
+    /// The page for changing the public address, if the link points to a loopback address.
     address_page: Option<String>,
-    /// Who holds the new user; `None` if nothing was changed, or where there are no other nodes.
+    /// The nodes that hold the new user; `None` if nothing was changed, or where there are no other nodes.
     held: Option<Held>,
 }
 
@@ -59,7 +60,7 @@ pub(super) async fn make(console: Console, Named(name): Named) -> Result<Respons
 pub(super) async fn welcome(console: &Console, user: &str, receipt: &Receipt) -> Response {
     match link_for(&console.app, Admin::of(&console.session), user, LinkPurpose::Invitation, true).await {
         Ok(made) => show(console, user, &made, Some(receipt)),
-        // The person is there, and their page has the button that makes another link.
+        // The person was created anyway, and their page has a button that makes another link.
         Err(error) => {
             tracing::warn!(error = error.message, "somebody was added, and no link could be made");
             go(&console.app.site().at(&page_of(user)))
@@ -67,7 +68,7 @@ pub(super) async fn welcome(console: &Console, user: &str, receipt: &Receipt) ->
     }
 }
 
-/// Tells helpers whom they cannot let in.
+/// Refuses a helper who may not make a link for this person.
 fn judge(console: &Console, name: &str) -> Result<(), Response> {
     let view = console.view();
     if view.may_let_in(&console.session.user, name) {

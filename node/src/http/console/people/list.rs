@@ -20,7 +20,7 @@ use crate::texts::Words;
 const PAGE: usize = 50;
 /// Groups that a line names.
 const NAMED_GROUPS: usize = 4;
-/// The state of people who are signed in now, as the address has it.
+/// The value of the state filter in the URL that selects people who are signed in now.
 const SIGNED_IN: &str = "signed-in";
 /// Groups that a field proposes.
 pub(super) const PROPOSED_GROUPS: usize = 200;
@@ -31,14 +31,14 @@ struct ListPage<'a> {
     frame: Frame,
     wanted: &'a PeopleFilter,
     people: Vec<PersonRow<'a>>,
-    /// Whether it is still being found out who is signed in.
+    /// Whether the index of signed-in people is still being built.
     is_looking: bool,
     groups: Vec<&'a str>,
-    /// Groups that are called as somebody looked for, each with the page of its people.
+    /// The groups whose names match the search, each with the link to its members.
     called_groups: Vec<(&'a str, String)>,
-    /// The page with those who follow.
+    /// The link to the next page of people.
     next: Option<String>,
-    /// The page for which the directory is asked about somebody whom nobody knows here.
+    /// The link to the page that looks up a name in the directory, if no user here matches.
     in_directory: Option<String>,
 }
 
@@ -70,7 +70,7 @@ struct PersonRow<'a> {
 }
 
 impl PeopleFilter {
-    /// Helpers hear nothing of who is signed in.
+    /// Parses the filter from the query string. Helpers may not see who is signed in.
     fn read(query: &str, is_admin: bool) -> PeopleFilter {
         let value = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
         let state = Some(value("state")).filter(|state| is_admin || state != SIGNED_IN).unwrap_or_default();
@@ -81,7 +81,7 @@ impl PeopleFilter {
         [&self.typed, &self.group, &self.state].into_iter().all(String::is_empty)
     }
 
-    /// Those in one part of the list. It is walked by the rarest of what is asked for.
+    /// The matching people in one range of the list. The most selective filter drives the iteration.
     fn find<'a>(&'a self, view: &'a View, part: &PeopleSlice) -> Box<dyn Iterator<Item = &'a str> + 'a> {
         let (is_typed, wants_disabled) = (!self.typed.is_empty(), self.state == "disabled");
         if self.group.is_empty() && !wants_disabled {
@@ -96,7 +96,7 @@ impl PeopleFilter {
         Box::new(some.filter(move |user| is_in_state(user) && (!is_typed || view.answers_to(user, &self.typed))))
     }
 
-    /// Those who are signed in now, in these parts of the list. An index knows where to look; `None` while it is being made.
+    /// The signed-in people in these ranges of the list; `None` while their index is being built.
     async fn find_signed_in(&self, console: &Console, view: &View, parts: &[PeopleSlice]) -> Option<Vec<Arc<str>>> {
         let (uses, now) = (&console.app.uses, console.app.now());
         uses.begun(&console.app).await;
@@ -124,14 +124,14 @@ impl PeopleFilter {
     }
 }
 
-/// Whether somebody is in one of these parts of the list, which are in its order.
+/// Whether a user falls into one of these sorted ranges of the list of people.
 fn is_in_one(parts: &[PeopleSlice], user: &str) -> bool {
     let before = parts.partition_point(|part| *part.after < *user);
     let part = before.checked_sub(1).and_then(|at| parts.get(at));
     part.is_some_and(|part| part.until.as_ref().is_none_or(|until| **until >= *user))
 }
 
-/// Groups with a word that begins as somebody typed. Helpers read no list of groups.
+/// The groups with a word that starts with the search text. Helpers may not list groups.
 fn called_groups<'a>(console: &Console, view: &'a View, wanted: &PeopleFilter) -> Vec<(&'a str, String)> {
     let typed = form(&wanted.typed);
     if typed.is_empty() || !wanted.group.is_empty() || !console.is_admin() {
@@ -154,7 +154,7 @@ pub(super) async fn list(console: Console, RawQuery(query): RawQuery) -> Respons
     let (view, wanted) = (console.view(), PeopleFilter::read(&query, console.is_admin()));
     let parts = |after: &str| console.app.searches.parts(&console.app, &view, &wanted.typed, &wanted.group, after);
     let found: Option<Vec<Arc<str>>> = match wanted.is_in(SIGNED_IN) {
-        // Whoever came since the index was made stands at its end.
+        // People who were added to the index after it was built are at its end, so all ranges are needed.
         true => wanted.find_signed_in(&console, &view, &parts("")).await,
         false => {
             let parts = parts(&wanted.after);

@@ -1,23 +1,23 @@
-//! Whom an administrator means who adds somebody: by the user name, or by what pages call them.
+//! Resolves the name that an administrator typed to add a person: a user name or a display name.
 
 use symbolon_core::state::View;
 use symbolon_core::state::name::form;
 
 use super::super::Console;
 
-/// People who are offered where nobody fits alone.
+/// The most people to suggest when there is no unique match.
 const OFFERED: usize = 10;
 
 /// The people whom a text may mean, by login names.
 pub(in crate::http::console) enum Meant {
     One(String),
-    /// None of them is meant for certain.
+    /// Candidates, none of whom is a certain match.
     OneOf(Vec<String>),
     Nobody,
 }
 
-/// Finds somebody by what they sign in with, else by their whole name or e-mail address if nobody shares it. Else those are offered whose names
-/// begin so.
+/// Finds a person by their sign-in name, or else by a unique full name or e-mail address. Failing that, suggests people
+/// whose names start with the text.
 pub(in crate::http::console) fn meant(console: &Console, view: &View, typed: &str) -> Meant {
     if let Some(user) = view.find_user(typed) {
         return Meant::One(user.to_string());
@@ -35,7 +35,7 @@ pub(in crate::http::console) fn meant(console: &Console, view: &View, typed: &st
     };
     let some = |users: &mut dyn Iterator<Item = &str>| users.take(OFFERED).map(str::to_owned).collect::<Vec<_>>();
     let mut found = some(&mut called().filter(is_called_just_so));
-    // People who came from a provider that is not trusted with addresses chose what they are called: an administrator has to look at them.
+    // People from a provider not trusted with addresses chose their own names, so an administrator must check them.
     let is_vouched = |user: &String| view.user(user).is_some_and(|user| user.profile.email_verified != Some(false));
     if found.len() == 1 && is_vouched(&found[0]) {
         return Meant::One(found.remove(0));

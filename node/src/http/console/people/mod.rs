@@ -1,4 +1,4 @@
-//! People: found, invited, changed and shut out. Each question that takes something away is a page of its own.
+//! The pages that find, invite, edit and disable people. Each destructive action has its own confirmation page.
 
 mod edit;
 mod help;
@@ -31,7 +31,7 @@ pub(super) fn routes() -> Routes {
         .route("/ui/people", get(list::list))
         .route("/ui/people/new", get(invite::ask).post(invite::invite))
         .route("/ui/people/{name}", get(show::show))
-        // Where somebody is found who is called `new`.
+        // The trailing slash makes the page of a user called `new` reachable.
         .route("/ui/people/{name}/", get(show::show))
         .route("/ui/people/{name}/edit", get(edit::ask).post(edit::save))
         .route("/ui/people/{name}/groups", get(show::show).post(show::change_groups))
@@ -42,14 +42,14 @@ pub(super) fn routes() -> Routes {
         .route("/ui/people/{name}/{act}", get(question::ask).post(question::carry_out))
 }
 
-/// Where a link is made by which somebody gets in.
+/// The route that makes an invitation or reset link.
 const LINK: &str = "/ui/people/{name}/link";
 
 /// The pages that helpers see, by their routes.
 const FOR_HELPERS: [&str; 5] =
     ["/ui/people", "/ui/people/{name}", "/ui/people/{name}/", "/ui/people/{name}/why", LINK];
 
-/// Whether a request is one that helpers may make. Of all forms they have that for a link.
+/// Whether helpers may make this request. The only form that they may submit is the one that makes a link.
 pub(super) fn is_for_helpers(method: &Method, route: &str) -> bool {
     match *method {
         Method::GET | Method::HEAD => FOR_HELPERS.contains(&route),
@@ -63,17 +63,17 @@ pub(super) fn page_of(name: &str) -> String {
     format!("{}{end}", below(name))
 }
 
-/// What the addresses of all pages about a person begin with.
+/// The URL prefix of all pages about a person.
 fn below(name: &str) -> String {
     format!("/ui/people/{}", in_address(name))
 }
 
-/// The question whether a person becomes an administrator, or is one no more.
+/// The URL of the page that confirms granting or revoking a person's administrator rights.
 pub(super) fn question_of(name: &str, administers: bool) -> String {
     format!("{}/{}", below(name), if administers { "administrator" } else { "dismiss" })
 }
 
-/// A text as a part of an address, or as a value in one.
+/// Encodes a text for the path or the query string of a URL.
 pub(super) fn in_address(text: &str) -> String {
     let Ok(encoded) = urlencode_strict(text);
     encoded.to_string()
@@ -87,7 +87,7 @@ fn nobody(name: &str) -> Response {
     ApiError::new(404, "not_found", format!("there is no user {name:?}")).into_response()
 }
 
-/// What a person signs in with; nothing, if they were never in. Only administrators read at which providers.
+/// A person's sign-in methods; empty if they never signed in. Only administrators see the names of providers.
 fn ways_in<'a>(reader: &'a Reader, view: &View, name: &str) -> Vec<Words<'a>> {
     let text = &reader.app.text.people;
     let password = view.credential(name).map(|credential| match credential.is_in_directory() {
@@ -113,14 +113,14 @@ fn is_in_directory(view: &View, name: &str) -> bool {
     view.credential(name).is_some_and(Credential::is_in_directory)
 }
 
-/// Sends an administrator to sign in anew who did not do so lately. What they filled in comes back with them.
+/// Redirects an administrator to sign in again unless they did so recently. Their form input is preserved.
 pub(super) fn fresh_with(console: &Console, page: &str, form: &[u8]) -> Result<(), Response> {
     let (typed, and) = (String::from_utf8_lossy(form), if page.contains('?') { '&' } else { '?' });
     let back = format!("{page}{and}{TYPED}={}", in_address(&typed));
     console.must_be_fresh().map_err(|_| sign_in_for(&console.app, &back))
 }
 
-/// The parameter of an address with a form that was filled in before.
+/// The query parameter that carries form input across a sign-in.
 pub(super) const TYPED: &str = "typed";
 
 /// What is wrong with a form, and at which field.

@@ -1,4 +1,4 @@
-//! What is asked before something happens to a person: each question is a page that says what follows, and whether it can be undone.
+//! The confirmation pages for actions on a person. Each explains the consequences, and whether they can be undone.
 
 use askama::Template;
 use axum::extract::Request;
@@ -23,11 +23,11 @@ enum Act {
     EndSessions,
     ResetFactors,
     MakeAdministrator,
-    /// Takes them out of the administrators' group.
+    /// Removes the person from the administrators' group.
     Dismiss,
 }
 
-/// Each act by the last part of its address.
+/// The actions, by the last segment of their URL.
 const ACTS: [(&str, Act); 7] = [
     ("disable", Act::Disable),
     ("enable", Act::Enable),
@@ -43,7 +43,7 @@ impl Act {
         ACTS.iter().find(|(known, _)| *known == name).map(|(_, act)| *act)
     }
 
-    /// New administrators take a fresh sign-in.
+    /// Making somebody an administrator requires a fresh sign-in.
     fn judge(self, console: &Console) -> Result<(), Response> {
         match self {
             Act::MakeAdministrator => console.must_be_fresh(),
@@ -51,7 +51,7 @@ impl Act {
         }
     }
 
-    /// Headline, what follows, whether it can be undone, and the button.
+    /// The texts of the confirmation: headline, consequences, whether they can be undone, and the button.
     fn words<'a>(
         self,
         console: &'a Console,
@@ -79,7 +79,7 @@ impl Act {
         }
     }
 
-    /// Whether it takes away an administrator.
+    /// Whether the action would end an administrator's access.
     fn shuts_out(self) -> bool {
         matches!(self, Act::Disable | Act::Delete | Act::Dismiss)
     }

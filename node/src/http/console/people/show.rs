@@ -1,4 +1,4 @@
-//! The page of one person: what is known of them, where they belong, and what an administrator can do for them.
+//! The page of one person: their profile, their groups, and what an administrator can do for them.
 
 use askama::Template;
 use axum::extract::{RawQuery, Request};
@@ -27,16 +27,16 @@ struct PersonPage<'a> {
     person: User<'a>,
     name: &'a str,
     login_name: &'a str,
-    /// What the addresses of all pages about this person begin with.
+    /// The URL prefix of all pages about this person.
     base: String,
     is_protected: bool,
-    /// Whether the e-mail address is known to be theirs.
+    /// Whether the person's e-mail address is verified.
     is_confirmed: bool,
-    /// Whether a link that they get by mail confirms it.
+    /// Whether a link mailed to the person verifies their address.
     is_mailed: bool,
-    /// Empty for somebody who was never in.
+    /// The person's sign-in methods; empty if they never signed in.
     ways_in: Vec<Words<'a>>,
-    /// Why they cannot sign in though they are not disabled.
+    /// Why the person cannot sign in although they are not disabled.
     locked_out: Option<Words<'a>>,
     is_in_directory: bool,
     has_factors: bool,
@@ -101,7 +101,7 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
     })
 }
 
-/// Ends one session, or takes back what an app may.
+/// Ends one session, or revokes one app's access.
 pub(super) async fn end_one(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     if let Some(client) = form.get("app") {
@@ -124,14 +124,14 @@ pub(super) async fn end_one(console: Console, Named(name): Named, request: Reque
     }
 }
 
-/// The only group whose name differs from what was typed in nothing but the case of its letters.
+/// The group whose name matches the input when case is ignored, if there is exactly one.
 fn called_so(view: &View, typed: &str) -> Option<String> {
     let is_meant = |name: &&str| name.to_lowercase() == typed.to_lowercase();
     let mut all = view.all::<Group>("").map(|(name, _)| &**name).filter(is_meant);
     all.next().filter(|only| *only == typed || all.next().is_none()).map(str::to_owned)
 }
 
-/// Takes somebody into a group, or out of one. Whoever becomes an administrator, or is one no more, is asked about on a page of its own.
+/// Adds a person to a group, or removes them. A change of administrators is confirmed on a separate page.
 pub(super) async fn change_groups(
     console: Console,
     Named(name): Named,

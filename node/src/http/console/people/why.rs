@@ -1,5 +1,6 @@
-//! Why somebody cannot get in, or may not use an app: yes or no, the reason in one sentence, and the button that mends it. Of an app it says the same
-//! as `symbolon why`, also about people of the directory who never signed in here. Helpers hear nothing of apps and of the directory.
+//! Explains whether a person can sign in or use an app: yes or no, the reason in one sentence, and a button that fixes
+//! it. For an app the verdict is that of `symbolon why`, even for directory users who never signed in here. Helpers see
+//! nothing about apps or the directory.
 
 use std::time::Duration;
 
@@ -24,9 +25,9 @@ use crate::texts::Words;
 
 /// Apps that a field proposes.
 const PROPOSED_APPS: usize = 200;
-/// Groups to which somebody can be added by one button each.
+/// The most groups that are proposed, each with a button that adds the person.
 const PROPOSED_GROUPS: usize = 5;
-/// Pages wait so long for the directory. Afterwards they say what is known here.
+/// Pages wait this long for the directory, and then answer from this node's data.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 #[derive(Template)]
@@ -37,25 +38,25 @@ struct WhyPage<'a> {
     /// The page of the person, if they have an account here.
     page: Option<String>,
     headline: Words<'a>,
-    /// The app that was asked about, if there is none of this name.
+    /// The message for an app name that matches no app.
     unknown_app: Option<Words<'a>>,
     reasons: Vec<Words<'a>>,
     mends: Vec<AccessRemedy<'a>>,
     apps: Vec<(&'a str, &'a str)>,
 }
 
-/// Yes or no, why, and what would change it.
+/// Whether a person has access, the reasons, and the remedies.
 struct AccessVerdict<'a> {
     headline: Words<'a>,
     reasons: Vec<Words<'a>>,
     mends: Vec<AccessRemedy<'a>>,
 }
 
-/// A button that would let them in.
+/// A button that would give the person access.
 struct AccessRemedy<'a> {
     label: Words<'a>,
     address: String,
-    /// The field of a form; without one the button leads to a page.
+    /// The form field that the button submits. Without one, the button is a link.
     field: Option<(&'static str, String)>,
 }
 
@@ -70,7 +71,7 @@ pub(super) fn apps(view: &View) -> Vec<(&str, &str)> {
     view.all::<Client>("").take(PROPOSED_APPS).map(|(id, client)| (&**id, client.name.as_str())).collect()
 }
 
-/// An app by its id, or by the name that it alone has.
+/// Finds an app by its id, or by its name if that is unique.
 pub(in crate::http::console) fn find_app<'a>(view: &'a View, typed: &str) -> Option<(&'a str, &'a str)> {
     let all = || view.all::<Client>("").map(|(id, client)| (&**id, client.name.as_str()));
     let mut named = all().filter(|(_, name)| name.eq_ignore_ascii_case(typed));
@@ -89,7 +90,7 @@ pub(super) async fn show(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Response> {
     let (view, query) = (console.view(), query.unwrap_or_default());
-    // People are asked about by the names with which they sign in, too.
+    // Any name with which the person can sign in is accepted here too.
     let name = view.find_user(&name).map_or(name, |user| user.to_string());
     let typed = parameter(&query, "app").map(|typed| typed.trim().to_owned());
     let typed = typed.filter(|typed| !typed.is_empty() && console.is_admin());
@@ -112,7 +113,7 @@ pub(super) async fn show(
     }))
 }
 
-/// Whether somebody can get in who has an account here, or use this app.
+/// The verdict on whether an existing user can sign in, or use this app.
 async fn of_user<'a>(
     console: &'a Console,
     view: &View,
@@ -123,7 +124,7 @@ async fn of_user<'a>(
     let (headline, (reason, mends)) = match (against(console, view, name).await, app) {
         (Some((reason, mut mends)), Some((id, app))) => {
             let mut reasons = vec![reason];
-            // Whoever gets in again shall not stand before the next closed door.
+            // Also list the app's obstacle, which the person would hit next once they can sign in.
             if let Some(barred) = ask(console, name, id).await?.filter(|barred| *barred != Barred::Disabled) {
                 let (further, more) = explain(console, view, name, id, barred);
                 reasons.push(further);
@@ -151,14 +152,14 @@ pub(super) fn can_ask_directory(console: &Console, view: &View, name: &str) -> b
         && view.find_user(name).is_none()
 }
 
-/// The same for somebody who never signed in here, and whom only the directory may know.
+/// The verdict for a person who never signed in here and may exist only in the directory.
 async fn of_newcomer<'a>(
     console: &'a Console,
     view: &View,
     name: &str,
     app: Option<(&str, &str)>,
 ) -> Result<AccessVerdict<'a>, Response> {
-    // Whether the directory knows them is the same at every app.
+    // Any app will do to find out whether the directory has the person.
     let any = || view.all::<Client>("").next().map(|(id, client)| (&**id, client.name.as_str()));
     let asked = app.or_else(any).filter(|_| can_ask_directory(console, view, name));
     let Some((id, _)) = asked else { return Err(nobody(name)) };
@@ -189,14 +190,14 @@ pub(in crate::http::console) async fn ask(
     }
 }
 
-/// The button for a new link, unless somebody else has to mend it.
+/// The button for a new link, unless only somebody else can restore the person's access.
 fn new_link<'a>(console: &'a Console, view: &View, name: &str) -> Vec<AccessRemedy<'a>> {
     let may = view.may_let_in(&console.session.user, name) && !is_in_directory(view, name);
     let address = || console.app.site().at(&format!("{}/link", below(name)));
     may.then(|| AccessRemedy::page(console.app.text.why.new_link(), address())).into_iter().collect()
 }
 
-/// What keeps somebody out of every app, if this node or the directory knows of something.
+/// The obstacle that keeps a person out of every app, if this node or the directory has one.
 async fn against<'a>(console: &'a Console, view: &View, name: &str) -> Option<(Words<'a>, Vec<AccessRemedy<'a>>)> {
     let known = against_here(console, view, name);
     let is_disabled = view.user(name).is_some_and(|user| user.is_disabled);
@@ -206,7 +207,7 @@ async fn against<'a>(console: &'a Console, view: &View, name: &str) -> Option<(W
     }
 }
 
-/// Whether the directory locked the account of somebody who has their password there. A page does not wait long for it.
+/// Whether the directory has locked the account of one of its users. The lookup has a short timeout.
 async fn has_ended(console: &Console, view: &View, name: &str) -> bool {
     if !console.is_admin() || !is_in_directory(view, name) {
         return false;
@@ -216,7 +217,7 @@ async fn has_ended(console: &Console, view: &View, name: &str) -> bool {
     matches!(answer, Ok(Ok((true, _))))
 }
 
-/// Why somebody cannot sign in who could before, in a sentence; `None` if nothing is known of it.
+/// One sentence on why a person can no longer sign in; `None` if no reason is found.
 pub(super) async fn locked_out<'a>(console: &'a Console, view: &View, name: &str) -> Option<Words<'a>> {
     let could = !ways_in(console, view, name).is_empty() && view.user(name).is_some_and(|user| !user.is_disabled);
     if could { Some(against(console, view, name).await?.0) } else { None }
@@ -275,7 +276,7 @@ fn explain<'a>(
                 field: Some(("join", group.clone())),
             };
             let all: Vec<&str> = groups.iter().map(String::as_str).collect();
-            // The directory says in which groups somebody begins.
+            // A person without an account gets their first groups from the directory, so none are proposed.
             let proposed = if view.user(name).is_some() { PROPOSED_GROUPS } else { 0 };
             let mends = groups.iter().take(proposed).map(join).chain([change_app()]).collect();
             (text.in_no_group(all.join(", ")), mends)
@@ -285,7 +286,7 @@ fn explain<'a>(
     }
 }
 
-/// Lets somebody into an app again who was kept out of it.
+/// Lifts the denial that kept a person out of an app.
 pub(super) async fn pardon(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let (client, by) = (form.get("app").unwrap_or_default(), Actor::User(console.session.user.clone()).to_string());
