@@ -1,5 +1,5 @@
-//! Tells the testbed from which commit it is built, by reading the files of git. It runs no other program, and runs
-//! again only when the commit changes.
+//! Passes the commit of the build to the testbed, by reading the files of git. This script runs no other program, and
+//! runs again only when the commit changes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,7 +22,7 @@ fn git_dir(git: &Path) -> Option<PathBuf> {
 
 fn commit(dir: &Path) -> Option<String> {
     let head = read(&dir.join("HEAD"))?;
-    // A new commit changes this log, but not HEAD itself, which names the branch.
+    // A new commit changes the reflog, but not HEAD itself, which names the branch.
     watch(&dir.join("logs/HEAD"));
     let Some(branch) = head.trim().strip_prefix("ref: ") else {
         return hash(&head);

@@ -32,7 +32,7 @@ coverage! {
     DroppedWhileCut = "cells-dropped-while-cut-off",
     /// A node gave up a delta after some parts of it had arrived.
     BrokenOff = "delta-broken-off",
-    /// The sender or the receiver of such a delta dropped empty cells during the transfer.
+    /// The sender or the receiver of a delta that was broken off dropped empty cells during the transfer.
     DroppedInTransfer = "cells-dropped-in-broken-delta",
     /// A node started for the first time while the others were already running.
     JoinedLate = "member-joined-late",
@@ -70,9 +70,9 @@ coverage! {
     StoreFailed = "store-failed",
     /// A node learned revocations from a peer.
     RevocationsLearned = "revocations-learned",
-    /// A node put off a delta until it has the records of the authors.
+    /// A node put off a delta until it has the node records of the delta's authors.
     DeltaPutOff = "delta-put-off",
-    /// A link set a password on two nodes, since the second one had not heard of the first one.
+    /// A link set a password on two nodes, since the second node had not learned of the first use.
     LinkUsedApart = "link-used-apart",
     /// Two nodes had equal vectors but different digests, which raises an alarm.
     Alarm = "alarm-raised",

@@ -47,7 +47,7 @@ pub fn hunt(member: &CatalogueEntry, first: Option<u64>, most: Duration) -> Hunt
 }
 
 impl CatalogueEntry {
-    /// The world in which the bug shows, with the bug.
+    /// The world in which the bug can be detected, with the bug planted.
     pub fn world(&self) -> Simulation {
         let is_whole = matches!(self.shown, Noticed::InWhole(_));
         if is_whole { World::Whole } else { World::Quick }.with(Some(self.planted))

@@ -1,7 +1,7 @@
 //! The Symbolon testbed: plans, the worlds that run them, the checks that watch, and the bench. It holds no rule of the
 //! protocol, and it speaks to a node, or drives a bare replica, only as any outsider would.
 
-// Nobody uses this as a library but the tests beside it.
+// Only the crate's own tests use it as a library.
 #![allow(missing_docs)]
 
 pub mod bench;

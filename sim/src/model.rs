@@ -20,7 +20,7 @@ pub use meaning::{ClientMeaning, Judgement, Meaning, Sense};
 /// One op as its author made it.
 struct Op {
     dot: Dot,
-    /// The version vector of its author at that time.
+    /// The version vector of the op's author when it made the op.
     saw: VersionVector,
     is_value: bool,
 }
@@ -47,7 +47,7 @@ impl Model {
                 }
             }
         }
-        // If no peer has to hear of a removal, the batch may drop the cell at once, without an op that removes it.
+        // If no peer has to learn of a removal, the batch may drop the cell at once, without an op that removes it.
         let last = pending.get(author);
         for key in batch::dropped(batch.rows()).filter(|_| last > before.get(author)) {
             let ops = self.ops.entry(key).or_default();
@@ -91,7 +91,7 @@ impl Model {
     /// Checks that a view holds exactly the values in a cell that its version vector implies.
     ///
     /// # Errors
-    /// The values that it holds, and those that it should hold.
+    /// The values that the view holds, and those that it should hold.
     pub fn compare(&self, view: &View, key: &CellId) -> Result<(), String> {
         let found = view.cells.get(key);
         let held = || found.into_iter().flat_map(|cell| cell.siblings().map(|sibling| sibling.dot));

@@ -1,4 +1,4 @@
-//! The checks themselves: what each is shown here is wrong, or right, and it says so.
+//! Tests of the checks themselves: each is given wrong or right observations, and must judge them accordingly.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -10,14 +10,14 @@ use symbolon_sim::model::Batch;
 use symbolon_sim::plan::Plan;
 use symbolon_sim::worlds::quick::crypto::{Source, crypto};
 
-/// Where a secret may begin: at each place of several strides.
+/// The number of offsets at which a secret is placed: enough to cover several strides of the search for secrets.
 const PLACES: usize = 70;
 
 fn plan() -> Plan {
     Plan::parse("one.toml", "story = \"One node.\"\nnodes = 1\n").expect("it is a plan")
 }
 
-/// The check that fails when this is seen of a node whose secret is given away.
+/// The name of the check that fails on this observation of a node that has this secret, if any check fails.
 fn failing(secret: [u8; 32], observation: &Observation<'_>) -> Option<&'static str> {
     let plan = plan();
     let moment = Moment { at_ms: 0, node: 0, plan: &plan };
@@ -27,7 +27,7 @@ fn failing(secret: [u8; 32], observation: &Observation<'_>) -> Option<&'static s
     checks.failure().map(|failure| failure.check)
 }
 
-/// No two pieces of it are alike.
+/// A secret in which no two pieces are equal.
 fn secret() -> [u8; 32] {
     std::array::from_fn(|at| (at * 37 + 11) as u8)
 }
@@ -69,7 +69,7 @@ fn what_only_looks_like_a_secret_is_none() {
     }
 }
 
-/// What stands behind a path in a source, without regard to case.
+/// The identifiers that follow `path` in a source text, in lower case and without underscores.
 fn named(source: &str, path: &str) -> BTreeSet<String> {
     let names = source.split(path).skip(1).map(|rest| {
         let name = rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next();

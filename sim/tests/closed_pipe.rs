@@ -1,5 +1,5 @@
-//! A reader that closes the output early, as `head` does, is no failure: every command then ends without an error and without a
-//! word.
+//! A reader that closes the output early, as `head` does, is no failure: every command then ends without an error and
+//! without a message.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Command, Stdio};
@@ -7,8 +7,8 @@ use std::process::{Command, Stdio};
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const TOUR: &str = "scenarios/tour/gone-too-early.toml";
 
-/// Runs a command, reads so many lines of its output, and closes the pipe. Returns the exit code and what it said on standard
-/// error.
+/// Runs a command, reads the given number of lines of its output, and closes the pipe. Returns the exit code and what
+/// the command printed on standard error.
 fn read_lines(arguments: &[&str], lines: usize) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon-sim"));
     command.current_dir(ROOT).args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());

@@ -1,4 +1,4 @@
-//! Errands: drawn plans do all of theirs, and written ones get clear answers.
+//! Tests of errands: randomly drawn plans skip none of their errands, and hand-written plans get clear answers.
 
 use symbolon_sim::errands::Task;
 use symbolon_sim::plan::{Plan, draw_everyday};

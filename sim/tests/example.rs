@@ -5,17 +5,17 @@ use std::process::Command;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/TESTING.md");
 const HEADING: &str = "\n## A bug, found and mended\n";
-/// With this in the environment the page is written anew instead.
+/// If this environment variable is set, the test rewrites the page instead of checking it.
 const UPDATE: &str = "SYMBOLON_UPDATE_EXAMPLE";
 
-/// The page, cut before and after the section.
+/// The byte offsets at which the example's section of the page begins and ends.
 fn section(page: &str) -> (usize, usize) {
     let begin = page.find(HEADING).expect("the example has a heading") + HEADING.len();
     let end = page[begin..].find("\n## ").expect("it is not the last section");
     (begin, begin + end)
 }
 
-/// What a command prints, to whichever side, without the commit that it was built from.
+/// The standard output and standard error of a command, without the commit of the build.
 fn printed(command: &str, dir: &Path) -> String {
     let bin = Path::new(env!("CARGO_BIN_EXE_symbolon-sim")).parent().expect("it lies in a directory");
     let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap_or_default());
@@ -26,7 +26,7 @@ fn printed(command: &str, dir: &Path) -> String {
     lines.map(|line| format!("{line}\n")).collect()
 }
 
-/// The section with its commands run, in their order and in one directory.
+/// Runs the commands of the section in order and in one directory, and returns the section with their output.
 fn run(section: &str) -> String {
     let dir = tempfile::tempdir().expect("there is room");
     let mut told = String::new();

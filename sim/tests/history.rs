@@ -12,8 +12,8 @@ use symbolon_sim::plan::{Plan, draw};
 use symbolon_sim::simulation::World;
 use symbolon_sim::worlds::quick;
 
-/// One node is cut off when a client is deleted. The expectation fails, because the cut lasts longer than the node
-/// has time to learn of it.
+/// One node is cut off when a client is deleted. The expectation fails, because the cut lasts longer than the node has
+/// time to learn of the deletion.
 const SPLIT: &str = r#"
 story = "A client is deleted while one node is cut off, and expected to be gone there before the cut ends."
 nodes = 4
@@ -122,7 +122,7 @@ fn the_story_names_the_cause() {
     assert!(text.len() <= 20);
 }
 
-/// The entries that brought this one about, in words.
+/// The causes of the entry that has these words at this node, as text.
 fn causes_of(history: &History, node: usize, words: &str) -> Vec<String> {
     let is_it = |entry: &Entry| entry.node == Some(node) && words::entry(history, entry).starts_with(words);
     let place = history.entries.iter().rposition(is_it).unwrap_or_else(|| panic!("{words:?} never happened"));

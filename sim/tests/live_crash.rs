@@ -1,4 +1,5 @@
-//! Power cuts: what a node acknowledged before `kill -9` is there after it, and on its peers. Real processes, real disks.
+//! Power cuts: what a node acknowledged before `kill -9` survives on the node, and reaches its peers. Real processes,
+//! real disks.
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
@@ -20,7 +21,8 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
 /// How long peers may take to show what the node that died had acknowledged.
 const PEERS_WITHIN: Duration = Duration::from_secs(5);
 
-/// Creates clients until the node is gone; what was acknowledged is in the list. A refusal before its death is a failure.
+/// Creates clients until the node is killed, and lists those that were acknowledged. A refusal before the kill is a
+/// failure.
 async fn write_until_death(api: Api, admin: Session, dying: Arc<AtomicBool>, acknowledged: Arc<Mutex<Vec<String>>>) {
     loop {
         match api.create_client(&admin, "written", Auth::ClientSecretPost, "").await {
@@ -33,7 +35,7 @@ async fn write_until_death(api: Api, admin: Session, dying: Arc<AtomicBool>, ack
     }
 }
 
-/// Kills the node under write traffic after so many answers, and returns what it had acknowledged.
+/// Kills the node under write traffic after `count` answers, and returns what it had acknowledged.
 async fn crash(cluster: &Cluster, admins: &[Session], victim: usize, count: usize) -> Vec<String> {
     let acknowledged = Arc::<Mutex<Vec<String>>>::default();
     let api = cluster.nodes()[victim].api.clone();
@@ -42,7 +44,7 @@ async fn crash(cluster: &Cluster, admins: &[Session], victim: usize, count: usiz
     let write = || write_until_death(api.clone(), admin.clone(), dying.clone(), acknowledged.clone());
     let writers: Vec<_> = (0..WRITERS).map(|_| tokio::spawn(write())).collect();
     let begin = Instant::now();
-    // No pause between an answer and the end: what is promised too early is lost in that moment, or never.
+    // The kill follows an answer without a pause: a write that was acknowledged too early can only be lost then.
     while acknowledged.lock().unwrap().len() < count {
         assert!(begin.elapsed() < ANSWERED_WITHIN, "{count} writes were not acknowledged in time");
         tokio::task::yield_now().await;
@@ -94,7 +96,8 @@ async fn a_node_without_its_database_comes_back_and_catches_up() {
     }
     common::converged(&cluster, &admins).await;
     let victim = 1;
-    let incarnation = |stats: &serde_json::Value| (stats["node_id"].clone(), GossipStats::of(stats).incarnation.unwrap());
+    let incarnation =
+        |stats: &serde_json::Value| (stats["node_id"].clone(), GossipStats::of(stats).incarnation.unwrap());
     let (node_before, incarnation_before) =
         incarnation(&cluster.nodes()[victim].api.stats(&admins[victim]).await.unwrap());
 
@@ -102,7 +105,7 @@ async fn a_node_without_its_database_comes_back_and_catches_up() {
     cluster.wipe_database(victim).await.unwrap();
     cluster.restart(victim).await.unwrap();
 
-    // Nobody pins anything again: whom it trusts lies beside its identity.
+    // No peer is pinned again: the node keeps its pinned peers in a file beside its identity.
     let node = &cluster.nodes()[victim];
     admins[victim] = node.api.login(USER, PASSWORD).await.unwrap();
     let (node_after, incarnation_after) = incarnation(&node.api.stats(&admins[victim]).await.unwrap());
@@ -118,7 +121,7 @@ async fn a_node_without_its_database_comes_back_and_catches_up() {
         peer.introspect(&clients[0], &token).await.unwrap()
     })
     .await;
-    // What it writes now is news to the others, and no echo of its former incarnation.
+    // Peers must treat the node's next write as new, and not as a repeat from its former incarnation.
     let fresh = node.api.create_client(&admins[victim], "fresh", Auth::None, "").await.unwrap();
     common::sees(peer, &admins[2], &fresh.id, Duration::from_secs(5)).await;
     cluster.end().await.unwrap();

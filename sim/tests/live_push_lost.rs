@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use common::HEARTBEAT;
 use symbolon_sim::plan::verb::Auth;
 
-/// What a busy machine may add to a bound.
+/// The extra time that is allowed on each time limit, because the machine may be busy.
 const SLACK: Duration = Duration::from_secs(1);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -15,7 +15,7 @@ async fn a_push_that_got_lost_is_found_within_a_heartbeat() {
     let (cluster, admins) = common::cluster(2, true).await;
     let [first, second] = cluster.nodes() else { panic!("two nodes") };
     let network = cluster.network().unwrap();
-    // Nothing reaches the second node from now on; it can only ask.
+    // No request reaches the second node from now on; it can only send requests of its own.
     network.shut(1);
     for _ in 0..3 {
         let client = first.api.create_client(&admins[0], "unheard", Auth::None, "").await.unwrap();

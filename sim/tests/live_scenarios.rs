@@ -1,4 +1,5 @@
-//! Small plans on real processes: links, restarts, disks and steps with times of their own. Loopback only, and all of it ends.
+//! Small plans on real processes: links, restarts, disks and steps with times of their own. Loopback only, and all
+//! processes are stopped.
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
@@ -26,7 +27,7 @@ fn plan(text: &str) -> Plan {
     Plan::parse("test.toml", &format!("{HEAD}{text}")).unwrap()
 }
 
-/// Runs the plan to its end, and returns what came of each act and of the end.
+/// Runs the plan to its end, and returns the results of all acts and of the final heal.
 async fn run(text: &str) -> Vec<ActOutcome> {
     let run = async {
         let plan = plan(text);

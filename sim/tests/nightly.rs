@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 const NIGHTLY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/nightly");
-/// Keeps the issues as files, one a title, and lists them.
+/// A fake `gh` that stores each issue as a file, and lists their titles.
 const GH: &str = r#"#!/usr/bin/env python3
 import json, os, pathlib, sys
 issues = pathlib.Path(os.environ["ISSUES"])

@@ -10,7 +10,7 @@ const RUNS: [&str; 2] = ["7", "scenarios/tour/gone-too-early.toml"];
 /// A desk and a phone.
 const WIDTHS: [u32; 2] = [1400, 390];
 
-/// Runs at the end of the page's own script, and leaves its verdict in the title.
+/// A script that runs at the end of the page's own script, and leaves its verdict in the page's title.
 const LOOK: &str = r#"
 const lanes = $("lanes").getBoundingClientRect().left;
 const wrong = L.visible.filter((at) => {

@@ -55,7 +55,7 @@ converged = true
     assert_eq!(expect.title(), "token t is inactive, state is the same");
 }
 
-/// Verbs beside those that the others name, each with all its fields.
+/// The verbs that the test's other steps do not use, each with all its fields.
 const VERBS: &[&str] = &[
     "logout = \"s\"",
     "set-cluster-key = \"k\"",
@@ -197,8 +197,8 @@ fn an_unknown_key_is_named_with_its_line() {
     refused("[[step]]\ndo = { create-client = \"c\",\n kind = 1 }\n", "unknown field `kind`");
     refused("[[expect]]\nready = true\nwhere = 1\n", "p.toml:5: unknown field `where`");
     refused("[gossip]\nfanuot = 2\n", "p.toml:4: unknown field `fanuot`");
-    // The message lists the keys that are allowed there: `step` and `expect` at the top of a plan, but not in its
-    // tables.
+    // The message lists the keys that are allowed where the mistake is: `step` and `expect` at the top of a plan, but
+    // not in its tables.
     refused("[[steps]]\ndo = { kill = true }\n", "p.toml:3: unknown field `steps`");
     refused("[[steps]]\ndo = { kill = true }\n", "`clocks`, `step`, `expect`");
     let inner = Plan::parse("p.toml", "story = \"s\"\nnodes = 3\n[gossip]\nfanuot = 2\n").unwrap_err().to_string();

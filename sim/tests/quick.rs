@@ -9,7 +9,7 @@ use symbolon_sim::plan::{Plan, What, draw};
 use symbolon_sim::simulation::World;
 use symbolon_sim::worlds::quick::{Planted, run, run_planted};
 
-/// Few enough for a developer who waits. `symbolon-sim fuzz` runs more.
+/// Few enough seeds for a developer who waits. `symbolon-sim fuzz` runs more.
 const SEEDS: u64 = 25;
 
 #[test]

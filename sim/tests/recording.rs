@@ -1,4 +1,5 @@
-//! Recordings of real nodes, played back: who was away, who held something else, when all agreed again, and what is wrong with a file.
+//! Recordings of real nodes, played back: which nodes were away, which held a different state, when all agreed again,
+//! and what is wrong with a file.
 
 mod common;
 
@@ -13,7 +14,7 @@ use symbolon_sim::plan::verb::Auth;
 use symbolon_sim::plan::{Gossip, Span};
 use symbolon_sim::worlds::live::{Cluster, Layout};
 
-/// Exit code, output and complaints of `symbolon-sim recording`.
+/// Exit code, standard output and standard error of `symbolon-sim recording`.
 fn play(arguments: &[&Path]) -> (Option<i32>, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon-sim"));
     let output = command.arg("recording").args(arguments).output().expect("the command runs");
@@ -83,7 +84,7 @@ async fn the_story_of_three_nodes_names_who_was_away_and_when_all_agreed() {
     }
 }
 
-/// A recording of a node that is called like the last digit of its id.
+/// A recording of a node that is named after the last digit of its id.
 fn recorded(dir: &Path, node: u8, lines: &[(u64, &str)]) -> PathBuf {
     let path = dir.join(format!("n{node}"));
     let head =

@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
-/// Runs the command; a plan is written to a file of its own first.
+/// A temporary directory for runs of the command. Each plan is written to a file first.
 struct Room(tempfile::TempDir);
 
 impl Room {
@@ -34,7 +34,7 @@ fn out(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// The question was wrong: one line that says what, and the code 2.
+/// Asserts a usage error: one line that names the mistake, and exit code 2.
 #[track_caller]
 fn misasked(output: &Output, with: &str) {
     let said = String::from_utf8_lossy(&output.stderr);

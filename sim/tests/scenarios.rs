@@ -1,4 +1,5 @@
-//! Every scenario of the house: it holds in the quick world and in the whole one, and its timeline is the one that was reviewed.
+//! Tests that every scenario of the project passes in the quick world and in the whole one, and that its timeline is
+//! the one that was reviewed.
 
 use std::path::{Path, PathBuf};
 
@@ -7,10 +8,11 @@ use symbolon_sim::checks::Failure;
 use symbolon_sim::plan::{Link, Plan};
 use symbolon_sim::worlds::{quick, whole};
 
-/// What a reader of a timeline has to know.
+/// The legend that explains a timeline to its reader.
 const LEGEND: &str = "A letter is a state: nodes under the same letter hold the same. A dot: the node is down.";
 
-/// The files of a directory at the top, in order; none where it is not there, as one that is empty is not in a fresh clone.
+/// The files of a directory under the workspace root, in order. A missing directory has no files, since a fresh clone
+/// lacks empty directories.
 fn files(of: &str, extension: &str) -> Vec<PathBuf> {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(of);
     let entries = std::fs::read_dir(dir).into_iter().flatten();
@@ -24,7 +26,7 @@ fn stem(file: &Path) -> String {
     file.file_stem().expect("a file has a name").to_string_lossy().into_owned()
 }
 
-/// All of them, but those that need another world.
+/// All scenarios, except those that need another world.
 fn scenarios() -> Vec<(String, Plan)> {
     read().filter(|(_, plan)| quick::cannot(plan).is_none()).collect()
 }
@@ -37,7 +39,7 @@ fn read() -> impl Iterator<Item = (String, Plan)> {
     })
 }
 
-/// What did not hold, scenario by scenario.
+/// The failures of these scenarios, one for each that failed.
 fn failures(scenarios: &[(String, Plan)], run: impl Fn(&Plan) -> Option<Failure>) -> Vec<String> {
     let failed = scenarios.iter().filter_map(|(name, plan)| Some((name, run(plan)?)));
     failed
@@ -66,7 +68,7 @@ fn every_scenario_holds_in_the_whole_world() {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-/// The quick world has no port for links.
+/// Scenarios of the replica link run in the whole world only, because the quick world has no port for links.
 #[test]
 fn every_scenario_of_the_replica_link_holds() {
     let scenarios: Vec<_> = read().filter(|(_, plan)| plan.link != Link::None).collect();
@@ -97,7 +99,7 @@ fn every_timeline_is_the_one_that_was_reviewed() {
     }
 }
 
-/// Plans that failed once, each the least one that did.
+/// Regression plans must pass. Each is the smallest plan that showed a bug which is fixed now.
 #[test]
 fn what_was_mended_stays_mended() {
     let plans = files("scenarios/regressions", "toml");
@@ -109,10 +111,10 @@ fn what_was_mended_stays_mended() {
     }
 }
 
-/// Plans that fail today, each with the check that says so; the best list is an empty one.
+/// Plans that fail today, each with the check that it fails; the best list is an empty one.
 const OPEN: [(&str, &str); 0] = [];
 
-/// One that holds was mended: it moves to the regressions.
+/// Plans of open bugs must still fail. A plan that passes was fixed, and belongs with the regressions.
 #[test]
 fn what_is_open_is_known() {
     let plans = files("scenarios/open", "toml");

@@ -9,7 +9,7 @@ use symbolon_sim::plan::{Link, Plan, Verb, What, draw, draw_busy, draw_busy_for,
 use symbolon_sim::worlds::quick::{self, Planted};
 use symbolon_sim::worlds::whole::{self, Outcome, play, run, run_planted};
 
-/// A client that one side of a split registers, and a token that the other side takes back when it is over.
+/// A plan in which one side of a partition registers a client, and the other side revokes a token after the partition.
 const CONVERSATION: &str = r#"
 story = "A client is registered during a split; after it all sides know it, its token, and its end."
 nodes = 3
@@ -97,7 +97,7 @@ fn members_speak_over_links_where_a_plan_has_a_port_for_them() {
     for link in [Link::Off, Link::Permissive, Link::Required] {
         let Outcome { verdict, linked, .. } = linked_conversation(1, link);
         assert_eq!(verdict.failure, None, "{link:?}");
-        // An exchange is two frames. Those of the first moments go over HTTP.
+        // An exchange is two frames. The first exchanges go over HTTP, before the links are open.
         assert!(6 * linked > verdict.counts.delivered, "{link:?}: {linked} of {:?}", verdict.counts);
     }
     assert_eq!(conversation(1).linked, 0);

@@ -1,5 +1,5 @@
-//! A counter on several nodes, tested by the engine. Each node counts what it was told to add, and tells the others; the sum is what all nodes
-//! told together. `cargo run -p symbolon-engine --example counter -- fuzz` looks for seeds at which a promise is broken.
+//! A counter on several nodes, tested by the engine. Each node counts its additions and sends the counts to the others.
+//! `cargo run -p symbolon-engine --example counter -- fuzz` looks for seeds at which the sum over all nodes is wrong.
 
 use std::collections::VecDeque;
 use std::process::ExitCode;
@@ -8,16 +8,16 @@ use serde::{Deserialize, Serialize};
 use symbolon_engine::cluster::{Check, Cluster, Effect, Event, Machine, System};
 use symbolon_engine::{Bug, Chance, cli};
 
-/// How often a node tells the others what it knows.
+/// How often a node sends its counts to the other nodes.
 const GOSSIP_MS: u64 = 200;
 
-/// A node: for each node the sum of what it added.
+/// One node of the counter. It stores, for each node, the sum of what that node added.
 pub struct Counter {
     own: usize,
     sums: Vec<u64>,
-    /// What is on the disk. Others hear nothing else, since a crash takes the rest away.
+    /// The counts on the disk. Only these are sent to other nodes, since a crash loses the rest.
     durable: Vec<u64>,
-    /// What it told the others last.
+    /// The counts that this node last sent to the other nodes.
     told: Vec<u64>,
     /// Writes that are under way, each with the call that it answers.
     writing: VecDeque<(Vec<u64>, Option<u64>)>,
@@ -82,7 +82,7 @@ impl Machine for Counter {
     }
 }
 
-/// The counter as it is tested.
+/// The replicated counter, as a system under test.
 #[derive(Clone)]
 pub struct Counters;
 
@@ -110,7 +110,7 @@ impl System for Counters {
     }
 }
 
-/// The counter has everything that was promised, and nothing that nobody asked for.
+/// Checks that the counter includes every acknowledged addition, and none that nobody requested.
 struct Sum {
     asked: u64,
     promised: u64,

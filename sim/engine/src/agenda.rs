@@ -1,10 +1,10 @@
-//! The events of a simulated world that are still to come, by time and then by insertion. Nothing happens here.
+//! The queue of a simulated world's future events, ordered by time and then by insertion. The queue runs no event.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// Events of a simulated world that are still to come. Events are large and times are small, so only times are sorted, each with the place of
-/// its event.
+/// Events of a simulated world that are still to come. Events are large and times are small, so only times are sorted,
+/// each with the index of its event.
 pub struct Agenda<E> {
     due: BinaryHeap<Reverse<(u64, u64, usize)>>,
     places: Vec<Option<E>>,
@@ -19,7 +19,7 @@ impl<E> Default for Agenda<E> {
 }
 
 impl<E> Agenda<E> {
-    /// Adds an event, behind those of the same time.
+    /// Adds an event to the queue, after any other events with the same time.
     pub fn insert(&mut self, at_ms: u64, event: E) {
         self.inserted += 1;
         let place = self.free.pop().unwrap_or_else(|| {

@@ -6,7 +6,7 @@
 pub struct Chance(u64);
 
 impl Chance {
-    /// The draw of a seed for this purpose.
+    /// The random draw that a seed gives for this purpose.
     pub fn of(seed: u64, purpose: u64) -> Chance {
         Chance(mix(seed ^ mix(purpose.wrapping_add(0x9e37_79b9_7f4a_7c15))))
     }

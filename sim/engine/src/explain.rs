@@ -10,18 +10,18 @@ use crate::world::{How, Reseed, World};
 /// How many runs the search may take: `points` times `salts`, and a few more to narrow the moment down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Effort {
-    /// The moments from which the run is repeated.
+    /// The number of moments from which the run is repeated.
     pub points: u64,
-    /// The repetitions from each moment, each with other random numbers.
+    /// The number of repetitions of the run from each moment, each with other random numbers.
     pub salts: u64,
 }
 
-/// The repetitions from one moment on.
+/// The results of repeating a failed run with other random numbers from one moment on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Point {
     /// The moment, in the true time of the run.
     pub at_ms: u64,
-    /// How many repetitions failed as the run did.
+    /// The number of repetitions that failed in the same way as the original run.
     pub failed: u64,
     /// How many repetitions there were.
     pub of: u64,
@@ -34,16 +34,17 @@ pub struct Explained {
     pub failure: Failure,
     /// The moments that were tried, the earliest first.
     pub points: Vec<Point>,
-    /// The first moment from which every repetition failed; `None` if some repetition held from every moment.
+    /// The first moment from which every repetition failed; `None` if some repetition passed from every moment.
     pub certain_ms: Option<u64>,
-    /// The last moment before it from which a repetition still held; `None` if there is none, as when the plan alone is wrong.
+    /// The last moment before `certain_ms` from which a repetition still passed; `None` if there is none, as when the
+    /// plan alone is wrong.
     pub open_ms: Option<u64>,
     /// What happened in the run.
     pub history: Box<History>,
 }
 
 impl Effort {
-    /// Enough to see a difference of one tenth.
+    /// Enough repetitions to see a difference of one tenth in the rate of failures.
     pub const USUAL: Effort = Effort { points: 20, salts: 10 };
 }
 
@@ -76,14 +77,15 @@ pub fn explain<W: World>(world: &W, plan: &W::Plan, effort: Effort) -> Option<Ex
     Some(Explained { failure, points, certain_ms, open_ms, history })
 }
 
-/// The first point from which every repetition fails, at it and at all later points.
+/// The first point in time at which every repetition fails, and does so at all later points too.
 fn first_certain(points: &[Point]) -> Option<usize> {
     let open = points.iter().rposition(|point| point.failed < point.of);
     let first = open.map_or(0, |place| place + 1);
     (first < points.len()).then_some(first)
 }
 
-/// Tries moments between the last open point and the first certain one, each time in the middle, until the two are close.
+/// Bisects the time between the last point at which the failure was avoidable and the first at which it was certain,
+/// until the two are close.
 fn narrow(points: &mut Vec<Point>, end_ms: u64, repeat: impl Fn(u64) -> Point) {
     const CLOSE_MS: u64 = 20;
     const MOST: usize = 8;

@@ -9,14 +9,14 @@ pub struct Failure {
     pub check: &'static str,
     /// The true time of the failure.
     pub at_ms: u64,
-    /// The place of the node, if the failure is about a single one.
+    /// The index of the node, if the failure is about a single one.
     pub node: Option<usize>,
-    /// A description of what was wrong. Random ids stand in it as they are; see [`Failure::in_names`].
+    /// A description of what was wrong. Random ids are not replaced by names; see [`Failure::in_names`].
     pub what: String,
 }
 
 impl Failure {
-    /// The same failure with the names of the plan in place of random ids, as the history of the run tells it.
+    /// Returns this failure with the plan's names in place of random ids, as the history of the run has it.
     pub fn in_names(self, history: &History) -> Failure {
         match history.failure().map(|entry| &entry.kind) {
             Some(Kind::Failed { check, what }) if *check == self.check => Failure { what: what.clone(), ..self },
@@ -24,14 +24,14 @@ impl Failure {
         }
     }
 
-    /// The failure in one line. The names are those of the nodes.
+    /// Describes the failure in one line. `nodes` holds the names of the nodes.
     pub fn sentence(&self, nodes: &[String]) -> String {
         let node = self.node.and_then(|node| nodes.get(node));
         sentence(self.check, self.at_ms, node.map(String::as_str), &self.what)
     }
 }
 
-/// A check, when and at which node it failed, and what was wrong.
+/// Describes a failure in one line: which check failed, when, at which node, and what was wrong.
 pub(crate) fn sentence(check: &str, at_ms: u64, node: Option<&str>, what: &str) -> String {
     let place = node.map_or(String::new(), |node| format!(" at {node}"));
     format!("{check} at {}.{:03} s{place}: {what}", at_ms / 1000, at_ms % 1000)

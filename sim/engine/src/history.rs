@@ -31,7 +31,7 @@ pub struct History {
     pub subjects: Vec<String>,
     /// The items that the failure is about.
     pub failed: Vec<Place>,
-    /// The number of entries and messages that did not fit.
+    /// The number of entries and messages that did not fit into the history.
     pub left_out: usize,
 }
 
@@ -44,7 +44,7 @@ pub struct Entry {
     pub node: Option<usize>,
     /// The kind of event, with its details.
     pub kind: Kind,
-    /// The subjects of the event: places in [`History::subjects`].
+    /// The subjects of the event: indices into [`History::subjects`].
     pub about: Vec<Place>,
     /// The state of each node after the event. States are numbered in the order in which they first appear. `None`
     /// means that the node is down.
@@ -61,7 +61,7 @@ pub enum Kind {
     Answer { what: String, step: Option<Place> },
     /// A step had no effect, for this reason. `step` is its entry.
     Vain { what: String, why: String, step: Place },
-    /// A process started: on the disk that it had before, or on another one.
+    /// A process started: on the disk that its node had before, or on another one.
     Up { kept: bool },
     /// A process ended.
     Down,
@@ -70,14 +70,14 @@ pub enum Kind {
     /// A paused process goes on.
     Resumed,
     /// A change that a caller asked for is durable. `step` is the entry of the step that asked for it. Every run begins
-    /// with those that are routine.
+    /// with some changes that are marked `routine`.
     Changed { what: String, step: Option<Place>, routine: bool },
     /// Changes of a peer were merged, as in `merge 3`, and are durable. `full` says that the peer sent its whole state.
-    /// Only items that travel by the same way came with them.
+    /// Only items that have the same `way` arrived in this merge.
     Merged { from: usize, what: String, full: bool, way: u8 },
-    /// Another fact that the node reported.
+    /// A fact that the node reported and that has no kind of its own.
     Noted { what: String, weight: Weight },
-    /// A frame was refused, of this sender if it is known. The reason is a stable name.
+    /// A frame was refused. `from` is its sender, if known. The reason is a stable name.
     Refused { from: Option<usize>, reason: &'static str },
     /// An exchange with a peer failed, for the peer's reason if it gave one.
     RoundFailed { with: usize, reason: Option<&'static str> },
@@ -92,7 +92,7 @@ pub enum Kind {
     Expected { title: String, held: bool },
     /// A scene of the plan begins, under this heading.
     Scene { title: String },
-    /// The storm is over: faults end.
+    /// The fault phase of the run is over: faults end.
     Heal,
     /// All nodes that healed hold the same state, this long after the heal.
     Converged { after_ms: u64 },
@@ -103,7 +103,7 @@ pub enum Kind {
 /// How much a fact matters to a reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Weight {
-    /// Every node reports it when it starts, or from time to time.
+    /// Every node reports the fact when it starts, or from time to time.
     Routine,
     /// It is worth a line.
     News,
@@ -118,7 +118,7 @@ pub struct Carried {
     pub what: String,
     /// The purpose.
     pub cargo: Cargo,
-    /// The items that it carries: places in [`History::items`].
+    /// The items that the message carries: indices into [`History::items`].
     pub items: Vec<Place>,
 }
 
@@ -127,11 +127,11 @@ pub struct Carried {
 pub enum Cargo {
     /// It carries changes.
     Changes,
-    /// It asks for something, or refuses it.
+    /// The message is a request, or the refusal of a request.
     Question,
-    /// It carries keys that are needed to read other messages.
+    /// The message carries keys that are needed to read other messages.
     Keys,
-    /// It tells only that its sender is alive.
+    /// The message is a heartbeat: it only reports that its sender is alive.
     Beat,
 }
 
@@ -142,31 +142,31 @@ pub struct Message {
     pub from: usize,
     /// The receiver.
     pub to: usize,
-    /// The true time at which it was sent.
+    /// The true time at which the message was sent.
     pub sent_ms: u64,
-    /// The number of entries before it was sent.
+    /// The number of entries in the history when the message was sent.
     pub sent_after: Place,
     /// A summary of its content.
     pub carried: Carried,
-    /// The request that it answers, if it is a reply.
+    /// The request that this message answers, if it is a reply.
     pub answers: Option<Place>,
     /// The outcome: delivered, refused, lost or still under way.
     pub fate: Fate,
     /// True if a byte was altered on the way.
     pub corrupt: bool,
-    /// True if it is a copy that the network or an attacker sent again.
+    /// True if the message is a copy that the network or an attacker sent again.
     pub again: bool,
 }
 
-/// The outcome of sending a message. For one that was delivered it has the true time, and the number of entries before.
+/// The outcome of sending a message. A delivery has its true time, and the number of history entries before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the description of each outcome tells what its fields are")]
 pub enum Fate {
-    /// The run ended before it arrived.
+    /// The run ended before the message arrived.
     UnderWay,
     /// It was delivered.
     Arrived { at_ms: u64, after: Place },
-    /// It was delivered, and its receiver refused it. The reason is a stable name.
+    /// The message was delivered, and its receiver refused it. The reason is a stable name.
     Refused { at_ms: u64, after: Place, reason: &'static str },
     /// It was never delivered.
     Lost(Loss),
@@ -175,7 +175,7 @@ pub enum Fate {
 /// The reason why a message was never delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// The network lost it by chance.
+    /// The network dropped the message at random.
     Weather,
     /// The link was cut.
     Cut,
@@ -188,19 +188,19 @@ pub enum Loss {
 pub struct Item {
     /// The node that made it.
     pub author: usize,
-    /// The true time at which it was made.
+    /// The true time at which the item was made.
     pub at_ms: u64,
-    /// The entry of the step that caused it. `None` if the node made it by itself.
+    /// The entry of the step that caused the item. `None` if the node made it by itself.
     pub step: Option<Place>,
     /// A description in words.
     pub what: String,
-    /// True for a version of what a node says of itself. Of these only the latest counts.
+    /// True if the item is a version of a node's record about itself. Only the latest version counts.
     pub is_record: bool,
-    /// The way by which it travels, as in [`Kind::Merged`].
+    /// The channel by which the item travels between nodes, as in [`Kind::Merged`].
     pub way: u8,
-    /// The subjects of the item: places in [`History::subjects`].
+    /// The subjects of the item: indices into [`History::subjects`].
     pub about: Vec<Place>,
-    /// The moments at which nodes came to hold it or lost it, in order.
+    /// The moments at which nodes came to hold the item or lost it, in order.
     pub spread: Vec<Holding>,
 }
 
@@ -213,7 +213,7 @@ pub struct Holding {
     pub at_ms: u64,
     /// The number of entries before.
     pub after: Place,
-    /// The message that brought it, if one did.
+    /// The message that brought the item to the node, if one did.
     pub message: Option<Place>,
     /// True if the node holds the item from now on, false if it has lost it.
     pub held: bool,
@@ -268,7 +268,7 @@ impl Fate {
         }
     }
 
-    /// The number of entries before the delivery.
+    /// The number of entries in the history when the message was delivered.
     pub fn arrived_after(self) -> Option<Place> {
         match self {
             Fate::Arrived { after, .. } | Fate::Refused { after, .. } => Some(after),

@@ -14,7 +14,7 @@ use crate::world::{How, Plan, World};
 
 /// Pairs of acts are deleted together only in plans with at most this many acts, because there are so many pairs.
 const MOST_PAIRED: usize = 14;
-/// How many other seeds are tried at the end.
+/// How many other seeds are tried at the end of shrinking.
 const RESEEDS: u64 = 12;
 /// A plan with so few acts is not tried with other seeds.
 const FEW: usize = 3;
@@ -73,7 +73,7 @@ pub fn shrink_with<P: Plan>(plan: &P, bound: Bound, run: impl FnMut(&P) -> Optio
     let mut shrinker = Shrinker { best: shrunk, symptom, bound, begun, run };
     // A step that needs a deleted one must be passed over. A plan that fails because of such a step has to stay strict.
     shrinker.attempt(P::forgive);
-    // What begins after the failure cannot have caused it.
+    // Acts that begin after the failure cannot have caused it.
     let at_ms = shrinker.best.failure.at_ms;
     shrinker.attempt(|plan| plan.end_at(at_ms));
     shrinker.settle();
@@ -84,7 +84,7 @@ pub fn shrink_with<P: Plan>(plan: &P, bound: Bound, run: impl FnMut(&P) -> Optio
 
 struct Shrinker<P, R> {
     best: Shrunk<P>,
-    /// What the first run failed with. Every smaller plan must fail with it, too.
+    /// The symptom of the first run's failure. Every smaller plan must fail with the same symptom.
     symptom: Symptom,
     bound: Bound,
     begun: Instant,
@@ -204,11 +204,11 @@ fn is_sound<P: Plan>(plan: &P) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Symptom {
     check: &'static str,
-    /// The node that failed, by name: its place changes when other nodes are taken out of the plan.
+    /// The node that failed, by name: its index changes when other nodes are taken out of the plan.
     node: Option<String>,
     /// The step or expectation that failed, by its line in the file, as in `line 25`.
     act: Option<String>,
-    /// The other words, and the nodes that it names.
+    /// The remaining words of the failure's text, and the nodes that the text names.
     words: BTreeSet<String>,
 }
 
@@ -229,7 +229,8 @@ impl Symptom {
 
     /// Whether another failure shows this symptom, and nothing beside it.
     ///
-    /// It may say less. A failure that lists three nodes which disagree is the same one when only two of them are left.
+    /// The other failure may mention less. A failure that lists three nodes which disagree is the same one when only
+    /// two of them are left.
     fn is_shown_by(&self, plan: &impl Plan, failure: &Failure) -> bool {
         let other = Symptom::of(plan, failure);
         (self.check, &self.node, &self.act) == (other.check, &other.node, &other.act)

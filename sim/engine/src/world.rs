@@ -1,4 +1,4 @@
-//! The two traits by which the engine knows what it tests: a world that runs plans, and its plans.
+//! The two traits through which the engine drives the system under test: a world that runs plans, and its plans.
 
 use std::fmt;
 use std::ops::{AddAssign, Range};
@@ -26,7 +26,7 @@ pub trait World: Clone + Send + Sync {
     /// The name of the planted bug, if there is one.
     fn bug(&self) -> Option<&str>;
 
-    /// The same world with this bug, or without any; `None` if there is no such bug.
+    /// A copy of this world with this bug, or without any; `None` if there is no such bug.
     fn with_bug(&self, name: Option<&str>) -> Option<Self>;
 
     /// The arguments with which the program runs this very world.
@@ -56,9 +56,10 @@ pub trait World: Clone + Send + Sync {
     fn run(&self, plan: &Self::Plan, how: How) -> Verdict;
 }
 
-/// What a run follows: nodes, weather, and acts one after another. It can be written to a file, and made smaller.
+/// The script of a run: nodes, network and disk conditions, and a sequence of acts. A plan can be written to a file,
+/// and shrunk.
 pub trait Plan: Clone + PartialEq + Sized + 'static {
-    /// Reads a plan. `file` stands in errors only.
+    /// Reads a plan. `file` is used only in error messages.
     ///
     /// # Errors
     /// What is wrong in the text, and where.
@@ -67,7 +68,7 @@ pub trait Plan: Clone + PartialEq + Sized + 'static {
     /// The plan as text, which [`Plan::read`] reads.
     fn text(&self) -> String;
 
-    /// What happens, in a few sentences.
+    /// A description of the plan, in a few sentences.
     fn story(&self) -> &str;
 
     /// The size of the plan, in a few words.
@@ -88,10 +89,10 @@ pub trait Plan: Clone + PartialEq + Sized + 'static {
     /// Deletes the acts that begin after this time.
     fn end_at(&mut self, at_ms: u64);
 
-    /// From now on an act that needs a deleted one is passed over.
+    /// Makes the plan lenient: an act that depends on a deleted act is skipped.
     fn forgive(&mut self);
 
-    /// Changes that make a plan calmer or plainer, each of them tried alone.
+    /// Changes that make a plan simpler or its faults milder. Shrinking tries each of them alone.
     fn simplifications() -> &'static [fn(&mut Self)];
 
     /// Deletes a node, with every act that names it.
@@ -106,7 +107,7 @@ pub trait Plan: Clone + PartialEq + Sized + 'static {
 pub struct Bug {
     /// The name on the command line.
     pub name: &'static str,
-    /// What it does, in a sentence.
+    /// What the bug does, in a sentence.
     pub does: &'static str,
 }
 
@@ -126,9 +127,9 @@ pub enum How {
 /// Draws other random numbers for network, disks and crashes from a certain time on. The plan stays as it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reseed {
-    /// That time, in true time. All earlier draws stay as they were.
+    /// The true time from which other random numbers are drawn. All earlier draws stay as they were.
     pub at_ms: u64,
-    /// Tells these other draws apart from those of other repetitions.
+    /// A salt that makes the new random numbers differ from those of other repetitions.
     pub salt: u64,
 }
 
@@ -171,7 +172,7 @@ pub struct Counts {
     pub faults: u64,
     /// Events that nodes handled.
     pub events: u64,
-    /// Of these events, those that only say that time passed.
+    /// The number of events that were only timer ticks.
     #[serde(skip)]
     pub ticks: u64,
 }
@@ -211,14 +212,14 @@ impl fmt::Display for Build {
 /// How far one shrinking may go. No run begins once either limit is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bound {
-    /// The number of runs, with the first one.
+    /// The maximum number of runs, including the first one.
     pub runs: usize,
-    /// The time by the wall clock.
+    /// The maximum time for shrinking, by the wall clock.
     pub time: Duration,
 }
 
 impl Bound {
-    /// More than a shrinking needs in a world whose runs take milliseconds.
+    /// Limits that are more than enough for shrinking in a world whose runs take milliseconds.
     pub const QUICK: Bound = Bound { runs: 800, time: Duration::from_secs(60) };
     /// Fewer runs, for worlds whose runs take seconds.
     pub const SLOW: Bound = Bound { runs: 200, time: Duration::from_secs(120) };

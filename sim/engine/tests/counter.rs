@@ -1,4 +1,5 @@
-//! Tests the engine with the counter of the examples: seeds hold, planted bugs are noticed, shrunk, explained and told, and a run repeats itself.
+//! Tests the engine with the counter of the examples: seeds pass, planted bugs are noticed, shrunk, explained and
+//! reported, and a run is deterministic.
 
 use std::time::Duration;
 

@@ -97,7 +97,7 @@ pub fn bare(arguments: &Bare) -> Result<Ended> {
             .route("/token", post(token))
             .route("/introspect", post(introspect))
             .with_state(Arc::new(keys));
-        // This fails only for a connection that is closed already.
+        // Setting `TCP_NODELAY` fails only for a connection that is closed already.
         let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
         axum::serve(listener, router).await?;
         Ok(Ended::Well)

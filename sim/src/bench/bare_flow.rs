@@ -1,5 +1,5 @@
-//! Bare handlers for the code flow, to compare a node with: the same TLS, the same signatures and sealed values with the
-//! same library, and one durable write for each code. They have no rules, and believe every app.
+//! Bare handlers for the code flow, to compare a node with: the same TLS, the same signatures and sealed values with
+//! the same library, and one durable write for each code. They have no rules, and trust every app.
 
 use std::path::Path;
 use std::sync::{Arc, mpsc};
@@ -32,7 +32,7 @@ struct Flow {
     redeemed: mpsc::Sender<Redeemed>,
 }
 
-/// A code that has to be remembered, and who waits for that.
+/// A redeemed code that has to be stored, and the channel on which its request waits for the write.
 type Redeemed = (String, oneshot::Sender<()>);
 
 #[derive(Deserialize)]
@@ -105,7 +105,7 @@ fn start_store(path: &Path) -> Result<mpsc::Sender<Redeemed>> {
         }
         Ok(())
     };
-    // After an error the callers hear that nobody answers.
+    // After an error the thread ends, and waiting requests find their channels closed.
     std::thread::spawn(move || write().unwrap_or_else(|problem| eprintln!("the database: {problem}")));
     Ok(redeemed)
 }
@@ -173,7 +173,7 @@ impl Flow {
         Some(URL_SAFE_NO_PAD.encode([&nonce, hidden.as_slice()].concat()))
     }
 
-    /// Shows what was hidden. Nodes remember their own signatures, and do not verify them again.
+    /// Opens a sealed value. Nodes cache their own signatures, and do not verify them again.
     fn show(&self, hidden: &str) -> Option<Vec<u8>> {
         let bytes = URL_SAFE_NO_PAD.decode(hidden).ok()?;
         let (nonce, hidden) = bytes.split_first_chunk::<NONCE_LEN>()?;
@@ -192,7 +192,7 @@ impl axum::serve::Listener for OverTls {
     async fn accept(&mut self) -> (Self::Io, Self::Addr) {
         loop {
             let Ok((stream, from)) = self.listener.accept().await else { continue };
-            // This fails only for a connection that is closed already.
+            // Setting `TCP_NODELAY` fails only for a connection that is closed already.
             stream.set_nodelay(true).unwrap_or_default();
             if let Ok(stream) = self.acceptor.accept(stream).await {
                 return (stream, from);

@@ -22,7 +22,7 @@ pub struct Figure {
     pub wanted: Option<Wanted>,
 }
 
-/// The same quantity, measured on something simpler.
+/// A reference for a figure: the same quantity, measured on a simpler system.
 #[derive(Clone, Debug, Serialize)]
 pub struct Ceiling {
     pub name: String,

@@ -22,7 +22,7 @@ use crate::worlds::{Heard, redemption, refreshing};
 /// The number of people, each with a connection. One person alone would be signed out after 16,384 codes.
 const PEOPLE: usize = 16;
 
-/// A server, and the people who use an app there.
+/// A server under measurement, and the people who sign in to an app through it.
 struct FlowServer {
     pid: u32,
     people: Vec<Person>,
@@ -122,7 +122,7 @@ impl FlowServer {
 }
 
 impl Person {
-    /// The app gets tokens for them: by a code, or by the refresh token that it has.
+    /// The app gets tokens for this person: by a code, or by the refresh token that it has.
     async fn get_tokens(&mut self, by_refresh: bool) -> Result<()> {
         let code;
         let form = if by_refresh {

@@ -19,9 +19,10 @@ use crate::worlds::{Heard, redemption, refreshing};
 /// The number of people who sign in at the app. There are so many because codes and refresh tokens of one person may be
 /// used only 16,384 times a day.
 const PEOPLE: usize = 128;
-/// The number of people who refresh at the same time while that is timed. There are so few that none waits for another.
+/// The number of people who refresh at the same time while refreshes are timed. There are so few that none waits for
+/// another.
 const FEW: usize = 2;
-/// The second node holds all grants within this time.
+/// The second node must hold all grants within this time.
 const SETTLES_WITHIN: Duration = Duration::from_secs(120);
 
 /// Somebody who is signed in, and the last refresh token that the app has for them.
@@ -90,7 +91,7 @@ async fn sign_in(cluster: &Cluster, admin: &Session) -> Result<Vec<GrantHolder>>
     Ok(people)
 }
 
-/// Waits until both nodes report the same number of entries in which they remember grants.
+/// Waits until both nodes report the same number of entries in which they store grants.
 async fn agreed(cluster: &Cluster, admins: &[Session]) -> Result<()> {
     let begin = Instant::now();
     while begin.elapsed() < SETTLES_WITHIN {

@@ -1,5 +1,5 @@
 //! Generates load: connections that stay open and send the same request again and again, all from one thread. Answers
-//! are read to their end, but not parsed further than that takes.
+//! are read to their end, but not parsed further than is needed to find the end.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};

@@ -78,7 +78,7 @@ enum Part {
 /// The length of the measurements.
 struct Pace {
     slice: Duration,
-    /// Slices for each kind of request and each server.
+    /// The number of load slices for each kind of request and each server.
     slices: usize,
     /// The number of changes whose spread to the other nodes is timed.
     changes: usize,
@@ -167,7 +167,7 @@ pub fn bench(arguments: &Bench) -> Result<Ended> {
     Ok(Ended::Well)
 }
 
-/// Does something with each of these, with so many at the same time, and gathers the results as they come.
+/// Runs a task for each item, at most `most` at a time, and collects the results as they arrive.
 async fn together<I, F, T>(most: usize, of: impl IntoIterator<Item = I>, act: impl Fn(I) -> F) -> Result<Vec<T>>
 where
     F: Future<Output = Result<T>> + Send + 'static,
@@ -188,13 +188,13 @@ where
     Ok(all)
 }
 
-/// How an app asks for a code, and its person allows that.
+/// An authorization request to which the person consents.
 fn allowed() -> Authorize {
     let name = String::new;
     Authorize { code: name(), client: name(), session: name(), allows: true, offline: false }
 }
 
-/// Measures both parts that need a cluster on the same three nodes.
+/// Measures the spread of changes and the idle cluster, both on the same three nodes.
 async fn cluster(pace: &Pace, spread: bool, idle: bool) -> Result<Vec<Figure>> {
     let mut cluster = Cluster::lay_out(&crate::worlds::live::Layout::of(3)).await?;
     cluster.start().await?;

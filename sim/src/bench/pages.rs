@@ -17,12 +17,12 @@ use crate::worlds::live::cluster::{PASSWORD, USER};
 use crate::worlds::live::http::HttpRequest;
 use crate::worlds::live::{Cluster, Layout};
 
-/// The goal for each page, in milliseconds.
+/// The target response time of each page, in milliseconds.
 const WANTED_MS: f64 = 50.0;
 /// The number of people or apps that are added at the same time.
 const AT_ONCE: usize = 64;
 const PEOPLE_PER_APP: u64 = 100;
-/// Apps that one person allowed something, and people who are kept out of one app.
+/// The number of apps that have one person's consent, and the number of people who are denied access to one app.
 const MANY: usize = 100;
 
 const FIRST: [&str; 10] = ["Ada", "Maria", "Jörg", "Christina", "Wei", "Olga", "Tom", "Zoë", "Samira", "Ken"];
@@ -30,7 +30,7 @@ const LAST: [&str; 10] =
     ["Smith", "Müller", "García", "Nguyen", "Rossi", "Okafor", "Ivanova", "Dubois", "Tanaka", "Novák"];
 /// The name of one person, to search for somebody whose name is rare.
 const RARE: &str = "Augusta Lovelace";
-/// The groups of everybody, and of one person in a hundred.
+/// The names of two groups: one contains everybody, the other one person in a hundred.
 const EVERYBODY: &str = "everybody";
 const TEAM: &str = "team";
 

@@ -25,7 +25,7 @@ const TO_REST: Duration = Duration::from_secs(8);
 /// Logins on each node before its memory is read.
 const LOGINS: usize = 4;
 
-/// Waits until all nodes show the same digest.
+/// Waits until all nodes report the same digest.
 pub(super) async fn settled(cluster: &Cluster, admins: &[Session], within: Duration) -> Result<()> {
     let begin = Instant::now();
     while begin.elapsed() < within {
@@ -58,7 +58,8 @@ pub(super) async fn changes(cluster: &Cluster, admins: &[Session], count: usize)
     ])
 }
 
-/// Creates clients on all nodes in turn. Each time, in microseconds, is counted from the request until all other nodes show the client.
+/// Creates clients on all nodes in turn. Each time, in microseconds, is counted from the request until all other nodes
+/// return the client.
 pub(super) async fn times(cluster: &Cluster, admins: &[Session], count: usize) -> Result<Vec<u32>> {
     let mut spread_us = Vec::with_capacity(count);
     for turn in 0..count {
@@ -124,7 +125,7 @@ async fn gossip(cluster: &Cluster, admins: &[Session]) -> Result<Vec<GossipStats
     Ok(all)
 }
 
-/// The time from `begin` until this node showed the client.
+/// The time from `begin` until this node returned the client.
 async fn visible(api: Api, admin: Session, id: String, begin: Instant) -> Result<Duration> {
     while begin.elapsed() < VISIBLE_WITHIN {
         if api.client(&admin, &id).await?.is_some() {

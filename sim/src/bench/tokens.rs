@@ -145,7 +145,7 @@ async fn side(port: u16, pid: u32, api: &Api, client: &Client) -> Result<Side> {
 }
 
 impl Side {
-    /// The same server after a restart, with its new process id.
+    /// This server after a restart, with its new process id.
     pub(super) fn at(&self, pid: u32) -> Side {
         Side { pid, ..self.clone() }
     }

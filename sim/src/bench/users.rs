@@ -13,9 +13,9 @@ use crate::report::remark;
 use crate::worlds::live::{Cluster, Layout, proc};
 
 const AT_ONCE: usize = 64;
-/// Both nodes hold all users within this time.
+/// Both nodes must hold all users within this time.
 const SETTLES_WITHIN: Duration = Duration::from_secs(600);
-/// A password hash that was made before, because nobody signs in and hashing takes time.
+/// A precomputed password hash, because nobody signs in and hashing takes time.
 const HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$c3ltYm9sb24tbm9ib2R5$2a6nN3BqAv0JM6xWc1o3n0kkRkVqkfR9rgvPTu4JtCQ";
 
 /// Measures two nodes at each of these numbers of users.

@@ -1,5 +1,5 @@
-//! Once an operator has shut a user out of an app and all nodes have heard of it, no node gives the app a code or
-//! tokens for that user, refreshes its tokens, or answers it at the userinfo endpoint.
+//! Once an operator has shut a user out of an app and all nodes have received the change, no node gives the app a code
+//! or tokens for that user, refreshes its tokens, or answers the app at the userinfo endpoint.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,8 @@ impl Check for Access {
             let client = log.client(app);
             for (user, sessions) in sessions(log).iter().filter(|(user, _)| out.is_none_or(|out| out == **user)) {
                 let grants = grants(log, app, sessions);
-                // A node of an older build knows no access rules, and lets everybody in. Newer nodes set no rules while they know of such a member.
+                // A node of an older build does not support access rules, and lets everybody in. Newer nodes set no
+                // rules while they know of such a member.
                 for one in end.nodes.iter().filter(|one| !end.plan.is_older(one.node)) {
                     if let Some(what) = what_it_gives(one, client, sessions, &grants) {
                         let (there, here) = (end.name(logged.node), end.name(one.node));
@@ -52,7 +53,7 @@ fn sessions(log: &Log) -> BTreeMap<&str, Vec<&Session>> {
     sessions
 }
 
-/// What an app got for the user of these sessions.
+/// The tokens that an app got for the user of these sessions.
 fn grants<'a>(log: &'a Log, app: &str, sessions: &[&Session]) -> Vec<LoggedGrant<'a>> {
     let is_theirs = |session: &Session| sessions.iter().any(|one| one.cookie == session.cookie);
     let grants = log.grants().filter(|grant| grant.client.id == app);

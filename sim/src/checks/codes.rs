@@ -1,6 +1,7 @@
-//! An app can no longer refresh the tokens that it got for a code once all nodes have heard one of these: the code was
-//! redeemed twice, the person signed out (unless the app has `offline_access`), or the person withdrew their consent.
-//! In strict mode, in which most nodes have to know of a redemption before it counts, no code is ever redeemed twice.
+//! An app can no longer refresh the tokens that it got for a code once all nodes have learned of one of these events:
+//! the code was redeemed twice, the person signed out (unless the app has `offline_access`), or the person withdrew
+//! their consent. In strict mode, in which a majority of nodes has to record a redemption before it counts, no code is
+//! ever redeemed twice.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ impl Check for Redemptions {
     fn heard(&mut self, moment: Moment<'_>, last: &Logged, log: &Log) -> Result<()> {
         let (Call::Redeem { code, .. }, Heard::Tokens { .. }) = (&last.call, &last.heard) else { return Ok(()) };
         let mut grants = log.grants().filter(|grant| grant.code == code);
-        // A node that lost its disk may have been one of those that knew of the first redemption.
+        // A node that lost its disk may have been one of those that recorded the first redemption.
         let is_strict = moment.plan.tokens.codes == Codes::Strict && log.is_whole();
         match (grants.next(), grants.next()) {
             (Some(first), Some(_)) if is_strict => {
@@ -46,7 +47,7 @@ impl Check for Redemptions {
     }
 }
 
-/// The reason why the tokens of a code may no longer be refreshed, if every node has heard of it.
+/// The reason why the tokens of a code may no longer be refreshed, if every node has learned of that reason.
 fn ending(end: &End<'_>, log: &Log, code: &str) -> Option<&'static str> {
     let code = log.code(code)?;
     if !code.how.offline && log.logout(code.session).is_some_and(|logout| log.is_known(end, logout.node)) {

@@ -66,7 +66,7 @@ fn asks(plan: &Plan, how: &Authorize) -> bool {
     plan.steps().any(|step| is_it(&step.verb))
 }
 
-/// Whether anybody may have given a consent after this time. `is_before` tells whether that of a code is older.
+/// Whether anybody may have given a consent after this time. `is_before` tells whether the consent for a code is older.
 fn may_be_allowed_since(plan: &Plan, since_ms: u64, is_before: impl Fn(&str) -> bool) -> bool {
     plan.steps().any(|step| match &step.verb {
         Verb::Authorize(how) if how.allows && !is_before(&how.code) => {

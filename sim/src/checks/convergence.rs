@@ -34,7 +34,7 @@ impl Check for Convergence {
     }
 }
 
-/// Whether two nodes hold the same expiring entries, of those kinds that both builds know.
+/// Whether two nodes hold the same expiring entries, of those kinds that both builds support.
 pub fn same_entries(one: &View, other: &View) -> bool {
     let common = EntryKind::known(&one.config) & EntryKind::known(&other.config);
     let is_common = |id: &EntryId| id.kind.bit() & common != 0;
@@ -65,7 +65,7 @@ fn differing(one: &View, other: &View) -> String {
     parts.join(", ")
 }
 
-/// Signing keys that one node knows and another does not.
+/// Signing keys that one node has and another does not.
 fn strangers(end: &End<'_>) -> Vec<String> {
     let mut told = Vec::new();
     for one in end.nodes {

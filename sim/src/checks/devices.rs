@@ -15,7 +15,7 @@ struct DeviceGrant<'a> {
     client: &'a Client,
     code: &'a str,
     ends_ms: u64,
-    /// The node that took each answer, and whether it allowed the device.
+    /// For each answer of a person to the device's request: the node that received it, and whether it was an approval.
     answers: Vec<(usize, bool)>,
 }
 

@@ -25,7 +25,7 @@ pub struct End<'a> {
     pub stood_ms: u64,
     /// The time from the heal until the nodes agreed. `None` if they did not.
     pub converged_ms: Option<u64>,
-    /// The traffic of the quiet time after that, if nothing changed meanwhile.
+    /// The traffic in the idle time after the nodes agreed, if nothing changed meanwhile.
     pub quiet: Option<Calm>,
 }
 
@@ -44,7 +44,7 @@ pub struct FinalState<'a> {
     pub node: usize,
     /// The view that the node published when all nodes agreed, or when their time to agree was up.
     pub view: &'a Arc<View>,
-    /// What its wall clock showed then.
+    /// The node's wall clock at the time when `view` was taken.
     pub wall: Wall,
     pub tick: Tick,
     pub crypto: &'a Crypto,
@@ -57,7 +57,7 @@ impl End<'_> {
         &self.plan.nodes[place]
     }
 
-    /// The name of the first node for which this holds.
+    /// The name of the first node for which the predicate holds.
     pub fn find(&self, holds: impl Fn(&FinalState<'_>) -> bool) -> Option<&str> {
         self.nodes.iter().find(|one| holds(one)).map(|one| self.name(one.node))
     }

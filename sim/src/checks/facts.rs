@@ -26,8 +26,8 @@ impl Check for Facts {
             }),
             Fact::Impersonated { .. } => planned(Verb::is_hostile),
             Fact::Rejected { reason: Reject::Oversized, .. } => planned(|verb| matches!(verb, Verb::Forge(_))),
-            // A liar that speaks in the name of a member makes peers believe that the member holds more than it does.
-            // Their deltas to the member are then incomplete, and it refuses them as forged.
+            // An attacker that impersonates a member makes peers believe that the member holds more than it does. Their
+            // deltas to the member are then incomplete, and the member refuses them as forged.
             Fact::Rejected { reason: Reject::Forged, .. } => {
                 let in_its_name = |step: &Step| step.verb.is_hostile() && step.on.names(moment.name());
                 planned(|verb| matches!(verb, Verb::ForgeDots(_))) || moment.plan.steps().any(in_its_name)

@@ -26,11 +26,11 @@ impl Check for GoodLinks {
     }
 }
 
-/// Whether the node that made a link knew everything that the plan does to the link's owner and maker.
+/// Whether the node that made a link had received every change that the plan makes to the link's owner and creator.
 fn knows_all(plan: &Plan, log: &Log, made: &Logged, users: [&str; 2]) -> bool {
     let is_known = |done: &&Logged| {
         let user = match &done.call {
-            // It does not matter which node added the user: a node that makes a link for a user knows them.
+            // It does not matter which node added the user: a node that makes a link for a user already has that user.
             Call::AddUser { user, .. } => Some(user.as_str()),
             Call::SetDisabled { user, .. } if done.node == made.node => Some(user.as_str()),
             other => other.ends_sessions_of().filter(|_| done.node == made.node),

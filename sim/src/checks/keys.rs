@@ -11,9 +11,9 @@ use super::{Check, End, FinalState, Kinds, Log, Moment, Observation, Result, bai
 
 #[derive(Default)]
 pub(super) struct Keys {
-    /// The keys that each disk knows, by the records on it.
+    /// The signing keys on each disk, according to the node records that it stores.
     known: BTreeMap<usize, BTreeSet<Arc<str>>>,
-    /// The keys of tokens that were issued.
+    /// The keys that signed the tokens issued so far.
     used: BTreeSet<Arc<str>>,
     /// Keys of issued tokens that at some time were on no disk of a node that heals. Nobody can bring them back.
     lost: BTreeSet<Arc<str>>,
@@ -35,8 +35,8 @@ impl Keys {
     }
 }
 
-/// Whether the node records of two views publish the same keys. This is a quick comparison, which may miss that they
-/// do.
+/// Whether the node records of two views publish the same keys. This is a quick comparison, which may return false
+/// although the keys are equal.
 fn publish_alike(one: &View, other: &View) -> bool {
     let alike = |(one, other): (&Arc<NodeRecord>, &Arc<NodeRecord>)| {
         let same_keys = || one.token_keys.iter().map(|key| &key.kid).eq(other.token_keys.iter().map(|key| &key.kid));

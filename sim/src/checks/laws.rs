@@ -9,7 +9,7 @@ use symbolon_core::state::{CellId, Value, View};
 use super::{Check, End, Kinds, Log, Moment, Observation, Result, anyhow, bail};
 use crate::plan::Verb;
 
-/// Views that are kept until the end of the run.
+/// The number of views that are kept until the end of the run.
 const KEPT: usize = 2;
 
 type Store = DottedStore<CellId, Value>;

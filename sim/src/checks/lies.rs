@@ -16,22 +16,22 @@ use crate::plan::Plan;
 
 /// Changes may be published this long after they got their timestamps.
 const SLACK: Duration = Duration::from_secs(1);
-/// No write takes longer. A change that is published now got its timestamp at most this long ago, perhaps from a clock
-/// that was set back since.
+/// The longest time that a write can take. A change that is published now got its timestamp at most this long ago,
+/// perhaps from a clock that was set back since.
 const LONGEST_WRITE_MS: u64 = 10_000;
 
 #[derive(Default)]
 pub(super) struct Lies {
-    /// Lies that may still arrive, by the hash of their frame.
+    /// False messages of a hostile member that may still arrive, by the hash of their frame.
     told: BTreeMap<u64, Lie>,
-    /// Lies that were accepted, by nodes that could not recognise them.
+    /// False messages that nodes accepted because they could not detect them.
     believed: Vec<Lie>,
     alarmed: BTreeSet<usize>,
     /// The clones, with the times at which they began.
     clones: BTreeMap<usize, u64>,
     /// True if a process stopped because another one has its identity.
     stopped: bool,
-    /// Nodes that reported changes which peers hold in the node's name, and which the node does not know.
+    /// Nodes that reported changes which peers hold in the node's name, and which the node does not have.
     warned: BTreeSet<usize>,
     /// Readings of each node's clock, each with its true time: the first one, and one after each jump of the clock.
     clocks: BTreeMap<usize, Vec<(u64, Wall)>>,
@@ -46,8 +46,8 @@ impl Lies {
 
     fn took(&mut self, moment: Moment<'_>, name: u64) {
         let lives = |lie: &&Lie| self.latest.get(&moment.node).is_none_or(|view| view.identity.incarnation == lie.to);
-        // A node that does not know the author of a lie yet postpones it instead of refusing it. So this says nothing
-        // of a lie that every node can recognise: `holds` checks that no node merges one.
+        // A node that does not know the author of a lie yet postpones it instead of refusing it. So acceptance says
+        // nothing of a lie that every node can recognise: `holds` checks that no node merges one.
         let lie = self.told.get(&name).filter(lives).filter(|lie| lie.shows == Shows::Never);
         self.believed.extend(lie.cloned());
     }

@@ -9,7 +9,7 @@ use crate::plan::{Plan, Verb};
 const PARTING_MS: u64 = 1_000;
 
 pub(super) struct ReplicaLinks {
-    /// What each node knows of the link secret, and since when.
+    /// The link secrets that each node has, and since when.
     nodes: Vec<(Entrusted, u64)>,
     /// True if the plan clones a node. Then two nodes have one identity, and the check cannot tell them apart.
     has_clone: bool,
@@ -21,8 +21,8 @@ impl ReplicaLinks {
         ReplicaLinks { nodes: vec![Default::default(); plan.nodes.len()], has_clone }
     }
 
-    /// What a node knows of the link secret. `None` if that changed so shortly before this time that requests may still
-    /// be under way.
+    /// The link secrets that a node has. `None` if they changed so shortly before this time that requests may still be
+    /// under way.
     fn settled(&self, node: usize, at_ms: u64) -> Option<Entrusted> {
         let (known, since_ms) = self.nodes[node];
         (since_ms == 0 || since_ms + PARTING_MS < at_ms).then_some(known)

@@ -1,5 +1,5 @@
-//! The calls of a run that succeeded, in their order. Checks about people and apps read here who opened something, and
-//! what ended it.
+//! The calls of a run that succeeded, in their order. Checks about people and apps look up here who opened a session or
+//! grant, and what ended it.
 
 use std::collections::BTreeMap;
 use std::slice::Iter;
@@ -16,8 +16,8 @@ use crate::worlds::{Call, Heard, PasswordLink, PasswordLinkCall, Session, refres
 #[derive(Default)]
 pub struct Log {
     calls: Vec<Logged>,
-    /// Nodes whose disk was lost or restored, each with the number of calls before that. Such a node may have lost what
-    /// it acknowledged before any peer had it.
+    /// Nodes whose disk was lost or restored, each with the number of calls before the loss. Such a node may have lost
+    /// what it acknowledged before any peer had it.
     broken: BTreeMap<usize, usize>,
 }
 
@@ -37,7 +37,7 @@ pub(super) struct Code<'a> {
     pub client: &'a Client,
     pub session: &'a Session,
     pub how: &'a Authorize,
-    /// The node that gave the code.
+    /// The node that issued the code.
     pub by: usize,
     pub at_ms: u64,
 }
@@ -49,7 +49,7 @@ pub(super) struct LoggedGrant<'a> {
     pub access: &'a str,
     pub refresh: Option<&'a str>,
     pub id: Option<&'a str>,
-    /// The node that gave the tokens.
+    /// The node that issued the tokens.
     pub by: usize,
 }
 
@@ -68,7 +68,7 @@ impl Log {
         self.calls.iter()
     }
 
-    /// The calls to a node that are still on its disk.
+    /// The calls to a node whose effects are still on its disk.
     pub(super) fn kept_by(&self, node: usize) -> impl DoubleEndedIterator<Item = &Logged> {
         let lost = self.broken.get(&node).copied().unwrap_or(0);
         self.calls[lost..].iter().filter(move |logged| logged.node == node)
@@ -79,7 +79,7 @@ impl Log {
         self.broken.is_empty()
     }
 
-    /// Whether all nodes must know in the end what this node acknowledged.
+    /// Whether all nodes must hold in the end what this node acknowledged.
     pub(super) fn is_known(&self, end: &End<'_>, node: usize) -> bool {
         end.converged_ms.is_some() && !self.broken.contains_key(&node) && end.nodes.iter().any(|one| one.node == node)
     }
@@ -150,7 +150,7 @@ impl Logged {
 }
 
 impl LoggedGrant<'_> {
-    /// Whether a node tells the app who the person is.
+    /// Whether a node answers the app's userinfo request for this grant.
     pub(super) fn is_served(&self, on: &FinalState<'_>) -> bool {
         let question = UserInfo::new(self.access.to_owned());
         at_once(&question, on.view, on.now(), on.crypto).is_some_and(|told| told.is_ok())

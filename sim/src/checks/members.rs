@@ -1,4 +1,4 @@
-//! From the moment at which a node hears that another one was expelled, it neither exchanges messages with that node
+//! From the moment at which a node learns that another one was expelled, it neither exchanges messages with that node
 //! nor trusts its signing keys.
 
 use std::collections::BTreeSet;

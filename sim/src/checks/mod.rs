@@ -70,7 +70,7 @@ pub trait Check {
         Ok(())
     }
 
-    /// Looks at a call that succeeded just now, the last one of the log.
+    /// Checks a call that has just succeeded, the last one in the log.
     fn heard(&mut self, moment: Moment<'_>, last: &Logged, log: &Log) -> Result<()> {
         let _ = (moment, last, log);
         Ok(())
@@ -104,7 +104,7 @@ fn scans_rows(plan: &Plan) -> bool {
 pub struct Checks {
     /// Each check with its stable name.
     all: Vec<(&'static str, Box<dyn Check>)>,
-    /// For each kind of observations, the places in `all` of the checks that want to see it.
+    /// For each kind of observations, the indices into `all` of the checks that watch that kind.
     watching: [Vec<usize>; Kinds::COUNT],
     log: Log,
     /// True once the nodes agree, or their time to agree is up. The state that they hold then is judged at the end.
@@ -162,13 +162,13 @@ impl Checks {
         Checks { all, watching, log: Log::default(), stood: false, failure: None }
     }
 
-    /// Shows an observation to all checks that want to see it. Only the first failure is kept.
+    /// Passes an observation to all checks that watch its kind. Only the first failure is kept.
     pub fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) {
         if self.failure.is_some() {
             return;
         }
         match observation {
-            // A call that is answered later may have changed the nodes after the state that is judged was taken.
+            // Calls that are answered after the final state was taken are ignored: that state may lack their changes.
             Observation::Heard { .. } if self.stood => return,
             Observation::Heard { call, asked_ms, heard } => {
                 self.log.add(moment, call, heard, *asked_ms);
@@ -195,7 +195,7 @@ impl Checks {
         });
     }
 
-    /// From now on, the state of the nodes is the one that is judged at the end.
+    /// Marks the present state of the nodes as the one that is judged at the end of the run.
     pub fn stand(&mut self) {
         self.stood = true;
     }

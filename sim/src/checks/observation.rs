@@ -71,15 +71,15 @@ pub enum Observation<'a> {
         asked_ms: u64,
         heard: &'a Heard,
     },
-    /// A node tells an app, by its client id, that a session ended (OpenID Connect Back-Channel Logout). The logout
-    /// token has no signature here.
+    /// A node notifies an app, given by its client id, that a session ended (OpenID Connect Back-Channel Logout). The
+    /// logout token has no signature here.
     Told {
         app: &'a str,
         token: &'a str,
     },
     Noted(&'a Fact),
     Issued(&'a Minted),
-    /// A node said whether a token is active, to a client that may introspect it. It decided on this view.
+    /// A node answered an introspection by a client that may introspect the token. The node decided on this view.
     Judged {
         token: &'a Minted,
         active: bool,
@@ -91,7 +91,8 @@ pub enum Observation<'a> {
         token: &'a Minted,
         active: bool,
     },
-    /// A node was shown a forged token. `what` tells what is wrong with it, as in "a token that nobody signed".
+    /// A forged token was presented to a node. `what` describes what is wrong with it, as in "a token that nobody
+    /// signed".
     Forged {
         what: &'static str,
         accepted: bool,
@@ -103,7 +104,7 @@ pub enum Observation<'a> {
     },
     /// This node began as a clone: with the identity of another node, which still runs.
     Cloned,
-    /// What this node knows of the link secret from now on. It may be the same as before.
+    /// The link secrets that this node has from now on. They may be unchanged.
     Entrusted(Entrusted),
     /// This node accepted a frame or a connection from another node, or from somebody with that node's identity. The
     /// other side asked for it at `asked_ms`.
@@ -119,9 +120,9 @@ pub enum Observation<'a> {
 /// Whether a node starts again with the disk that it had.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Continuity {
-    /// It does. Writes that were never acknowledged may be missing.
+    /// The node kept its disk. Writes that were never acknowledged may be missing.
     Kept,
-    /// Its disk is an older copy, or empty.
+    /// The node's disk is an older copy, or empty.
     Broken,
 }
 
@@ -131,10 +132,10 @@ pub struct Minted {
     pub token: String,
     pub name: String,
     pub client: String,
-    /// The place of the node that issued it.
+    /// The index of the node that issued the token.
     pub issuer: usize,
     pub kid: Arc<str>,
-    /// When it expires, by the issuer's clock.
+    /// When the token expires, by the issuer's clock.
     pub expires: Wall,
     pub id: EntryId,
 }
@@ -142,25 +143,25 @@ pub struct Minted {
 /// A false message of a hostile member.
 #[derive(Clone, Debug)]
 pub struct Lie {
-    /// What is wrong if a node accepts it, as in "a frame was accepted that claims a change of n1".
+    /// The failure to report if a node accepts the lie, as in "a frame was accepted that claims a change of n1".
     pub what: String,
     pub key: CellId,
     pub dot: Dot,
     pub shows: Shows,
-    /// The incarnation of the receiver that it is addressed to. It has no effect on any other one.
+    /// The incarnation of the receiver that the lie is addressed to. It has no effect on any other one.
     pub to: Incarnation,
 }
 
-/// Whether a node can tell a lie from the truth when it arrives.
+/// Whether a node can detect a hostile member's false message on arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shows {
     /// Every node can.
     Always,
-    /// No node can that receives only this one. The lie shows later, by its effects.
+    /// No node can detect the lie from this message alone. Only its later effects reveal it.
     Never,
 }
 
-/// What a node knows of the secret that members prove to each other on the replica link.
+/// A node's settings for the shared secret that members prove to each other on the replica link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Entrusted {
     /// Whether the node accepts only peers that prove the secret.
@@ -169,18 +170,18 @@ pub struct Entrusted {
     pub secrets: [Option<u64>; 2],
 }
 
-/// The way by which a node accepted somebody.
+/// The channel over which a node accepted a peer or an attacker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Way {
-    /// It answered a frame that came over HTTP.
+    /// The node answered a frame that came over HTTP.
     Http,
-    /// It answered a frame that came over an open link.
+    /// The node answered a frame that came over an open link.
     Link,
-    /// It opened a link through an attacker between the two nodes, and messages passed on it.
+    /// The node opened a link through an attacker between the two nodes, and messages passed on it.
     Relay,
-    /// It opened a link for an attacker who has the identity keys of a node, but not the secret.
+    /// The node opened a link for an attacker who has the identity keys of a node, but not the link secret.
     Intruder,
-    /// It opened a link for an attacker who has the secret too, but gives the ids of caller and called node the other
-    /// way round.
+    /// The node opened a link for an attacker who has both identity keys and the link secret, but gives the ids of
+    /// caller and called node the other way round.
     Swapped,
 }

@@ -1,5 +1,5 @@
-//! An expelled node issues no tokens from the moment at which it knows that it was expelled. What it writes after all
-//! members know reaches none of them, even if a member lost its disk or its files meanwhile.
+//! An expelled node issues no tokens once it has learned of its expulsion. Changes that it writes after all members
+//! have learned of the expulsion reach no member, not even one that lost its disk or its files meanwhile.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use symbolon_core::state::{EntryId, View, Word};
 use super::{Check, End, Kinds, Log, Logged, Moment, Observation, Result, bail, ensure};
 use crate::worlds::Call;
 
-/// A token that a node issued before it knew may be on its way to the caller for this long.
+/// A token that a node issued before it learned of its expulsion may be on its way to the caller for this long.
 const ON_ITS_WAY_MS: u64 = 3_000;
 
 #[derive(Default)]
@@ -18,8 +18,9 @@ pub(super) struct Outsiders {
     /// Nodes that an operator expelled.
     out: BTreeMap<NodeId, Outsider>,
     latest: BTreeMap<usize, Arc<View>>,
-    /// The highest sequence number that any node ever held of each replica. The disk of an expelled node does not tell
-    /// this: it may have been restored since, and an attacker with the node's keys writes in its name without it.
+    /// The highest sequence number that any node ever held of each replica. The disk of an expelled node is no source
+    /// for this number: it may have been restored since, and an attacker with the node's keys writes in the node's name
+    /// without its disk.
     wrote: BTreeMap<ReplicaId, u64>,
 }
 
@@ -27,14 +28,15 @@ pub(super) struct Outsiders {
 struct Outsider {
     /// The signed statement that expels the node.
     said: Option<EntryId>,
-    /// The time since which the node itself knows.
+    /// The time at which the node itself learned of its expulsion.
     knows_since_ms: Option<u64>,
-    /// The value of `wrote` when the last member heard of the expulsion.
+    /// The value of `wrote` when the last member learned of the expulsion.
     written: Option<BTreeMap<ReplicaId, u64>>,
 }
 
 impl Outsiders {
-    /// Notes which nodes know of each expulsion by now. Fails if an expelled node knows, and is still ready to serve.
+    /// Notes which nodes know of each expulsion by now. Fails if an expelled node knows of its own expulsion, and is
+    /// still ready to serve.
     fn judge(&mut self, moment: Moment<'_>) -> Result<()> {
         let is_member = |place: &usize| moment.plan.heals(*place) && moment.plan.invites(*place);
         let members: Vec<usize> = (0..moment.plan.nodes.len()).filter(is_member).collect();

@@ -1,5 +1,5 @@
-//! Tells whether a plan does anything that ends the access of an app to a person's account. Checks which demand that
-//! the access goes on ask here first.
+//! Determines whether a plan does anything that ends the access of an app to a person's account. Checks which demand
+//! that the access goes on consult this module first.
 
 use crate::plan::{Plan, Verb};
 

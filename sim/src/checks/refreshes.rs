@@ -1,6 +1,6 @@
 //! Refresh token rotation, in which each refresh token works once. An app and a thief with a copy of its token are not
-//! both served for long. An app whose tokens nobody copied goes on, even if an answer gets lost and it shows the same
-//! token to another node.
+//! both served for long. An app whose tokens nobody copied keeps its access, even if an answer gets lost and it
+//! presents the same token to another node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ pub(super) struct Refreshes;
 #[derive(Default)]
 struct RefreshChain<'a> {
     last: Option<(&'a Client, &'a str)>,
-    /// Tokens that were exchanged for new ones. One may be shown twice, if the first answer is late.
+    /// Refresh tokens that were exchanged for new ones. One may be presented twice, if the first answer is late.
     shown: BTreeSet<&'a str>,
     by: BTreeSet<usize>,
 }

@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::{Check, End, Log, Result, bail};
 use crate::history::names;
 
-/// A removed cell may stay this much longer: nodes look for such cells every two seconds, and then write to the disk.
+/// A removed cell may stay this long past the removal horizon: nodes look for such cells every two seconds, and then
+/// write to the disk.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 pub(super) struct Removals;

@@ -10,7 +10,7 @@ pub(super) struct Resets;
 struct UserHolding<'a> {
     user: &'a str,
     what: String,
-    /// Whether a node still takes it.
+    /// Whether a node still accepts this link, session or refresh token.
     is_taken: Box<dyn Fn(&FinalState<'_>) -> bool + 'a>,
 }
 
@@ -31,7 +31,7 @@ impl Check for Resets {
     }
 }
 
-/// What a call opened for a user, if it opened anything.
+/// The link, session or refresh token that a call created for a user, if any.
 fn opened<'a>(log: &'a Log, logged: &'a Logged) -> Option<UserHolding<'a>> {
     Some(match (&logged.call, &logged.heard) {
         (call, Heard::Session(session)) => UserHolding {

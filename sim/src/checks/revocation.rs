@@ -1,5 +1,5 @@
-//! A revocation is permanent: a node that knew of it never finds the revoked token active again. Once a client has
-//! heard that its token is revoked, no node accepts the token in the end.
+//! A revocation is permanent: a node that has stored it never finds the revoked token active again. Once a client has
+//! received confirmation that its token is revoked, no node accepts the token in the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use crate::worlds::Call;
 
 #[derive(Default)]
 pub(super) struct Revocation {
-    /// The revocations that each node ever knew.
+    /// The revocations that each node ever held.
     known: BTreeMap<usize, BTreeSet<EntryId>>,
 }
 
@@ -40,8 +40,8 @@ impl Check for Revocation {
         if end.converged_ms.is_none() {
             return Ok(());
         }
-        // If the sets of revocations converged, all nodes know each one that a node knew and still keeps. Kinds that an
-        // older build does not know are left out, because it keeps them under another name.
+        // If the sets of revocations converged, all nodes hold each revocation that any node has seen and still keeps.
+        // Kinds that an older build does not support are left out, because it keeps them under another name.
         let common = end.nodes.iter().fold(u64::MAX, |kinds, one| kinds & EntryKind::known(&one.view.config));
         for one in end.nodes {
             let known = self.known.get(&one.node).into_iter().flatten();
@@ -58,7 +58,7 @@ impl Check for Revocation {
 }
 
 fn acknowledged_ones_hold(end: &End<'_>, log: &Log) -> Result<()> {
-    // A node rightly writes nothing down if the token has expired by its clock, or if no member knows the key.
+    // A node rightly stores no revocation if the token has expired by its clock, or if no member has its signing key.
     let has_wrong_clocks = end.plan.steps().any(|step| matches!(step.verb, Verb::StepClock(_)));
     if has_wrong_clocks || !log.is_whole() || end.plan.start != Start::Acquainted {
         return Ok(());

@@ -15,7 +15,7 @@ type Kid = Arc<str>;
 
 #[derive(Default)]
 pub(super) struct Stages {
-    /// For each node, its own signing keys.
+    /// For each node, the history of its own signing keys.
     own: BTreeMap<usize, BTreeMap<Kid, KeyHistory>>,
     /// For each node, the keys of others that it has seen retired.
     retired: BTreeMap<usize, BTreeSet<Kid>>,
@@ -29,9 +29,9 @@ pub(super) struct Stages {
 struct KeyHistory {
     /// The furthest stage that the key has reached.
     stage: KeyPhase,
-    /// The true time at which it was published.
+    /// The true time at which the key was published.
     since_ms: u64,
-    /// The time until which it is needed. `None` until it is retired.
+    /// The time until which the key is needed. `None` until it is retired.
     until: Option<Wall>,
 }
 

@@ -1,4 +1,5 @@
-//! Each change that a caller made has its line in the audit trail, on the disk before anybody hears of the change.
+//! Each change that a caller made has its line in the audit trail, on the disk before the change is reported to
+//! anybody.
 
 use symbolon_core::replica::{Fact, Table};
 use symbolon_core::wire::audit::AuditEntry;

@@ -54,7 +54,7 @@ impl Truth {
     }
 }
 
-/// The replica that publishes a view, and the number of its latest change there.
+/// The replica that publishes a view, and the number of its latest change in that view.
 fn own(view: &View) -> (ReplicaId, u64) {
     let id = ReplicaId { node: view.identity.node, incarnation: view.identity.incarnation };
     (id, view.cells.vector().get(id))
@@ -88,7 +88,8 @@ impl Check for Truth {
             Observation::Answered { changed: true, view, .. } => {
                 self.promised.push((moment.at_ms, own(view)));
             }
-            // Some worlds show checks no answers. There, a node reports a change as it acknowledges it, after it published the view with the change.
+            // Some worlds pass no answers to checks. In those worlds, a node reports a change as it acknowledges it,
+            // after it published the view with the change.
             Observation::Noted(Fact::Changed { .. }) => {
                 self.promised.extend(node.own.map(|own| (moment.at_ms, own)));
             }

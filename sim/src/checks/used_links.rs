@@ -1,4 +1,4 @@
-//! A password link works once: no node that has heard of its use lets it set another password.
+//! A password link works once: no node that has learned of its use lets it set another password.
 
 use super::{Check, End, Log, Logged, Moment, Result, bail};
 

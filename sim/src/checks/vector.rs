@@ -67,7 +67,7 @@ impl Check for Vector {
             bail!("the revocation of {id:?} is gone");
         }
         if held.revoked.len() != view.entries.len() {
-            // Of kinds that this build does not know it may drop entries, so only those of known kinds have to stay.
+            // A build may drop entries of kinds that it does not support, so only supported kinds have to stay.
             let known = EntryKind::known(&view.config);
             let known = view.entries.iter().filter(|(_, id, _)| id.kind.bit() & known != 0);
             held.revoked = known.map(|(expiry, id, _)| (expiry, *id)).collect();

@@ -1,5 +1,5 @@
-//! An app with a back-channel logout URI is told of every ended session in which somebody used it, or a node still
-//! knows that it has to tell the app. It is never told of a session that goes on.
+//! An app with a back-channel logout URI is notified of every ended session in which somebody used it, or some node
+//! still has the notification pending. The app is never notified of a session that is still open.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,8 @@ use super::{Check, Context, End, Kinds, Log, Moment, Observation, Result, bail};
 
 #[derive(Default)]
 pub(super) struct Visits {
-    /// The sessions whose end was told: for each the client id of the app, and the `sid` in its ID tokens.
+    /// The sessions for which a back-channel logout was sent: for each the client id of the app, and the `sid` in its
+    /// ID tokens.
     told: BTreeSet<(String, String)>,
 }
 
@@ -42,7 +43,8 @@ impl Check for Visits {
         let has_to_tell = || end.nodes.iter().any(|one| !one.latest.untold().is_empty());
         for (visit, code) in visited.collect::<BTreeMap<_, _>>() {
             let (is_told, ended) = (self.told.contains(&visit), log.logout(code.session));
-            // A session that was ended on a node which did not heal may still be open on all others, though the app was told.
+            // A session that was ended on a node which did not heal may still be open on all others, though the app was
+            // notified.
             let all_know = ended.is_none_or(|logout| is_here(logout.node));
             if let Some(here) = end.find(|one| is_told && all_know && one.opens(code.session)) {
                 bail!("an app was told that a session is over, and {here} opens it");

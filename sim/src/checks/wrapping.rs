@@ -14,7 +14,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(super) struct WrappingKeys {
-    /// When each node last got a key.
+    /// When each node last got a wrapping key.
     came: BTreeMap<usize, u64>,
 }
 

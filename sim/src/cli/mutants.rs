@@ -1,6 +1,7 @@
 //! `symbolon-sim mutants`: plants known bugs one by one, and runs seeds until a check notices each of them.
 //!
-//! A few bugs are so rare that random seeds would take too long, or show in the whole world alone. Each of those has a plan, and is counted apart.
+//! A few bugs are so rare that random seeds would take too long, or appear only in the `whole` world. Each of those has
+//! a plan, and is counted separately.
 
 use std::io::Write as _;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! `symbolon-sim recording`: tells what happened on real nodes, from the files that they recorded.
+//! `symbolon-sim recording`: reports what happened on real nodes, from the files that they recorded.
 
 use std::io::Write as _;
 use std::path::PathBuf;

@@ -15,13 +15,13 @@ use symbolon_engine::history::{Cargo, Carried};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Spreading {
     Op(Dot),
-    /// An expiring entry. Of a cutoff this is one name.
+    /// An expiring entry. A cutoff counts as one item for each dot in its value.
     Entry(EntryId, Option<Dot>),
     /// One version of a node's record.
     Record(NodeId, u64),
 }
 
-/// A summary of a message with so many cells, entries and node records. Its items are not known yet.
+/// A summary of a message with the given numbers of cells, entries and node records. Its items are not known yet.
 fn carried(what: &str, cargo: Cargo, [cells, entries, records]: [usize; 3]) -> Carried {
     let parts = [(cells, "cell", "cells"), (entries, "entry", "entries"), (records, "record", "records")].into_iter();
     let parts = parts.filter(|(count, ..)| *count > 0);
@@ -30,7 +30,7 @@ fn carried(what: &str, cargo: Cargo, [cells, entries, records]: [usize; 3]) -> C
     Carried { what: [what.to_owned()].into_iter().chain(parts).collect(), cargo, items: Vec::new() }
 }
 
-/// Opens frames between nodes whose keys it has.
+/// Decrypts frames between nodes, with the keys of those nodes.
 pub struct Opener {
     form: Arc<dyn Envelope>,
     crypto: Crypto,
@@ -86,11 +86,11 @@ fn read(message: &Message) -> (Carried, Vec<Spreading>) {
     let (arrivals, records) = (message.arrivals.len(), message.records.len());
     let asks = message.want.is_some() || message.resync || !message.buckets.is_empty() || message.epochs.is_some();
     let (what, cargo) = match &message.part {
-        // It carries the whole state of its sender.
+        // The frame carries the whole state of its sender.
         Some(part) if part.full => ("full", Cargo::Changes),
         Some(_) => ("delta", Cargo::Changes),
         None if asks || !message.record_versions.is_empty() => ("ask", Cargo::Question),
-        // It tells that its sender is alive, and what the sender holds.
+        // A heartbeat reports that its sender is alive, and what the sender holds.
         None => ("beat", if records > 0 { Cargo::Question } else { Cargo::Beat }),
     };
     let carried = carried(what, cargo, [cells, arrivals, records]);
@@ -107,7 +107,7 @@ fn ops(part: &Part) -> impl Iterator<Item = Dot> + '_ {
     part.cells.iter().flat_map(|(_, cell)| cell.ops()).map(|op| op.dot)
 }
 
-/// The items in an expiring entry: each name of a cutoff is one, since another node may have written it.
+/// The items in an expiring entry. Each dot in a cutoff is an item of its own, since another node may have written it.
 pub(super) fn entries(id: EntryId, value: &EntryValue) -> Vec<Spreading> {
     match id.kind {
         EntryKind::CUTOFF => {

@@ -1,4 +1,5 @@
-//! Records histories of runs, in names that people can read: what nodes did, which messages carried it, and what they came to hold. It plays back recordings of real nodes, too.
+//! Records histories of runs, in names that people can read: what nodes did, which messages carried their changes, and
+//! what the nodes came to hold. This module plays back recordings of real nodes, too.
 
 mod carried;
 pub mod names;

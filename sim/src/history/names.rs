@@ -80,7 +80,7 @@ pub struct Glossary {
 }
 
 impl Glossary {
-    /// The place of a subject, which is added if it is new.
+    /// The index of a subject, which is added if it is new.
     pub fn subject(&mut self, name: &str) -> Place {
         if let Some(place) = self.places.get(name) {
             return *place;
@@ -91,7 +91,7 @@ impl Glossary {
         place
     }
 
-    /// The subject whose id is this one.
+    /// The subject whose id matches the predicate.
     pub fn find(&self, is_it: impl Fn(&str) -> bool) -> Option<Place> {
         self.ids.iter().find(|(id, _)| is_it(id)).map(|(_, place)| *place)
     }
@@ -161,7 +161,7 @@ impl Glossary {
     }
 
     /// Replaces the ids in a text by names. Also returns all subjects that the text names, in the order of their
-    /// places.
+    /// indices.
     pub fn translate(&self, text: &str) -> (String, Vec<Place>) {
         let mut told = self.texts.iter().fold(text.to_owned(), |told, (text, by)| told.replace(text, by));
         let mut about = Vec::new();

@@ -12,12 +12,13 @@ use time::OffsetDateTime;
 
 use super::{History, Kind, MOST, Recorder, Weight};
 
-/// Running nodes write more often. After such a silence a node was killed or paused, its disk was full, or its clock was set.
+/// A running node writes to its recording more often than this. After such a silence a node was killed or paused, its
+/// disk was full, or its clock was set.
 const SILENCE_MS: u64 = 25_000;
-/// A clock that moved by more than this, against the clock of the first node, gets a line.
+/// A clock that moved by more than this, against the clock of the first node, gets an entry in the history.
 const CLOCK_MS: u64 = 100;
 
-/// A line with its time and its node. There is none where a recording breaks off.
+/// A recorded line with its time and its node. The line is `None` where a recording breaks off.
 type Played<'a> = (u64, usize, Option<&'a What>);
 
 pub struct Recording {
@@ -28,7 +29,7 @@ pub struct Recording {
 }
 
 impl Recording {
-    /// Reads a recording, and the former lines in the file beside it.
+    /// Reads a recording, and the older lines in the file beside it.
     ///
     /// # Errors
     /// The file cannot be read, is no recording, or has another version.
@@ -39,7 +40,7 @@ impl Recording {
         let (mut lines, mut unread) = (Vec::new(), Vec::new());
         for path in [former.as_path()].into_iter().filter(|former| former.exists()).chain([path]) {
             let bytes = std::fs::read(path).map_err(|problem| format!("{}: {problem}", path.display()))?;
-            // Facts have words that live as long as the program.
+            // The text is leaked, because facts contain `&'static str`.
             let text: &'static str = String::from_utf8_lossy(&bytes).into_owned().leak();
             check_version(text).map_err(|problem| format!("{}: {problem}", path.display()))?;
             for (place, line) in text.lines().enumerate().filter(|(_, line)| !line.is_empty()) {
@@ -60,7 +61,7 @@ impl Recording {
         Ok(Recording { head, lines, unread })
     }
 
-    /// How far this node saw the clock of another one ahead, at the lines that say so.
+    /// How far another node's clock was ahead, as this node measured it, at each line with such a measurement.
     fn clocks_of<'a>(&'a self, other: &'a Recording) -> impl Iterator<Item = Option<i64>> + 'a {
         self.lines.iter().map(|line| match &line.what {
             What::Clocks(clocks) => clocks.get(&other.head.node).copied(),
@@ -68,8 +69,8 @@ impl Recording {
         })
     }
 
-    /// How far the clock of another node is ahead at each line: as this node saw it next, unless its clock was set in between, or else as it
-    /// saw it before.
+    /// How far another node's clock is ahead at each line. This node's next measurement is used, unless its clock was
+    /// set in between; otherwise the previous measurement is used.
     fn ahead(&self, other: &Recording) -> Vec<i64> {
         let mut ahead: Vec<Option<i64>> = self.clocks_of(other).collect();
         let is_set = |at: usize| {
@@ -88,7 +89,7 @@ impl Recording {
     }
 }
 
-/// The first line says what a file is. Later versions may change everything else.
+/// The first line of a recording names its format and version. Later versions may change everything else.
 fn check_version(text: &str) -> Result<(), String> {
     let first = text.lines().next().unwrap_or_default();
     let version = || serde_json::from_str::<serde_json::Value>(first).ok()?["recording"]["version"].as_u64();
@@ -119,13 +120,13 @@ pub fn clocks(recordings: &[Recording]) -> Vec<String> {
     others.iter().map(line).collect()
 }
 
-/// The history of the last so many milliseconds, by the clock of the first node.
+/// The history of the last `last_ms` milliseconds, by the clock of the first node.
 pub fn history(recordings: &[Recording], last_ms: u64) -> History {
     let lines = in_order(recordings);
     let (begin_ms, end_ms) = (lines.first().map_or(0, |line| line.0), lines.last().map_or(0, |line| line.0));
     let since_ms = begin_ms.max(end_ms.saturating_sub(last_ms));
     let wanted = lines.partition_point(|line| line.0 < since_ms);
-    // Each line makes three entries at most.
+    // Each recorded line makes at most three history entries.
     let first = wanted.max(lines.len().saturating_sub(MOST / 3));
     let since_ms = lines.get(first).map_or(since_ms, |line| line.0);
     let (names, ids) = recordings.iter().map(|one| (one.head.name.clone(), one.head.node)).unzip();
@@ -143,7 +144,7 @@ pub fn history(recordings: &[Recording], last_ms: u64) -> History {
     History { since_ms: Some(since_ms), left_out: first - wanted, ..player.recorder.finish() }
 }
 
-/// The lines of all nodes by the clock of the first one. No node's own lines change places.
+/// The recorded lines of all nodes, sorted by the first node's clock. Each node's own lines keep their order.
 fn in_order(recordings: &[Recording]) -> Vec<Played<'_>> {
     let mut all = Vec::new();
     for (node, recording) in recordings.iter().enumerate() {
@@ -169,7 +170,7 @@ fn in_order(recordings: &[Recording]) -> Vec<Played<'_>> {
     all
 }
 
-/// What a node holds after a line, with `None` for a node that is down. Most lines do not say.
+/// The digest of a node's state after a recorded line, or `Some(None)` if the node is down. Most lines have no digest.
 fn digest(what: Option<&What>) -> Option<Option<&str>> {
     match what {
         Some(What::Recording(head)) => Some(Some(&head.digest)),
@@ -183,9 +184,9 @@ fn digest(what: Option<&What>) -> Option<Option<&str>> {
 struct Player<'a> {
     recordings: &'a [Recording],
     recorder: Recorder,
-    /// How far the clock of each node is ahead of that of the first, as it was told last.
+    /// How far the clock of each node is ahead of that of the first node, as last reported.
     clocks: Vec<i64>,
-    /// Pairs of nodes of which one has lost the other.
+    /// Pairs of nodes of which one has lost contact with the other.
     silent: BTreeSet<(usize, usize)>,
     cut: Option<u64>,
     day: Option<u64>,
@@ -240,7 +241,8 @@ impl Player<'_> {
         self.recorder.entry(Some(node), Kind::Noted { what, weight: Weight::News });
     }
 
-    /// One node has lost another, or hears it again. They are split once nobody of one side hears anybody of the other.
+    /// Records that a node has lost or regained contact with a peer. The cluster counts as split once no node of one
+    /// side has contact with any node of the other.
     fn part(&mut self, node: usize, peer: NodeId, is_lost: bool) {
         let Some(peer) = self.recordings.iter().position(|one| one.head.node == peer) else { return };
         let pair = (node.min(peer), node.max(peer));

@@ -21,7 +21,7 @@ pub struct Recorder {
     names: Glossary,
     opener: Option<Opener>,
     ids: Vec<NodeId>,
-    /// The step that causes what happens now.
+    /// The step of the plan to which current events are attributed.
     step: Option<Place>,
     /// The last step that was asked of a node.
     asked: Option<Place>,
@@ -34,15 +34,15 @@ pub struct Recorder {
 
 #[derive(Default)]
 struct RecordedNode {
-    /// Its last step, and the time until which its writes are attributed to that step.
+    /// The node's last step, and the time until which its writes are attributed to that step.
     lately: Option<(Place, u64)>,
     view: Option<Arc<View>>,
     incarnations: usize,
-    /// The number of its signing keys that were seen.
+    /// The number of the node's signing keys that were seen.
     keys: usize,
     /// For each item, the messages that brought it: one of each sender, the latest at the end.
     brought: BTreeMap<Place, Vec<Place>>,
-    /// The new items of its last view that no fact has been reported for.
+    /// The new items of the node's last view that no fact has been reported for.
     fresh: Vec<Place>,
 }
 
@@ -68,7 +68,7 @@ impl Recorder {
         }
     }
 
-    /// Sets the true time, at which something new happens. The former step and message cause nothing any more.
+    /// Sets the true time of the next event. Events are no longer attributed to the previous step or message.
     pub fn at(&mut self, now_ms: u64) {
         self.book.now_ms = now_ms;
         self.step = None;
@@ -118,7 +118,7 @@ impl Recorder {
         self.asked
     }
 
-    /// The answer to this step has come. Results that are recorded now belong to it.
+    /// Marks that the answer to this step has arrived. Results that are recorded now belong to the step.
     pub fn resume(&mut self, step: Option<Place>) {
         self.step = step;
     }
@@ -178,7 +178,7 @@ impl Recorder {
         }
     }
 
-    /// Records the digest of what a node holds from now on, `None` if it is down, for nodes whose views nobody sees.
+    /// Records the digest of a node's state, `None` if the node is down. Used for nodes whose views cannot be observed.
     pub fn holds(&mut self, node: usize, digest: Option<Option<&str>>) {
         if let Some(digest) = digest {
             self.book.holds(node, digest.map(|digest| *blake3::hash(digest.as_bytes()).as_bytes()));
@@ -267,7 +267,8 @@ impl Recorder {
         self.entry(Some(node), Kind::Clock { offset_ms, jumped });
     }
 
-    /// Records what a node writes to its disk. Ops, revocations and records that are new there are its own.
+    /// Records what a node writes to its disk. Ops, revocations and records that are new in these rows were made by
+    /// that node.
     pub fn wrote(&mut self, node: usize, rows: &[Row]) {
         self.step = self.step.or(self.asked_lately(node));
         items::wrote(self, node, rows);

@@ -1,4 +1,4 @@
-//! Measures a healthy cluster of the quick world: how long a change takes until every node shows it, and how long a
+//! Measures a healthy cluster of the quick world: how long a change takes until every node has it, and how long a
 //! revocation takes until every node refuses the token. All times are true time. The result is a table and a picture;
 //! nothing is judged.
 
@@ -61,7 +61,7 @@ impl Row {
     }
 }
 
-/// Measures, and prints the table. If a check fails, the measurement stops there and ends badly.
+/// Measures, and prints the table. If a check fails, the measurement stops and the command fails.
 ///
 /// # Errors
 /// If the picture cannot be written.

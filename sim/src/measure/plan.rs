@@ -4,7 +4,7 @@
 use crate::plan::verb::{Auth, CreateClient, DefineScope, Revoke, Token, Verb};
 use crate::plan::{Act, On, Plan, Range, Span, Step, Tokens, Weather, What};
 
-/// The first measured change. By then the nodes of a cluster of any size have met.
+/// The time of the first measured change. By then the nodes of a cluster of any size have met.
 const FIRST_MS: u64 = 90_000;
 /// Time between two changes.
 const GAP_MS: u64 = 400;

@@ -1,4 +1,4 @@
-//! Measures the time from the answer to a caller until the last node shows the change. It watches the run like a
+//! Measures the time from the answer to a caller until the last node has the change. The probe watches the run like a
 //! check, and changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +23,7 @@ pub(super) struct SpreadProbe {
 struct WatchedChange {
     subject: Probed,
     told_ms: Option<u64>,
-    /// The nodes that do not show it yet.
+    /// The nodes that do not have the change yet.
     missing: BTreeSet<usize>,
     everywhere_ms: Option<u64>,
 }
@@ -43,7 +43,7 @@ impl Probed {
 }
 
 impl SpreadProbe {
-    /// The times from the answer until all nodes showed the change. A time is 0 if the answer came last.
+    /// The times from the answer until all nodes had the change. A time is 0 if the answer came last.
     fn samples(&self, wanted: impl Fn(&Probed) -> bool) -> Vec<u64> {
         let wanted = self.watched.iter().filter(|watched| wanted(&watched.subject));
         wanted.filter_map(|watched| Some(watched.everywhere_ms?.saturating_sub(watched.told_ms?))).collect()

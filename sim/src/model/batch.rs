@@ -1,4 +1,4 @@
-//! Reads what a batch contains that is on its way to a disk, by the encodings of its rows. It judges nothing.
+//! Decodes the rows of a batch that is on its way to a disk. This module judges nothing.
 
 use std::cell::OnceCell;
 

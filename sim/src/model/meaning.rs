@@ -10,7 +10,7 @@ use crate::plan::Verb;
 use crate::worlds::Run;
 use crate::worlds::look::Stand;
 
-/// The result of a run in the names of the plan: the final state, and what introspections said on the way.
+/// The result of a run in the names of the plan: the final state, and the results of introspections during the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sense {
     pub meaning: Meaning,
@@ -18,8 +18,8 @@ pub struct Sense {
 }
 
 impl Sense {
-    /// The first difference in a few words; `None` if there is none. Introspections whose caller was refused say
-    /// nothing of a token, and are not compared.
+    /// The first difference between two results, in a few words; `None` if there is none. Introspections whose caller
+    /// was refused say nothing of a token, and are not compared.
     pub fn difference(&self, other: &Sense) -> Option<String> {
         if let Some(difference) = self.meaning.difference(&other.meaning) {
             return Some(difference);
@@ -103,7 +103,7 @@ impl Meaning {
         meaning
     }
 
-    /// The first difference in a few words; `None` if there is none.
+    /// The first difference between two states, in a few words; `None` if there is none.
     pub fn difference(&self, other: &Meaning) -> Option<String> {
         let Meaning { clients, users, plain, tokens, sessions } = self;
         first("client", clients, &other.clients)
@@ -114,7 +114,8 @@ impl Meaning {
     }
 }
 
-/// All of it in one line. The words do not depend on the names of types, so that two builds can be compared by it.
+/// The result of a run in one line. The words do not depend on the names of types, so that two builds can be compared
+/// by it.
 impl fmt::Display for Sense {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let is = |good: Option<bool>| good.map_or("never", |good| if good { "good" } else { "bad" });

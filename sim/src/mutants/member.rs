@@ -20,10 +20,11 @@ pub struct CatalogueEntry {
 /// The runs in which a check notices a bug.
 #[derive(Clone, Copy, Debug)]
 pub enum Noticed {
-    /// Random seeds. This one noticed the bug when the line was written, so a short search begins there.
+    /// Random seeds detect the bug. This seed did when the catalogue entry was written, so a short search begins with
+    /// it.
     BySeeds(u64),
-    /// A plan that was written for it. The history that shows the bug is so rare that only one in thousands of seeds
-    /// meets it.
+    /// A plan that was written for the bug. The history that shows the bug is so rare that only one in thousands of
+    /// seeds meets it.
     ByPlan(&'static Directed),
     /// A plan that runs in the whole world, because nodes of the quick one have no port for replica links.
     InWhole(&'static Directed),
@@ -42,7 +43,7 @@ impl Directed {
     }
 }
 
-/// A line of the catalogue; [`Member::does`] and [`Member::breaks`] complete it.
+/// Begins an entry of the catalogue; the methods `does` and `breaks` complete it.
 pub(super) const fn bug(name: &'static str, planted: Planted, shown: Noticed) -> CatalogueEntry {
     CatalogueEntry { name, planted, does: "", source: "", shown }
 }

@@ -12,7 +12,7 @@ use crate::worlds::quick::Planted;
 pub use catalogue::CATALOGUE;
 pub use member::{CatalogueEntry, Directed, Noticed};
 
-/// The refusal of builds that cannot plant bugs in the core.
+/// The error message of builds that cannot plant bugs in the core.
 pub const NOT_BUILT: &str = "this build cannot plant bugs in the core; build one that can: cargo build --release -p symbolon-sim --features mutants";
 
 impl Planted {

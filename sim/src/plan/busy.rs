@@ -14,7 +14,7 @@ const APPS: u64 = 4;
 /// Applications are registered within this time after the first step. The registration is repeated on another node
 /// after the same time, because the first node may be down.
 const SOON_MS: u64 = 300;
-/// The number of names for their tokens. A later token may take the name of an earlier one.
+/// The number of names for the applications' tokens. A later token may take the name of an earlier one.
 const TOKENS: u64 = 24;
 const SESSIONS: u64 = 6;
 /// The least and the greatest number of requests.

@@ -370,8 +370,8 @@ pub(super) fn groups(chance: Chance, nodes: u64) -> Vec<Vec<String>> {
 }
 
 /// Clocks with the same large error confirm each other. If they are the majority nobody can notice the error, and the
-/// changes that they stamped stand until that time has come. So if two clocks step by nearly the same amount, one of
-/// them steps in the other direction.
+/// changes that they stamped win until that time has come. So if two clocks step by nearly the same amount, one of them
+/// steps in the other direction.
 fn set_apart(steps: &mut [Step]) {
     let mut taken: Vec<i64> = Vec::new();
     for step in steps {

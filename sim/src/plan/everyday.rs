@@ -1,5 +1,5 @@
-//! Draws a plan of errands: weeks in the life of a cluster without a storm. Between errands minutes or days pass, and
-//! nodes crash.
+//! Draws a plan of errands: weeks in the life of a cluster without a phase of random faults. Between errands minutes or
+//! days pass, and nodes crash.
 
 use super::draw::one_of;
 use super::names::name;
@@ -17,7 +17,8 @@ const HOUR_S: u64 = 3600;
 pub fn draw_everyday(seed: u64) -> Plan {
     let chance = Chance::of(seed, EVERYDAY);
     let nodes = chance.at(0).between(2, 3);
-    // Half of the tasks are left out (swarm testing), and two apps take part, so that errands meet each other's things.
+    // Half of the tasks are left out (swarm testing), and two apps take part, so that errands often work on the same
+    // data.
     let is_on = |task: Task| task == Task::Redeem || chance.at(1).at(task as u64).permille(500);
     let tasks = Task::ALL.iter().filter(|(task, _)| is_on(*task));
     let tasks: Vec<Task> = tasks.flat_map(|(task, weight)| std::iter::repeat_n(*task, *weight)).collect();

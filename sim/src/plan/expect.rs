@@ -1,16 +1,18 @@
-//! An expectation: what must come to hold on which nodes, and within what time. It looks, and changes nothing.
+//! An expectation: what must come to hold on which nodes, and within what time. An expectation only observes, and
+//! changes nothing.
 
 use serde::{Deserialize, Serialize};
 
 use super::{On, Span, Vantage};
 
-/// Everything that is named here must come to hold within a time, which begins when the plan reaches the expectation.
+/// An expectation. All its conditions must come to hold within a time limit, which begins when the plan reaches the
+/// expectation.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Expect {
     /// A heading that begins here.
     pub scene: Option<String>,
-    /// How long it may take; if absent it must hold at once.
+    /// How long the expectation may take to hold; if absent, it must hold at once.
     pub within: Option<Span>,
     #[serde(default)]
     pub on: On,
@@ -28,7 +30,7 @@ pub struct Expect {
 #[serde(rename_all = "lowercase")]
 pub enum Presence {
     Visible,
-    /// It is not, or no longer.
+    /// Administrators do not see the object on the node: it never arrived, or was deleted.
     Gone,
 }
 
@@ -37,7 +39,7 @@ pub enum Presence {
 pub struct ClientIs {
     pub id: String,
     pub is: Presence,
-    /// Its `client_name` there, if that matters.
+    /// The `client_name` that the client must have on the node, if the name matters.
     pub name: Option<String>,
 }
 
@@ -48,7 +50,7 @@ pub struct ScopeIs {
     pub is: Presence,
 }
 
-/// What introspection says of a token.
+/// The expected result of introspecting a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TokenIs {

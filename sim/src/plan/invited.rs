@@ -49,8 +49,8 @@ pub(super) fn invited(chance: Chance, nodes: u64) -> Vec<Step> {
     steps
 }
 
-/// Makes a link, opens it and uses it. Some links are used by two people at the same time, on nodes that do not hear of
-/// each other, and some are used again later.
+/// Makes a link, opens it and uses it. Some links are used by two people at the same time, on nodes that have not
+/// learned of each other's use, and some are used again later.
 fn link(draw: Chance, number: u64, nodes: u64) -> Vec<Step> {
     let (link, user, session) = (format!("l{number}"), OWNER.to_owned(), MAKERS.to_owned());
     let at_ms = draw.at(0).between(FIRST_MS + 1000, STORM_MS - 2000);

@@ -7,12 +7,12 @@ use super::verb::{Intrude, LoseSecret, LostSecret, Relay, RollSecret, Yes};
 use super::{Chance, Link, Plan, Span, Step};
 
 const LINKED: u64 = 11;
-/// The share of plans that have the port, in thousandths.
+/// The share of plans that have a port for replica links, in thousandths.
 const SHARE: u64 = 250;
-/// In a change of the secret, all nodes take one step within this time, before any node takes the next one.
+/// In a rotation of the link secret, all nodes take one step within this time, before any node takes the next one.
 const ROLL_MS: u64 = 2_500;
 
-/// Draws the port of a plan, and the steps that are about it.
+/// Draws a plan's setting for the replica link port, and the steps that concern that port.
 pub(super) fn link(plan: &Plan) -> (Link, Vec<Step>) {
     let (chance, nodes) = (Chance::of(plan.seed, LINKED), plan.nodes.len() as u64);
     if !chance.permille(SHARE) {
@@ -30,13 +30,13 @@ pub(super) fn link(plan: &Plan) -> (Link, Vec<Step>) {
     (link, steps)
 }
 
-/// Draws two nodes: the place of the one, and the name of the other.
+/// Draws two nodes: the index of the one, and the name of the other.
 fn two(draw: Chance, nodes: u64) -> (u64, String) {
     let one = draw.at(0).below(nodes);
     (one, name((one + 1 + draw.at(1).below(nodes - 1)) % nodes))
 }
 
-/// All nodes change to another secret together, step by step. In the end, some of them are one step ahead.
+/// All nodes change to another link secret together, step by step. In the end, some of them are one step ahead.
 fn rolls(chance: Chance, nodes: u64) -> Vec<Step> {
     let all = chance.at(0).below(4);
     let one = |roll: u64, node: u64| {

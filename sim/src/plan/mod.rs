@@ -49,16 +49,16 @@ pub const MAX_NODES: usize = 100;
 /// The most steps and expectations of a plan.
 pub const MAX_ACTS: usize = 10_000;
 
-/// The version of the language. A plan that names a later one is refused.
+/// The version of the plan language. A plan that names a later one is refused.
 pub const VERSION: u32 = 1;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Plan {
-    /// The version of the language, [`VERSION`].
+    /// The version of the plan language, [`VERSION`].
     #[serde(default = "version")]
     pub version: u32,
-    /// What happens, and what is promised, in a few sentences.
+    /// What happens in the plan, and what is promised, in a few sentences.
     pub story: String,
     /// The seed of everything that the plan leaves to chance, such as the latency of one message.
     #[serde(default)]
@@ -72,13 +72,13 @@ pub struct Plan {
     /// Whether the nodes are a cluster at the beginning.
     #[serde(default, skip_serializing_if = "is_default")]
     pub start: Start,
-    /// Nodes that are not there until a step starts them.
+    /// Nodes that do not run until a step starts them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub absent: Vec<String>,
     /// Nodes that pin the others, but that no other node pins.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub uninvited: Vec<String>,
-    /// Nodes of an older build, which knows no rules about who may use an app, and no lists of sessions.
+    /// Nodes of an older build, which supports no rules about who may use an app, and no lists of sessions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub older: Vec<String>,
     /// Faults may last until this time. All faults end when it has come and all acts are done.
@@ -157,7 +157,7 @@ impl Plan {
         }
     }
 
-    /// Reads and checks a plan. `file` stands in errors only.
+    /// Reads and checks a plan. `file` is used only in error messages.
     ///
     /// # Errors
     /// The file, the line, what is wrong there and what would be right.

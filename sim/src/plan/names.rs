@@ -57,7 +57,7 @@ pub(super) fn numbered(count: usize) -> Vec<String> {
     (0..count as u64).map(name).collect()
 }
 
-/// The name of the node at this place, unless the plan names its nodes itself.
+/// The name of the node with this index, unless the plan names its nodes itself.
 pub(super) fn name(place: u64) -> String {
     format!("n{}", place + 1)
 }

@@ -11,9 +11,9 @@ const CLIENTS: u64 = 5;
 const SCOPES: u64 = 3;
 const SESSIONS: u64 = 3;
 const TOKENS: u64 = 12;
-/// Draws that are made for each step, until one is possible at this point of the plan.
+/// The most draws for each step, to find one that is possible at this point of the plan.
 const TRIES: u64 = 6;
-/// The time that nodes have to agree where the plan waits for it.
+/// The time that nodes have to converge, wherever the plan waits for convergence.
 const PATIENCE: Span = Span::of_ms(60_000);
 
 /// The plan without races that belongs to a seed.

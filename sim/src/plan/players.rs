@@ -1,5 +1,5 @@
-//! People of a drawn plan who sign in at an app or answer for a device, the requests of the app and the device, and a
-//! thief of codes and tokens.
+//! People of a drawn plan who sign in at an app or approve or deny a device, the requests of the app and the device,
+//! and a thief of codes and tokens.
 
 use super::draw::{FIRST_MS, STORM_MS, step};
 use super::verb::*;
@@ -27,7 +27,7 @@ pub(super) fn apps(chance: Chance, nodes: u64) -> Vec<Step> {
     std::iter::once(first).chain(visits).chain(shut_out(chance.at(6), nodes)).collect()
 }
 
-/// In some of these plans an operator shuts alice or everybody out of the app. Sometimes this is undone on another
+/// In some plans with an app, an operator shuts alice or everybody out of the app. Sometimes this is undone on another
 /// node.
 fn shut_out(chance: Chance, nodes: u64) -> Vec<Step> {
     if !chance.permille(250) {
@@ -86,7 +86,8 @@ fn visit(draw: Chance, number: u64, nodes: u64, auth: Auth, asks: bool) -> Vec<S
     steps
 }
 
-/// In some plans a person answers for a device. Some refuse, and some answer on two nodes at a time.
+/// In some plans a person answers a device's authorization request. Some refuse, and some answer on two nodes at a
+/// time.
 pub(super) fn devices(chance: Chance, nodes: u64) -> Vec<Step> {
     if !chance.permille(150) {
         return Vec::new();

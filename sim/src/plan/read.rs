@@ -19,7 +19,7 @@ pub struct PlanError {
     pub problem: String,
 }
 
-/// A mistake, and the byte at which it is.
+/// A mistake in a plan file, and its byte offset.
 struct Broken {
     offset: usize,
     problem: String,
@@ -37,7 +37,7 @@ struct StepHead {
     refused: bool,
 }
 
-/// Reads the text. [`super::check`] then checks the names in it.
+/// Reads the text of a plan. [`super::check`] then checks the names in it.
 pub(super) fn read(file: &str, text: &str) -> Result<Plan, PlanError> {
     plan(text).map_err(|broken| PlanError {
         file: file.into(),

@@ -14,9 +14,9 @@ pub struct Gossip {
     pub interval: Option<Span>,
     /// A peer that is known to hold the same state is still asked this often.
     pub heartbeat: Option<Span>,
-    /// Peers that are asked in each interval.
+    /// The number of peers that a node gossips with in each interval.
     pub fanout: Option<usize>,
-    /// A round without a reply counts as failed after this.
+    /// A gossip round without a reply counts as failed after this time.
     pub round_timeout: Option<Span>,
     /// The largest clock difference that nodes accept.
     pub max_clock_drift: Option<Span>,
@@ -40,18 +40,19 @@ pub struct Tokens {
     pub codes: Codes,
 }
 
-/// Whether members keep connections to each other on a port for replica links, and whether they ask for a secret there.
+/// Whether members keep connections to each other on a port for replica links, and whether they require a secret on
+/// that port.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Link {
-    /// There is no such port, and all frames go over HTTP.
+    /// There is no port for replica links, and all frames go over HTTP.
     #[default]
     None,
-    /// There is such a port, but no secret.
+    /// There is a port for replica links, but no link secret.
     Off,
-    /// Nodes prove the secret to each other, but also accept a node that does not.
+    /// Nodes prove the link secret to each other, but also accept a node that does not.
     Permissive,
-    /// Nodes accept only those that prove the secret.
+    /// Nodes accept only peers that prove the link secret.
     Required,
 }
 
@@ -59,11 +60,11 @@ pub enum Link {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Codes {
-    /// Any node gives tokens for a code at once. If the code was used twice, both uses become void when their nodes
-    /// hear of each other.
+    /// Any node issues tokens for a code at once. If the code was used twice, both uses become void when the two nodes
+    /// sync.
     #[default]
     Eventual,
-    /// A node gives tokens for a code only when most nodes know that it was used.
+    /// A node issues tokens for a code only when a majority of nodes has recorded its use.
     Strict,
 }
 

@@ -1,4 +1,5 @@
-//! How a plan gets smaller, for the search for the smallest plan that fails. Nothing here runs a plan.
+//! The ways to make a plan smaller, which shrinking uses to find the smallest plan that fails. Nothing here runs a
+//! plan.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! A step: when, where, and the verb.
+//! A step of a plan: its time, its nodes and its verb.
 
 use super::{On, Span, Verb};
 
@@ -6,7 +6,7 @@ use super::{On, Span, Verb};
 pub struct Step {
     /// The time since the beginning of the run. If absent, the step happens when the previous one has ended.
     pub at: Option<Span>,
-    /// The nodes of the step. It happens on them one after the other.
+    /// The nodes on which the step runs, one after the other.
     pub on: On,
     /// Whether the node has to refuse the step. Otherwise it must not refuse it.
     pub refused: bool,

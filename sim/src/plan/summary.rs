@@ -1,4 +1,4 @@
-//! A plan in a few lines, as reports print it before they tell what happened: its size and its weather.
+//! A plan in a few lines, as reports print it before they describe what happened: its size and its weather.
 
 use crate::plan::{Link, Plan};
 

@@ -19,7 +19,7 @@ pub struct Weather {
     pub lost_requests: u64,
     #[serde(skip_serializing_if = "super::is_default")]
     pub lost_replies: u64,
-    /// The rate of losses that the sender is not told about, as on a half-open link.
+    /// The rate of losses that the sender gets no error for, as on a half-open link.
     #[serde(skip_serializing_if = "super::is_default")]
     pub silent: u64,
     #[serde(skip_serializing_if = "super::is_default")]
@@ -48,9 +48,9 @@ pub struct Range {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Slow {
-    /// The rate of such messages, in thousandths.
+    /// The rate of slow messages, in thousandths.
     pub permille: u64,
-    /// The most time that they take in addition.
+    /// The longest extra delay of a slow message.
     pub up_to: Span,
 }
 

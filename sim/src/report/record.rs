@@ -11,13 +11,13 @@ use crate::worlds::live::{ActOutcome, NodeTraffic};
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct RunReport {
     pub plan: String,
-    /// The world in which it ran: `quick`, `whole` or `live`.
+    /// The world in which the plan ran: `quick`, `whole` or `live`.
     pub world: &'static str,
     /// Whether every step and expectation held, and every check.
     pub pass: bool,
     /// How long the run took, by the wall clock.
     pub elapsed_ms: f64,
-    /// What only a simulated world knows; absent in the live world.
+    /// Results that only simulated worlds provide; absent in the live world.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub simulated: Option<Simulated>,
     /// The steps and expectations of the plan that were reached, in their order.
@@ -26,7 +26,7 @@ pub struct RunReport {
     pub nodes: Vec<NodeRecord>,
 }
 
-/// What a simulated world knows of the whole run.
+/// The results of a run that only simulated worlds provide.
 #[derive(Clone, Debug, Serialize)]
 pub struct Simulated {
     /// The seed of all random numbers that the plan does not fix.
@@ -44,9 +44,9 @@ pub struct Simulated {
 pub struct Failed {
     /// The name of the check, which stays the same in later versions.
     pub check: &'static str,
-    /// When it failed, in simulated time.
+    /// When the check failed, in simulated time.
     pub at_ms: u64,
-    /// The node, if it failed at a single one.
+    /// The node, if the check failed at a single one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     pub what: String,
@@ -54,16 +54,16 @@ pub struct Failed {
 
 #[derive(Clone, Debug, Serialize)]
 pub struct ActRecord {
-    /// Its line in the plan; 0 for what the world does without being told, such as starting the nodes.
+    /// The act's line in the plan; 0 for what the world does by itself, such as starting the nodes.
     pub line: usize,
     pub on: String,
     pub title: String,
     pub pass: bool,
-    /// What was seen, or what went wrong.
+    /// The result of the act in words, or its error.
     pub saw: String,
-    /// How long it took: simulated time in a simulated world.
+    /// How long the act took: simulated time in a simulated world.
     pub elapsed_ms: f64,
-    /// When it began, in simulated time; absent in the live world.
+    /// When the act began, in simulated time; absent in the live world.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<u64>,
 }
@@ -77,7 +77,7 @@ pub struct NodeRecord {
     pub successes: u64,
     /// The median latency of requests with the right answer.
     pub p50_ms: f64,
-    /// The latency that 99 of 100 of them did not exceed.
+    /// The 99th percentile of the latency of requests with the right answer.
     pub p99_ms: f64,
     /// Gossip frames that were sent at once because something had changed.
     pub pushes: u64,
@@ -114,7 +114,7 @@ impl ActRecord {
 }
 
 impl NodeRecord {
-    /// From what the traffic steps measured, and what the node counts of its gossip.
+    /// Builds a node's report from the measurements of the traffic steps and the node's gossip counters.
     pub fn of(name: &str, traffic: &NodeTraffic, gossip: &GossipStats) -> NodeRecord {
         let due = gossip.skips + gossip.rounds;
         NodeRecord {

@@ -1,5 +1,5 @@
-//! What `symbolon-sim run` prints while people watch: the story, a line for each act, a progress bar while traffic runs,
-//! figures, and the verdict. It prints only what it is told.
+//! What `symbolon-sim run` prints while people watch: the story, a line for each act, a progress bar while traffic
+//! runs, figures, and the verdict. This module prints only what it is given.
 
 use std::io::{self, Write as _};
 use std::sync::{Mutex, PoisonError};
@@ -15,10 +15,10 @@ use crate::worlds::live::Progress;
 /// The time between two lines of progress, where the output is no terminal and shows no bar.
 const PLAIN_EVERY: Duration = Duration::from_secs(5);
 
-/// Standard output for people, or nothing at all while a program reads JSON there.
+/// Prints text for people on standard output, or nothing if standard output carries JSON.
 pub struct Screen {
     silent: bool,
-    /// Why standard output could not be written, once it could not.
+    /// The error from writing to standard output, once a write has failed.
     unwritten: Mutex<Option<io::Error>>,
     bar: ProgressBar,
     told: Mutex<Duration>,
@@ -54,7 +54,7 @@ impl Screen {
         self.line(&format!("\n  {}", style(scene).cyan().bold()));
     }
 
-    /// Prints one step or expectation, and what came of it.
+    /// Prints one step or expectation, and its result.
     pub fn act(&self, act: &ActRecord) {
         self.bar.finish_and_clear();
         let mark = if act.pass { style("✓").green() } else { style("✗").red().bold() };
@@ -126,7 +126,8 @@ impl Screen {
         }
     }
 
-    /// Whether everything could be printed so far. A run asks between two acts, and ends if nobody reads any more.
+    /// Whether everything could be printed so far. A run checks this between two acts, and ends if nobody reads any
+    /// more.
     ///
     /// # Errors
     /// Standard output could not be written, or its reader is gone.
@@ -152,7 +153,7 @@ impl Progress for Screen {
     }
 }
 
-/// Milliseconds with one decimal while they are few, and with none from 100 on.
+/// Formats milliseconds with one decimal below 100, and with none from 100 on.
 fn milliseconds(ms: f64) -> String {
     if ms < 100.0 { format!("{ms:.1}") } else { thousands(ms.round() as u64) }
 }

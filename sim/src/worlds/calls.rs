@@ -1,4 +1,4 @@
-//! The calls that clients, people and operators of a plan make to a node. Each call is known in two forms: as questions
+//! The calls that clients, people and operators of a plan make to a node. Each call exists in two forms: as questions
 //! to a bare replica, and as requests to the endpoints of a node. A world takes the form that it needs; the result
 //! depends on the node alone.
 
@@ -51,13 +51,13 @@ pub type Learn = Box<dyn FnOnce(&mut Names, &Heard) + Send>;
 pub struct Order {
     pub method: Method,
     pub path: String,
-    /// JSON, or null if nothing is sent.
+    /// The JSON body of the request, or null if no body is sent.
     pub body: Value,
     /// Reads the JSON of the answer.
     pub read: Box<dyn Fn(Value) -> Result<Heard> + Send + Sync>,
 }
 
-/// What a call is, as checks see it.
+/// A description of a call, for the checks.
 #[derive(Clone, Debug)]
 pub enum Call {
     Login { user: String },
@@ -108,7 +108,7 @@ pub enum Heard {
     Active(bool),
     // An errand is over. The error describes a promise that a node broke.
     Errand(Result<(), String>),
-    // The call succeeded, and there is nothing else to say.
+    // The call succeeded, and returned no data.
     Done,
 }
 
@@ -116,13 +116,13 @@ pub enum Heard {
 pub const ADMINS: &str = "admins";
 /// The redirect URI of all apps in plans.
 pub const CALLBACK: &str = "https://127.0.0.1/callback";
-/// The back-channel logout URI of these apps.
+/// The back-channel logout URI of the apps in plans.
 pub const LISTENER: &str = "https://127.0.0.1/signed-out";
 /// The PKCE code verifier (RFC 7636) of all apps. One is enough, because apps of a plan steal no codes from each other.
 const VERIFIER: &str = "the-same-verifier-for-every-code-of-a-simulated-app";
 
 impl Ask {
-    /// A call with these data, as questions and as requests.
+    /// Builds a call from its data, in both forms: as questions to a bare replica, and as HTTP requests.
     pub fn new<D, Q, R>(
         data: D,
         questions: impl FnOnce(Asker, D) -> Q + Send + 'static,
@@ -139,7 +139,7 @@ impl Ask {
         Ask { call: Call::Other, questions, requests, learn: Box::new(|_, _| {}) }
     }
 
-    /// An administrator changes something, and hears only that it is done, or why not.
+    /// A call in which an administrator changes something. Its only result is success or an error.
     pub fn operator<T, E: Error + Send + Sync + 'static>(
         question: impl Question<Answer = Result<T, E>>,
         method: Method,
@@ -178,24 +178,24 @@ impl Ask {
         )
     }
 
-    /// The same call, which checks see as this one.
+    /// Sets the description of this call that checks receive.
     pub fn seen_as(self, call: Call) -> Ask {
         Ask { call, ..self }
     }
 
-    /// The same call, after which names of the plan stand for something new.
+    /// Adds a function that binds names of the plan to the results of this call.
     pub fn learning(self, learn: impl FnOnce(&mut Names, &Heard) + Send + 'static) -> Ask {
         Ask { learn: Box::new(learn), ..self }
     }
 
-    /// What it is for checks, its two forms, and what is learned from it.
+    /// Splits the call into its description for checks, its two forms, and the function that binds names to its result.
     pub fn parts(self) -> (Call, Questions, Requests, Learn) {
         (self.call, self.questions, self.requests, self.learn)
     }
 }
 
 impl Requests {
-    /// Sends them, in this administrator's session if they need one.
+    /// Sends the requests, in this administrator's session if they need one.
     pub async fn send(&self, api: &Api, admin: Option<&Session>) -> Result<Heard> {
         match self {
             Requests::Operators(order) => {
@@ -212,7 +212,7 @@ impl Requests {
 }
 
 impl Heard {
-    /// In a few words, for people.
+    /// Describes the result of a call in a few words, for people.
     pub fn words(&self) -> String {
         match self {
             Heard::Client(client) => format!("{}, {}", client.auth.name(), client.id),
@@ -244,7 +244,7 @@ impl Call {
         }
     }
 
-    /// The user who signs in by it.
+    /// The user who signs in by this call.
     pub fn signs_in(&self) -> Option<&str> {
         match self {
             Call::Login { user } => Some(user),
@@ -285,12 +285,12 @@ pub fn redemption(code: &str) -> Vec<(&'static str, &str)> {
     ]
 }
 
-/// The form of the token request in which an app shows a refresh token.
+/// The form of the token request in which an app presents a refresh token.
 pub fn refreshing(token: &str) -> Vec<(&'static str, &str)> {
     vec![("grant_type", "refresh_token"), ("refresh_token", token)]
 }
 
-/// The code in the address to which a browser is sent. Without one, the error there is returned.
+/// The authorization code in a redirect URL. If the URL has no code, its error is returned.
 pub fn code_in(address: &str) -> Result<String> {
     let query = address.split_once('?').map_or("", |(_, query)| query);
     let mut pairs: BTreeMap<String, String> = serde_urlencoded::from_str(query).unwrap_or_default();

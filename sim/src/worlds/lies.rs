@@ -27,12 +27,12 @@ const BACK: u64 = 1 << 42;
 /// A member with its secret keys, as an attacker who stole them sees it.
 pub struct Member {
     pub keys: IdentityKeys,
-    /// The configuration with which it started.
+    /// The configuration with which the member started.
     pub config: Arc<Config>,
     pub crypto: Crypto,
     /// The format of its frames.
     pub envelope: Arc<dyn Envelope>,
-    /// The view that it published last, if it ever ran.
+    /// The view that the member published last, if it ever ran.
     pub view: Option<Arc<View>>,
     pub wall: Wall,
 }
@@ -41,10 +41,10 @@ pub struct Member {
 pub struct Sealed {
     /// The node whose keys sealed the frame.
     pub from: usize,
-    /// The node that can open it.
+    /// The node that can open the frame.
     pub to: usize,
     pub frame: Vec<u8>,
-    /// The time of sending that the frame gives.
+    /// The send time that the frame claims.
     pub sent: Wall,
     pub lie: Lie,
 }
@@ -55,7 +55,7 @@ pub struct Said {
     lies: u64,
     /// The scopes that they named.
     scopes: BTreeSet<String>,
-    /// Cells of which different nodes were told different values.
+    /// Cells for which different nodes were sent different values.
     pub in_doubt: BTreeSet<CellId>,
 }
 
@@ -71,7 +71,7 @@ impl Said {
 
 /// A change that a lie claims to have happened.
 pub struct Claim {
-    /// What is wrong with a frame that claims this, in words.
+    /// What is wrong with a frame that claims this change, in words.
     pub what: String,
     /// Whether nodes can recognise the lie.
     pub shows: Shows,
@@ -81,11 +81,11 @@ pub struct Claim {
     pub description: String,
     pub stamp: Wall,
     pub mark: Option<Mark>,
-    /// The time of sending that the frame gives.
+    /// The send time that the frame claims.
     pub sent: Wall,
 }
 
-/// Sends a claim to all other members.
+/// Sends a forged change to all other members.
 pub fn tell_all(world: &mut dyn Stage, node: usize, claim: &Claim) {
     let liar = world.member(node).keys.node();
     for to in 0..world.plan().nodes.len() {
@@ -95,7 +95,7 @@ pub fn tell_all(world: &mut dyn Stage, node: usize, claim: &Claim) {
     }
 }
 
-/// Sends a claim to one node.
+/// Sends a forged change to one node.
 pub fn tell(world: &mut dyn Stage, from: usize, to: usize, claim: &Claim) {
     let (liar, receiver) = (world.member(from), world.member(to));
     let (Some(hand), Some(liars), Some(theirs)) = (liar.hand(), &liar.view, &receiver.view) else {
@@ -141,8 +141,8 @@ impl Member {
     }
 }
 
-/// The smallest message that carries a claim. Its digest and its vector are those of a node that holds nothing else, so
-/// that the receiver believes it.
+/// The smallest message that carries a forged change. Its digest and its vector are those of a node that holds nothing
+/// else, so that the receiver accepts it.
 fn message_of(claim: &Claim, key: &CellId, theirs: &View) -> Message {
     let scope = Scope { description: claim.description.clone() };
     let value = Value::of(&scope).expect("lies are short");
@@ -151,7 +151,7 @@ fn message_of(claim: &Claim, key: &CellId, theirs: &View) -> Message {
     let changes = vec![(claim.replica, claim.seq)];
     let mut held = DottedStore::default();
     let (vector, floor) = (changes.iter().copied().collect(), VersionVector::new());
-    // If this cannot be merged, the receiver refuses it too, before it compares the digest.
+    // If this delta cannot be merged, the receiver refuses it too, before it compares the digest.
     let _ = held.merge(Delta { cells: cells.clone(), vector, floor, full: false });
     let marks = claim.mark.iter().cloned().collect();
     Message {

@@ -1,4 +1,4 @@
-//! Links between nodes: their faults, and the time that they need for many bytes.
+//! Links between nodes: their faults, and the time that they need to carry large messages.
 
 use std::collections::BTreeMap;
 
@@ -17,12 +17,12 @@ pub fn links_of(node: usize, nodes: usize) -> Links {
 pub struct Faulty(BTreeMap<(usize, usize), u32>);
 
 impl Faulty {
-    /// One more fault on each of these links.
+    /// Adds one fault to each of these links.
     pub fn add(&mut self, links: &[(usize, usize)]) {
         links.iter().for_each(|link| *self.0.entry(*link).or_default() += 1);
     }
 
-    /// One fault less on each of these links.
+    /// Removes one fault from each of these links.
     pub fn remove(&mut self, links: &[(usize, usize)]) {
         for link in links {
             let times = self.0.remove(link).unwrap_or(0);

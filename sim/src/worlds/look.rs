@@ -21,7 +21,7 @@ pub struct Stand<'a> {
 }
 
 impl Stand<'_> {
-    /// The same state, at another time by the wall clock.
+    /// This node's state, at another time by the wall clock.
     pub fn at(self, wall: Wall) -> Self {
         Stand { now: Now { wall, ..self.now }, ..self }
     }
@@ -29,7 +29,7 @@ impl Stand<'_> {
     /// Whether the node meets all parts of an expectation.
     ///
     /// # Errors
-    /// What is seen instead.
+    /// A description of what the node holds instead.
     pub fn shows(&self, expect: &Expect, run: &Run) -> Result<(), String> {
         match (expect.ready, self.view.readiness.is_ready()) {
             (Some(true), false) => return Err(format!("not ready: {:?}", self.view.readiness.reasons)),

@@ -32,12 +32,12 @@ use crate::plan::{Plan, Verb, What};
 /// The result of one act of a plan, with times of the simulated clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Done {
-    /// Its place among the acts of the plan.
+    /// The index of the act in the plan.
     pub act: usize,
-    /// When it began, in true time.
+    /// When the act began, in true time.
     pub began_ms: u64,
     pub ended_ms: u64,
-    /// What was seen, or what went wrong.
+    /// The result of the act in words, or its error.
     pub saw: Result<String, String>,
 }
 
@@ -46,7 +46,7 @@ pub struct Done {
 pub struct Cannot {
     /// The line of the plan.
     pub line: usize,
-    /// What the plan asks for there, and which world can do it.
+    /// What the plan asks for that this world cannot do, and which world can.
     pub problem: String,
 }
 

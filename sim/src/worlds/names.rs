@@ -1,4 +1,5 @@
-//! What the names of a plan stand for in a run: the ids, secrets and tokens that its steps got. It asks nobody.
+//! What the names of a plan stand for in a run: the ids, secrets and tokens that its steps got. This module calls no
+//! node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,11 +35,11 @@ pub struct Names {
     pub recovery_codes: BTreeMap<String, Vec<String>>,
     /// The node on which each password link was used first.
     used_links: BTreeMap<String, usize>,
-    /// The record that errands keep. One errand at a time holds it.
+    /// The ledger of credentials that errands keep. One errand at a time holds it.
     pub ledger: Arc<Mutex<Ledger>>,
     /// Wrapping keys.
     pub keys: BTreeMap<String, [u8; 32]>,
-    /// The key with which the node signs whose key the present step withdraws.
+    /// The signing key that the present step withdraws: the one with which the named node signs now.
     pub signer: Option<String>,
     /// The ids of all members and the cluster key, if the plan expels a node.
     pub members: Option<(BTreeMap<String, NodeId>, Arc<dyn SigningKey>)>,
@@ -61,7 +62,7 @@ impl Names {
         self.clients.get(&self.tokens.get(token)?.client)
     }
 
-    /// A client of this name was registered.
+    /// Records that a client of this name was registered.
     pub fn created(&mut self, name: String, heard: &Heard) {
         if let Heard::Client(client) = heard {
             self.ids.insert(name, client.id.clone());
@@ -69,7 +70,7 @@ impl Names {
         }
     }
 
-    /// A user has signed in. The session may have a name.
+    /// Records that a user has signed in. The session may have a name.
     pub fn signed_in(&mut self, name: Option<String>, user: String, heard: &Heard) {
         if let (Some(name), Heard::Session(session)) = (name, heard) {
             self.sessions.insert(name.clone(), session.clone());
@@ -78,7 +79,7 @@ impl Names {
     }
 
     /// Notes that a password link was used on this node. Returns true if it was used on another node too, because one
-    /// of them had not heard of the other in time.
+    /// node had not learned of the other's use in time.
     pub fn was_used(&mut self, link: &PasswordLink, node: usize) -> bool {
         *self.used_links.entry(link.value.clone()).or_insert(node) != node
     }

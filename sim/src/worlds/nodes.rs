@@ -1,14 +1,15 @@
-//! The nodes of a run, as the steps of a plan reach them. Simulated nodes and real processes offer the same, so that a
-//! verb says only once what it does.
+//! The interface through which the steps of a plan act on nodes. Simulated nodes and real processes both implement it,
+//! so that each verb is written only once.
 
 use super::stage::Stage;
 use crate::plan::verb::{LostSecret, TrustFile};
 use crate::plan::{Chance, Plan, Span};
 
-/// What happens when the time of a fault is over.
+/// The action that ends a fault when its time is over.
 pub type FaultEnd = Box<dyn FnOnce(&mut dyn Nodes) + Send>;
 
-/// The nodes of a run. What only some worlds can do does nothing in the others, which refuse such plans.
+/// The nodes of a run. Methods that only some worlds support do nothing in the others, which refuse plans that need
+/// them.
 pub trait Nodes {
     fn plan(&self) -> &Plan;
     /// The simulated world of the nodes. Real processes have none.
@@ -17,7 +18,7 @@ pub trait Nodes {
     }
     /// Does something after this time.
     fn schedule(&mut self, after: Span, end: FaultEnd);
-    /// The step that is under way makes no sense now.
+    /// Refuses the current step, because it cannot be carried out now.
     fn refuse(&mut self, why: &str);
     /// A random draw for a step that happens now on a node.
     fn chance(&self, node: usize) -> Chance;
@@ -29,9 +30,9 @@ pub trait Nodes {
     fn incarnation(&self, node: usize) -> u64;
     /// The process ends at once.
     fn kill(&mut self, node: usize);
-    /// The process is asked to end.
+    /// Asks the node's process to end.
     fn stop(&mut self, node: usize);
-    /// The process begins, if it does not run.
+    /// Starts the node's process, unless it is running.
     fn start(&mut self, node: usize);
     /// Returns false if the process does not run, or is paused already.
     fn pause(&mut self, node: usize) -> bool;
@@ -59,8 +60,8 @@ pub trait Nodes {
     fn freeze_clock(&mut self, _node: usize) -> u64 {
         0
     }
-    /// Sets the wall clock right, but for the error that the plan gives it from the beginning. With a number, it does
-    /// so only if no later fault has changed the clock.
+    /// Sets the wall clock right, but for the error that the plan gives it from the beginning. Given the number of a
+    /// fault, it does so only if no later fault has changed the clock.
     fn right_clock(&mut self, _node: usize, _step: Option<u64>) {}
     /// An operator confirms the clock of a node.
     fn accept_clock(&mut self, node: usize);
@@ -84,14 +85,14 @@ pub trait Nodes {
     /// An operator pins all members on a node.
     fn pin_peers(&mut self, node: usize);
 
-    /// A node takes the next step of the change to another link secret.
+    /// A node takes the next step of the rotation of the link secret.
     fn roll_secret(&mut self, _node: usize) {}
-    /// A node loses the link secret, and has this in its place. Returns the number of this loss.
+    /// A node loses the link secret, and has `what` in its place. Returns the number of this loss.
     fn lose_secret(&mut self, _node: usize, _what: LostSecret) -> u64 {
         0
     }
-    /// A node gets the link secret back. With a number, it does so only if it has not lost the secret again since.
-    /// Without one, it also catches up with the changes of the secret that others have made.
+    /// A node gets the link secret back. Given the number of a loss, it does so only if it has not lost the secret
+    /// again since. Without one, it also catches up with the changes of the secret that others have made.
     fn find_secret(&mut self, _node: usize, _loss: Option<u64>) {}
     /// Puts an attacker on each of these links, or removes one if `stays` is false.
     fn relay(&mut self, _links: &[(usize, usize)], _stays: bool) {}

@@ -52,7 +52,7 @@ pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config 
     config
 }
 
-/// What a node of an older build does not know.
+/// The features that a node of an older build lacks.
 fn older() -> Without {
     Without {
         collections: RESTRICTIONS.iter().map(|collection| collection.0).collect(),
@@ -129,13 +129,13 @@ pub fn bytes<const N: usize>(chance: Chance) -> [u8; N] {
 /// The clocks of a node. The wall clock may be wrong.
 #[derive(Clone, Copy, Default)]
 pub struct Clock {
-    /// The error that the plan gives it from the beginning.
+    /// The error that the plan gives the clock from the beginning.
     error: ClockError,
-    /// How far a fault has stepped it.
+    /// How far a fault has stepped the wall clock.
     pub step_ms: i64,
-    /// The time that it shows, if a fault has frozen it.
+    /// The time that the wall clock shows, if a fault has frozen it.
     frozen: Option<Wall>,
-    /// Counts its faults, so that the end of one does not end a later one.
+    /// Counts the clock's faults, so that the end of one does not end a later one.
     pub steps: u64,
 }
 
@@ -146,7 +146,7 @@ impl Clock {
         Clock { error, ..Clock::default() }
     }
 
-    /// The readings at this true time.
+    /// The readings of the node's clocks at this true time.
     pub fn now(&self, at_ms: u64) -> Now {
         let drift_ms = at_ms as i64 * self.error.ppm / 1_000_000;
         let wall = (EPOCH_MS + at_ms).saturating_add_signed(self.error.offset.0 + drift_ms + self.step_ms);
@@ -198,7 +198,7 @@ impl Stored {
         }
     }
 
-    /// Everything, as a node reads it when it starts.
+    /// The contents of the disk, as a node reads them when it starts.
     pub fn recovered(&self) -> Recovered {
         let row = |((table, key), value): (&(Table, Vec<u8>), &Vec<u8>)| Row {
             table: *table,
@@ -212,8 +212,8 @@ impl Stored {
         self.copies.insert(name.to_owned(), self.rows.clone());
     }
 
-    /// What is there when the disk is replaced by a copy, or by an empty one. Pinned peers survive, because real nodes
-    /// keep them in a file beside the identity too. `None` if there is no such copy.
+    /// The rows on the disk after it is replaced by a copy, or by an empty one. Pinned peers survive, because real
+    /// nodes keep them in a file beside the identity too. `None` if there is no such copy.
     pub fn exchanged(&self, copy: Option<&str>) -> Option<Rows> {
         let copy = copy.map(|name| self.copies.get(name).ok_or(())).transpose().ok()?;
         let pinned = self.rows.iter().filter(|((table, _), _)| *table == Table::Pinned);

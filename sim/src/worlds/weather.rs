@@ -9,11 +9,11 @@ const LATE_MS: u64 = 200;
 /// What happens to one message on its way.
 pub struct Fate {
     pub lost: bool,
-    /// If it is lost, whether the sender gets no error.
+    /// True if the sender gets no error when the message is lost.
     pub silent: bool,
     /// How long it takes.
     pub span_ms: u64,
-    /// If it arrives twice, how much later the second copy comes.
+    /// If the message is duplicated, the delay between the first copy and the second.
     pub twice_ms: Option<u64>,
     corrupt: bool,
     truncated: bool,
@@ -37,7 +37,7 @@ impl Fate {
         }
     }
 
-    /// Alters the bytes if that was drawn. Returns whether it did.
+    /// Alters the bytes of a message, if the random draw chose that fault. Returns whether they were altered.
     pub fn harm(&self, bytes: &mut Vec<u8>) -> bool {
         if self.corrupt {
             flip(bytes, self.chance);

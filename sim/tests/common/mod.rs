@@ -16,7 +16,7 @@ use symbolon_sim::worlds::live::{Cluster, Layout};
 /// A node asks a quiet peer this often in these tests.
 pub const HEARTBEAT: Duration = Duration::from_secs(2);
 
-/// Nodes that are up, joined, and hold the same.
+/// Starts a cluster, and waits until its nodes have joined and hold the same state.
 pub async fn cluster(nodes: usize, proxies: bool) -> (Cluster, Vec<Session>) {
     let gossip = Gossip {
         interval: Some(Span(Duration::from_millis(200))),
@@ -31,7 +31,7 @@ pub async fn cluster(nodes: usize, proxies: bool) -> (Cluster, Vec<Session>) {
     (cluster, admins)
 }
 
-/// Waits until all nodes hold the same.
+/// Waits until all nodes hold the same state.
 pub async fn converged(cluster: &Cluster, admins: &[Session]) {
     within(Duration::from_secs(10), "the nodes converge", async || {
         let mut digests = Vec::new();
@@ -43,12 +43,12 @@ pub async fn converged(cluster: &Cluster, admins: &[Session]) {
     .await;
 }
 
-/// Waits until the node shows the client.
+/// Waits until the node has the client.
 pub async fn sees(api: &Api, admin: &Session, id: &str, bound: Duration) -> Duration {
     within(bound, &format!("client {id} is visible"), async || api.client(admin, id).await.unwrap().is_some()).await
 }
 
-/// Looks again and again until it holds, and tells how long it took.
+/// Polls until a condition holds, and returns how long that took.
 pub async fn within<F: Future<Output = bool>>(bound: Duration, what: &str, mut holds: impl FnMut() -> F) -> Duration {
     let begin = Instant::now();
     while !holds().await {

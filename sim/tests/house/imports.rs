@@ -176,7 +176,7 @@ fn forbidden_imports(
     findings
 }
 
-/// A part that saw the replica could change what belongs to other parts.
+/// A part of the replica must not import the replica itself, or it could change the state of other parts.
 fn parts_alone(sources: &[Source]) -> Vec<Finding> {
     let parts = sources.iter().filter(|source| source.is_rust() && source.path.starts_with(PARTS));
     let named =

@@ -192,7 +192,7 @@ pub struct Literal {
     pub at: usize,
 }
 
-/// The texts in a Rust file, in their order. Bytes are none.
+/// The string literals in a Rust file, in order. Byte strings are left out.
 pub fn literals(text: &str) -> Vec<Literal> {
     let chars: Vec<char> = text.chars().collect();
     let (mut found, mut at, mut line) = (Vec::new(), 0, 1);
@@ -211,7 +211,7 @@ pub fn literals(text: &str) -> Vec<Literal> {
     found
 }
 
-/// What a literal says: lines that end with a backslash go on where the next one begins.
+/// The value of a string literal: lines that end with a backslash go on where the next one begins.
 fn unescaped(literal: &str) -> String {
     let (mut text, mut chars) = (String::new(), literal.chars().peekable());
     while let Some(char) = chars.next() {

@@ -27,7 +27,7 @@ pub struct Bugs {
 }
 
 impl Bugs {
-    /// Hunts all bugs of a world.
+    /// Plants each bug of a world in turn, and searches for a seed that detects it.
     pub fn run(&self, world: &impl World) -> Result<Ended> {
         let mut out = out();
         let mut ended = Ended::Well;

@@ -13,7 +13,7 @@ use crate::fleet::quietly;
 use crate::report::{out, words};
 use crate::world::{Plan as _, World};
 
-/// The most entries of the timeline that are printed around that moment.
+/// The most entries of the timeline that are printed around the moment at which a failure became certain.
 const MOST: usize = 30;
 /// The width of the bars.
 const WIDTH: u64 = 30;
@@ -32,7 +32,7 @@ pub struct Explain {
 }
 
 impl Explain {
-    /// Repeats the plan in this world, and prints the moment.
+    /// Repeats the plan in this world, and prints the moment at which its failure became certain.
     pub fn run(&self, world: &impl World) -> Result<Ended> {
         let plan = self.plan.read(world)?;
         let effort = Effort { points: self.points, salts: self.salts };
@@ -49,7 +49,7 @@ impl Explain {
     }
 }
 
-/// Prints, for each moment, how many of the runs from there on still failed.
+/// Prints, for each moment, how many of the runs that were repeated from that moment still failed.
 fn shares(out: &mut impl Write, explained: &Explained) -> Result<()> {
     writeln!(out, "     reseeded from  still fail")?;
     for point in &explained.points {

@@ -42,12 +42,12 @@ pub enum Ended {
     Interrupted,
 }
 
-/// The arguments or the plan were wrong, for this reason.
+/// An error in the arguments or the plan, with its reason.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Misasked(pub String);
 
-/// The exit code for a command that ended in this way. If something went wrong, it is printed.
+/// Turns the result of a command into its exit code, and prints the error if there is one.
 pub fn exit(program: &str, done: Result<Ended>) -> ExitCode {
     match done {
         Ok(Ended::Well) => ExitCode::SUCCESS,

@@ -80,7 +80,7 @@ fn conclude(out: &mut impl Write, plan: &impl Plan, verdict: &Verdict, history: 
     Ok(Ended::Well)
 }
 
-/// The run as a page. The first sentence of the plan's story is its title.
+/// Renders the run as an HTML page. The first sentence of the plan's story is the title.
 fn drawn(plan: &impl Plan, line: &str, history: &History, told: &[Sentence]) -> String {
     let words: Vec<&str> = plan.story().split_whitespace().collect();
     let text = words.join(" ");

@@ -38,7 +38,7 @@ pub struct Shrinking {
 }
 
 impl Shrinking {
-    /// The limits that were asked for, or those of this world.
+    /// The limits for shrinking: those from the command line, or else the world's defaults.
     pub fn bound(&self, world: &impl World) -> Bound {
         let Bound { runs, time } = world.bound();
         let time = self.shrink_budget.map_or(time, |Span(time)| time);
@@ -73,8 +73,8 @@ impl Shrink {
     }
 }
 
-/// How much smaller the plan became, and how it fails. The plan is read back from its text and runs once more, so that the
-/// failure names the lines of the new file.
+/// Prints how much smaller the plan became, and how it fails. The plan is read back from its text and runs once more,
+/// so that the failure names the lines of the new file.
 fn tell<W: World>(world: &W, plan: &W::Plan, shrunk: &Shrunk<W::Plan>, text: &str) -> String {
     let (from, to) = (plan.acts(), shrunk.plan.acts());
     let smaller = match &shrunk.limit {

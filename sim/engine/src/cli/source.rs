@@ -1,4 +1,4 @@
-//! The plan that a command works on: the one that a seed draws, or the one in a file. Nothing here runs it.
+//! The plan that a command works on: the one that a seed draws, or the one in a file. Nothing here runs the plan.
 
 use std::path::{Path, PathBuf};
 
@@ -9,7 +9,7 @@ use crate::world::{Plan, World};
 /// Printed where a command is asked about a failure, and the run has none.
 pub(super) const HOLDS: &str = "this plan does not fail";
 
-/// A seed or a file, as it stands on the command line.
+/// The source of a plan, as given on the command line: a seed or a file.
 #[derive(Clone, Debug)]
 pub enum Source {
     /// A seed.

@@ -41,22 +41,22 @@ pub enum Event<M: Machine> {
     Begins,
     /// The time has come that the machine asked for with [`Effect::Wake`].
     Tick,
-    /// A message arrived from the node at this place. It may come twice, or after later ones.
+    /// A message arrived from the node with this index. It may come twice, or after later ones.
     Message { from: usize, message: M::Message },
     /// A caller sends a request. [`Effect::Answer`] names its number.
     Call { number: u64, call: M::Call },
-    /// The next of the writes that the machine asked for is durable. They become durable in their order.
+    /// The oldest pending write of the machine is now durable. Writes become durable in the order of their requests.
     Written,
 }
 
 /// An action that a machine asks for.
 #[allow(missing_docs, reason = "the description of each effect tells what its fields are")]
 pub enum Effect<M: Machine> {
-    /// Sends a message to the node at this place.
+    /// Sends a message to the node with this index.
     Send { to: usize, message: M::Message },
     /// Wakes the machine with [`Event::Tick`], at this time of its own clock.
     Wake { at_ms: u64 },
-    /// Writes this to the disk, in place of its present contents.
+    /// Replaces the contents of the disk with this value.
     Write(M::Disk),
     /// Answers the call with this number.
     Answer { number: u64, answer: M::Answer },
@@ -72,7 +72,7 @@ pub trait System: Clone + Send + Sync {
     /// Bugs that can be planted, to see that the checks notice them.
     const BUGS: &'static [Bug] = &[];
 
-    /// Starts a node with the contents of its disk. `place` is the place of the node, and the number of all nodes. The
+    /// Starts a node with the contents of its disk. `place` is the index of the node, and the number of all nodes. The
     /// node leaves out the rule that the planted bug breaks.
     fn begin(&self, place: (usize, usize), disk: Option<DiskOf<Self>>, bug: Option<&'static str>) -> Self::Machine;
 
@@ -98,7 +98,7 @@ pub trait Check<M: Machine> {
     /// A caller got an answer.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// A description of what is wrong with the answer.
     fn answered(&mut self, call: &M::Call, answer: &M::Answer) -> Result<(), String> {
         let _ = (call, answer);
         Ok(())
@@ -107,7 +107,7 @@ pub trait Check<M: Machine> {
     /// All faults are over, and all nodes agree on this state.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// A description of what is wrong with the state.
     fn end(&mut self, state: &M::State) -> Result<(), String> {
         let _ = state;
         Ok(())
@@ -122,7 +122,7 @@ pub struct Cluster<S> {
 }
 
 impl<S> Cluster<S> {
-    /// The world of this system, without a bug.
+    /// Creates the simulated world for this system, without a planted bug.
     pub fn new(system: S) -> Cluster<S> {
         Cluster { system, bug: None }
     }

@@ -1,4 +1,4 @@
-//! Plans of a cluster: nodes, weather, and acts, as TOML.
+//! Plans for a simulated cluster, as TOML: nodes, network and disk conditions, requests and faults.
 
 use std::ops::Range;
 
@@ -9,7 +9,7 @@ use crate::chance::Chance;
 use crate::span::{Shift, Span};
 use crate::world::Plan;
 
-/// The most acts of a drawn plan.
+/// The maximum number of acts in a randomly drawn plan.
 const MOST_ACTS: u64 = 30;
 /// The faults of a drawn plan end at this time.
 const STORM_MS: u64 = 8_000;
@@ -18,7 +18,7 @@ const STORM_MS: u64 = 8_000;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Script<C> {
-    /// What happens, in a few sentences.
+    /// A description of the plan, in a few sentences.
     #[serde(default)]
     pub story: String,
     /// The seed of everything that the plan leaves to chance.
@@ -28,7 +28,7 @@ pub struct Script<C> {
     pub nodes: Vec<String>,
     /// The time at which all faults end.
     pub until: Span,
-    /// The speed and the faults of network and disks until then.
+    /// The speed and the faults of network and disks until all faults end.
     #[serde(default)]
     pub weather: Weather,
     /// The requests and faults, by time.
@@ -63,7 +63,7 @@ pub struct Act<C> {
     pub deed: Deed<C>,
 }
 
-/// A request to a node, or a fault of it.
+/// A request to a node, or a fault that hits the node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Deed<C> {
@@ -73,7 +73,7 @@ pub enum Deed<C> {
     Crash(Span),
     /// Nothing reaches the node, and nothing leaves it, for this time.
     Cut(Span),
-    /// From now on its clock is wrong by this much.
+    /// From now on the node's clock is wrong by this much.
     Clock(Shift),
 }
 

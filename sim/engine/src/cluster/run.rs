@@ -13,7 +13,7 @@ use crate::world::{Counts, How, Reseed, Step, Verdict};
 
 /// The most time that nodes may take to agree after the last fault.
 const SETTLE_MS: u64 = 30_000;
-/// The time between two checks whether they agree.
+/// The time between two checks whether the nodes agree.
 const LOOK_MS: u64 = 50;
 /// A node that handles more events than this within one millisecond is in an endless loop.
 const MOST_AT_ONCE: u32 = 10_000;
@@ -23,7 +23,7 @@ const LINK: u64 = 10;
 const DISK: u64 = 11;
 const CRASH: u64 = 12;
 
-/// An event that is still to come. `life` is the number of the process that it belongs to.
+/// A future event. `life` is the number of the node's incarnation that the event belongs to.
 enum Happens<M: Machine> {
     Begins(usize),
     Wakes { node: usize, life: u32 },
@@ -42,7 +42,7 @@ struct Node<M: Machine> {
     written_ms: u64,
     clock_ms: i64,
     cuts: u32,
-    /// The last millisecond in which it handled an event, and how many events it handled then.
+    /// The last millisecond in which the node handled an event, and how many events it handled then.
     busy: (u64, u32),
 }
 
@@ -304,7 +304,7 @@ impl<S: System> Run<'_, S> {
                 place.writing.push_back(disk);
                 let chance = self.chance.at(DISK).at(node as u64).at(self.counts.events);
                 let takes_ms = chance.between(1, self.plan.weather.commit.ms().max(1));
-                // Writes become durable in their order.
+                // Writes become durable in the order in which they were requested.
                 place.written_ms = place.written_ms.max(self.at_ms + takes_ms);
                 self.agenda.insert(place.written_ms, Happens::Written { node, life: place.life });
             }
@@ -373,7 +373,7 @@ impl<S: System> Run<'_, S> {
         Some(told.entry(node, kind, Vec::new()))
     }
 
-    /// Writes the history, at the present time.
+    /// The writer of the run's history, set to the present time.
     fn scribe(&mut self) -> Option<&mut Scribe> {
         let told = self.told.as_mut()?;
         told.now_ms = self.at_ms;

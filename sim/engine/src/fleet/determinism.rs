@@ -7,14 +7,14 @@ use std::process::{Child, Command, Stdio};
 
 use super::seeds::Seeds;
 
-/// Steps that are shown before the first one that differs.
+/// The number of equal steps that are printed before the first step in which two traces differ.
 const BEFORE: usize = 3;
 
 /// Two programs that must produce the same traces. They may be the same file.
 pub struct Pair {
     pub one: PathBuf,
     pub other: PathBuf,
-    /// The arguments with which both run the same world.
+    /// The arguments with which both programs run the same world.
     pub arguments: Vec<String>,
 }
 

@@ -1,4 +1,5 @@
-//! Handles Ctrl-C and SIGTERM: the first signal is noted for those who ask, the second one ends the process at once.
+//! Handles Ctrl-C and SIGTERM: the first signal sets a flag that can be polled, the second one ends the process at
+//! once.
 
 use std::io;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ pub const INTERRUPTED: u8 = 130;
 pub struct Interrupt(Arc<AtomicBool>);
 
 impl Interrupt {
-    /// Listens from now on, until the process ends.
+    /// Listens for Ctrl-C and SIGTERM from now on, until the process ends.
     pub fn listen() -> io::Result<Interrupt> {
         let interrupt = Interrupt::default();
         for signal in [SIGINT, SIGTERM] {

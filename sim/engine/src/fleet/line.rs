@@ -23,7 +23,7 @@ pub enum Line {
     Sum(Sum),
 }
 
-/// The first line: the build, and what it was asked to run.
+/// The first line of the JSON output: the build, and what it was asked to run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Head {
     /// The version of the format, [`FORM`].
@@ -38,7 +38,7 @@ pub struct Head {
     pub seeds: Vec<Seeds>,
     /// The share of the seeds that this machine runs.
     pub shard: Shard,
-    /// The shares that a merge did not find.
+    /// The shares of the seeds whose results were missing in a merge.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
 }
@@ -80,7 +80,7 @@ pub struct Sum {
     pub coverage: BTreeMap<String, Times>,
 }
 
-/// The number of runs that reached a rare situation, and how often they all did.
+/// The number of runs that reached a rare situation, and how often they reached it in total.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Times {
     pub runs: u64,
@@ -117,14 +117,14 @@ pub fn replay(world: &impl World, seed: u64) -> String {
     if build == Build::default() { command } else { format!("{command}  # {build}") }
 }
 
-/// A command of the world's program about a seed or a file.
+/// The command line that runs a subcommand of the world's program on a seed or a file.
 pub fn command(world: &impl World, verb: &str, of: &str) -> String {
     let arguments: String = world.arguments().iter().map(|argument| format!(" {argument}")).collect();
     format!("{} {verb} {of}{arguments}", world.program())
 }
 
 impl Failed {
-    /// The line for a run. `None` if the run did not fail.
+    /// The JSON line that reports a failed run. `None` if the run did not fail.
     pub fn of(run: &Run, world: &impl World) -> Option<Failed> {
         let failure = run.verdict.failure.clone()?;
         let (check, replay) = (failure.check.to_owned(), replay(world, run.seed));

@@ -7,12 +7,12 @@ use std::fmt::Display;
 use super::line::{FORM, Failed, Head, Line, Sum};
 use super::seeds::{Seeds, Shard};
 
-/// Missing shares of a range that are named one by one. Of the others only the number is given.
+/// The most missing shares of a seed range that are listed one by one. The others are only counted.
 const MOST_NAMED: usize = 20;
 
 /// The output of one machine.
 pub struct Part {
-    /// The file that it was read from.
+    /// The file that this machine's output was read from.
     file: String,
     head: Head,
     failed: Vec<Failed>,
@@ -99,7 +99,7 @@ fn same_kind(one: &Part, other: &Part) -> Result<(), String> {
     Ok(())
 }
 
-/// Refuses two parts that may have seeds in common. Different shares of one range never have.
+/// Refuses the outputs of two machines that may have seeds in common. Different shares of one range never overlap.
 fn apart(one: &Part, other: &Part) -> Result<(), String> {
     let (a, b) = (&one.head, &other.head);
     if a.seeds == b.seeds && a.shard.of == b.shard.of && a.shard.number != b.shard.number {
@@ -114,7 +114,7 @@ fn apart(one: &Part, other: &Part) -> Result<(), String> {
     })
 }
 
-/// The shares that no part holds, and those whose output has no totals.
+/// The shares of the seeds for which there is no output, or whose output has no totals.
 fn missing(parts: &[Part]) -> Vec<String> {
     let mut shares: BTreeMap<(&[Seeds], u64), BTreeSet<u64>> = BTreeMap::new();
     for Part { head, .. } in parts {
@@ -134,7 +134,7 @@ fn missing(parts: &[Part]) -> Vec<String> {
     missing
 }
 
-/// All ranges in order, adjacent ones joined.
+/// All seed ranges in order, adjacent ones joined.
 fn joined(parts: &[Part]) -> Vec<Seeds> {
     let ranges: BTreeSet<Seeds> = parts.iter().flat_map(|part| part.head.seeds.iter().copied()).collect();
     let mut joined: Vec<Seeds> = Vec::new();

@@ -28,7 +28,7 @@ impl Progress {
         Ok(Progress { bar, budget, told: Instant::now() })
     }
 
-    /// Moves the bar, or prints a plain line if the last one is old enough.
+    /// Moves the progress bar, or prints a plain line if the last one is old enough.
     pub fn turn(&mut self, sum: &Sum) {
         if let Some(bar) = &self.bar {
             bar.set_position(sum.seeds);

@@ -44,7 +44,7 @@ impl Seeds {
 }
 
 impl Shard {
-    /// The only share of one: all seeds.
+    /// The share `1/1`, which contains all seeds.
     pub const WHOLE: Shard = Shard { number: 1, of: 1 };
 
     /// The seed at this index of the share. Share I takes every N-th seed of the range, beginning with the I-th.

@@ -34,7 +34,7 @@ impl Spread {
         self.0.values().sum()
     }
 
-    /// The shortest time that `share` of a thousand do not exceed. `None` if no time was added.
+    /// A quantile: the shortest time that `share` thousandths of all times do not exceed. `None` if no time was added.
     pub fn permille(&self, share: u64) -> Option<u64> {
         let rank = (u128::from(self.count()) * u128::from(share)).div_ceil(1000).max(1);
         let mut passed = 0;

@@ -21,7 +21,7 @@ use crate::world::{How, Plan, Verdict, World};
 
 /// How often the main thread reports progress.
 const TURN: Duration = Duration::from_millis(100);
-/// Results that may wait for the main thread, for each worker.
+/// The number of results per worker that may queue for the main thread.
 const WAITING: usize = 64;
 
 /// The task of a fleet.
@@ -38,19 +38,19 @@ pub struct Order<W> {
     pub failures: u64,
     /// The directory for the plans of failed seeds. Without one, no plan is kept.
     pub keep: Option<PathBuf>,
-    /// The limits for shrinking these plans.
+    /// The limits for shrinking the plans of failed seeds.
     pub shrink: Bound,
 }
 
 /// The run of one seed.
 pub struct Run {
     pub seed: u64,
-    /// The name of the node at which it failed, if it failed at a single one.
+    /// The name of the node at which the run failed, if it failed at a single one.
     pub node: Option<String>,
     pub verdict: Verdict,
 }
 
-/// The result of one seed, and what was kept of it.
+/// The result of one seed, and its plan if that was saved to a file.
 pub struct Done {
     pub run: Run,
     /// The kept plan of a failed seed, or the reason why it could not be written. `None` if nothing failed or no
@@ -74,13 +74,14 @@ pub fn run_one(world: &impl World, seed: u64) -> Run {
     })
 }
 
-/// The same failure with the names of the plan instead of ids. Only a recorded history knows these names, so the plan runs once more.
+/// Returns the failure with the names of the plan instead of ids. Only a recorded history knows these names, so the
+/// plan runs once more.
 pub fn named<W: World>(world: &W, plan: &W::Plan, failure: Failure) -> Failure {
     let history = world.run(plan, How::Told).history;
     history.map_or(failure.clone(), |history| failure.in_names(&history))
 }
 
-/// Runs worlds without printing what panics say: a failed assertion of a node is a panic, which the run reports as its
+/// Runs worlds without printing panic messages: a failed assertion of a node is a panic, which the run reports as its
 /// verdict.
 pub fn quietly<T>(run: impl FnOnce() -> T) -> T {
     let loud = panic::take_hook();
@@ -91,7 +92,7 @@ pub fn quietly<T>(run: impl FnOnce() -> T) -> T {
 }
 
 /// Runs all seeds of an order, or as many as its limits allow. `watch` sees each result, and at regular intervals only
-/// the totals so far. The fleet ends if it fails.
+/// the totals so far. The fleet ends if `watch` fails.
 pub fn run<W: World>(
     order: &Order<W>,
     interrupt: &Interrupt,

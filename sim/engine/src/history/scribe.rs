@@ -9,7 +9,7 @@ use super::{Carried, Entry, Fate, History, Kind, Loss, MOST, Message, Place};
 pub struct Scribe {
     /// What is written so far.
     pub history: History,
-    /// The true time of what is written next.
+    /// The true time of the next event that is recorded.
     pub now_ms: u64,
     states: Arc<[Option<usize>]>,
     /// The states that nodes were in, by a hash. They are numbered in the order in which they first appeared.
@@ -25,7 +25,7 @@ impl Scribe {
         Scribe { history, now_ms: 0, states, numbers: BTreeMap::new(), cuts: 0 }
     }
 
-    /// Writes an event, and the subjects that it is about.
+    /// Records an event, and the subjects that it is about.
     pub fn entry(&mut self, node: Option<usize>, kind: Kind, about: Vec<Place>) -> Place {
         if self.history.entries.len() == MOST {
             self.history.left_out += 1;
@@ -40,7 +40,7 @@ impl Scribe {
         self.states[node].is_some()
     }
 
-    /// From now on a node holds the state with this hash, or is down. Returns whether that is new.
+    /// Records that a node now holds the state with this hash, or is down. Returns whether this is a change.
     pub fn holds(&mut self, node: usize, state: Option<[u8; 32]>) -> bool {
         let next = self.numbers.len();
         let number = state.map(|state| *self.numbers.entry(state).or_insert(next));
@@ -51,20 +51,20 @@ impl Scribe {
         is_new
     }
 
-    /// Writes that links are cut, each in one direction. Returns the number of the cut.
+    /// Records that links are cut, each in one direction. Returns the number of the cut.
     pub fn cut(&mut self, node: Option<usize>, links: Vec<(usize, usize)>) -> u64 {
         self.cuts += 1;
         self.entry(node, Kind::Cut { cut: self.cuts, links }, Vec::new());
         self.cuts
     }
 
-    /// Writes that a node sends a message, which may answer another one.
+    /// Records that a node sends a message, which may answer another one.
     pub fn sent(&mut self, (from, to): (usize, usize), carried: Carried, answers: Option<Place>) -> Place {
         let (sent_ms, sent_after, fate) = (self.now_ms, self.history.entries.len(), Fate::UnderWay);
         self.message(Message { from, to, sent_ms, sent_after, carried, answers, fate, corrupt: false, again: false })
     }
 
-    /// Writes that a message is sent once more, perhaps to another node.
+    /// Records that a message is sent once more, perhaps to another node.
     pub fn again(&mut self, message: Place, to: usize) -> Place {
         let Some(first) = self.history.messages.get(message).cloned() else { return MOST };
         let (sent_ms, sent_after, fate) = (self.now_ms, self.history.entries.len(), Fate::UnderWay);
@@ -80,14 +80,14 @@ impl Scribe {
         self.history.messages.len() - 1
     }
 
-    /// Writes that a message is lost.
+    /// Records that a message is lost.
     pub fn lost(&mut self, message: Place, loss: Loss) {
         if let Some(message) = self.history.messages.get_mut(message) {
             message.fate = Fate::Lost(loss);
         }
     }
 
-    /// Writes that a message is delivered.
+    /// Records that a message is delivered.
     pub fn arrived(&mut self, message: Place) {
         let (at_ms, after) = (self.now_ms, self.history.entries.len());
         if let Some(message) = self.history.messages.get_mut(message) {

@@ -1,19 +1,19 @@
-//! The causes of an entry, as far as a person wants them: what brought it about directly, what brought that about, and so on back
-//! to the steps of the plan. What merely happened earlier is no cause.
+//! The causes of a history entry, as far as they help a reader: its direct causes, their causes, and so on back to the
+//! steps of the plan. An event is not a cause merely because it happened earlier.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::{Entry, Fate, History, Holding, Kind, Loss, Message, Place};
 
-/// A message that brings everything can bring hundreds of changes. Only this many, the latest, are followed.
+/// A full sync can bring hundreds of changes. Only this many, the latest, are followed.
 const MOST_ITEMS: usize = 8;
 /// The most nodes through which one change is followed back.
 const MOST_HOPS: usize = 12;
 
-/// The entries and messages that brought an entry about, by their places in the history.
+/// The entries and messages that caused an entry, by their indices in the history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Causes {
-    /// Places in [`History::entries`], without the entry itself.
+    /// The causes, as indices into [`History::entries`]. The entry that they caused is not included.
     pub entries: BTreeSet<Place>,
     /// Places in [`History::messages`].
     pub messages: BTreeSet<Place>,
@@ -22,7 +22,7 @@ pub struct Causes {
 /// Finds causes in one history. Make it once, then ask [`Tracer::causes`] for each entry.
 pub struct Tracer<'a> {
     history: &'a History,
-    /// By entry, the items that its node came to hold with it, and how.
+    /// For each entry, the items that its node gained with that entry, and how they arrived.
     gained: BTreeMap<Place, Vec<(Place, Holding)>>,
     /// Messages that arrived, by receiver and time.
     arrivals: BTreeMap<(usize, u64), Vec<Place>>,
@@ -48,7 +48,7 @@ impl<'a> Tracer<'a> {
         Tracer { history, gained, arrivals }
     }
 
-    /// Everything that brought the entry at this place about.
+    /// All causes of the entry with this index.
     pub fn causes(&self, place: Place) -> Causes {
         let mut causes = Causes::default();
         self.trace(place, &mut causes);
@@ -82,14 +82,14 @@ impl<'a> Tracer<'a> {
         }
     }
 
-    /// Another entry is a cause, and so are its own causes.
+    /// Adds an entry to the causes, together with its own causes.
     fn also(&self, cause: Option<Place>, causes: &mut Causes) {
         if let Some(cause) = cause.filter(|cause| causes.entries.insert(*cause)) {
             self.trace(cause, causes);
         }
     }
 
-    /// The changes that arrived with an entry: who made each of them, and the way that it took.
+    /// Adds the changes that arrived with an entry to the causes: the origin of each change, and its route.
     fn brought(&self, place: Place, causes: &mut Causes) {
         let gained = self.gained.get(&place).map_or(&[][..], Vec::as_slice);
         let is_change = |item: Place| !self.history.items[item].is_record;
@@ -120,7 +120,8 @@ impl<'a> Tracer<'a> {
         causes.entries.extend(made.step);
     }
 
-    /// The latest change to each of these subjects, and its way to every node that held it by then.
+    /// Adds to the causes the latest change to each of these subjects, and its route to every node that held it at the
+    /// entry `place`.
     fn spread_of(&self, subjects: &[Place], place: Place, causes: &mut Causes) {
         for subject in subjects {
             let is_it = |item: &Place| {
@@ -149,7 +150,7 @@ impl<'a> Tracer<'a> {
         subjects.filter(|(_, name)| names(name)).map(|(place, _)| place).collect()
     }
 
-    /// What a node noted by itself comes of what it did or heard at the same moment, if there was anything.
+    /// Adds the causes of a fact that a node reported: anything that the node did or received at the same moment.
     fn noted(&self, place: Place, causes: &mut Causes) {
         let entry = &self.history.entries[place];
         let same_moment = |other: &Entry| other.at_ms == entry.at_ms && other.node == entry.node;
@@ -160,7 +161,7 @@ impl<'a> Tracer<'a> {
         }
     }
 
-    /// The message whose arrival led to an entry: the last one that came to its node at that time, before it.
+    /// The message whose arrival led to an entry: the last one that came to its node at that time, before the entry.
     fn arrived_with(&self, place: Place) -> Option<Place> {
         let entry = &self.history.entries[place];
         let arrived = self.arrivals.get(&(entry.node?, entry.at_ms))?;
@@ -188,13 +189,14 @@ impl<'a> Tracer<'a> {
         }
     }
 
-    /// The last entry of this kind before a place, at one node if one is named.
+    /// The last entry of this kind before the index `place`, at one node if one is named.
     fn last(&self, place: Place, node: Option<usize>, is_it: impl Fn(&Kind) -> bool) -> Option<Place> {
         let entries = &self.history.entries[..place.min(self.history.entries.len())];
         entries.iter().rposition(|entry| (node.is_none() || entry.node == node) && is_it(&entry.kind))
     }
 
-    /// The fault of the plan that an entry shows the effect of: the last one at that time, at its node or at none.
+    /// The fault of the plan that caused an entry: the last fault at the entry's time, at its node or at no single
+    /// node.
     fn fault(&self, place: Place) -> Option<Place> {
         let entry = &self.history.entries[place];
         let near = self.history.entries[..place].iter().enumerate().rev();

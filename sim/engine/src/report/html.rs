@@ -19,7 +19,7 @@ const SCRIPT: &str = include_str!("html/page.js");
 pub struct Page<'a> {
     /// The headline: what was run.
     pub title: &'a str,
-    /// More about it, in a few sentences; may be empty.
+    /// More about the run, in a few sentences; may be empty.
     pub about: &'a str,
     /// The command that repeats the run.
     pub replay: &'a str,
@@ -31,7 +31,7 @@ pub struct Page<'a> {
     pub story: &'a [Sentence],
 }
 
-/// The part of a history that a page shows: everything from these places on.
+/// The part of a history that a page shows: everything from these indices on.
 #[derive(Clone, Copy)]
 struct Shown {
     entries: Place,
@@ -94,14 +94,14 @@ fn data(page: &Page<'_>) -> Value {
 }
 
 impl Shown {
-    /// The end of the history, with entries and messages in the same proportion as in all of it.
+    /// The end of the history, with entries and messages in the same proportion as in the whole history.
     fn of(history: &History) -> Shown {
         let total = history.entries.len() + history.messages.len();
         let skipped = |count: usize| count - (count * MOST.min(total)).checked_div(total).unwrap_or(0);
         Shown { entries: skipped(history.entries.len()), messages: skipped(history.messages.len()) }
     }
 
-    /// Writes causes into a value, by their places on the page.
+    /// Writes causes into a JSON value, by their indices on the page.
     fn put(self, causes: &Causes, value: &mut Value) {
         let near = |places: &mut dyn Iterator<Item = &Place>, first: Place| -> Vec<Place> {
             places.filter_map(|place| place.checked_sub(first)).collect()
@@ -111,7 +111,7 @@ impl Shown {
     }
 }
 
-/// Everything that sentences of the story speak of.
+/// All entries and messages that the sentences of the story refer to.
 fn told(story: &[Sentence]) -> Causes {
     let entries = story.iter().flat_map(|sentence| &sentence.entries);
     let messages = story.iter().flat_map(|sentence| &sentence.messages);

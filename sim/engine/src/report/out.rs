@@ -23,8 +23,8 @@ pub fn remark(line: &str) {
 
 /// Whether a command ended only because nobody reads its output any more.
 ///
-/// A broken connection to a node is a broken pipe too, and is a real failure. So this asks for [`Unread`], which only
-/// [`Out`] reports.
+/// A broken connection to a node is a broken pipe too, and is a real failure. So this function looks for [`Unread`],
+/// which only [`Out`] reports.
 pub fn is_unread(error: &anyhow::Error) -> bool {
     let is_unread = |error: &io::Error| error.get_ref().is_some_and(|inner| inner.is::<Unread>());
     error.chain().any(|cause| cause.downcast_ref::<io::Error>().is_some_and(is_unread))

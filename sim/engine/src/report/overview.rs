@@ -1,5 +1,5 @@
-//! What happened on real nodes, in a few sentences: who was down or cut off, who held something else than the others, and until when. It
-//! looks for no failure.
+//! Summarises in a few sentences what happened on real nodes: which were down or cut off, which held another state than
+//! the others, and until when. The summary looks for no failure.
 
 use std::collections::BTreeMap;
 
@@ -7,17 +7,17 @@ use super::story::Sentence;
 use super::words;
 use crate::history::{History, Kind, Place, Weight};
 
-/// Nodes that differ for a shorter time only wait for a message.
+/// States that differ for less than this time are not reported: the nodes are only waiting for a message.
 const LEAST_MS: u64 = 1000;
 
 /// Nodes that hold different states.
 struct Parted {
     since: Place,
-    /// Who held the same, as in `n1 n2 | n3`, and for how long.
+    /// The groups of nodes with equal states, as in `n1 n2 | n3`, and how long each grouping lasted.
     sides: BTreeMap<String, u64>,
 }
 
-/// The sentences, in the order of time. Timelines have the details.
+/// Summarises a history in sentences, in the order of time. Timelines have the details.
 pub fn overview(history: &History) -> Vec<Sentence> {
     let mut told = partings(history);
     for (place, entry) in history.entries.iter().enumerate() {
@@ -40,7 +40,8 @@ fn sentence(history: &History, place: Place, what: &str) -> Sentence {
     Sentence { text, entries: vec![place], messages: Vec::new() }
 }
 
-/// Says when nodes began to hold different states, and when they agreed again. A node that is down holds what it held before.
+/// Describes when nodes began to hold different states, and when they agreed again. A node that is down holds what it
+/// held before.
 fn partings(history: &History) -> Vec<Sentence> {
     let mut held = vec![None; history.nodes.len()];
     let (mut told, mut parted) = (Vec::new(), None::<Parted>);
@@ -65,7 +66,7 @@ fn partings(history: &History) -> Vec<Sentence> {
     told
 }
 
-/// The nodes by what they hold, as in `n1 n2 | n3`; `None` if all hold the same.
+/// The nodes grouped by state, as in `n1 n2 | n3`; `None` if all hold the same state.
 fn sides(history: &History, held: &[Option<usize>]) -> Option<String> {
     let mut sides: Vec<(usize, Vec<&str>)> = Vec::new();
     for (node, state) in held.iter().enumerate().filter_map(|(node, state)| Some((node, (*state)?))) {

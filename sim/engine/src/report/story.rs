@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use super::words;
 use crate::history::{Entry, History, Kind, Place};
 
-/// The most sentences of a story.
+/// The maximum number of sentences in the story of a failure.
 const MOST: usize = 20;
 /// The most changes that a story follows from node to node.
 const MOST_ITEMS: usize = 4;
@@ -36,7 +36,7 @@ struct Told {
 struct Tale<'a> {
     history: &'a History,
     failure: &'a Entry,
-    /// The place of the failure: the story ends there.
+    /// The index of the failure's entry, at which the story ends.
     end: Place,
     /// The clients, tokens and so on that the failure is about.
     subjects: BTreeSet<Place>,
@@ -71,7 +71,7 @@ pub fn story(history: &History) -> Vec<Sentence> {
     tale.finish()
 }
 
-/// The subjects of the failure, and those that answers about them name beside them: for a token also its client.
+/// The subjects of the failure, and other subjects that answers mention with them, such as the client of a token.
 fn widened(history: &History, about: &[Place]) -> BTreeSet<Place> {
     let mut subjects: BTreeSet<Place> = about.iter().copied().collect();
     for entry in history.entries.iter().filter(|entry| matches!(entry.kind, Kind::Answer { .. })) {
@@ -107,7 +107,8 @@ impl Tale<'_> {
         chosen
     }
 
-    /// Tells something that happened at this time, and returns the sentence, which may get entries and messages.
+    /// Adds a sentence about an event at this time to the story, and returns it so that entries and messages can be
+    /// attached.
     fn tell(&mut self, at: (u64, Place), weight: u32, what: &str) -> &mut Sentence {
         let text = format!("{}  {what}", words::seconds(at.0));
         let sentence = Sentence { text, entries: Vec::new(), messages: Vec::new() };
@@ -115,14 +116,14 @@ impl Tale<'_> {
         &mut self.told.last_mut().expect("it was just pushed").sentence
     }
 
-    /// Tells an entry in its own words, behind the name of its node.
+    /// Adds an entry to the story in its usual wording, after the name of its node.
     fn repeat(&mut self, place: Place, weight: u32, node: &str) {
         let entry = &self.history.entries[place];
         let what = format!("{node}{}.", words::entry(self.history, entry));
         self.tell((entry.at_ms, place), weight, &what).entries.push(place);
     }
 
-    /// The node of an entry, in front of what happened there.
+    /// The name of an entry's node, as the prefix of a sentence.
     fn at_node(&self, entry: &Entry) -> String {
         format!("{}: ", entry.node.map_or("", |node| self.history.node(node)))
     }
@@ -141,7 +142,7 @@ impl Tale<'_> {
         format!("“{}” of {}", item.what, self.history.node(item.author))
     }
 
-    /// Tells the last answers that callers got about the subjects.
+    /// Adds to the story the last answers that callers got about the subjects.
     fn answers(&mut self) {
         let history = self.history;
         let about = |entry: &Entry| entry.about.iter().any(|subject| self.subjects.contains(subject));
@@ -154,7 +155,7 @@ impl Tale<'_> {
         }
     }
 
-    /// Tells what happened last at the nodes of the failure, for a story that would otherwise be too short.
+    /// Describes what happened last at the nodes of the failure, for a story that would otherwise be too short.
     fn last_entries(&mut self) {
         let history = self.history;
         let here = |entry: &Entry| match entry.node {

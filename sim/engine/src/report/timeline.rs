@@ -21,7 +21,7 @@ pub enum Detail {
 /// A text is wrapped if it is wider than this, in characters.
 const WIDEST: usize = 64;
 
-/// One line, before equal ones are folded into one.
+/// One line of the timeline, before equal lines are folded into one.
 #[derive(Default)]
 struct Line {
     at_ms: u64,
@@ -31,9 +31,9 @@ struct Line {
     /// The reasons of the refusals, if the line is about refused messages.
     refused: Option<Vec<&'static str>>,
     times: usize,
-    /// The step of the plan that led to it.
+    /// The step of the plan that led to this line.
     step: Option<Place>,
-    /// Whether it is a heading of the plan.
+    /// Whether this line is a heading of the plan.
     heading: bool,
 }
 
@@ -52,7 +52,7 @@ pub fn timeline(history: &History, detail: Detail) -> String {
         }
         (place, line)
     });
-    // A message stands before the entry that came next after it was sent.
+    // A message is listed before the first entry that was recorded after the message was sent.
     let messages = history.messages.iter().filter(|_| is_all).map(|message| {
         let (what, node) = (words::message(history, message), Some(message.from));
         (message.sent_after, Line { at_ms: message.sent_ms, node, what, times: 1, ..Line::default() })
@@ -76,7 +76,7 @@ pub(super) fn beginning(history: &History) -> usize {
     history.entries.iter().position(|entry| is_plan(&entry.kind)).unwrap_or(0)
 }
 
-/// One line in place of the beginning, which is much the same in all runs.
+/// One line that summarises the start of the nodes, which is much the same in all runs.
 fn begun(mut lines: Vec<(Place, Line)>) -> Option<Line> {
     let what = format!("nodes begin, and meet ({} lines)", lines.len());
     let (_, last) = lines.pop()?;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::history::{Entry, Fate, History, Kind, Loss, Message};
 
-/// What happened, without the time and the node.
+/// Describes an entry in words, without its time and its node.
 pub fn entry(history: &History, entry: &Entry) -> String {
     let node = |place: usize| history.node(place);
     match &entry.kind {

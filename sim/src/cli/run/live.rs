@@ -87,7 +87,7 @@ async fn watch(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<Watche
     Ok(Watched { pass: record.pass, live: None })
 }
 
-/// Prints and records what came of acts, up to the first that failed.
+/// Prints and records the results of acts, up to the first that failed.
 ///
 /// A step with a time of its own runs beside others, so its failure may be reported together with a later act that went well.
 /// That act proves nothing any more, and a check mark after the failure would look as if the step had been mended.

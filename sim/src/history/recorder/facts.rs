@@ -7,12 +7,12 @@ use symbolon_core::replica::Fact;
 use super::Recorder;
 use crate::history::{Fate, Kind, Place, Weight};
 
-/// Reasons for which every node is not ready at its start. They are no news.
+/// Reasons for not being ready that every node reports while it starts, and that are therefore no news.
 const BEGINNING: &[&str] = &["starting", "no_signing_key", "no_wrapping_key", "catching_up"];
 
-/// The way of changes and records in [`Kind::Merged`].
+/// The `way` in [`Kind::Merged`] for changes and node records.
 pub(super) const CHANGES: u8 = 0;
-/// The way of expiring entries, such as revocations.
+/// The `way` of a merge for expiring entries, such as revocations.
 pub(super) const ENTRIES: u8 = 1;
 
 impl Recorder {
@@ -21,7 +21,7 @@ impl Recorder {
         let routine = |what: String| Kind::Noted { what, weight: Weight::Routine };
         let alarm = |what: String| Kind::Noted { what, weight: Weight::Alarm };
         let kind = match fact {
-            // Other entries already show what these facts say: starts, failed rounds and refused messages.
+            // Other entries already cover these facts: starts, failed rounds and refused messages.
             Fact::Booted { .. } | Fact::Apart { .. } | Fact::PeerLost { .. } | Fact::PeerBack { .. } => return,
             Fact::Changed { request, .. } => return self.changed(node, request),
             Fact::Merged { from, cells, full } => {

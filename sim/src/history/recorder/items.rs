@@ -31,7 +31,7 @@ pub(super) fn wrote(recorder: &mut Recorder, node: usize, rows: &[Row]) {
         let entry = row.value.as_deref().and_then(|value| row::read_entry(&row.key, value).ok());
         let Some((kind, entry, _, value)) = entry else { continue };
         let entry = EntryId::new(kind, entry);
-        // The value of a cutoff also contains names that other nodes wrote. Only the names of this node are new items.
+        // A cutoff's value also contains dots that other nodes wrote. Only the dots of this node are new items.
         let is_own = |one: &Spreading| match one {
             Spreading::Entry(_, Some(name)) => name.replica.node == id,
             _ => true,
@@ -59,7 +59,7 @@ impl Recorder {
         let empty = symbolon_core::crdt::VersionVector::new();
         let held = before.as_ref().map_or(&empty, |before| before.cells.vector());
         let mut gained = Vec::new();
-        // An incarnation that is closed brings nothing new.
+        // A closed incarnation adds no new items.
         let risen = view.cells.vector().changes_since(held).into_iter().filter(|(_, seq)| *seq < MAX_SEQ);
         for (replica, seq) in risen {
             let dots = (held.get(replica) + 1..=seq).map(|seq| Spreading::Op(Dot { replica, seq }));
@@ -84,7 +84,7 @@ impl Recorder {
         self.book.holds(node, Some(state(view)));
     }
 
-    /// Records the items that a node held and that its disk did not give back.
+    /// Records the items that a node held before a restart, and that are missing from its disk.
     pub(super) fn lose(&mut self, node: usize, view: &View) {
         let here = self.book.history.entries.len();
         let holds = |one: &Spreading| match one {
@@ -220,7 +220,7 @@ fn deed(name: &str, key: &CellId, value: Option<&Value>) -> String {
     }
 }
 
-/// A hash of a state. Views have the same one if their cells, their vectors and their revocations are equal.
+/// A hash of a state. Views have the same hash if their cells, their vectors and their revocations are equal.
 fn state(view: &View) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&view.cells.root().0);

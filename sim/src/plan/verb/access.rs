@@ -1,4 +1,4 @@
-//! Who may use which app, as operators decide it.
+//! Verbs by which operators decide who may use which app.
 
 use hyper::Method;
 use serde::{Deserialize, Serialize};
@@ -25,13 +25,13 @@ pub struct AllowApp {
     pub user: String,
 }
 
-/// Says for whom an app is.
+/// Sets which groups may use an app.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RestrictApp {
     #[serde(rename = "restrict-app")]
     pub client: String,
-    /// An empty list lets nobody in; without a list everybody may use it.
+    /// An empty list of groups lets nobody in; without a list everybody may use the app.
     #[serde(rename = "for")]
     pub groups: Option<Vec<String>>,
 }

@@ -15,16 +15,16 @@ use crate::worlds::{Ask, CALLBACK, Call, Heard, LISTENER, Names, Order};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CreateClient {
-    /// Its name in the plan, and its `client_name` unless another is given.
+    /// The client's name in the plan, and its `client_name` unless another is given.
     #[serde(rename = "create-client")]
     pub client: String,
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub auth: Auth,
     pub name: Option<String>,
-    /// The scopes that it may ask for, separated by spaces.
+    /// The scopes that the client may ask for, separated by spaces.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub scope: String,
-    /// Whether it may introspect every token, and not only its own ones.
+    /// Whether the client may introspect every token, and not only its own ones.
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub audits: bool,
     /// Whether people sign in at the client, though it has a secret. At public clients they always do.
@@ -33,10 +33,10 @@ pub struct CreateClient {
     /// Whether the client runs on devices without a browser (RFC 8628). Then people can sign in at it in no other way.
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub devices: bool,
-    /// Whether people have to consent before the client gets anything of them.
+    /// Whether people have to consent before the client gets any access to their accounts.
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub asks: bool,
-    /// Whether the client is told when people sign out (back-channel logout).
+    /// Whether the client is notified when people sign out (back-channel logout).
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub hears: bool,
 }
@@ -87,9 +87,9 @@ pub struct RotateSecret {
 pub enum Auth {
     #[default]
     None,
-    /// With its secret in the `Authorization` header.
+    /// The client sends its secret in the `Authorization` header.
     ClientSecretBasic,
-    /// With its secret in the form.
+    /// The client sends its secret in the form body.
     ClientSecretPost,
 }
 
@@ -126,7 +126,7 @@ impl CreateClient {
         self.name.as_ref().unwrap_or(&self.client).clone()
     }
 
-    /// Its profile, as a replica takes it.
+    /// The client's profile, in the form that a replica accepts.
     fn profile(&self) -> state::Client {
         state::Client {
             name: self.client_name(),

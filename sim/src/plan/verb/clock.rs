@@ -26,7 +26,7 @@ pub struct FreezeClock {
     pub lasts: Option<Span>,
 }
 
-/// An operator confirms the clock of a node that does not trust it.
+/// An operator confirms the time on a node that distrusts its own clock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AcceptClock {

@@ -14,7 +14,7 @@ use super::{Action, Describe, Yes};
 use crate::plan::{On, Plan};
 use crate::worlds::{Ask, Call, Names};
 
-/// Puts a 32-byte wrapping key on each node of the step. The world makes it at its first use.
+/// Puts a 32-byte wrapping key on each node of the step. The world generates the key at its first use.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetClusterKey {
@@ -38,7 +38,7 @@ pub struct Expel {
     pub node: String,
 }
 
-/// Each node of the step takes another signing key.
+/// Each node of the step rotates its signing key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RotateKey {
@@ -50,7 +50,7 @@ pub struct RotateKey {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WithdrawKey {
-    /// The node that signs with it.
+    /// The node whose signing key is withdrawn.
     #[serde(rename = "withdraw-key")]
     pub of: String,
 }

@@ -44,7 +44,7 @@ pub struct Refresh {
     /// Whether a thief does it.
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub stolen: bool,
-    /// Whether the answer gets lost. Then the next refresh shows the same token again.
+    /// Whether the answer gets lost. Then the next refresh presents the same token again.
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub lost: bool,
 }
@@ -58,7 +58,7 @@ pub struct TakeBack {
     pub session: String,
 }
 
-/// Asks a bare replica for a code. If it asks for the person's consent, they give it where the plan says so.
+/// Asks a bare replica for a code. If the replica asks for the person's consent, they give it where the plan says so.
 async fn authorize(replica: Asker, (client, session, how): (Client, Session, Authorize)) -> Result<Heard> {
     let authorize = |query: &str| oauth::Authorize::new(query, Some(session.secret()));
     let mut answer = replica.pose(authorize(&authorization_query(&client, how.offline))).await?;

@@ -1,5 +1,5 @@
-//! Devices without a browser (RFC 8628): one shows a short code, a person answers for it in a browser, and the device
-//! asks for its tokens.
+//! Devices without a browser (RFC 8628): a device displays a short code, a person approves or denies it in a browser,
+//! and the device asks for its tokens.
 
 use serde::{Deserialize, Serialize};
 use symbolon_core::login::OpenSession;
@@ -9,7 +9,7 @@ use super::{Action, Describe};
 use crate::worlds::client::api::Client;
 use crate::worlds::{Ask, Call, Heard, Names, present};
 
-/// Has a device ask for a code, which it shows.
+/// A device requests a user code to display (RFC 8628).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Device {
@@ -19,7 +19,7 @@ pub struct Device {
     pub client: String,
 }
 
-/// A person types the code of a device, and says whether the device gets tokens.
+/// A person types the code of a device, and decides whether the device gets tokens.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AnswerDevice {

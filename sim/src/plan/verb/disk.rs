@@ -23,7 +23,7 @@ pub struct Backup {
     pub backup: String,
 }
 
-/// The process ends at once, and its database is a copy that was made earlier.
+/// The process ends at once, and its database is replaced by a copy that was made earlier.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RestoreBackup {
@@ -56,7 +56,7 @@ pub enum TrustFile {
     Peers,
 }
 
-/// Makes every commit take longer, by a random time up to this one.
+/// Makes every commit take longer, by a random time up to the given limit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SlowDisk {

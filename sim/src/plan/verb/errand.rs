@@ -1,4 +1,4 @@
-//! Errands: everyday business whose every answer is judged, at nodes that agree.
+//! Errands: everyday tasks of people and apps, run on nodes that agree. Every answer is checked.
 
 use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,5 @@
 //! What a hostile member does. An attacker has the keys of the nodes of the step, and signs lies with them, or runs a
-//! copy of a node. The processes of these nodes know nothing of it.
+//! copy of a node. The processes of these nodes are unaware of the attack.
 
 use serde::{Deserialize, Serialize};
 use symbolon_core::crdt::ReplicaId;
@@ -18,7 +18,7 @@ const MAX_LIED_TO: usize = 16;
 /// More changes than any node makes in a run.
 const BEYOND: u64 = 100_000;
 
-/// A member tells all others of a change that a third node never made. It does so three times: without a signed mark of
+/// A member sends all others a change that a third node never made. It does so three times: without a signed mark of
 /// the third node, with a mark that the member signed itself, and with a true mark that does not reach as far as the
 /// change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub struct ForgeDots {
     pub of: String,
 }
 
-/// A member sends each of these peers another change with the same id: it defines one scope, each time with another
+/// A member sends each of these peers a different change with the same id: it defines one scope, each time with another
 /// description.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -1,5 +1,5 @@
-//! Faults of the replica links, which are connections that members keep to each other, and of the secret that they
-//! prove there.
+//! Faults of the replica links, which are connections that members keep to each other, and of the secret that members
+//! prove on those links.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,8 +7,9 @@ use super::network::link;
 use super::{Action, Describe, Yes, lasting};
 use crate::plan::Span;
 
-/// The nodes of the step take the next of three steps to another secret. First they accept the new secret besides the
-/// old one. Then they prove the new one, and still accept the old one. In the end they accept only the new one.
+/// The nodes of the step take the next of three steps in a rotation of the link secret. First they accept the new
+/// secret besides the old one. Then they prove the new one, and still accept the old one. In the end they accept only
+/// the new one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RollSecret {
@@ -26,7 +27,7 @@ pub struct LoseSecret {
     pub lasts: Option<Span>,
 }
 
-/// What a node has in place of the secret.
+/// What a node has in place of the link secret that it lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LostSecret {
@@ -36,8 +37,8 @@ pub enum LostSecret {
     Wrong,
 }
 
-/// An attacker with the identity keys of both sits between the nodes of the step and another one. Each node has a
-/// session with the attacker, who passes on what they say.
+/// An attacker sits between the nodes of the step and another node, and has the identity keys of both ends. Each node
+/// has a session with the attacker, who relays their messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Relay {
@@ -54,7 +55,7 @@ pub struct Relay {
 pub struct Intrude {
     #[serde(rename = "intrude")]
     pub to: String,
-    /// Whether the attacker does know the secret, but gives the ids of both ends the other way round.
+    /// Whether the attacker has the link secret, but gives the ids of both ends the other way round.
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub swapped: bool,
 }

@@ -1,7 +1,7 @@
-//! The verbs of the language. A verb is a table whose first key is its name: `{ create-client = "shop" }`.
+//! The verbs of the plan language. A verb is a table whose first key is its name: `{ create-client = "shop" }`.
 //!
-//! A file beside this one brings all of a verb: how it is written, its title, the names in it, and what it does to a
-//! node. Every world carries it out from there. The table below names all verbs.
+//! Each verb is defined entirely in a file beside this one: how it is written, its title, the names in it, and what it
+//! does to a node. Every world carries out that definition. The table below names all verbs.
 //!
 //! Faults have `for`, the time after which they end. Without it they last until a step ends them, or the heal.
 
@@ -55,7 +55,7 @@ use crate::worlds::{Ask, Names, Nodes};
 
 /// A verb of the language.
 pub trait Describe {
-    /// Its title, the names in it, and what it does to a node unless it makes a call.
+    /// The verb's title, the names in it, and what the verb does to a node unless it makes a call.
     fn action(&self) -> Action<'_>;
 
     /// The call that a [`Kind::Request`] makes. `None` if it names something that does not exist now.
@@ -73,12 +73,12 @@ pub trait Describe {
 pub struct Action<'a> {
     /// In words, for people.
     pub title: String,
-    /// What the history also files the step under, besides the things that its title names.
+    /// A further subject under which the history files the step, besides those that its title names.
     pub subject: Option<String>,
     pub names: Vec<Name<'a>>,
-    /// The reason why real processes cannot do it, if they cannot.
+    /// The reason why real processes cannot carry out the verb, if they cannot.
     pub unreal: Option<&'static str>,
-    /// Whether it happens once, and not on each node of the step.
+    /// Whether the action happens once, and not on each node of the step.
     pub is_once: bool,
     act: Box<dyn Fn(&mut dyn Nodes, usize) + 'a>,
 }
@@ -135,12 +135,12 @@ impl<'a> Action<'a> {
 pub enum Kind {
     /// A client, a person or an operator calls a node, which may refuse.
     Request,
-    /// An operator does it at the machine of the node, which may refuse.
+    /// An operator runs a command on the machine of the node, which may refuse.
     Command,
-    /// Somebody looks after the nodes or lets time pass. Nobody can refuse it.
+    /// Somebody looks after the nodes or lets time pass. Nobody can refuse such a step.
     Care,
     Fault,
-    /// A fault that takes the keys of a member: a hostile member does it, or an attacker who stole them.
+    /// A fault that requires the keys of a member: a hostile member causes it, or an attacker who stole them.
     Lie,
 }
 
@@ -280,7 +280,7 @@ verbs! {
 }
 
 impl Verb {
-    /// What is done, in words for people.
+    /// Describes the verb in words for people.
     pub fn title(&self) -> String {
         self.describe().action().title
     }
@@ -289,29 +289,29 @@ impl Verb {
         matches!(self.kind(), Kind::Fault | Kind::Lie)
     }
 
-    /// Whether a hostile member does it, or an attacker who has the keys of a member.
+    /// Whether a hostile member carries out this verb, or an attacker who has the keys of a member.
     pub fn is_hostile(&self) -> bool {
         self.kind() == Kind::Lie
     }
 
-    /// Whether a node may refuse it.
+    /// Whether a node may refuse this verb.
     pub fn is_asked(&self) -> bool {
         matches!(self.kind(), Kind::Request | Kind::Command)
     }
 
-    /// Whether it is about the port for replica links.
+    /// Whether this verb is about the port for replica links.
     pub fn is_of_the_link(&self) -> bool {
         self.describe().action().names.iter().any(|name| matches!(name, Name::Port))
     }
 
-    /// The nodes that it names, besides those of the step.
+    /// The nodes that this verb names, besides those of the step.
     pub fn nodes(&self) -> Vec<&str> {
         let node = |name| if let Name::Node(node) = name { Some(node) } else { None };
         self.describe().action().names.into_iter().filter_map(node).collect()
     }
 }
 
-/// ` for 2s`, if that long.
+/// The duration of a fault as a suffix for its title, such as ` for 2s`. Empty if there is no duration.
 fn lasting(span: Option<Span>) -> String {
     span.map(|span| format!(" for {span}")).unwrap_or_default()
 }

@@ -7,7 +7,7 @@ use super::{Action, Describe, Name, Yes, lasting};
 use crate::plan::{Chance, On, Plan, Span};
 use crate::worlds::{Links, Nodes};
 
-/// Nodes of different groups do not hear each other; a node in several groups is a bridge, one in no group is alone.
+/// Nodes of different groups cannot reach each other; a node in several groups is a bridge, one in no group is alone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Partition {
@@ -49,7 +49,7 @@ pub struct Heal {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Replay {
-    /// Which frame, counted back from the last one.
+    /// The frame to replay, counted back from the last one.
     #[serde(rename = "replay")]
     pub back: u64,
 }

@@ -59,7 +59,7 @@ pub struct UseLink {
     pub password: String,
     #[serde(rename = "as")]
     pub name: Option<String>,
-    /// Whether they can show the user's second factor. A thief who read the e-mail cannot.
+    /// Whether the holder of the link can present the user's second factor. A thief who read the e-mail cannot.
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub factor: bool,
 }
@@ -78,7 +78,7 @@ pub struct AddFactor {
 pub enum PasswordLinkCall {
     Make { maker: String },
     Open,
-    // With a recovery code, they also show the user's second factor.
+    // With a recovery code, the holder of the link also presents the user's second factor.
     Use { link: PasswordLink, code: Option<String> },
     AddFactor { user: String },
 }
@@ -86,7 +86,7 @@ pub enum PasswordLinkCall {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PasswordLink {
     pub name: String,
-    /// The secret at the end of its address.
+    /// The secret at the end of the link's URL.
     pub value: String,
     pub user: String,
 }
@@ -119,7 +119,7 @@ impl PasswordLink {
         }
     }
 
-    /// Opens its address in a browser, which is redirected to the page for the password.
+    /// Opens the link's URL in a browser, which is redirected to the page for the password.
     async fn open(&self, browser: &mut Browser<'_>) -> Result<()> {
         let reply = browser.get(&format!("{PAGE}/{}", self.value)).await?;
         if goes_to(&reply, PAGE) { Ok(()) } else { Err(reply.refused()) }
@@ -149,7 +149,7 @@ fn make(names: &Names, link: &str, user: &str, by: &str, purpose: LinkPurpose) -
     }))
 }
 
-/// Sends the form in which a person sets a password by a link. They are signed in by it.
+/// Sends the form in which a person sets a password by a link. Doing so signs them in.
 async fn set_password(
     replica: Asker,
     (link, password, code): (PasswordLink, String, Option<String>),
@@ -160,7 +160,7 @@ async fn set_password(
             let proof = FactorProof::Code(code.into());
             Some(replica.ask(ShowSecondFactor { ticket: ticket.0, proof }).await?.session)
         }
-        // Somebody who cannot show a second factor sends the form without it.
+        // Somebody who cannot present a second factor sends the form without it.
         _ => None,
     };
     let PasswordLink { value, user, .. } = link;

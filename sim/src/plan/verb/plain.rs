@@ -49,7 +49,7 @@ pub struct Remove {
 /// The collection and the id that `scopes/read` names.
 ///
 /// # Errors
-/// Which collections there are.
+/// A message that lists the collections that exist.
 fn member(name: &str) -> Result<(&'static Kind, &str), String> {
     let found = name.split_once('/').and_then(|(collection, id)| {
         let (kind, _) = Kind::plain().find(|(kind, _)| kind.name == collection)?;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{Action, Describe, Yes, lasting};
 use crate::plan::Span;
 
-/// Ends the process at once, as a power cut would (`SIGKILL`). What was on its way to the disk got there in part.
+/// Ends the process at once, as a power cut would (`SIGKILL`). Only some of the pending writes reach the disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Kill {

@@ -47,7 +47,7 @@ pub struct EndEverything {
     pub yes: Yes,
 }
 
-/// What somebody gets who signs in at a bare replica.
+/// The result of a sign-in at a bare replica.
 pub(super) fn signed_in(logged_in: &LoggedIn) -> Heard {
     Heard::Session(Session { admin: false, cookie: format!("{COOKIE}={}", *logged_in.cookie) })
 }
@@ -90,7 +90,7 @@ impl Describe for Logout {
                 let opened = replica.ask(OpenSession { cookie: session.secret() }).await?;
                 let (sid, expires) = (opened.sid, Some(opened.expires));
                 let ended = replica.pose(EndSession { sid, expires }).await?;
-                // As on a real node, the apps of the session are told at once.
+                // As on a real node, the apps of the session are notified at once.
                 if replica.view().is_some_and(|view| view.session_clients(sid).is_some()) {
                     replica.pose_beside(NotifyApps { sid });
                 }

@@ -18,7 +18,7 @@ pub struct Token {
     pub scope: Option<String>,
 }
 
-/// Introspects a token, whatever comes of it.
+/// Introspects a token, and accepts any result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Introspect {
@@ -27,7 +27,7 @@ pub struct Introspect {
     pub by: Vantage,
 }
 
-/// Revokes a token, as its own client.
+/// Revokes a token, as the client to which it was issued.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Revoke {

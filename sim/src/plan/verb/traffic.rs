@@ -14,10 +14,10 @@ const MAX_LOOPS: usize = 256;
 pub struct Traffic {
     #[serde(rename = "traffic")]
     pub span: Span,
-    /// For how long in a short run.
+    /// The duration of the traffic in a short run.
     pub short: Option<Span>,
     pub clients: Vec<String>,
-    /// Loops that run side by side.
+    /// The number of request loops that run concurrently.
     #[serde(default = "four")]
     pub loops: usize,
     /// The pause of a loop after each round.
@@ -29,7 +29,7 @@ fn four() -> usize {
 }
 
 impl Traffic {
-    /// How long it lasts in a run of this kind.
+    /// How long the traffic lasts, in a short run or in a full one.
     pub fn lasts(&self, short: bool) -> Span {
         self.short.filter(|_| short).unwrap_or(self.span)
     }

@@ -46,7 +46,7 @@ pub struct Client {
     /// Public clients have none.
     pub secret: Option<String>,
     pub auth: Auth,
-    /// Whether it may introspect every token.
+    /// Whether the client may introspect every token.
     pub audits: bool,
 }
 
@@ -55,7 +55,7 @@ pub struct Client {
 #[error("{status}: {text}")]
 pub struct Refused {
     pub status: StatusCode,
-    /// The beginning of its body, for people.
+    /// The beginning of the response body, for people.
     pub text: String,
 }
 
@@ -65,7 +65,7 @@ impl Session {
         self.cookie.split_once('=').map(|(_, value)| value)
     }
 
-    /// The same, as a replica takes it.
+    /// The value of the session cookie, in the form that a replica accepts.
     pub fn secret(&self) -> Zeroizing<String> {
         self.value().unwrap_or_default().to_owned().into()
     }
@@ -77,7 +77,7 @@ impl Api {
         Api { http, clock: machine_clock }
     }
 
-    /// The same endpoints, for people whose phones have another clock.
+    /// Sets the clock by which people's authenticator apps compute their codes.
     pub fn with_clock(self, clock: fn() -> Wall) -> Api {
         Api { clock, ..self }
     }
@@ -91,12 +91,12 @@ impl Api {
         &self.http
     }
 
-    /// Sends a request in a session, and reads the JSON of its success. It is null if there is none.
+    /// Sends a request in a session, and returns the JSON of a successful response, or null if there is no body.
     pub async fn order(&self, session: &Session, method: Method, path: &str, body: Value) -> Result<Value> {
         self.call(Some(session), method, path, body).await?.json()
     }
 
-    /// `GET` of something that may not be there.
+    /// `GET` of a resource that may not exist.
     async fn find(&self, session: &Session, path: &str) -> Result<Option<Value>> {
         let reply = self.call(Some(session), Method::GET, path, Value::Null).await?;
         if reply.status == StatusCode::NOT_FOUND { Ok(None) } else { reply.json().map(Some) }
@@ -144,12 +144,12 @@ impl Api {
         self.create(admin, &CreateClient { client, auth, scope, ..CreateClient::default() }).await
     }
 
-    /// The profile of a client, if it is there.
+    /// The profile of a client, if the client exists.
     pub async fn client(&self, admin: &Session, id: &str) -> Result<Option<Value>> {
         self.find(admin, &format!("/api/admin/clients/{id}")).await
     }
 
-    /// A member of a plain collection, if it is there.
+    /// A member of a plain collection, if the member exists.
     pub async fn member(&self, admin: &Session, collection: &str, id: &str) -> Result<Option<Value>> {
         self.find(admin, &format!("/api/admin/{collection}/{}", segment(id))).await
     }
@@ -236,7 +236,7 @@ impl Api {
         self.call(None, Method::GET, "/api/gossip/kem-info", Value::Null).await?.json()
     }
 
-    /// Pins the node whose `kem-info` this is.
+    /// Pins the node that this `kem-info` document describes.
     pub async fn seed(&self, admin: &Session, info: &Value) -> Result<()> {
         let fields = ["node_id", "kem_public_key_der", "gossip_signing_pub_key_der", "address"];
         let body = fields.into_iter().map(|name| (name.to_owned(), info[name].clone())).collect();
@@ -286,7 +286,7 @@ impl Client {
 }
 
 impl Reply {
-    /// The JSON of a success. It is null if there is no body.
+    /// The JSON body of a successful response, or null if there is no body.
     pub fn json(&self) -> Result<Value> {
         self.succeeded()?;
         let text = if self.body.is_empty() { b"null" } else { &self.body[..] };
@@ -297,7 +297,7 @@ impl Reply {
         if self.status.is_success() { Ok(()) } else { Err(self.refused()) }
     }
 
-    /// This answer as the reason why something failed.
+    /// Turns this unexpected response into an error.
     pub fn refused(&self) -> anyhow::Error {
         Refused { status: self.status, text: self.beginning() }.into()
     }
@@ -306,7 +306,7 @@ impl Reply {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
-    /// The beginning of its text, for people.
+    /// The beginning of the response body, for people.
     fn beginning(&self) -> String {
         self.text().chars().take(300).collect()
     }

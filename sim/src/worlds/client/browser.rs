@@ -95,13 +95,13 @@ impl Api {
     }
 }
 
-/// The address to which an answer sends a browser.
+/// The URL to which a response redirects the browser.
 fn place(reply: &Reply) -> Result<String> {
     let address = reply.headers.get(LOCATION).and_then(|value| value.to_str().ok());
     address.map(str::to_owned).ok_or_else(|| reply.refused())
 }
 
-/// Whether an answer sends a browser to this page.
+/// Whether a response redirects the browser to this page.
 pub fn goes_to(reply: &Reply, page: &str) -> bool {
     place(reply).is_ok_and(|address| address.contains(page))
 }

@@ -16,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 /// How long one exchange may take, connecting included.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
-/// Bytes of an answer that are read.
+/// The most bytes of a response that are read.
 const MAX_REPLY_BYTES: usize = 8 << 20;
 /// Idle connections that are kept.
 const MAX_IDLE: usize = 64;

@@ -23,7 +23,7 @@ use crate::plan::{Gossip, Tokens};
 #[derive(Clone, Debug)]
 pub struct Layout {
     pub names: Vec<String>,
-    /// The ports on which they listen.
+    /// The ports on which the nodes listen.
     pub ports: Ports,
     /// Whether nodes use TLS, under an authority of this run, or plain HTTP.
     pub tls: bool,
@@ -37,12 +37,12 @@ pub struct Layout {
     pub tokens: Tokens,
 }
 
-/// Nodes that run or are down. Processes that still run are killed when this is dropped.
+/// Nodes that run or are down. Processes that still run are killed when the cluster is dropped.
 pub struct Cluster {
     nodes: Vec<LiveNode>,
     network: Option<Arc<Network>>,
     certificates: Option<Certificates>,
-    // Dropped after the nodes that write into it.
+    // The directory is dropped after the nodes that write into it.
     dir: TempDir,
 }
 
@@ -122,14 +122,14 @@ impl Cluster {
         Ok(())
     }
 
-    /// Waits until a node is ready, and tells the network who it is.
+    /// Waits until a node is ready, and registers its id with the network.
     pub(super) async fn ready(&self, place: usize) -> Result<()> {
         let node = &self.nodes[place];
         node.wait_ready(READY_WITHIN).await?;
         self.introduce(place).await
     }
 
-    /// Tells the network the id of a node. Until then, nothing that the node sends reaches its peers.
+    /// Registers the id of a node with the network. Until then, nothing that the node sends reaches its peers.
     pub(super) async fn introduce(&self, place: usize) -> Result<()> {
         if let Some(network) = &self.network {
             let info = self.nodes[place].info().await?;
@@ -169,7 +169,7 @@ impl Cluster {
         &self.nodes
     }
 
-    /// The network between them, if the layout has proxies.
+    /// The network between the nodes, if the layout has proxies.
     pub fn network(&self) -> Option<&Arc<Network>> {
         self.network.as_ref()
     }
@@ -220,7 +220,7 @@ impl Cluster {
     }
 }
 
-/// Makes the identity and the configuration of a node, and lets its program judge them.
+/// Makes the identity and the configuration of a node, and has the node's binary validate them.
 fn prepare(
     place: &NodeLocation<'_>,
     layout: &Layout,

@@ -26,7 +26,7 @@ pub(super) struct NodeLocation<'a> {
     pub dir: &'a Path,
     pub name: &'a str,
     pub port: u16,
-    /// Where peers reach it: its own port, or that of the proxy in front of it.
+    /// The port at which peers reach the node: its own port, or that of the proxy in front of it.
     pub reached_at: u16,
     pub issuer: &'a str,
 }

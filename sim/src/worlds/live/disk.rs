@@ -15,12 +15,12 @@ use tokio::task::JoinHandle;
 use crate::plan::Chance;
 use crate::plan::verb::MOST_SLOW;
 
-/// The pause between two locks. A waiting commit tries more often than this, so it succeeds in between.
+/// The pause between two locks of the database. A waiting commit tries more often than this, so it succeeds in between.
 const BREATH: Duration = Duration::from_millis(150);
 /// The suffixes of the files that make up a database.
 const BESIDE: [&str; 3] = ["", "-wal", "-shm"];
 
-/// Makes a disk slow for as long as this exists.
+/// Makes a disk slow for as long as this guard exists.
 pub(super) struct Slowdown {
     stop: Arc<AtomicBool>,
     spells: JoinHandle<()>,

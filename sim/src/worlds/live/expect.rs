@@ -1,4 +1,4 @@
-//! Expectations on real nodes: looked at again and again until they hold or their time is over. They change nothing.
+//! Expectations on real nodes: polled until they hold or their time is over. They change nothing.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,5 @@
 //! Carries out the verbs of a plan on real nodes: signals for processes, damage to database files, disturbed links, and
-//! forged bytes. A verb says at once what it does, and all of that is then done in order.
+//! forged bytes. A verb only queues its actions, which then run in order.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -15,19 +15,19 @@ use crate::worlds::nodes::{FaultEnd, Nodes};
 
 const DRAW: u64 = 600;
 
-/// Something that is to be done. It returns its result in words.
+/// A queued action on the live nodes. It returns its result in words.
 type Job = Box<dyn FnOnce(Arc<LiveStage>) -> Pin<Box<dyn Future<Output = Result<String>> + Send>> + Send>;
 
-/// The nodes of the run, as one step or the end of a fault reaches them.
+/// The handle through which one step, or the end of a fault, acts on the nodes of the run.
 struct Hand {
     stage: Arc<LiveStage>,
     jobs: Vec<Job>,
-    /// Whether a fault ends. Then nobody waits until nodes are ready.
+    /// True if the actions end a fault. They then do not wait until nodes are ready.
     is_late: bool,
 }
 
 impl LiveStage {
-    /// Does what a verb does to a node. Returns the result in words.
+    /// Carries out a verb on a node. Returns the result in words.
     pub(super) async fn act(self: &Arc<Self>, verb: &Verb, place: usize) -> Result<String> {
         let mut hand = Hand { stage: self.clone(), jobs: Vec::new(), is_late: false };
         verb.describe().action().act(&mut hand, place);
@@ -43,7 +43,7 @@ impl LiveStage {
         Ok(words.join(", "))
     }
 
-    /// Ends a fault. If a node does not come up, this shows at the heal at the latest.
+    /// Ends a fault. If a node does not come up, that is noticed at the heal at the latest.
     async fn end(self: Arc<Self>, end: FaultEnd) {
         let mut hand = Hand { stage: self.clone(), jobs: Vec::new(), is_late: true };
         end(&mut hand);
@@ -84,7 +84,7 @@ impl LiveStage {
 }
 
 impl Hand {
-    /// Does this when everything before it is done.
+    /// Queues a job, which runs when all earlier jobs are done.
     fn then<F>(&mut self, job: impl FnOnce(Arc<LiveStage>) -> F + Send + 'static)
     where
         F: Future<Output = Result<String>> + Send + 'static,
@@ -139,7 +139,7 @@ impl Nodes for Hand {
         self.stage.node(node).is_up()
     }
 
-    /// A node that does not answer shows this itself.
+    /// Always true: if a real node does not answer, the request to it fails anyway.
     fn answers(&self, _node: usize) -> bool {
         true
     }

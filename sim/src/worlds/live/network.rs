@@ -16,7 +16,7 @@ const LINK: u64 = 300;
 /// The number of old frames that are kept for replays.
 const KEPT: usize = 48;
 
-/// A link from one node to another, by their places in the plan.
+/// A link from one node to another, by their indices in the plan.
 pub type Route = (usize, usize);
 
 /// The network of a run, which all proxies ask.
@@ -36,7 +36,7 @@ pub(super) struct Faults {
 
 #[derive(Default)]
 struct NetworkState {
-    /// The places of the nodes, by the ids that they give in their requests.
+    /// The indices of the nodes, by the ids that they give in their requests.
     members: BTreeMap<String, usize>,
     weather: Weather,
     faults: Faults,
@@ -87,7 +87,7 @@ impl Network {
         state.weather = Weather { latency: state.weather.latency, ..Weather::default() };
     }
 
-    /// An old frame, counted back from the last one. If there were not so many, it is the oldest.
+    /// An old frame, counted back from the last one. If there are too few frames, the oldest is returned.
     pub(super) fn old_frame(&self, back: u64) -> Option<Vec<u8>> {
         let state = self.state();
         let last = state.frames.len().checked_sub(1)?;
@@ -141,7 +141,7 @@ impl Network {
         fate
     }
 
-    /// Lets a message take its time. Returns false if it is lost.
+    /// Waits out the delay of a message. Returns false if it is lost.
     pub(super) async fn passes(&self, link: Route, fate: &Fate) -> bool {
         tokio::time::sleep(Duration::from_millis(fate.span_ms)).await;
         // Changes are noticed from here on, so none is missed between the check and the wait.

@@ -22,7 +22,7 @@ pub struct LiveNode {
     pub name: String,
     pub port: u16,
     pub api: Api,
-    /// Held while it starts or ends, so that neither overtakes the other.
+    /// The lock is held while the process starts or ends, so that a start and a stop never overlap.
     process: Mutex<Option<Process>>,
     /// How often it was started.
     lives: AtomicU64,
@@ -85,7 +85,7 @@ impl LiveNode {
         self.process.lock().await.as_ref().map(Process::pid).with_context(|| self.down())
     }
 
-    /// Whether it has a process, or just begins or ends one.
+    /// Whether the node has a process, or is just starting or ending one.
     pub(super) fn is_up(&self) -> bool {
         self.process.try_lock().map_or(true, |process| process.is_some())
     }
@@ -103,14 +103,14 @@ impl LiveNode {
         self.process.lock().await.as_ref().with_context(|| self.down())?.resume()
     }
 
-    /// Kills it at once, as a power cut would.
+    /// Kills the node's process at once, as a power cut would.
     pub async fn kill(&self) -> Result<()> {
         let mut process = self.process.lock().await;
         self.api.http().forget();
         process.take().with_context(|| self.down())?.kill().await
     }
 
-    /// Asks it to end, and waits for it.
+    /// Asks the node's process to end, and waits until it has.
     pub async fn stop(&self) -> Result<()> {
         let mut process = self.process.lock().await;
         self.api.http().forget();
@@ -136,7 +136,7 @@ impl LiveNode {
     /// Waits until it is ready.
     ///
     /// # Errors
-    /// It ended, or is not ready in time; the error shows the end of its log.
+    /// The node ended, or is not ready in time; the error shows the end of its log.
     pub async fn wait_ready(&self, within: Duration) -> Result<()> {
         let begin = Instant::now();
         loop {
@@ -164,7 +164,7 @@ impl LiveNode {
         process::tail(&self.files.log)
     }
 
-    /// The path of its database, whether or not the file exists.
+    /// The path of the node's database, whether or not the file exists.
     pub fn database(&self) -> PathBuf {
         self.files.data.join("symbolon.db")
     }

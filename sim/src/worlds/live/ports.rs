@@ -68,9 +68,9 @@ impl Ports {
 
 /// The lowest port that is tried.
 const LOWEST: u32 = 10_240;
-/// How far apart two processes with successive ids begin to search.
+/// How far apart two processes with successive ids begin to search for free ports.
 const STRIDE: u32 = 67;
-/// The first port of outgoing connections, if the system does not tell.
+/// The first port of outgoing connections, if the system does not report its range.
 const OUTGOING: u32 = 32_768;
 
 /// The ports to try, in an order that depends on the id of this process.

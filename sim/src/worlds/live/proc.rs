@@ -1,4 +1,4 @@
-//! What /proc says of processes: who holds a port, processor time, resident memory. It reads only.
+//! Reads facts about processes from /proc: the owner of a port, processor time, resident memory. It writes nothing.
 
 use std::fs;
 use std::time::Duration;
@@ -10,7 +10,7 @@ pub struct Holder {
     pub command: String,
 }
 
-/// Ticks of utime and stime in a second; the same on every Linux that Rust knows.
+/// Ticks of utime and stime in a second; the same on every Linux that Rust supports.
 const TICKS_PER_S: u64 = 100;
 
 /// The process that listens on this TCP port, as far as this user may see.

@@ -24,7 +24,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts `program` with that many threads for its tasks, and its output appended to `log`.
+    /// Starts `program` with `workers` threads for its tasks, and its output appended to `log`.
     ///
     /// # Errors
     /// The program or the file cannot be opened.
@@ -36,7 +36,7 @@ impl Process {
             .stdin(Stdio::null())
             .stdout(output.try_clone()?)
             .stderr(output)
-            // Variables that configure the developer's own node must not reach this one.
+            // Environment variables that configure the developer's own node must not reach the child process.
             .env_clear()
             .envs(std::env::vars().filter(|(name, _)| !name.starts_with("SYMBOLON_")))
             .envs(workers)
@@ -58,12 +58,12 @@ impl Process {
         self.child.try_wait().ok().flatten()
     }
 
-    /// Kills it, and waits until it is gone.
+    /// Kills the process, and waits until it is gone.
     pub async fn kill(mut self) -> Result<()> {
         self.child.kill().await.context("a process cannot be killed")
     }
 
-    /// Asks it to end, and kills it if it does not within the grace.
+    /// Asks the process to end, and kills it if it does not within the grace period.
     pub async fn stop(mut self) -> Result<()> {
         // A frozen process would not notice SIGTERM. If the process has ended, the signals fail, and there is nothing to do.
         let asked = self.signal(Signal::CONT).and_then(|()| self.signal(Signal::TERM));
@@ -92,7 +92,7 @@ impl Process {
 /// Runs `program` to its end.
 ///
 /// # Errors
-/// It does not start, or fails; the error shows what it said.
+/// The program does not start, or fails; the error shows its output.
 pub fn run(program: &Path, arguments: &[&str]) -> Result<()> {
     let output = std::process::Command::new(program).args(arguments).stdin(Stdio::null()).output();
     let output = output.with_context(|| format!("{} does not start", program.display()))?;
@@ -121,7 +121,7 @@ pub fn tail(log: &Path) -> String {
 /// The node's executable: beside our own, or one directory up for tests and examples.
 ///
 /// # Errors
-/// It is not there; the error names the command that builds it.
+/// The executable is missing; the error names the command that builds it.
 pub fn node_binary() -> Result<PathBuf> {
     let own = std::env::current_exe()?;
     let found = own.ancestors().skip(1).take(2).map(|dir| dir.join("symbolon")).find(|path| path.is_file());

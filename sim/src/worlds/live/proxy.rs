@@ -66,7 +66,7 @@ enum ProxyReply {
 }
 
 impl Proxy {
-    /// Listens on a free port, for requests to the node with this place in the plan.
+    /// Listens on a free port, for requests to the node with this index in the plan.
     ///
     /// # Errors
     /// No port is free.
@@ -109,7 +109,7 @@ async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, endpoint: Arc<E
 }
 
 async fn connection(stream: TcpStream, tls: Option<TlsAcceptor>, endpoint: Arc<Endpoint>) {
-    // This fails only if the connection is broken, which both ends notice themselves.
+    // Setting `TCP_NODELAY` fails only if the connection is broken, which both ends notice themselves.
     let _ = stream.set_nodelay(true);
     match tls {
         None => serve(stream, endpoint).await,
@@ -158,7 +158,7 @@ impl Endpoint {
             let (endpoint, parcel) = (self.clone(), parcel.clone());
             tokio::spawn(async move {
                 tokio::time::sleep(Duration::from_millis(late_ms)).await;
-                // Nobody waits for the reply to the second copy.
+                // Nobody waits for the reply to a duplicated request.
                 let _ = endpoint.node.send(&parcel.call()).await;
             });
         }

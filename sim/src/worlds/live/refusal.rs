@@ -1,4 +1,4 @@
-//! Tells what the live world cannot do for a plan, because nothing in it is faked. It looks at plans only.
+//! Reports the parts of a plan that the live world cannot run, because that world fakes nothing. Only plans are read.
 
 use crate::plan::verb::REAL_CLOCKS;
 use crate::plan::{Link, Plan, Range, Start, Verb, Weather, What};

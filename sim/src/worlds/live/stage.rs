@@ -117,7 +117,7 @@ impl LiveStage {
         Ok(())
     }
 
-    /// Starts a node in the background. If it does not come up, this shows at the heal at the latest.
+    /// Starts a node in the background. If it does not come up, that is noticed at the heal at the latest.
     pub(super) fn start_beside(self: &Arc<Self>, place: usize) {
         self.beside(|stage| async move {
             let _ = stage.start(place, ClockTrust::Judged, PATIENCE).await;
@@ -133,7 +133,7 @@ impl LiveStage {
         Ok(())
     }
 
-    /// Replaces this administrator, whose sessions were ended, by the world's own operator.
+    /// Replaces an administrator whose sessions were ended by the world's own operator.
     pub(super) async fn relieve(&self, user: &str) -> Result<()> {
         let of_user = |(place, of): (&usize, &Operator)| (of.user == user).then_some(*place);
         let places: Vec<usize> = self.state().operators.iter().filter_map(of_user).collect();
@@ -204,7 +204,7 @@ impl LiveStage {
         })
     }
 
-    /// The places of the members that heal, and that ran at least once.
+    /// The indices of the members that heal, and that ran at least once.
     pub(super) fn standing(&self) -> Vec<usize> {
         let stands =
             |place: &usize| self.plan.heals(*place) && self.plan.invites(*place) && self.node(*place).lives() > 0;
@@ -283,7 +283,8 @@ impl LiveStage {
             Verb::Backup(backup) if backup.backup == name => Some(at),
             _ => None,
         });
-        // A name in a plan may contain any characters. So the file is named after the place of the first step that makes this backup.
+        // A name in a plan may contain any characters. So the file is named after the index of the first step that
+        // makes this backup.
         let at: usize = backups.min().unwrap_or(usize::MAX);
         self.cluster.dir().join(format!("{}.backup-{at}", self.plan.nodes[place]))
     }

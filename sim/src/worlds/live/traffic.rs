@@ -13,7 +13,7 @@ use crate::plan::verb::Traffic;
 /// The time between two reports of progress.
 const TELL_EVERY: Duration = Duration::from_millis(100);
 
-/// Is told how far a traffic step has come.
+/// Receives reports on the progress of a traffic step.
 pub trait Progress: Sync {
     fn tell(&self, passed: Duration, whole: Duration, requests: u64, failures: u64);
 }
@@ -24,7 +24,7 @@ pub struct NodeTraffic {
     pub requests: u64,
     /// Requests that got the right answer.
     pub successes: u64,
-    /// How long each of these took, in microseconds.
+    /// How long each successful request took, in microseconds.
     pub latencies_us: Vec<u32>,
     pub first_failure: Option<String>,
 }

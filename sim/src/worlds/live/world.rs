@@ -1,4 +1,4 @@
-//! One run of a plan on real nodes: one act after the other, the heal at its end, and what came of each.
+//! One run of a plan on real nodes: one act after the other, the heal at its end, and the result of each.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -36,7 +36,7 @@ pub struct ActOutcome {
     pub on: String,
     /// What was done or expected.
     pub title: String,
-    /// What was seen, or what went wrong.
+    /// The result of the act in words, or its error.
     pub saw: Result<String, String>,
     pub elapsed: Duration,
 }
@@ -50,7 +50,7 @@ impl Progress for Unseen {
 
 impl Live {
     /// Starts the nodes of the plan, and makes them a cluster unless the plan begins with strangers. Also returns the
-    /// result of this, as of an act.
+    /// result of the start, in the form of an act's result.
     ///
     /// # Errors
     /// A port is in use, a program is missing, a node refuses its settings
@@ -79,8 +79,8 @@ impl Live {
         Ok((live, outcome))
     }
 
-    /// Carries out one act of the plan. Returns the results of all acts that have ended meanwhile. Traffic tells
-    /// `progress` how far it is. If the act has to wait for another one, and that one fails, it is not begun.
+    /// Carries out one act of the plan. Returns the results of all acts that have ended meanwhile. Traffic reports to
+    /// `progress`. If the act has to wait for another one, and that one fails, it is not begun.
     pub async fn act(&mut self, act: &Act, progress: &dyn Progress) -> Vec<ActOutcome> {
         let mut ended = Vec::new();
         if !matches!(&act.what, What::Step(Step { at: Some(_), .. })) {
@@ -152,7 +152,7 @@ impl Live {
     /// The session of the last administrator who logged in at a node.
     ///
     /// # Errors
-    /// Nobody has logged in there.
+    /// Nobody has logged in at that node.
     pub fn operator(&self, place: usize) -> Result<Session> {
         self.stage.operator(place)
     }

@@ -29,25 +29,25 @@ use crate::worlds::links::links_of;
 use crate::worlds::stage::{answers, end};
 use crate::worlds::{Heard, Nodes};
 
-/// How often a waiting call looks whether the nodes agree.
+/// How often a waiting call checks whether the nodes agree.
 const LOOK_MS: u64 = 20;
 
-/// One call, as it asks a replica.
+/// The handle through which one call asks a replica its questions.
 #[derive(Clone)]
 pub struct Asker(Rc<RefCell<Handover>>);
 
-/// What a call and the world hand to each other.
+/// The data that a call and the world pass to each other.
 #[derive(Default)]
 struct Handover {
     question: Option<Box<dyn AnyQuestion>>,
     answer: Option<Result<AnyAnswer, Unavailable>>,
     /// Questions for whose answers the call does not wait.
     beside: Vec<Box<dyn AnyQuestion>>,
-    /// Such questions for the next node.
+    /// Questions for the next node, for whose answers the call does not wait.
     at_peer: Vec<Box<dyn AnyQuestion>>,
     awaits_agreement: bool,
     wants_isolation: bool,
-    /// What the node publishes, and its clock.
+    /// The view that the node publishes, and its clock.
     view: Option<Arc<View>>,
     now: Option<Now>,
     has_peer: bool,
@@ -86,7 +86,7 @@ impl Asker {
         self.0.borrow().has_peer
     }
 
-    /// Asks another node a question, in the same instant as the next question here, and does not wait.
+    /// Asks another node a question, in the same instant as the next question to this node, and does not wait.
     pub fn pose_at_peer(&self, question: impl Question) {
         self.0.borrow_mut().at_peer.push(Box::new(question));
     }
@@ -113,7 +113,7 @@ impl Asker {
         poll_fn(|_| self.0.borrow_mut().answer.take().map_or(Poll::Pending, Poll::Ready)).await
     }
 
-    /// What the node publishes now, while it runs.
+    /// The view that the node publishes now, while it runs.
     pub fn view(&self) -> Option<Arc<View>> {
         self.0.borrow().view.clone()
     }
@@ -137,7 +137,7 @@ impl QuickWorld<'_> {
         self.begin(node, number, Box::new(move |asker| Box::pin(ask(asker))));
     }
 
-    /// Lets a call go on until it has its result, or until a replica has to think about its question.
+    /// Lets a call go on until it has its result, or until a replica has to handle its question.
     fn go_on(&mut self, mut asking: Asking) {
         loop {
             let (node, place) = (asking.node, &self.nodes[asking.node]);
@@ -198,7 +198,7 @@ impl QuickWorld<'_> {
         asking.cut.is_none()
     }
 
-    /// Lets a call go on if all nodes agree, and looks again soon if they do not.
+    /// Lets a call go on if all nodes agree, and checks again soon if they do not.
     pub(super) fn go_on_if_agreed(&mut self, asking: Asking) {
         let mut views = self.nodes.iter().filter_map(|node| node.view.as_ref());
         if end::agree(self) && views.all(|view| view.is_caught_up) {

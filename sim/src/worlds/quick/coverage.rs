@@ -34,8 +34,8 @@ impl QuickWorld<'_> {
         }
     }
 
-    /// Called after the clock of a node was stepped or set right. Counts it if the clock now shows a time before the
-    /// purge mark.
+    /// Called after the clock of a node was stepped or set right. Counts a rare situation if the clock now shows a time
+    /// before the purge mark.
     pub(super) fn mark_clock(&mut self, node: usize) {
         let wall = self.nodes[node].now(self.at_ms).wall;
         if self.view(node).is_some_and(|view| wall < view.entries.mark()) {

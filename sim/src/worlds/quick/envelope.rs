@@ -1,6 +1,6 @@
 //! A light format of frames: the packet in clear text, the ids of both keys, and a signature over all of it. It refuses
-//! what CMS refuses, for the same reasons. Whether the pinned key is the one that the frame names was looked up by its
-//! reader before. It hides nothing, so plans whose frames are searched for secrets use CMS.
+//! what CMS refuses, for the same reasons. The receiver has checked beforehand that the frame names the pinned key. The
+//! format hides nothing, so plans whose frames are searched for secrets use CMS.
 
 use std::sync::{Arc, OnceLock};
 

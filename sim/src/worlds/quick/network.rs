@@ -72,7 +72,7 @@ impl QuickWorld<'_> {
         self.leave_at(from, to, frame, wall)
     }
 
-    /// Records a frame that leaves with this time of sending. Returns its place in the history, and its hash.
+    /// Records a frame that leaves with this time of sending. Returns its index in the history, and its hash.
     pub(super) fn leave_at(&mut self, from: usize, to: usize, frame: &[u8], wall: Wall) -> (Place, u64) {
         let message = self.told_sent(from, to, frame, None);
         self.trace.frame(self.at_ms, from, frame);
@@ -187,7 +187,7 @@ impl QuickWorld<'_> {
         }
     }
 
-    /// Lets messages go on that waited on links which are free again, in their order.
+    /// Releases, in order, the messages that waited on links which are no longer clogged.
     pub(super) fn let_go(&mut self) {
         for (link, event) in std::mem::take(&mut self.held) {
             if self.clogged.has(link) {

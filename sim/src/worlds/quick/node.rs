@@ -1,5 +1,5 @@
 //! One node of the quick world: a replica, a disk that is a map, a clock that may be wrong, and the number of its
-//! incarnation. It decides nothing; the world tells it what happens.
+//! incarnation. It decides nothing; the world passes events to it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -34,9 +34,9 @@ pub(super) struct QuickNode {
     pub paused: Option<VecDeque<Event>>,
     /// Whether the file that names the cluster key is missing.
     pub lacks_cluster_key: bool,
-    /// Whether its disk was exchanged since its last incarnation.
+    /// Whether the node's disk was replaced since its last incarnation.
     pub broken: Continuity,
-    /// The time of its next tick on the heap, if there is one.
+    /// The time of the node's next tick on the heap, if there is one.
     pub tick_at: Option<u64>,
     pub dropped_at: Option<u64>,
     /// When it was woken last.

@@ -107,7 +107,7 @@ impl QuickWorld<'_> {
             return;
         }
         let place = &mut self.nodes[node];
-        place.clock.right(None); // A process that begins finds its clock set.
+        place.clock.right(None); // A restart ends any fault of the clock.
         place.incarnation += 1;
         let incarnation = place.incarnation;
         let draw = self.run.chance.at(BOOT).at(node as u64).at(incarnation);
@@ -202,7 +202,7 @@ impl QuickWorld<'_> {
         simulated::peer(&self.nodes[node].keys, &self.nodes[node].config)
     }
 
-    /// The places of the nodes that this node has to pin.
+    /// The indices of the nodes that this node has to pin.
     fn peers_of(&self, node: usize) -> impl Iterator<Item = usize> {
         let all = self.planted == Some(Planted::PinStrangers);
         let invited =

@@ -27,14 +27,14 @@ pub fn tell(plan: &Plan) -> Verdict {
     play(plan, None, How::Told).0
 }
 
-/// Runs a plan in this way, perhaps with a planted bug. Also returns the steps of the trace, if they are kept.
+/// Runs a plan in the mode `how`, perhaps with a planted bug. Also returns the steps of the trace, if they are kept.
 pub fn play(plan: &Plan, planted: Option<Planted>, how: How) -> (Verdict, Vec<Step>) {
     let mut world = QuickWorld::new(plan, planted, how);
     let verdict = finish(&mut world);
     (verdict, world.trace.finish().1)
 }
 
-/// Runs a plan, and also shows all observations to this additional check.
+/// Runs a plan, and also passes all observations to this additional check.
 pub fn watch(plan: &Plan, observer: &mut dyn Check) -> Verdict {
     let mut world = QuickWorld::new(plan, None, How::Plain);
     world.observer = Some(observer);

@@ -20,7 +20,7 @@ use crate::worlds::lies::{Member, Sealed};
 use crate::worlds::nodes::{FaultEnd, Nodes};
 use crate::worlds::stage::{Run, Stage, acts};
 
-/// After one in this many introspections, the node is also shown forged copies of the token.
+/// After one in this many introspections, forged copies of the token are presented to the node too.
 const FORGED: usize = 4;
 
 impl Nodes for QuickWorld<'_> {
@@ -60,7 +60,7 @@ impl Nodes for QuickWorld<'_> {
         self.crash(node);
     }
 
-    /// Ends the process at once: there is nothing here that it could finish before.
+    /// Ends the process at once: in the quick world a graceful stop has nothing to finish.
     fn stop(&mut self, node: usize) {
         self.crash(node);
     }
@@ -101,7 +101,7 @@ impl Nodes for QuickWorld<'_> {
                 let place = &mut self.nodes[node];
                 place.lacks_cluster_key = is_lost && place.disk.stored.names_cluster_key();
             }
-            TrustFile::Peers => {} // The database has all of it, and the file is written anew.
+            TrustFile::Peers => {} // The database holds the same data, and the file is rebuilt from it.
         }
     }
 

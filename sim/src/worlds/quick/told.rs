@@ -1,4 +1,4 @@
-//! What the quick world tells its recorder, if it has one. Nothing here changes the run.
+//! Reports the events of the quick world to its recorder, if it has one. Nothing here changes the run.
 
 use super::world::QuickWorld;
 use crate::history::{MOST, Opener, Place, Recorder};

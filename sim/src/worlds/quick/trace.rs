@@ -1,4 +1,4 @@
-//! The trace of a run: a hash over all that happened. It tells nothing else.
+//! The trace of a run: a hash over all that happened. It reveals nothing else.
 
 use std::hash::{Hash as _, Hasher};
 

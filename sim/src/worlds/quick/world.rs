@@ -34,7 +34,7 @@ pub(super) enum WorldEvent {
     Commits { node: usize, incarnation: u64, commit: u64 },
     // The plan may go on with its next act.
     Act,
-    // A call looks whether the nodes agree by now.
+    // A waiting call checks whether the nodes agree by now.
     Awaits(Asking),
     Starts { node: usize },
     // A fault ends whose time is limited.
@@ -177,7 +177,7 @@ impl QuickWorld<'_> {
         self.handle_named(node, event, None);
     }
 
-    /// The same for a frame whose hash may be known.
+    /// Hands an event to a node, like `handle`. `known` is the hash of the event's frame, if already computed.
     pub(super) fn handle_named(&mut self, node: usize, event: Event, known: Option<u64>) {
         let now = self.nodes[node].now(self.at_ms);
         let place = &mut self.nodes[node];

@@ -13,7 +13,7 @@ use crate::plan::{Act, Expect, Step, Verb, What};
 use crate::worlds::Done;
 
 const LOOK_MS: u64 = 5;
-/// A step that needs longer has failed.
+/// A step that needs longer than this has failed.
 const PATIENCE_MS: u64 = 30_000;
 
 #[derive(Default)]
@@ -32,7 +32,8 @@ pub struct Script {
     /// When the act that is under way began.
     began_ms: Option<u64>,
     done: Vec<Done>,
-    /// The reasons why steps with `at` were refused, by their places. Nobody waits for these, so they fail no run.
+    /// The reasons why steps with `at` were refused, by the steps' indices. Nobody waits for these steps, so they fail
+    /// no run.
     pub refused_unawaited: BTreeMap<usize, String>,
 }
 
@@ -78,7 +79,7 @@ pub fn go_on(stage: &mut dyn Stage) {
     }
 }
 
-/// Whether the act has ended, so that the next one may begin. If not, it makes sure that somebody asks again in time.
+/// Whether the act has ended, so that the next one may begin. If not, another check is scheduled in time.
 fn is_over(stage: &mut dyn Stage, act: &Act) -> bool {
     let now_ms = stage.at_ms();
     match (stage.run_mut().script.awaits.take(), &act.what) {
@@ -125,7 +126,7 @@ fn ended(stage: &mut dyn Stage, act: &Act) {
 fn done(stage: &mut dyn Stage, saw: Result<String, String>) {
     let ended_ms = stage.at_ms();
     let script = &mut stage.run_mut().script;
-    // An act that has failed ends afterwards, too.
+    // A failed act is reported again when it ends. Only its first result is kept.
     if script.done.last().is_some_and(|last| last.act == script.next) {
         return;
     }

@@ -1,4 +1,4 @@
-//! Handles the answers to the plan's calls: names of the plan get their meaning, and checks see what callers heard.
+//! Handles the answers to the plan's calls: names of the plan get their meaning, and checks receive the answers.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::worlds::calls::{Call, Heard, Learn};
 pub struct PendingCall {
     pub node: usize,
     pub verb: Verb,
-    /// The place of its step among the acts of the plan, and in the history.
+    /// The index of the call's step among the acts of the plan, and in the history.
     act: usize,
     step: Option<usize>,
     call: Call,
@@ -29,7 +29,7 @@ pub struct PendingCall {
     asked_ms: u64,
     /// The view and the clock of the node at the time of the call.
     asked: Option<(Arc<View>, Wall)>,
-    /// The views that the node has published since.
+    /// The views that the node has published since the call began.
     pub later: Vec<Arc<View>>,
     /// For an introspection, the index of the token among all tokens, and whether the caller may know about it. The
     /// name of the token would not do, because another token may get it.

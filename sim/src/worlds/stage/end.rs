@@ -34,7 +34,7 @@ pub struct Verdict {
     pub history: Option<Box<History>>,
 }
 
-/// A node after the storm: its place, the view that it publishes, and its clocks.
+/// A node after the storm: its index, the view that it publishes, and its clocks.
 type NodeSnapshot = (usize, Arc<View>, Now);
 
 /// Plays a whole run, perhaps with a planted bug. A panic of the core, which means a failed assertion, is reported as a
@@ -188,7 +188,7 @@ pub fn same(stage: &dyn Stage, one: &View, other: &View) -> bool {
     one.cells.root() == other.cells.root() && same_beside_cells(stage, one, other)
 }
 
-/// Whether two views hold the same state. Cells of which hostile members told nodes different values may differ: only
+/// Whether two views hold the same state. Cells for which hostile members sent nodes different values may differ: only
 /// another change can repair that.
 fn alike(stage: &dyn Stage, one: &View, other: &View, in_doubt: &BTreeSet<CellId>) -> bool {
     let told = |view: &View| {

@@ -61,7 +61,7 @@ pub trait Stage: Nodes {
     fn recorder(&mut self) -> Option<&mut Recorder>;
 
     fn at_ms(&self) -> u64;
-    /// How often the world looks whether all nodes agree, in milliseconds.
+    /// How often the world checks whether all nodes agree, in milliseconds.
     fn look_ms(&self) -> u64;
     /// Plays everything up to the heal. Returns false if something failed on the way.
     fn storm(&mut self) -> bool;
@@ -93,13 +93,13 @@ pub trait Stage: Nodes {
     /// Sends a lie to its receiver. It travels as other frames do, but awaits no reply, and the weather does not touch
     /// it.
     fn bring(&mut self, sealed: Sealed);
-    /// Starts a process with the identity of another node and a copy of its disk. Returns false if a process runs there
-    /// already, or if there is nothing to copy.
+    /// Starts a process with the identity of another node and a copy of its disk. Returns false if a process runs on
+    /// the node already, or if there is nothing to copy.
     fn begin_as(&mut self, node: usize, of: usize) -> bool;
     /// Sends a call of the plan, in one of its forms. Its result goes to [`answers::answered`], under this number. Calls
     /// that may be repeated are repeated while the node is not ready.
     fn ask(&mut self, node: usize, number: u64, call: (Questions, Requests), repeats: bool);
-    /// An attacker alters a token that was just introspected, and shows the forged copies to the same node.
+    /// An attacker alters a token that was just introspected, and presents the forged copies to the same node.
     fn show_forgeries(&mut self, _node: usize, _token: &Minted, _view: &Arc<View>) {}
 }
 

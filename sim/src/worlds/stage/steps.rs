@@ -59,7 +59,7 @@ fn ask(stage: &mut dyn Stage, node: usize, verb: &Verb) {
     };
     let (call, questions, requests, learn) = ask.parts();
     // A call with a refresh token is not repeated: its app goes on to another node, which may exchange the token, and
-    // then the token must not be shown again.
+    // then the token must not be presented again.
     let repeats = !acts::must_be_refused(stage) && !matches!(call, Call::Refresh { .. });
     let open = PendingCall::of(stage, node, verb, call, learn);
     let number = begin(stage, open);

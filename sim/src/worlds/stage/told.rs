@@ -1,4 +1,4 @@
-//! Records steps, and what callers heard, in the history. It changes nothing in the run.
+//! Records steps, and the answers that callers received, in the history. It changes nothing in the run.
 
 use crate::checks::Minted;
 use crate::history::Recorder;
@@ -30,7 +30,7 @@ pub fn judged(recorder: &mut Recorder, node: usize, token: &Minted, active: bool
     recorder.answer(node, format!("{name} is {verdict}"), &[name, client]);
 }
 
-/// Records that a node told an app that a session has ended.
+/// Records that a node notified an app that a session has ended.
 pub fn app_told(recorder: &mut Recorder, node: usize, app: &str) {
     let client = recorder.known(app).unwrap_or_default();
     recorder.answer(node, format!("tell {client} that a session is over"), &[client]);

@@ -18,11 +18,11 @@ const ANSWERS: &str = "answers";
 /// The answers that have come back to the desk, each with the number of its call.
 pub(super) type Inbox = Arc<Mutex<Vec<(u64, Result<Heard>)>>>;
 
-/// Tells whether a node ran on without a break: its incarnation, and how often it had been paused.
+/// A node's incarnation and its number of pauses. If both are unchanged, the node ran without a break.
 pub(super) type Uptime = (u64, u64);
 
 impl WholeWorld {
-    /// Has the desk call a node.
+    /// Calls a node from the desk, the simulated host of all callers.
     pub(super) fn send<F>(&mut self, node: usize, number: u64, job: impl FnOnce(HttpCaller) -> F)
     where
         F: Future<Output = Result<Heard>> + Send + 'static,
@@ -39,7 +39,7 @@ impl WholeWorld {
         (self.incarnation(node), self.pauses[node])
     }
 
-    /// Takes in the answers that have come back to the desk.
+    /// Handles the answers that have arrived at the desk, the simulated host of all callers.
     pub(super) fn take_answers(&mut self) {
         let answers = std::mem::take(&mut *self.answers.lock().unwrap_or_else(PoisonError::into_inner));
         for (number, answer) in answers {

@@ -16,7 +16,7 @@ use crate::worlds::simulated::{PASSWORD, USER};
 /// The time after which a caller asks a node again that is not ready. It is shorter than the node's `Retry-After`, so
 /// that plans keep their times.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
-/// The most times that a call is repeated in this way.
+/// The most times that a call is repeated because its node is not ready.
 const RETRIES: u32 = 40;
 
 #[derive(Clone)]

@@ -21,7 +21,7 @@ type DeskJob = Pin<Box<dyn Future<Output = ()> + Send>>;
 /// Gives jobs to the desk.
 pub(super) struct Desk(mpsc::UnboundedSender<DeskJob>);
 
-/// The jobs that wait for the desk.
+/// The jobs that wait for the desk, the simulated host of all callers.
 pub(super) type Jobs = Arc<Mutex<Option<mpsc::UnboundedReceiver<DeskJob>>>>;
 
 impl Desk {
@@ -30,7 +30,7 @@ impl Desk {
         (Desk(sender), Arc::new(Mutex::new(Some(receiver))))
     }
 
-    /// Has the desk do this job, without waiting for its end.
+    /// Starts a job on the callers' simulated host, without waiting for its end.
     pub(super) fn begin(&self, job: impl Future<Output = ()> + Send + 'static) {
         self.0.send(Box::pin(job)).expect("the desk stays as long as the world");
     }
@@ -45,7 +45,7 @@ pub(super) async fn sit(jobs: Jobs) -> turmoil::Result {
     Ok(())
 }
 
-/// The endpoints of a node, as seen from the desk.
+/// The endpoints of a node, as seen from the callers' simulated host.
 pub(super) fn api(node: &str) -> Api {
     Api::new(Http::new(node, Arc::new(To(node.into())))).with_clock(|| Wall(EPOCH_MS + true_ms()))
 }

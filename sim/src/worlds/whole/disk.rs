@@ -27,7 +27,7 @@ pub(super) const TEAR: u64 = 203;
 pub(super) struct WholeDisk {
     pub stored: Stored,
     under_way: Vec<(WriteId, Vec<Row>)>,
-    /// The number of these batches that the present commit writes.
+    /// The number of pending batches that the present commit writes.
     committing: usize,
     commits: u64,
     /// Counts how often the disk was opened. Writes from an earlier opening are ignored.
@@ -36,7 +36,7 @@ pub(super) struct WholeDisk {
     /// Counts writes, so that the planted bug can lose some of them.
     lost: u64,
     commit: Range,
-    /// The most time that a slow disk adds to it.
+    /// The most time that a slow disk adds to a commit.
     pub slow_ms: u64,
     pub fails: bool,
     /// True while the node is paused, so that nothing becomes durable.

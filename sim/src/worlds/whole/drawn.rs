@@ -1,4 +1,5 @@
-//! Random draws that change at a certain time: those before it stay the same. It knows nothing of what is drawn.
+//! Random draws whose source changes at a certain time: earlier draws stay the same. The purpose of a draw does not
+//! matter here.
 
 use symbolon_engine::Reseed;
 

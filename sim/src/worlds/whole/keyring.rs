@@ -1,5 +1,5 @@
-//! What a node of this world knows of the link secret: how far it has come in the change to another one, and whether it
-//! lost the secret. Nothing is judged here.
+//! The link secrets of a node in the whole world: how far the node has come in a rotation, and whether it lost the
+//! secret. Nothing is judged here.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -9,7 +9,7 @@ use crate::checks::Entrusted;
 use crate::plan::Link;
 use crate::plan::verb::LostSecret;
 
-/// The number of steps in which a node changes to another secret.
+/// The number of steps in which a node changes to another link secret.
 const STEPS: u64 = 3;
 
 pub(super) struct Keyring {
@@ -20,15 +20,15 @@ pub(super) struct Keyring {
 
 #[derive(Clone, Copy, Default)]
 struct Known {
-    /// How many of these steps the node has taken so far.
+    /// The number of steps that the node has taken so far in rotations of the link secret.
     steps: u64,
     lost: Option<LostSecret>,
-    /// Counts losses, so that the end of one does not end another.
+    /// Counts losses of the link secret, so that the end of one does not end another.
     losses: u64,
 }
 
 impl Keyring {
-    /// The keyring of a node that knows the first secret.
+    /// The keyring of a node that has the first link secret.
     pub(super) fn new(link: Link, node: usize) -> Keyring {
         Keyring { link, node, known: Mutex::default() }
     }
@@ -38,17 +38,17 @@ impl Keyring {
         self.link != Link::None
     }
 
-    /// How many steps the node has taken to other secrets.
+    /// The number of steps that the node has taken in rotations of the link secret.
     pub(super) fn steps(&self) -> u64 {
         self.known().steps
     }
 
-    /// The node takes the next step to another secret.
+    /// The node takes the next step in the rotation of the link secret.
     pub(super) fn roll(&self) {
         self.known().steps += 1;
     }
 
-    /// The node loses the secret, and has this in its place. Returns the number of this loss.
+    /// The node loses the link secret, and has `what` in its place. Returns the number of this loss.
     pub(super) fn lose(&self, what: LostSecret) -> u64 {
         let mut known = self.known();
         known.lost = Some(what);
@@ -56,8 +56,9 @@ impl Keyring {
         known.losses
     }
 
-    /// The node gets the secret back. With a number, it does so only if there was no other loss since. Without one, it
-    /// is then at most one step behind those who have come furthest. Returns whether it got the secret.
+    /// The node gets the link secret back. Given the number of a loss, it does so only if there was no other loss
+    /// since. Without one, it is then at most one step behind the nodes that are furthest in the rotation. Returns
+    /// whether it got the secret.
     pub(super) fn find(&self, loss: Option<u64>, furthest: u64) -> bool {
         let mut known = self.known();
         if loss.is_some_and(|loss| loss != known.losses) {
@@ -70,14 +71,14 @@ impl Keyring {
         true
     }
 
-    /// The secrets, in the form that the node takes.
+    /// The link secrets, in the form that the node accepts.
     pub(super) fn secrets(&self) -> Secrets {
         let [current, previous] = self.numbers().map(|number| number.map(secret));
         Secrets::new(self.mode(), current, previous)
             .expect("they differ, and there is one where the mode asks for it")
     }
 
-    /// The secrets, in the form that checks see.
+    /// The link secrets, in the form that checks see.
     pub(super) fn entrusted(&self) -> Entrusted {
         Entrusted { requires: self.mode() == Mode::Required, secrets: self.numbers() }
     }

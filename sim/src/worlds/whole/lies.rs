@@ -1,5 +1,5 @@
 //! Delivers the lies of hostile members in the whole world. Each one is posted to the gossip endpoint of its receiver,
-//! and the answer is looked at. It makes no lies.
+//! and the answer is checked. This module makes no lies.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -25,7 +25,7 @@ use crate::worlds::lies::Sealed;
 use crate::worlds::quick::name;
 use crate::worlds::{Nodes, Stage};
 
-/// Answers to lies that nobody has looked at yet.
+/// Responses to the false messages of hostile members that have not been checked yet.
 pub(super) type LieReplies = Arc<Mutex<Vec<(Posted, anyhow::Result<Reply>)>>>;
 
 pub(super) struct Posted {
@@ -78,7 +78,7 @@ impl WholeWorld {
         asked.map(|asked| (SECRET_HEADER, URL_SAFE_NO_PAD.encode(asked.header()))).into_iter().collect()
     }
 
-    /// Looks at the answers to lies that have come back.
+    /// Checks the responses that have arrived for the false messages of hostile members.
     pub(super) fn hear_of_lies(&mut self) {
         let heard = std::mem::take(&mut *self.said.lock().unwrap_or_else(PoisonError::into_inner));
         for (posted, answer) in heard {
@@ -119,8 +119,8 @@ impl WholeWorld {
         message::decode(&packet.body)
     }
 
-    /// Shows the checks that a lie was not refused. They do not see it if a clock moved meanwhile in a way that decides
-    /// whether the lie is acceptable.
+    /// Reports to the checks that a lie was not refused. Nothing is reported if a clock moved meanwhile in a way that
+    /// decides whether the lie is acceptable.
     fn took(&mut self, posted: &Posted) {
         let Posted { to, name, asked, met, .. } = *posted;
         let answered = self.now(to).wall;
@@ -139,7 +139,7 @@ impl Met {
 }
 
 impl Posted {
-    /// Whether the time of sending in its frame is within the allowed clock drift.
+    /// Whether the time of sending in the lie's frame is within the allowed clock drift.
     fn is_timely(&self, wall: Wall, plan: &Plan) -> bool {
         self.sent.distance(wall) <= plan.gossip.config().max_clock_drift
     }

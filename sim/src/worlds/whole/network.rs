@@ -63,7 +63,7 @@ pub(super) fn http() -> HttpNet {
 pub(super) struct WeatheredNet {
     pub place: Arc<Place>,
     pub weather: Arc<NetworkFaults>,
-    /// Sends what the weather lets pass.
+    /// The underlying network, which sends the messages that the simulated faults let pass.
     pub inner: Arc<dyn Net>,
 }
 

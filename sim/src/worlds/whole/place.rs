@@ -42,23 +42,23 @@ pub(super) struct Place {
 
 #[derive(Default)]
 pub(super) struct RunningNode {
-    /// The number of the incarnation. What belongs to an earlier one is ignored.
+    /// The number of the incarnation. Anything that belongs to an earlier one is ignored.
     pub number: u64,
     pub runs: bool,
-    /// Reaches its replica, while it runs.
+    /// The handle to the node's replica, while the node runs.
     pub handle: Option<Handle>,
-    /// Its replica links, if the plan has a port for them.
+    /// The node's replica links, if the plan has a port for them.
     pub links: Option<Arc<Links>>,
     pub stopper: Option<watch::Sender<bool>>,
     pub is_stopping: bool,
     pub view: Option<Arc<View>>,
-    /// When its replica was booted last, by its own clock.
+    /// When the node's replica was booted last, by its own clock.
     pub began: Wall,
-    /// The reason why its process ended by itself, if it did.
+    /// The reason why the node's process ended by itself, if it did.
     pub gave_up: Option<NodeError>,
     /// Whether the file that names the cluster key is missing.
     pub lacks_cluster_key: bool,
-    /// Whether its disk was exchanged since its last incarnation.
+    /// Whether the node's disk was replaced since its last incarnation.
     pub disk_is_another: bool,
     pub was_robbed: bool,
 }

@@ -22,12 +22,12 @@ pub(super) enum Seen {
     Published { before: Arc<View>, after: Arc<View>, wall: Wall },
     Sent(Vec<u8>),
     Returned(Vec<u8>),
-    // A frame was answered, and not with a frame.
+    // A frame was refused: the response to it was not a frame.
     Refused,
     Noted(Fact),
     // The node accepted a frame or a connection from another node, or from somebody with that node's identity.
     LetIn { from: usize, asked_ms: u64, way: Way },
-    // The node told an app that a session has ended.
+    // The node notified an app that a session has ended.
     Told { app: String, token: String },
     Secrets(Vec<[u8; 32]>),
 }
@@ -43,7 +43,7 @@ pub(super) struct Record(Mutex<RecordState>);
 struct RecordState {
     hasher: blake3::Hasher,
     unseen: Vec<Entry>,
-    /// Every step of the hash, if they are kept.
+    /// Every step of the run's trace, if steps are kept.
     steps: Option<Vec<Step>>,
 }
 
@@ -54,7 +54,7 @@ impl Record {
         Record(Mutex::new(RecordState { hasher, unseen: Vec::new(), steps }))
     }
 
-    /// Every step of the hash, if they are kept.
+    /// Every step of the run's trace, if steps are kept.
     pub(super) fn steps(&self) -> Vec<Step> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).steps.clone().unwrap_or_default()
     }
@@ -73,7 +73,7 @@ impl Record {
         inner.unseen.push(Entry { at_ms, node, what });
     }
 
-    /// Adds something to the hash that checks do not see.
+    /// Adds bytes to the hash of the run, without passing them to the checks.
     pub(super) fn tell(&self, at_ms: u64, node: usize, what: &[u8]) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).tell(at_ms, node, what);
     }

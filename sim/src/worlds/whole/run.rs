@@ -31,8 +31,8 @@ pub fn run_planted(plan: &Plan, planted: Option<Planted>) -> Outcome {
     play(plan, planted, How::Plain)
 }
 
-/// Runs a plan in this way, perhaps with a planted bug. If other random numbers are asked for, the latency of each segment
-/// still stays as it was, because turmoil draws it.
+/// Runs a plan in the mode `how`, perhaps with a planted bug. If other random numbers are asked for, the latency of
+/// each segment still stays as it was, because turmoil draws it.
 pub fn play(plan: &Plan, planted: Option<Planted>, how: How) -> Outcome {
     let mut world = WholeWorld::new(plan, planted, how);
     let ended = end::play(&mut world, planted);

@@ -47,7 +47,7 @@ impl WholeWorld {
         }
     }
 
-    /// Gives a running node the secrets that it knows now, as after `SIGHUP`.
+    /// Gives a running node the link secrets that it should have now, as after `SIGHUP`.
     fn hand_out(&self, node: usize) {
         let links = self.places[node].incarnation().links.clone();
         if let Some(links) = links {
@@ -144,7 +144,8 @@ impl Nodes for WholeWorld {
 
     fn resume(&mut self, node: usize) {
         self.thaw(node);
-        // Requests from before the pause may arrive only now. So the checks are told again what the node knows, and allow for such requests.
+        // Requests from before the pause may arrive only now. So the checks receive the node's link secrets again, and
+        // allow for such requests.
         self.entrusted(node);
     }
 
@@ -171,7 +172,7 @@ impl Nodes for WholeWorld {
                 let is_named = self.places[node].disk().stored.names_cluster_key();
                 self.places[node].incarnation().lacks_cluster_key = is_lost && is_named;
             }
-            TrustFile::Peers => {} // The database has all of it, and the file is written anew.
+            TrustFile::Peers => {} // The database holds the same data, and the file is rebuilt from it.
         }
     }
 
@@ -375,7 +376,7 @@ impl Stage for WholeWorld {
         incarnation.handle.as_ref().and(incarnation.view.clone())
     }
 
-    /// After a failure of its disk, this is the view of the former incarnation of a node until the next one has made
+    /// After a failure of its disk, a node answers from the view of its former incarnation until the next one has made
     /// something durable.
     fn shown(&self, node: usize) -> Option<Arc<View>> {
         self.places[node].incarnation().handle.as_ref().map(|handle| Arc::clone(&handle.view()))

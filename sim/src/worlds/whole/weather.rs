@@ -42,7 +42,7 @@ pub(super) struct ExchangeFate {
     pub link: (usize, usize),
     pub request_lost: bool,
     pub reply_lost: bool,
-    /// If something is lost, whether the sender gets no error.
+    /// True if the sender gets no error when the request or its reply is lost.
     pub silent: bool,
     pub twice: bool,
     pub late_ms: u64,

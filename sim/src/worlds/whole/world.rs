@@ -29,7 +29,7 @@ use crate::worlds::planted::Planted;
 use crate::worlds::simulated::{self, EPOCH_MS, pins};
 use crate::worlds::stage::{Run, Stage, acts};
 
-/// Segments on their way on one stream, and callers that wait to be accepted.
+/// The most TCP segments in flight on one stream, and the most callers that wait to be accepted.
 const TCP_CAPACITY: usize = 1024;
 /// In the history, what a node writes within this time after a call is shown as caused by that call.
 const CALL_MS: u64 = 200;
@@ -68,8 +68,8 @@ pub(super) struct WholeWorld {
     pub cut: Faulty,
     pub paused: BTreeSet<usize>,
     pub pauses: Vec<u64>,
-    /// What the simulation was last told about each pair of nodes: whether their messages are held, and whether those
-    /// in each direction are lost.
+    /// The link state last set in turmoil for each pair of nodes: whether their messages are held, and whether those in
+    /// each direction are lost.
     links: BTreeMap<(usize, usize), [bool; 3]>,
     pub at_ms: u64,
     has_begun: bool,
@@ -83,7 +83,7 @@ pub(super) struct WholeWorld {
 impl WholeWorld {
     /// The world of a plan at its beginning: its nodes are about to start, and none of its acts has begun.
     ///
-    /// It may have a planted bug. If it is told, it keeps the steps of its trace as well as a history.
+    /// The world may have a planted bug. With `How::Told`, it keeps the steps of its trace as well as a history.
     pub(super) fn new(plan: &Plan, planted: Option<Planted>, how: How) -> WholeWorld {
         let reseed = if let How::Reseeded(reseed) = how { Some(reseed) } else { None };
         let recording = matches!(how, How::Told | How::Stepwise);
@@ -189,7 +189,7 @@ impl WholeWorld {
         }
     }
 
-    /// Shows the checks what a node knows of the link secret.
+    /// Reports to the checks which link secrets a node has.
     pub(super) fn entrusted(&mut self, node: usize) {
         let keyring = &self.places[node].keyring;
         if keyring.has_port() {
@@ -242,7 +242,7 @@ impl WholeWorld {
         }
     }
 
-    /// Tells the simulation which links have changed. There, a link is either held or cut, so cuts are told last.
+    /// Applies changed links to turmoil. In turmoil a link is either held or cut, so cuts are applied last.
     pub(super) fn tell_links(&mut self) {
         for one in 0..self.places.len() {
             for other in one + 1..self.places.len() {

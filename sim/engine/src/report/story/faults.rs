@@ -1,11 +1,12 @@
-//! The part of a story that tells of faults: those that hit its nodes, shortly before and while its changes spread.
+//! The part of a failure's story that describes faults: those that hit the nodes involved, shortly before and while the
+//! changes spread.
 
 use std::collections::BTreeSet;
 
 use super::Tale;
 use crate::history::{Entry, History, Kind, Place, Weight};
 
-/// The most faults that a story tells. Of more, it tells the last ones.
+/// The most faults that a story mentions. If there are more, it mentions the last ones.
 const MOST_FAULTS: usize = 7;
 
 impl Tale<'_> {

@@ -24,7 +24,7 @@ impl Tale<'_> {
         self.losses(place);
     }
 
-    /// Tells who made the change, and when it was durable there.
+    /// Describes which node made the change, and when the change was durable on that node.
     fn origin(&mut self, place: Place) {
         let item = &self.history.items[place];
         let durable = item.spread.iter().find(|holding| holding.node == item.author && holding.held);
@@ -38,7 +38,7 @@ impl Tale<'_> {
         self.tell((item.at_ms, item.step.unwrap_or(entry)), 0, &what).entries = entries;
     }
 
-    /// Tells how the change reached a node, from the last message back to the first.
+    /// Describes how the change reached a node, from the last message back to the first.
     fn road(&mut self, place: Place, node: usize) {
         let mut at = node;
         let mut hops = 0;
@@ -68,7 +68,7 @@ impl Tale<'_> {
         (entry.node == Some(holding.node) && entry.at_ms == holding.at_ms).then_some(holding.after)
     }
 
-    /// Tells in one sentence which other nodes got the change.
+    /// Lists in one sentence which other nodes got the change.
     fn elsewhere(&mut self, place: Place) {
         let item = &self.history.items[place];
         let others = (0..self.history.nodes.len()).filter(|node| *node != item.author && !self.nodes.contains(node));
@@ -96,7 +96,7 @@ impl Tale<'_> {
         }
     }
 
-    /// Tells why nodes never got the change: what became of the messages that carried it to them.
+    /// Explains why nodes never got the change: what became of the messages that carried it to them.
     fn missing(&mut self, place: Place, nodes: &[usize]) {
         let mut alike: BTreeMap<String, (Vec<usize>, Vec<Place>)> = BTreeMap::new();
         for node in nodes {
