@@ -236,7 +236,7 @@ impl Newcomer {
         Newcomer { info, body }
     }
 
-    /// A ticket of this host for the node on 127.0.0.1, which belongs to this newcomer.
+    /// Gets a Kerberos ticket of `host` for the member on 127.0.0.1, bound to the keys of the joining node.
     async fn ticket(&self, host: &str) -> Ticket {
         let kerberos = kerberos::of_this_build().expect("this build knows Kerberos");
         let asked = kerberos.ask(host.to_owned(), "127.0.0.1".to_owned(), joining(&self.info));

@@ -132,7 +132,7 @@ impl RelyingParty {
     /// Verifies the answer to [`super::AskForPasskey`].
     ///
     /// The signature count is not looked at. Passkeys that are copied between devices have none; and a node may receive
-    /// a greater count after a smaller one, so that a clone could not be distinguished from the delay.
+    /// a smaller count after a greater one, so that a clone could not be distinguished from the delay.
     pub(super) fn shown(
         &self,
         crypto: &Crypto,

@@ -58,7 +58,7 @@ pub struct ActiveToken {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Map<String, Value>>")]
     pub act: Option<ActClaim>,
-    /// The key without which it is good for nobody.
+    /// The key or certificate to which the token is bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cnf: Option<Confirmation>,
     /// The things that it is for, one by one.

@@ -40,7 +40,7 @@ pub struct AppRule {
     #[n(1)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub second_factor: Option<SecondFactor>,
-    /// For which groups the app was, while nobody may use it. It lets nobody in; people read it who put the app back in use.
+    /// The groups that the app was for before it was put out of use. They let nobody in, and are offered when it is put back.
     #[n(2)]
     #[serde(skip)]
     pub former_groups: Option<BTreeSet<String>>,

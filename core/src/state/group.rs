@@ -31,7 +31,7 @@ pub struct Group {
     #[n(2)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protected: Option<bool>,
-    /// What the value of a claim is told as that is no list: `text`, `number` or `boolean`.
+    /// The JSON type of each claim that has a single value: `text`, `number` or `boolean`.
     #[n(3)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub claim_types: Option<ClaimTypes>,

@@ -38,7 +38,7 @@ pub struct TrustedIssuer {
     #[n(3)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub audience: Option<String>,
-    /// Who gets tokens for which client: subjects, and client ids. A star at its end lets a subject go on in any way.
+    /// Maps a `sub` of this issuer to the client whose tokens it gets. A star at the end of a `sub` matches any rest.
     #[n(4)]
     #[cbor(default)]
     pub subjects: BTreeMap<String, String>,

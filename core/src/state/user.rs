@@ -80,7 +80,7 @@ pub struct Profile {
     #[n(18)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protected: Option<bool>,
-    /// What the value of a claim is told as that is no list: `text`, `number` or `boolean`.
+    /// The JSON type of each claim that has a single value: `text`, `number` or `boolean`.
     #[n(19)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub claim_types: Option<ClaimTypes>,

@@ -145,7 +145,8 @@ impl RegisteredClientCommand {
         }
     }
 
-    /// A copy of this command for another client of the app, if it changes who may use the app.
+    /// An app may consist of several clients, which share one access rule. If this command changes that rule, returns
+    /// the command that makes the same change at the client `id`.
     pub(super) fn of_further(&self, id: &str) -> Option<RegisteredClientCommand> {
         let id = id.to_owned();
         match self {
