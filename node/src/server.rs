@@ -124,7 +124,7 @@ impl<L: Listen> Server<L> {
                 slot = limits.take(peer.ip()) => slot,
             };
             let Some(slot) = slot else {
-                tracing::debug!(%peer, "a connection was closed at once: its network holds half of all, and dawdles");
+                tracing::debug!(%peer, "a connection was closed at once: its network holds half of all connections, and sends its requests too slowly");
                 continue;
             };
             let inbound = Inbound {
@@ -188,7 +188,7 @@ impl Inbound {
             Err(problem) => return tracing::warn!(%peer, problem, "a balancer does not say for whom it speaks"),
         };
         if caller.ip() != peer.ip() && !slot.belongs_to(caller.ip()) {
-            return tracing::debug!(%caller, "a connection was closed at once: its network holds half of all, and dawdles");
+            return tracing::debug!(%caller, "a connection was closed at once: its network holds half of all connections, and sends its requests too slowly");
         }
         let slot = Arc::new(slot);
         tokio::select! {
