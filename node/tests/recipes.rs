@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 use symbolon_node::recipes::quote::{Syntax, Within};
-use symbolon_node::recipes::{Filling, Recipe, When, all, docs, read, registrations};
+use symbolon_node::recipes::{Filling, Recipe, When, all, docs, read, registrations, wanted};
 
 use crate::common;
 use crate::common::solo::Solo;
@@ -276,4 +276,21 @@ fn an_authority_is_private_only_if_apps_see_what_it_signed() {
     let ca = common::at(node.dir.path(), "solo/tls/ca.pem");
     std::fs::copy(common::at(node.dir.path(), "other/tls/ca.pem"), ca).expect("both are there");
     assert!(!knows(&node.config()), "another authority signed the certificate");
+}
+
+#[test]
+fn a_host_is_on_this_machine_by_its_whole_name() {
+    let hosts = [
+        ("localhost:3000", true),
+        ("wiki.localhost", true),
+        ("127.0.0.1:3000", true),
+        ("[::1]:3000", true),
+        ("localhost.example.org", false),
+        ("127.example.org", false),
+    ];
+    for (host, is_here) in hosts {
+        assert_eq!(wanted::origin(host), Ok(format!("{}://{host}", if is_here { "http" } else { "https" })));
+        let mut profile = json!({ "backchannel_logout_uri": format!("http://{host}/out") });
+        assert_eq!(wanted::leave_out_uncallable(profile.as_object_mut().unwrap()), !is_here, "{host}");
+    }
 }

@@ -102,7 +102,7 @@ pub(crate) fn check_address(field: &'static str, address: &str) -> Result<(), In
 }
 
 /// Returns true if any program on the browser's machine could receive this address: a loopback address, or a private-use scheme.
-pub(crate) fn is_on_this_machine(uri: &str) -> bool {
+pub fn is_on_this_machine(uri: &str) -> bool {
     let Some((scheme, rest)) = parts(uri) else { return true };
     let authority = rest.trim_start_matches('/').split(['/', '?', '#']).next().unwrap_or_default();
     let host = match authority.strip_prefix('[') {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
+use symbolon_core::state::text::is_on_this_machine;
 
 use super::{Recipe, registrations};
 
@@ -91,10 +92,8 @@ pub fn with_defaults(profile: &mut Map<String, Value>, values: &Values) {
 /// Removes a back-channel logout URI that this server may not call, since it would make the whole registration fail.
 /// Returns true if one was removed.
 pub fn leave_out_uncallable(profile: &mut Map<String, Value>) -> bool {
-    let is_open = |address: &str| address.starts_with("http://") && !address.starts_with("http://localhost");
-    let is_loopback = |address: &str| address.starts_with("http://127.") || address.starts_with("http://[::1]");
     let called = profile.get("backchannel_logout_uri").and_then(Value::as_str);
-    let is_uncallable = called.is_some_and(|to| is_open(to) && !is_loopback(to));
+    let is_uncallable = called.is_some_and(|to| to.starts_with("http://") && !is_on_this_machine(to));
     if is_uncallable {
         profile.remove("backchannel_logout_uri");
     }
@@ -111,7 +110,7 @@ pub fn origin(typed: &str) -> Result<String, String> {
     match (is_wrong, typed.split_once("://")) {
         (false, Some(("http" | "https", host))) if !host.is_empty() => Ok(typed.to_owned()),
         (false, None) if typed.contains(['.', ':']) => {
-            let is_here = typed.starts_with("127.") || typed.starts_with("localhost");
+            let is_here = is_on_this_machine(&format!("http://{typed}"));
             Ok(format!("{}://{typed}", if is_here { "http" } else { "https" }))
         }
         _ => Err(format!("{typed:?} is no address such as https://grafana.example.org")),
