@@ -91,5 +91,6 @@ fn a_check_names_the_kinds_that_it_looks_at() {
             seen += 1;
         }
     }
-    assert_eq!(seen, 38, "no check was overlooked");
+    let listed = include_str!("../src/checks/mod.rs").matches("\", Box::new(").count();
+    assert!(seen > 0 && seen == listed, "{seen} checks have a file, and {listed} are run");
 }
