@@ -156,8 +156,11 @@ fn judged(stage: &mut dyn Stage, open: &PendingCall, name: &str, active: Option<
     let answered = stage.now(node).wall;
     if !open.later.is_empty() || answered != asked {
         let accepts = |view: &Arc<View>, wall: Wall| stand(stage, node, view).at(wall).accepts(&token);
-        let mut verdicts =
-            std::iter::once(view).chain(&open.later).flat_map(|view| [accepts(view, asked), accepts(view, answered)]);
+        // A clock that was set back during the call may have shown an earlier time than at either end.
+        let earliest = if answered < asked { Wall(answered.0 - (stage.at_ms() - open.asked_ms)) } else { asked };
+        let mut verdicts = std::iter::once(view)
+            .chain(&open.later)
+            .flat_map(|view| [asked, earliest, answered].map(|wall| accepts(view, wall)));
         let before = verdicts.next();
         if !verdicts.all(|verdict| Some(verdict) == before) {
             return;
