@@ -23,5 +23,6 @@ pub mod oauth;
 pub mod query;
 pub mod replica;
 pub mod state;
+pub mod testkit;
 pub mod time;
 pub mod wire;

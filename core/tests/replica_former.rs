@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use symbolon_core::replica::{BootError, Row, Table};
 use symbolon_core::state::EntryId;
+use symbolon_core::testkit::rows;
 use symbolon_core::wire::row;
 
 use crate::common::cluster::{Cluster, Disk, VoidAll};
@@ -26,10 +27,6 @@ fn as_former(disk: &Disk) -> Disk {
         Some(((*table, key), value))
     };
     disk.iter().filter_map(former).collect()
-}
-
-fn rows(disk: &Disk) -> impl Iterator<Item = Row> + '_ {
-    disk.iter().map(|((table, key), value)| Row { table: *table, key: key.clone(), value: Some(value.clone()) })
 }
 
 fn brought_up(disk: &Disk) -> Result<Disk, BootError> {

@@ -9,20 +9,20 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use symbolon_core::admin::{CreateClient, Created, PeerInfo, PinPeer, PutPlain};
 use symbolon_core::ask::{
-    Actor, AnyAnswer, Attested, Change, Context, Outcome, Question, Receipt, Unavailable, Work, Worked, WriteConcern,
-    typed,
+    Actor, AnyAnswer, Change, Context, Outcome, Question, Receipt, Unavailable, WriteConcern, typed,
 };
-use symbolon_core::config::{Config, StaticUser};
+use symbolon_core::config::Config;
 use symbolon_core::crdt::{NodeId, ReplicaId};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::crypto::soft::{self, SeededRandom};
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::Stats;
 use symbolon_core::replica::{
-    BootError, CallId, Effect, Effects, Endpoint, Event, ExchangeId, Fact, IdentityKeys, Recovered, Replica, Row,
-    Table,
+    BootError, CallId, Effect, Effects, Endpoint, Event, ExchangeId, Fact, IdentityKeys, Recovered, Replica,
 };
 use symbolon_core::state::{Client, ClientAuthMethod, EntryId, Kind, Member, Scope, Thing, View};
+use symbolon_core::testkit;
+pub use symbolon_core::testkit::Disk;
 use symbolon_core::time::{Now, Tick, Wall};
 
 /// The wall clock at the beginning.
@@ -64,9 +64,6 @@ impl Question for Miss {
         }
     }
 }
-
-/// What a disk holds.
-pub type Disk = BTreeMap<(Table, Vec<u8>), Vec<u8>>;
 
 /// One node.
 pub struct Node {
@@ -149,21 +146,7 @@ pub struct Cluster {
 }
 
 pub fn config(name: &str) -> Config {
-    Config {
-        cluster: "test".into(),
-        name: name.into(),
-        address: format!("https://{name}"),
-        issuer: "https://issuer.example".into(),
-        users: vec![StaticUser {
-            name: "alice".into(),
-            password_hash: "alice123".into(),
-            groups: ["admins".to_owned()].into(),
-            protected: true,
-        }],
-        admin_group: "admins".into(),
-        helper_group: "helpdesk".into(),
-        ..Config::default()
-    }
+    Config { helper_group: "helpdesk".into(), ..testkit::config("test", name, "https") }
 }
 
 /// A confidential client.
@@ -268,12 +251,7 @@ impl Cluster {
         let node = &mut self.nodes[place];
         node.boots += 1;
         node.blocked.clear();
-        let rows = node.disk.iter().map(|((table, key), value)| Row {
-            table: *table,
-            key: key.clone(),
-            value: Some(value.clone()),
-        });
-        let recovered = rows.collect();
+        let recovered = testkit::rows(&node.disk).collect();
         let seed = [place as u8 ^ node.boots; 32];
         let (replica, effects) =
             Replica::boot(node.config.clone(), node.crypto.clone(), node.keys.clone(), recovered, seed, now)?;
@@ -291,18 +269,11 @@ impl Cluster {
 
     /// Wipes the disk of a stopped node. Only its pins remain, since they are stored beside its identity.
     pub fn lose_disk(&mut self, place: usize) {
-        self.nodes[place].disk.retain(|(table, _), _| *table == Table::Pinned);
+        self.nodes[place].disk = testkit::after_loss(&self.nodes[place].disk);
     }
 
     pub fn seed_of(&self, place: usize) -> PeerInfo {
-        let node = &self.nodes[place];
-        PeerInfo {
-            node: node.keys.node(),
-            gossip_key: node.keys.gossip_key(),
-            kem_key: Box::new(*node.keys.kem_key()),
-            address: node.config.address.clone(),
-            terms: Default::default(),
-        }
+        testkit::peer(&self.nodes[place].keys, &self.nodes[place].config)
     }
 
     pub fn seed_all(&mut self) {
@@ -415,7 +386,7 @@ impl Cluster {
             match effect {
                 Effect::Reply { call: replied, outcome: came } if replied == call => outcome = Some(came),
                 Effect::Write { id, batch } => {
-                    self.nodes[place].write(batch);
+                    testkit::write(&mut self.nodes[place].disk, batch);
                     let replica = self.nodes[place].replica.as_mut().expect("the node is up");
                     queue.extend(replica.handle(now, Event::Written(id)));
                 }
@@ -440,7 +411,7 @@ impl Cluster {
         match effect {
             Effect::Write { .. } if self.nodes[place].disk_blocked => self.nodes[place].blocked.push(effect),
             Effect::Write { id, batch } => {
-                self.nodes[place].write(batch);
+                testkit::write(&mut self.nodes[place].disk, batch);
                 self.handle(place, Event::Written(id));
             }
             Effect::Publish(view) => self.nodes[place].view = view,
@@ -472,16 +443,7 @@ impl Cluster {
                 self.reports.insert(call, *stats);
             }
             Effect::Work { call, work } => {
-                let worked = match work {
-                    Work::VerifyPassword { password, hash } => Worked::Verified { matches: *password == hash, hash },
-                    Work::HashPassword { password } => Worked::Hashed(password.to_string()),
-                    Work::Fetch { address, .. } => Worked::Fetched { address, text: None, is_fresh: true },
-                    Work::Call(call) => Worked::Called { address: call.address, text: None, is_new: true },
-                    Work::AskDirectory(_) => Worked::Attested(Attested::Silent),
-                    Work::Settle(_) => unreachable!("the replica does this itself"),
-                    Work::Tell { app, .. } => Worked::Told { app, heard: true },
-                };
-                self.handle(place, Event::Worked { call, outcome: Some(worked) });
+                self.handle(place, Event::Worked { call, outcome: Some(testkit::work(work)) });
             }
             Effect::Note(fact) => self.nodes[place].facts.push(fact),
         }
@@ -606,16 +568,5 @@ impl Cluster {
                 && a.cells.vector() == b.cells.vector()
                 && a.entries.iter().eq(b.entries.iter())
         })
-    }
-}
-
-impl Node {
-    fn write(&mut self, batch: Vec<Row>) {
-        for Row { table, key, value } in batch {
-            match value {
-                Some(value) => self.disk.insert((table, key), value),
-                None => self.disk.remove(&(table, key)),
-            };
-        }
     }
 }

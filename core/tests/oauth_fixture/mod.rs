@@ -58,15 +58,9 @@ pub struct World {
 }
 
 pub fn config() -> Config {
-    Config {
-        cluster: "test".into(),
-        name: "a".into(),
-        address: "https://a.example".into(),
-        issuer: ISSUER.into(),
-        admin_group: "admins".into(),
-        helper_group: "helpdesk".into(),
-        ..Config::default()
-    }
+    let (address, issuer) = ("https://a.example".into(), ISSUER.into());
+    let node = symbolon_core::testkit::config("test", "a", "https");
+    Config { address, issuer, users: Vec::new(), helper_group: "helpdesk".into(), ..node }
 }
 
 pub fn soft_crypto(seed: u8) -> Crypto {

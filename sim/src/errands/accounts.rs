@@ -2,6 +2,7 @@
 
 use symbolon_core::admin::{AddUser, DeleteUser, EditUser, Password, SetDisabled};
 use symbolon_core::login::{ChangePassword, LogIn, Passed};
+use symbolon_core::testkit;
 
 use super::ledger::Account;
 use super::*;
@@ -132,7 +133,7 @@ impl Caller {
     }
 
     pub async fn delete_person(&mut self) -> Result<()> {
-        let protected = DeleteUser { name: crate::worlds::simulated::USER.into() };
+        let protected = DeleteUser { name: testkit::USER.into() };
         ensure!(self.probe().ask(protected).is_err(), "a protected user can be deleted");
         self.ask(DeleteUser { name: self.name() }).await?;
         self.ledger.people.remove(&self.who);

@@ -32,6 +32,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use symbolon_core::config::{Config, Registration};
+use symbolon_core::testkit::ISSUER;
 
 pub use apps::App;
 pub use ledger::{Ledger, Who};
@@ -41,7 +42,6 @@ use self::caller::{Caller, Probe};
 use self::ledger::{Credential, Gate, Tie};
 use crate::plan::verb::Errand;
 use crate::worlds::quick::Asker;
-use crate::worlds::simulated::ISSUER;
 
 const MINUTE_S: u64 = 60;
 const HOUR_S: u64 = 60 * MINUTE_S;

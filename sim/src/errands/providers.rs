@@ -9,6 +9,7 @@ use symbolon_core::login::{
     ChangePassword, LinkPurpose, LogIn, LogInFromUpstream, MakeLink, Passed, TieUpstream, Vouched,
 };
 use symbolon_core::oauth::{ComeBack, Form, LeaveFor};
+use symbolon_core::testkit;
 
 use super::keys::{Jwt, OWN};
 use super::request::Request;
@@ -153,7 +154,7 @@ impl Caller {
             self.ask(LogInFromUpstream(vouched.clone())).await?.signed_in().map(|logged_in| logged_in.session);
         let first = first.filter(|session| session.sub != account.sub && session.user != self.name());
         let first = first.with_context(|| format!("a namesake from a provider is taken for {who}"))?;
-        ensure!(!self.probe().may_help(&first.user, simulated::USER), "a provider makes an administrator");
+        ensure!(!self.probe().may_help(&first.user, testkit::USER), "a provider makes an administrator");
         vouched.claims.insert("groups".into(), json!([]));
         let again = self.ask(LogInFromUpstream(vouched.clone())).await?.signed_in();
         ensure!(
@@ -209,10 +210,7 @@ impl Caller {
         }
         let name = session.user.clone();
         let is_changed = probe.ask(ChangePassword { session, password: probe.unique().into() }).is_ok();
-        ensure!(
-            !is_changed && !probe.may_help(simulated::USER, &name),
-            "a password of the directory is replaced here"
-        );
+        ensure!(!is_changed && !probe.may_help(testkit::USER, &name), "a password of the directory is replaced here");
         self.ask(SetDisabled { name: name.clone(), disabled: true }).await?;
         ensure!(self.probe().ask(log_in()).is_err(), "the directory signs a disabled user in");
         self.ask(SetDisabled { name, disabled: false }).await

@@ -4,6 +4,7 @@
 use symbolon_core::admin::{EditClient, SetDisabled, SetMembership};
 use symbolon_core::ask::Actor;
 use symbolon_core::login::{LinkPurpose, MakeLink, ShowSecondFactor};
+use symbolon_core::testkit;
 
 use super::accounts::{new_password, new_user};
 use super::apps::GROUPS;
@@ -89,7 +90,7 @@ impl Caller {
         self.replica.await_agreement().await;
         let probe = self.probe();
         let opens = |password| Some(probe.log_in(&name, password)?.signed_in()?.session.sub == own);
-        let administers = probe.may_help(&name, crate::worlds::simulated::USER);
+        let administers = probe.may_help(&name, testkit::USER);
         match (opens("here"), opens("there"), administers) {
             (Some(true), None, false) | (None, Some(false), true) => Ok(()),
             _ => bail!("two people got the name {name} at once, and one has the password or the groups of the other"),

@@ -14,6 +14,7 @@ use symbolon_core::ask::Question;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::oauth::{Form, IssueToken, Presentation};
 use symbolon_core::state::Statement;
+pub use symbolon_core::testkit::ADMINS;
 
 use super::client::api::{Api, Client, Session};
 use super::names::Names;
@@ -112,8 +113,6 @@ pub enum Heard {
     Done,
 }
 
-/// The group of administrators.
-pub const ADMINS: &str = "admins";
 /// The redirect URI of all apps in plans.
 pub const CALLBACK: &str = "https://127.0.0.1/callback";
 /// The back-channel logout URI of the apps in plans.

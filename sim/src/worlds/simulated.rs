@@ -1,20 +1,19 @@
-//! What all simulated worlds give their nodes: the time at the beginning, a user, a configuration, and clocks and disks
+//! What all simulated worlds give their nodes: the time at the beginning, the configuration of a plan, and clocks and disks
 //! that can fail. It runs nothing.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use symbolon_core::admin::PeerInfo;
 use symbolon_core::ask::{Work, Worked};
-use symbolon_core::config::{Config, StaticUser, Without};
+use symbolon_core::config::{Config, Without};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
-use symbolon_core::replica::{IdentityKeys, Recovered, Row, Table};
-use symbolon_core::state::{EntryKind, PinnedPeer, RESTRICTIONS, Statement, Word};
+use symbolon_core::replica::{Recovered, Row, Table};
+use symbolon_core::state::{EntryKind, RESTRICTIONS, Statement, Word};
+use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_core::wire::row;
 
-use super::calls::ADMINS;
 use super::names::Names;
 use crate::errands;
 use crate::plan::{Chance, ClockError, Plan, Verb};
@@ -22,29 +21,14 @@ use crate::plan::{Chance, ClockError, Plan, Verb};
 /// The wall clock at the beginning. Purge marks move five seconds later, in the middle of the storm, so that some
 /// clocks are stepped across them.
 pub const EPOCH_MS: u64 = 1_800_000_015_000;
-pub const ISSUER: &str = "https://issuer.example";
-pub const USER: &str = "alice";
-pub const PASSWORD: &str = "alice123";
 
 /// The configuration with which a node of the plan starts, in this cluster and under a URL with this scheme.
 pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config {
-    let name = plan.nodes[place].clone();
     let mut config = Config {
-        cluster: cluster.into(),
-        address: format!("{scheme}://{name}"),
-        name,
-        issuer: ISSUER.into(),
         gossip: plan.gossip.config(),
         tokens: plan.tokens.config(),
-        users: vec![StaticUser {
-            name: USER.into(),
-            password_hash: PASSWORD.into(),
-            groups: [ADMINS.to_owned()].into(),
-            protected: true,
-        }],
-        admin_group: ADMINS.into(),
         without: if plan.is_older(place) { older() } else { Without::default() },
-        ..Config::default()
+        ..testkit::config(cluster, &plan.nodes[place], scheme)
     };
     if plan.steps().any(|step| matches!(step.verb, Verb::Errand(_))) {
         errands::configure(&mut config);
@@ -93,27 +77,11 @@ pub fn config_on_disk(config: &Arc<Config>, lacks_cluster_key: bool) -> Arc<Conf
     config
 }
 
-/// A node, as an operator describes it to a peer that is to pin it.
-pub fn peer(keys: &IdentityKeys, config: &Config) -> PeerInfo {
-    PeerInfo {
-        node: keys.node(),
-        gossip_key: keys.gossip_key(),
-        kem_key: Box::new(*keys.kem_key()),
-        address: config.address.clone(),
-        terms: Default::default(),
-    }
-}
-
-/// Does slow work at once. Passwords are kept as they are, without a hash.
+/// Does slow work at once. The directory is that of the errands.
 pub fn work(work: Work) -> Worked {
     match work {
-        Work::VerifyPassword { password, hash } => Worked::Verified { matches: *password == hash, hash },
-        Work::HashPassword { password } => Worked::Hashed(password.to_string()),
-        Work::Call(call) => Worked::Called { address: call.address, text: None, is_new: true },
         Work::AskDirectory(inquiry) => Worked::Attested(errands::directory(&inquiry)),
-        Work::Settle(_) => unreachable!("the replica does this itself"),
-        Work::Tell { app, .. } => Worked::Told { app, heard: true },
-        Work::Fetch { address, .. } => Worked::Fetched { address, text: None, is_fresh: true },
+        other => testkit::work(other),
     }
 }
 
@@ -179,33 +147,21 @@ impl Clock {
     }
 }
 
-pub type Rows = BTreeMap<(Table, Vec<u8>), Vec<u8>>;
-
 /// What is durable on a disk, and copies of it by their names in the plan.
 #[derive(Default)]
 pub struct Stored {
-    pub rows: Rows,
-    copies: BTreeMap<String, Rows>,
+    pub rows: Disk,
+    copies: BTreeMap<String, Disk>,
 }
 
 impl Stored {
     pub fn apply(&mut self, batch: Vec<Row>) {
-        for Row { table, key, value } in batch {
-            match value {
-                Some(value) => self.rows.insert((table, key), value),
-                None => self.rows.remove(&(table, key)),
-            };
-        }
+        testkit::write(&mut self.rows, batch);
     }
 
     /// The contents of the disk, as a node reads them when it starts.
     pub fn recovered(&self) -> Recovered {
-        let row = |((table, key), value): (&(Table, Vec<u8>), &Vec<u8>)| Row {
-            table: *table,
-            key: key.clone(),
-            value: Some(value.clone()),
-        };
-        self.rows.iter().map(row).collect()
+        testkit::rows(&self.rows).collect()
     }
 
     pub fn back_up(&mut self, name: &str) {
@@ -214,11 +170,11 @@ impl Stored {
 
     /// The rows on the disk after it is replaced by a copy, or by an empty one. Pinned peers survive, because real
     /// nodes keep them in a file beside the identity too. `None` if there is no such copy.
-    pub fn exchanged(&self, copy: Option<&str>) -> Option<Rows> {
+    pub fn exchanged(&self, copy: Option<&str>) -> Option<Disk> {
         let copy = copy.map(|name| self.copies.get(name).ok_or(())).transpose().ok()?;
-        let pinned = self.rows.iter().filter(|((table, _), _)| *table == Table::Pinned);
-        let rows = pinned.chain(copy.into_iter().flatten());
-        Some(rows.map(|(key, value)| (key.clone(), value.clone())).collect())
+        let mut rows = testkit::after_loss(&self.rows);
+        rows.extend(copy.cloned().unwrap_or_default());
+        Some(rows)
     }
 
     /// Cuts one row in half.
@@ -236,13 +192,4 @@ impl Stored {
     pub fn names_cluster_key(&self) -> bool {
         self.rows.keys().any(|(table, key)| *table == Table::Pinned && row::is_statement_key(key))
     }
-}
-
-/// The disk rows that pin these peers.
-pub fn pins(peers: impl IntoIterator<Item = PeerInfo>) -> Rows {
-    let row = |PeerInfo { node, gossip_key, kem_key, address, terms: _ }: PeerInfo| {
-        let peer = PinnedPeer::new(node, gossip_key, kem_key, address);
-        ((Table::Pinned, node.0.to_vec()), row::pinned(&peer))
-    };
-    peers.into_iter().map(row).collect()
 }

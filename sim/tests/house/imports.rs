@@ -10,6 +10,7 @@ use crate::{Finding, lines, uphold};
 /// Each module of the core with all modules that it may import. A module may import only modules that are further
 /// down.
 const CORE: &[(&str, &[&str])] = &[
+    ("testkit", &["replica", "admin", "ask", "wire", "state", "config"]),
     (
         "replica",
         &[

@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use symbolon_core::admin::{PeerInfo, PinPeer};
 use symbolon_core::replica::{BootError, Effects, Event, Replica};
+use symbolon_core::testkit::{self, Disk, pins};
 
 use super::world::{QuickWorld, WorldEvent};
 use crate::checks::{Continuity, Observation};
 use crate::history::Kind;
 use crate::plan::{Start, Verb};
 use crate::worlds::planted::Planted;
-use crate::worlds::simulated::{self, Rows, pins};
+use crate::worlds::simulated;
 use crate::worlds::stage::{acts, answers};
 
 const DISK: u64 = 200;
@@ -179,7 +180,7 @@ impl QuickWorld<'_> {
     }
 
     /// Replaces the disk of a node whose process is down.
-    pub(super) fn replace_disk(&mut self, node: usize, rows: Rows) {
+    pub(super) fn replace_disk(&mut self, node: usize, rows: Disk) {
         self.nodes[node].disk.stored.rows = rows;
         self.nodes[node].broken = Continuity::Broken;
         if self.planted == Some(Planted::RewindEntropy) {
@@ -199,7 +200,7 @@ impl QuickWorld<'_> {
     }
 
     fn peer(&self, node: usize) -> PeerInfo {
-        simulated::peer(&self.nodes[node].keys, &self.nodes[node].config)
+        testkit::peer(&self.nodes[node].keys, &self.nodes[node].config)
     }
 
     /// The indices of the nodes that this node has to pin.

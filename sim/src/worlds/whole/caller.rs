@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use anyhow::Result;
 use hyper::StatusCode;
+use symbolon_core::testkit::{PASSWORD, USER};
 use tokio::sync::Mutex;
 
 use crate::worlds::Heard;
 use crate::worlds::calls::Requests;
 use crate::worlds::client::api::{Api, Refused, Session};
-use crate::worlds::simulated::{PASSWORD, USER};
 
 /// The time after which a caller asks a node again that is not ready. It is shorter than the node's `Retry-After`, so
 /// that plans keep their times.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use symbolon_core::admin::PeerInfo;
+use symbolon_core::testkit::{self, pins};
 use symbolon_engine::How;
 use symbolon_node::node::NodeError;
 use turmoil::Sim;
@@ -26,7 +27,7 @@ use crate::plan::{Plan, Start};
 use crate::worlds::links::Faulty;
 use crate::worlds::nodes::{FaultEnd, Nodes};
 use crate::worlds::planted::Planted;
-use crate::worlds::simulated::{self, EPOCH_MS, pins};
+use crate::worlds::simulated::{self, EPOCH_MS};
 use crate::worlds::stage::{Run, Stage, acts};
 
 /// The most TCP segments in flight on one stream, and the most callers that wait to be accepted.
@@ -296,7 +297,7 @@ fn settle(
     let peers: Arc<[PeerInfo]> = match plan.start {
         Start::Cluster | Start::Acquainted => {
             let peers = places.iter().filter(is_peer);
-            peers.map(|other| simulated::peer(&other.keys(), &other.config)).collect()
+            peers.map(|other| testkit::peer(&other.keys(), &other.config)).collect()
         }
         Start::Strangers => Arc::default(),
     };

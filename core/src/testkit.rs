@@ -1,0 +1,91 @@
+//! The parts from which tests and simulations build nodes in one process: a configuration, a disk that is a map, and slow
+//! work that is done at once. It schedules nothing, and a node that serves uses none of it.
+
+use std::collections::BTreeMap;
+
+use crate::admin::PeerInfo;
+use crate::ask::{Attested, Work, Worked};
+use crate::config::{Config, StaticUser};
+use crate::replica::{IdentityKeys, Row, Table};
+use crate::state::PinnedPeer;
+use crate::wire::row;
+
+/// The issuer that all nodes name.
+pub const ISSUER: &str = "https://issuer.example";
+/// The login name of the administrator that every node has in its users file.
+pub const USER: &str = "alice";
+/// The password of [`USER`].
+pub const PASSWORD: &str = "alice123";
+/// The group of administrators.
+pub const ADMINS: &str = "admins";
+
+/// The rows of a disk, by table and key.
+pub type Disk = BTreeMap<(Table, Vec<u8>), Vec<u8>>;
+
+/// The configuration of the node `name`, which its peers reach at `scheme://name`.
+pub fn config(cluster: &str, name: &str, scheme: &str) -> Config {
+    let groups = [ADMINS.to_owned()].into();
+    Config {
+        cluster: cluster.into(),
+        name: name.into(),
+        address: format!("{scheme}://{name}"),
+        issuer: ISSUER.into(),
+        users: vec![StaticUser { name: USER.into(), password_hash: PASSWORD.into(), groups, protected: true }],
+        admin_group: ADMINS.into(),
+        ..Config::default()
+    }
+}
+
+/// A node, as an operator describes it to a peer that is to pin it.
+pub fn peer(keys: &IdentityKeys, config: &Config) -> PeerInfo {
+    PeerInfo {
+        node: keys.node(),
+        gossip_key: keys.gossip_key(),
+        kem_key: Box::new(*keys.kem_key()),
+        address: config.address.clone(),
+        terms: Default::default(),
+    }
+}
+
+/// Does slow work at once. A password is its own hash, apps hear whatever they are told, and other servers are silent.
+pub fn work(work: Work) -> Worked {
+    match work {
+        Work::VerifyPassword { password, hash } => Worked::Verified { matches: *password == hash, hash },
+        Work::HashPassword { password } => Worked::Hashed(password.to_string()),
+        Work::Call(call) => Worked::Called { address: call.address, text: None, is_new: true },
+        Work::AskDirectory(_) => Worked::Attested(Attested::Silent),
+        Work::Settle(_) => unreachable!("the replica does this itself"),
+        Work::Tell { app, .. } => Worked::Told { app, heard: true },
+        Work::Fetch { address, .. } => Worked::Fetched { address, text: None, is_fresh: true },
+    }
+}
+
+/// Writes a batch to a disk. A row without a value is removed.
+pub fn write(disk: &mut Disk, batch: Vec<Row>) {
+    for Row { table, key, value } in batch {
+        match value {
+            Some(value) => disk.insert((table, key), value),
+            None => disk.remove(&(table, key)),
+        };
+    }
+}
+
+/// The rows of a disk, as a node reads them when it starts.
+pub fn rows(disk: &Disk) -> impl Iterator<Item = Row> + '_ {
+    disk.iter().map(|((table, key), value)| Row { table: *table, key: key.clone(), value: Some(value.clone()) })
+}
+
+/// The rows that are left when a disk is lost: the pinned peers, which real nodes also keep in a file beside the identity.
+pub fn after_loss(disk: &Disk) -> Disk {
+    let pinned = disk.iter().filter(|((table, _), _)| *table == Table::Pinned);
+    pinned.map(|(key, value)| (key.clone(), value.clone())).collect()
+}
+
+/// A disk on which these peers are pinned, and nothing else is stored.
+pub fn pins(peers: impl IntoIterator<Item = PeerInfo>) -> Disk {
+    let row = |PeerInfo { node, gossip_key, kem_key, address, terms: _ }: PeerInfo| {
+        let peer = PinnedPeer::new(node, gossip_key, kem_key, address);
+        ((Table::Pinned, node.0.to_vec()), row::pinned(&peer))
+    };
+    peers.into_iter().map(row).collect()
+}
