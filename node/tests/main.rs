@@ -61,6 +61,7 @@ mod service;
 mod sessions;
 mod sign_in;
 mod store;
+mod store_trail;
 mod terminal;
 mod texts;
 mod upstream;

@@ -6,6 +6,7 @@ mod former;
 mod pins;
 mod sqlite;
 mod trail;
+mod trail_index;
 mod writer;
 
 pub use backup::{Stopped, check, copy};

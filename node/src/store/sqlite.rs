@@ -5,13 +5,14 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::ErrorKind;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 use symbolon_core::replica::{Content, Recovered, Row, Table};
 use tokio::sync::mpsc;
 
+use super::trail_index::TrailIndex;
 use super::writer::StoreWriter;
 use super::{former, pins, trail};
 use crate::ports::{Clock, DiskSpace, Past, Report, Storage, Store, StoreError};
@@ -26,13 +27,18 @@ pub struct SqliteStorage {
     path: PathBuf,
     peers: PathBuf,
     clock: Arc<dyn Clock>,
+    trail_index: Mutex<TrailIndex>,
 }
 
 impl SqliteStorage {
     /// A database at `path`, created when it is first opened. The file `peers` keeps a copy of the pinned peers, in
     /// case the database is lost.
     pub fn new(path: PathBuf, peers: PathBuf, clock: Arc<dyn Clock>) -> SqliteStorage {
-        SqliteStorage { path, peers, clock }
+        SqliteStorage { path, peers, clock, trail_index: Mutex::default() }
+    }
+
+    fn trail_index(&self) -> MutexGuard<'_, TrailIndex> {
+        self.trail_index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -46,6 +52,8 @@ impl Storage for SqliteStorage {
             connection = connect(&self.path)?;
         }
         prepare(&self.path, &connection)?;
+        // The file may be another one than before.
+        *self.trail_index() = TrailIndex::default();
         pins::restore(&self.peers, &connection).map_err(|source| match source.downcast::<rusqlite::Error>() {
             Ok(source) => classify(&self.path, source),
             Err(source) => StoreError::Io { path: self.peers.clone(), source },
@@ -78,8 +86,9 @@ impl Storage for SqliteStorage {
     }
 
     fn past(&self, past: &Past) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError> {
+        let mut index = self.trail_index();
         let connection = connect(&self.path)?;
-        trail::read(&connection, past).map_err(|source| classify(&self.path, source))
+        trail::read(&connection, &mut index, past).map_err(|source| classify(&self.path, source))
     }
 
     fn room(&self) -> Option<DiskSpace> {

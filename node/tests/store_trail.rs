@@ -1,0 +1,105 @@
+//! Searches in the audit trail find the same lines as somebody who reads all of it, also while the trail grows.
+
+use std::sync::Arc;
+
+use symbolon_core::replica::{Row, Table};
+use symbolon_core::time::Wall;
+use symbolon_core::wire::audit::{self, AuditEntry};
+use symbolon_node::clock::SystemClock;
+use symbolon_node::ports::{Authors, Past, Storage, Store};
+use symbolon_node::store::SqliteStorage;
+use tokio::sync::mpsc;
+
+/// Names that are rare in the trail: short ones, and some that JSON escapes.
+const RARE: [&str; 6] = ["e", "al", "eva", "jörg müller", r#"a "quoted" \name"#, "tom.rossi.6@example.org"];
+
+/// A line with its time.
+type Written = (i64, AuditEntry);
+
+fn line(number: usize) -> Written {
+    let name = |step: usize| match number % step {
+        0 => RARE[number / step % RARE.len()].to_owned(),
+        _ => format!("p{number}"),
+    };
+    let mut line = AuditEntry { actor: format!("user {}", name(211)), subject: name(193), ..AuditEntry::default() };
+    if number.is_multiple_of(2 * 193) {
+        (line.actor, line.session) = ("anonymous 192.0.2.1".into(), Some("5f".into()));
+    }
+    if (700..1100).contains(&number) {
+        (line.node, line.written_ms) = (Some("n2".into()), Some(number as u64));
+    }
+    // The clock was set back once.
+    (10 * (number % 1700) as i64, line)
+}
+
+fn matches(past: &Past, id: i64, (at_ms, line): &Written) -> bool {
+    let is_proven = line.session.is_some() && past.proven.as_ref() == Some(&line.subject);
+    let (is_of_authors, made_ms) = match past.authors {
+        Authors::All => (true, *at_ms),
+        Authors::This => (line.node.is_none(), *at_ms),
+        Authors::Others(_) => (line.node.is_some(), line.written_ms.map_or(*at_ms, |ms| ms as i64)),
+    };
+    is_of_authors
+        && past.before.is_none_or(|before| id < before)
+        && *at_ms >= past.since_ms
+        && past.until_ms.is_none_or(|until| made_ms <= until)
+        && past.actor.as_ref().is_none_or(|actor| *actor == line.actor || is_proven)
+        && (past.subject.is_none() || past.subject.iter().chain(&past.also).any(|text| line.subject.contains(text)))
+}
+
+fn searches() -> Vec<Past> {
+    let all = Past { limit: 200, ..Past::default() };
+    let mut searches = vec![all.clone(), Past { limit: 0, ..all.clone() }];
+    for text in RARE.into_iter().chain(["p1234", "p127", "p128", "rossi", "ör", "nobody"]) {
+        let (text, actor) = (Some(text.to_owned()), Some(format!("user {text}")));
+        searches.extend([
+            Past { subject: text.clone(), ..all.clone() },
+            Past { subject: Some("nothing".into()), also: text.clone(), ..all.clone() },
+            Past { actor: actor.clone(), ..all.clone() },
+            Past { actor, proven: text, ..all.clone() },
+        ]);
+    }
+    for authors in [Authors::All, Authors::This, Authors::Others(Vec::new())] {
+        let of = Past { authors, ..all.clone() };
+        searches.extend([-1, 1, 128, 129, 900].map(|before| Past { before: Some(before), ..of.clone() }));
+        searches.extend([2550, 16_980].map(|since_ms| Past { since_ms, ..of.clone() }));
+        searches.extend([0, 800, 1280].map(|until| Past { until_ms: Some(until), ..of.clone() }));
+    }
+    searches
+}
+
+async fn add(store: &dyn Store, written: &mut Vec<Written>, numbers: impl Iterator<Item = usize>) {
+    for (at_ms, line) in numbers.map(line) {
+        store.note(Row { table: Table::Audit, key: audit::key(Wall(at_ms as u64), 0), value: Some(line.to_bytes()) });
+        written.push((at_ms, line));
+    }
+    store.noted().await;
+}
+
+fn assert_found(storage: &SqliteStorage, written: &[Written]) {
+    for past in searches() {
+        let ids = (1..=written.len() as i64).rev().filter(|id| matches(&past, *id, &written[*id as usize - 1]));
+        let found: Vec<i64> = storage.past(&past).expect("it is open").into_iter().map(|(id, ..)| id).collect();
+        assert_eq!(found, ids.take(past.limit).collect::<Vec<_>>(), "{past:?} among {} lines", written.len());
+    }
+}
+
+#[tokio::test]
+async fn searches_find_every_line_while_the_trail_grows_and_after_the_database_was_replaced() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (path, peers) = (dir.path().join("symbolon.db"), dir.path().join("identity.peers"));
+    let storage = SqliteStorage::new(path, peers, Arc::new(SystemClock::default()));
+    let open = || storage.open(mpsc::unbounded_channel().0).expect("a fresh store").0;
+    let (store, mut written) = (open(), Vec::new());
+    for count in [0, 126, 127, 128, 1000, 2500] {
+        let numbers = written.len() + 1..=count;
+        add(&*store, &mut written, numbers).await;
+        assert_found(&storage, &written);
+    }
+
+    store.close().await;
+    storage.set_aside().expect("it is closed");
+    let (store, mut written) = (open(), Vec::new());
+    add(&*store, &mut written, 900..1500).await;
+    assert_found(&storage, &written);
+}
