@@ -1,11 +1,15 @@
 //! Measures the pages of the console as a browser gets them: one after another, from a lone node with many people and apps, while somebody else
 //! adds people.
 
-use std::time::Instant;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use http_body_util::BodyExt;
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
+use tokio::task::JoinSet;
 
 use super::figure::{Figure, Wanted};
 use super::{Pace, allowed, together};
@@ -15,7 +19,7 @@ use crate::report::remark;
 use crate::worlds::live::api::{Api, Session};
 use crate::worlds::live::cluster::{PASSWORD, USER};
 use crate::worlds::live::http::HttpRequest;
-use crate::worlds::live::{Cluster, Layout};
+use crate::worlds::live::{Cluster, Layout, proc};
 
 /// The target response time of each page, in milliseconds.
 const WANTED_MS: f64 = 50.0;
@@ -24,6 +28,8 @@ const AT_ONCE: usize = 64;
 const PEOPLE_PER_APP: u64 = 100;
 /// The number of apps that have one person's consent, and the number of people who are denied access to one app.
 const MANY: usize = 100;
+/// The number of overviews that are open at the same time.
+const OVERVIEWS: u64 = 200;
 
 const FIRST: [&str; 10] = ["Ada", "Maria", "Jörg", "Christina", "Wei", "Olga", "Tom", "Zoë", "Samira", "Ken"];
 const LAST: [&str; 10] =
@@ -57,8 +63,35 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
         ensure!(!newcomers.is_finished(), "nobody is added any more: {:?}", newcomers.await);
     }
     newcomers.abort();
+    let pid = cluster.nodes().first().context("one node")?.pid().await?;
+    let watched = watch_overviews(&api, &admin, pid).await?;
     cluster.end().await?;
-    Ok(pages.iter_mut().flat_map(Page::figures).collect())
+    Ok(pages.iter_mut().flat_map(Page::figures).chain([watched]).collect())
+}
+
+/// Measures the share of a core that a node uses while many overviews are open, and something changes ten times a second.
+async fn watch_overviews(api: &Api, admin: &Session, pid: u32) -> Result<Figure> {
+    let call =
+        HttpRequest { path: "/ui/events".into(), cookie: Some(admin.cookie.clone()), ..HttpRequest::default() };
+    let (events, mut readers) = (Arc::new(AtomicU64::new(0)), JoinSet::new());
+    for _ in 0..OVERVIEWS {
+        let (mut body, events) = (api.http().stream(&call).await?, events.clone());
+        readers.spawn(async move {
+            while let Some(Ok(_)) = body.frame().await {
+                events.fetch_add(1, Ordering::Relaxed);
+            }
+        });
+    }
+    let cpu = || proc::cpu(pid).context("the processor time of the node cannot be read");
+    let (before, begin, mut turns) = (cpu()?, Instant::now(), tokio::time::interval(Duration::from_millis(100)));
+    for number in 0..50 {
+        turns.tick().await;
+        api.put(admin, "groups", TEAM, &json!({ "description": format!("Change {number}") })).await?;
+    }
+    let share = cpu()?.saturating_sub(before).as_secs_f64() / begin.elapsed().as_secs_f64();
+    ensure!(readers.try_join_next().is_none(), "an overview was closed");
+    ensure!(events.load(Ordering::Relaxed) > 2 * OVERVIEWS, "the overviews show no changes");
+    Ok(Figure::new("page.overviews.cpu", 100.0 * share, "% of a core").wanted(Wanted::AtMost(10.0)))
 }
 
 struct Page {
@@ -108,6 +141,10 @@ async fn pages(api: &Api, admin: &Session, app: &str) -> Result<Vec<Page>> {
         ("audit", "/ui/audit".to_owned()),
         ("audit.older", older),
         ("audit.of_person", format!("/ui/audit?q={person}")),
+        ("audit.by_person", format!("/ui/audit?who={person}")),
+        ("audit.of_nobody", "/ui/audit?q=nobody".to_owned()),
+        ("app.trial", format!("/ui/apps/{app}/trial")),
+        ("account", "/ui/account".to_owned()),
         ("advanced", "/ui/advanced".to_owned()),
     ];
     Ok(pages.into_iter().map(|(name, path)| Page { name, path, times_us: Vec::new() }).collect())

@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{self, SendRequest};
@@ -83,6 +83,18 @@ impl Http {
             .await
             .map_err(|_| Silence { from: self.authority.clone() })?
             .with_context(|| format!("{} {} on {}", call.method, call.path, self.authority))
+    }
+
+    /// Sends a request on a connection of its own, and returns the body of the answer as it comes.
+    ///
+    /// # Errors
+    /// There is no connection, or the answer is no success.
+    pub async fn stream(&self, call: &HttpRequest) -> Result<hyper::body::Incoming> {
+        let head = async { anyhow::Ok(self.open.open().await?.send_request(self.request(call)?).await?) };
+        let response =
+            tokio::time::timeout(TIMEOUT, head).await.map_err(|_| Silence { from: self.authority.clone() })??;
+        ensure!(response.status().is_success(), "{}: {}", call.path, response.status());
+        Ok(response.into_body())
     }
 
     /// Forgets the idle connections, as after a restart of the server.
