@@ -117,6 +117,7 @@ pub enum Mutant {
     GroupsToldToAll,
     GroupsUnfiltered,
     DirectoryTakesAll,
+    FormerMembersReturn,
     // Credentials, and what ends them.
     OfflineOutlivesCutoff,
     CodeUnjudged,

@@ -155,6 +155,29 @@ fn a_group_that_is_deleted_opens_nothing_and_nobody_is_in_the_next_one() {
 }
 
 #[test]
+fn whoever_joined_a_group_while_it_was_deleted_elsewhere_is_not_in_the_next_one() {
+    let mut world = World::new();
+    world.set(0, json!({ "for": ["family"] })).expect("all nodes obey");
+    world.apart(|world| {
+        world.cluster.ask(0, DeleteGroup { name: "family".into() }).expect("it is there");
+        let join = SetMembership { user: "eva".into(), group: "family".into(), belongs: true };
+        world.cluster.ask(1, join).expect("both are there");
+    });
+    world.add_group("family");
+    assert_eq!(world.barred(), in_no_group(&["family"]));
+    assert!(world.cluster.nodes[0].view.is_member("eva", "staff"), "her other group stays");
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn a_mutant_that_gives_a_new_group_the_members_of_a_former_one_is_caught() {
+    crate::common::noticed::notices(
+        symbolon_core::mutants::Mutant::FormerMembersReturn,
+        whoever_joined_a_group_while_it_was_deleted_elsewhere_is_not_in_the_next_one,
+    );
+}
+
+#[test]
 fn a_denial_wins_over_a_pardon_of_the_other_side() {
     let mut world = World::new();
     world.deny(0, true).expect("all nodes obey");

@@ -1,14 +1,12 @@
 //! Groups, and who belongs to them.
 
-use std::sync::Arc;
-
 use serde_json::Value as Json;
 
 use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
-use crate::state::{Group, Member, Membership};
+use crate::state::{Group, Membership};
 
 /// Creates a group, or changes the named fields of one.
 #[derive(Debug)]
@@ -51,11 +49,16 @@ impl Decision for EditGroup {
         check_name("group", &self.name)?;
         let known = on.state.get::<Group>(&self.name);
         let group = patched("group", known.unwrap_or(&Group::default()), &self.fields)?;
-        let change = match known {
-            Some(_) => Change::edit(on.state, &self.name, &group)?,
-            None => Some(Change::put(self.name.as_str(), &group)?),
-        };
-        Ok((group, change.into_iter().collect()))
+        if known.is_some() {
+            let change = Change::edit(on.state, &self.name, &group)?;
+            return Ok((group, change.into_iter().collect()));
+        }
+        let mut changes = vec![Change::put(self.name.as_str(), &group)?];
+        // A former group of this name may have left members: those who were added on another node while it was deleted.
+        if !mutants::on(Mutant::FormerMembersReturn) {
+            changes.extend(on.state.memberships_in(&[&self.name]).map(Change::remove::<Membership>));
+        }
+        Ok((group, changes))
     }
 }
 
@@ -76,10 +79,8 @@ impl Decision for DeleteGroup {
                 Refusal::Protected { what: "group", name: self.name.clone() }
             }
             Some(_) => {
-                let is_of_group = |id: &&Arc<str>| Membership::parse(id).is_some_and(|(_, group)| group == self.name);
-                let members = on.state.ids(Membership::COLLECTION, "").filter(is_of_group);
-                let members = members.map(|id| Change::remove::<Membership>(id));
-                let changes = std::iter::once(Change::remove::<Group>(&self.name)).chain(members).collect();
+                let mut changes = vec![Change::remove::<Group>(&self.name)];
+                changes.extend(on.state.memberships_in(&[&self.name]).map(Change::remove::<Membership>));
                 return Ok(((), changes));
             }
         };

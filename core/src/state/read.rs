@@ -169,6 +169,12 @@ impl View {
             .filter(move |group| self.is_member(user, group))
     }
 
+    /// The ids of all memberships in these groups, whether the groups exist or not. This reads the memberships of everybody.
+    pub fn memberships_in<'a>(&'a self, groups: &'a [&str]) -> impl Iterator<Item = &'a str> {
+        let all = self.ids(Membership::COLLECTION, "").take_while(|_| !groups.is_empty()).map(|id| &**id);
+        all.filter(|id| Membership::parse(id).is_some_and(|(_, group)| groups.contains(&group)))
+    }
+
     /// Whether a user belongs to a group that exists.
     pub fn is_member(&self, user: &str, group: &str) -> bool {
         let id = Membership::id(user, group);

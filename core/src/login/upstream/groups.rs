@@ -23,7 +23,7 @@ impl Vouched {
         if self.has_untold_groups(upstream) {
             return Vec::new();
         }
-        let belongs = |group: &str| state.of_user::<Membership>(user, &Membership::id(user, group)).is_some();
+        let belongs = |group: &str| state.is_member(user, group);
         let mapped: BTreeSet<&str> = upstream.groups.iter().map(|(_, group)| group.as_str()).collect();
         let own = self.own_groups(state, upstream);
         let wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(upstream)).collect();
@@ -36,13 +36,7 @@ impl Vouched {
         let gives = |group: &&String| !mapped.contains(group.as_str()) && (given.contains(*group) || is_new(group));
         let gives: BTreeSet<String> = own.iter().filter(gives).cloned().collect();
 
-        let missing = wanted.iter().filter(|group| state.get::<Group>(group).is_none());
-        let description = Some(format!("From {}", upstream.name));
-        let mut changes: Vec<Change> = missing
-            .filter_map(|group| {
-                Change::put(group.as_str(), &Group { description: description.clone(), ..Group::default() }).ok()
-            })
-            .collect();
+        let mut changes = create_missing(state, upstream, user, &wanted);
         let enters = wanted.iter().filter(|group| !belongs(group));
         changes.extend(enters.filter_map(|group| Change::put(Membership::id(user, group), &Membership { sub }).ok()));
         let mine = mapped.into_iter().chain(given.iter().map(String::as_str)).collect::<BTreeSet<_>>().into_iter();
@@ -86,6 +80,18 @@ impl Vouched {
         let is_usual = |name: &String| check_name("group", name).is_ok() && !has_power(name);
         self.texts(Vouched::OWN_GROUPS).into_iter().map(here).filter(is_usual).collect()
     }
+}
+
+/// The changes that create those of a user's groups that do not exist. Members whom former groups of these names left
+/// behind are removed.
+fn create_missing(state: &View, upstream: &Upstream, user: &str, wanted: &BTreeSet<String>) -> Vec<Change> {
+    let missing: Vec<&str> =
+        wanted.iter().map(String::as_str).filter(|group| state.get::<Group>(group).is_none()).collect();
+    let group = Group { description: Some(format!("From {}", upstream.name)), ..Group::default() };
+    let created = missing.iter().filter_map(|name| Change::put(*name, &group).ok());
+    let own = Membership::prefix(user);
+    let left_behind = state.memberships_in(&missing).filter(|id| !id.starts_with(&own));
+    created.chain(left_behind.map(Change::remove::<Membership>)).collect()
 }
 
 /// The change that records which groups an account gave its owner.
