@@ -54,6 +54,9 @@ pub const MAX_WRAPPING_KEYS: usize = 16;
 pub const MAX_WAITING: usize = 16_384;
 /// Cutoffs are remembered this long. No session or token that a cutoff ends lives longer.
 pub const CUTOFF_TTL: Duration = Duration::from_secs(30 * 24 * 3600);
+/// The longest time for which people stay signed in. It is a day less than [`CUTOFF_TTL`], so that a cutoff outlives the
+/// last access token of a session, and sessions that a node opened before the cutoff reached it.
+pub const MAX_STAY_TTL: Duration = Duration::from_secs(29 * 24 * 3600);
 /// The most single revocations per day for one owner, such as of the tokens that one client holds for one person. One
 /// more revokes everything of this owner, with a cutoff.
 pub const MAX_VOIDED: u32 = 1024;
@@ -244,6 +247,9 @@ pub struct TokenConfig {
     pub access_ttl: Duration,
     /// Lifetime of sessions.
     pub session_ttl: Duration,
+    /// Lifetime of the sessions of people who ask to stay signed in, at most [`MAX_STAY_TTL`]. Nobody can ask for that unless it is
+    /// longer than `session_ttl`.
+    pub stay_ttl: Duration,
     /// Age at which a signing key is succeeded by the next.
     pub key_lifetime: Duration,
     /// `Cache-Control: max-age` of the JWKS; a rotated key waits this long before it signs.
@@ -290,6 +296,7 @@ impl Default for TokenConfig {
         TokenConfig {
             access_ttl: Duration::from_secs(600),
             session_ttl: Duration::from_secs(8 * 3600),
+            stay_ttl: MAX_STAY_TTL,
             key_lifetime: Duration::from_secs(30 * 24 * 3600),
             jwks_max_age: Duration::from_secs(60),
             password_login: String::new(),

@@ -120,6 +120,7 @@ pub enum Mutant {
     FormerMembersReturn,
     // Credentials, and what ends them.
     OfflineOutlivesCutoff,
+    EndedSessionReturns,
     CodeUnjudged,
     SubFromName,
     OtherPasswordOpens,

@@ -27,6 +27,7 @@ mod envelope_replay;
 mod gossip_rounds;
 mod keys_signing;
 mod link_handshake;
+mod login_browser;
 mod login_directory;
 mod login_factors;
 mod login_links;

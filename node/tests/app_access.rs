@@ -237,3 +237,76 @@ async fn of_many_who_are_kept_out_the_page_shows_some_and_finds_each() {
     let page = html(&alice.get("/ui/apps/notes/access?q=alice").await.expect(200));
     assert!(shown(&page) == 0 && page.contains("Nobody was found"), "{page}");
 }
+
+#[tokio::test]
+async fn rules_that_two_nodes_set_without_knowing_of_each_other_are_both_shown() {
+    let node = async |groups: Value| {
+        let listen = crate::common::free_address().to_string();
+        let options = [
+            ("SYMBOLON_HTTP__PLAIN", "true"),
+            ("SYMBOLON_HTTP__LISTEN", &*listen),
+            ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
+        ];
+        let world = World::of(directory(), &options).await;
+        world.login("alice", "alice123").await.expect(200);
+        notes(&world, json!({ "for": groups })).await;
+        world
+    };
+    let (one, other) = tokio::join!(node(json!(["admins"])), node(json!(["staff"])));
+    one.pin(&other).await;
+    other.pin(&one).await;
+    let shown = async || one.json("GET", "/api/admin/clients/notes", None).await;
+    let has_both = async {
+        while shown().await.json()["for_each_of"] != json!([["admins"], ["staff"]]) {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, has_both).await.expect("the nodes meet");
+    one.ready().await;
+    let mut alice = Browser::new(&one);
+    alice.password("alice").await.expect(200);
+    let page = html(&alice.get("/ui/apps/notes/access").await.expect(200));
+    assert!(page.contains("each of these lists: (admins) (staff)") && page.contains("both rules count"), "{page}");
+    assert!(!html(&alice.get("/ui/apps").await.expect(200)).contains("out of use"));
+
+    alice.post("/ui/apps/notes/access", &[("who", "groups"), ("groups", "staff")]).await.expect(303);
+    let app = shown().await.json();
+    assert_eq!((&app["for"], &app["for_each_of"]), (&json!(["staff"]), &Value::Null));
+}
+
+#[test]
+fn an_app_with_the_id_of_a_deleted_one_says_that_it_has_its_rule() {
+    let node = Solo::start("");
+    for add in [["app", "add", "gitea", "https://git.example"], ["app", "add", "notes", APP]] {
+        node.tells(&[&add[..], &["for=admins"]].concat(), "");
+        node.tells(&["app", "delete", add[2]], "");
+        let again = node.runs(&add, "");
+        let said = String::from_utf8_lossy(&[again.stdout, again.stderr].concat()).into_owned();
+        assert!(said.contains("It is for admins, as the deleted app") && !said.contains("Everybody may"), "{said}");
+    }
+}
+
+#[tokio::test]
+async fn the_console_opens_a_new_app_as_its_form_says_and_lets_people_into_all_clients_of_one_again() {
+    let world = world().await;
+    notes(&world, json!({ "for": ["crew"] })).await;
+    world.json("DELETE", "/api/admin/clients/notes", None).await.expect(204);
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await.expect(200);
+    alice
+        .post("/ui/apps/new", &[("kind", "web"), ("name", "Notes"), ("redirect_uris", APP), ("for", "")])
+        .await
+        .expect(200);
+    let may_use = async |app: &str| {
+        world.json("GET", &format!("/api/admin/clients/{app}/access/bob"), None).await.expect(200).json()["may_use"]
+            == true
+    };
+    assert!(may_use("notes").await);
+
+    let argo = [("recipe", "argo-cd"), ("name", "Argo CD"), ("address", "https://argo.example")];
+    alice.post("/ui/apps/new", &argo).await.expect(200);
+    alice.post("/ui/apps/argo-cd/access/denied", &[("user", "bob")]).await.expect(303);
+    assert!(!may_use("argo-cd").await && !may_use("argo-cd-cli").await);
+    alice.post("/ui/people/bob/why", &[("app", "argo-cd")]).await.expect(303);
+    assert!(may_use("argo-cd").await && may_use("argo-cd-cli").await);
+}

@@ -127,6 +127,11 @@ async fn the_link_of_a_helper_goes_by_mail_where_there_is_a_mail_server() {
     let made = html(&bob.post("/ui/people/eva/link", &[]).await.expect(200));
     assert!(made.contains("<dd>eva@example.org</dd>"), "{made}");
     assert_eq!(server.next().await.to, "TO:<eva@example.org>");
+    assert!(!made.contains("/ui/link/"), "the helper could sign in as eva: {made}");
+    let asked = bob.json("/api/admin/users/eva/reset?mail=false", json!({})).await.expect(201).json();
+    assert_eq!((&asked["link"], &asked["mailed_to"]), (&Value::Null, &json!("eva@example.org")));
+    let of_alice = world.json("POST", "/api/admin/users/eva/reset", None).await.expect(201).json();
+    assert!(of_alice["link"].is_string(), "{of_alice}");
 }
 
 #[tokio::test]

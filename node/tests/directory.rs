@@ -190,6 +190,9 @@ async fn a_page_says_that_an_account_of_the_directory_has_ended() {
         let ada = read(path).await;
         assert!(ada.contains("can’t sign in") && ada.contains("is locked, or has ended"), "{ada}");
     }
+    let (app, _) = world.client("client_secret_basic").await;
+    let why = world.json("GET", &format!("/api/admin/clients/{app}/access/ada"), None).await.expect(200).json();
+    assert_eq!(why["reason"], "ended_in_directory", "the command says what the page says");
     slapd.stop();
     let ada = read("/ui/people/ada").await;
     assert!(ada.contains("active</span>"), "a directory that does not answer says nothing of her: {ada}");

@@ -25,7 +25,7 @@ fn code(secret: &[u8]) -> String {
 }
 
 /// Bob turns an app on.
-async fn turn_on(browser: &mut Browser<'_>) -> (Vec<u8>, Vec<String>) {
+pub async fn turn_on(browser: &mut Browser<'_>) -> (Vec<u8>, Vec<String>) {
     let page = browser.post("/ui/account/authenticator", &[]).await.expect(200);
     assert_eq!(page.header("cache-control"), "no-store");
     let page = html(&page);

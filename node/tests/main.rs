@@ -9,6 +9,7 @@ mod app_access;
 mod app_trial;
 mod backup;
 mod branding;
+mod browser_sessions;
 mod certificate;
 mod certificate_flaws;
 mod certificate_year;

@@ -206,6 +206,7 @@ const WITHOUT_A_LINE: &[&str] = &[
     "continue_session",
     "find_way_back",
     "has_ended",
+    "keep_in_browser",
     "is_known_browser",
     "list_session",
     "mail_link",

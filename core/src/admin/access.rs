@@ -1,13 +1,11 @@
 //! Who may use which app: rules, denials, and the question why somebody may or may not.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Value as Json, json};
 
 use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
 use crate::login::{Newcomer, newcomer};
-use crate::state::{AppDenial, AppRule, Barred, Client, Member, NodeRecord, RESTRICTIONS, Subject, View};
+use crate::state::{AppDenial, AppRule, Barred, Client, Member, Subject, View};
 
 /// Fields of an access rule, which requests send among those of the app.
 const FIELDS: [&str; 2] = ["for", "second_factor"];
@@ -106,10 +104,7 @@ pub(super) fn told(before: &View, client: &str, said: &Json) -> Details {
 
 /// Refuses a restriction while a member of the cluster runs a build that would ignore it.
 fn check_obeyed(state: &View) -> Result<(), Refusal> {
-    let obeys = |record: &NodeRecord| RESTRICTIONS.iter().all(|collection| record.obeys.contains(collection));
-    // Only nodes whose keys may sign tokens let people in. A peer that was never heard from has no such key.
-    let serving = state.token_keys.values().filter_map(|key| state.nodes.get(&key.owner));
-    let older: BTreeSet<&str> = serving.filter(|record| !obeys(record)).map(|record| &*record.name).collect();
+    let older = state.older_members();
     if older.is_empty() {
         return Ok(());
     }
@@ -190,7 +185,7 @@ impl Verdict {
         match barred {
             Barred::Unknown => format!("no: there is no user {user}"),
             Barred::Disabled => format!("no: {user} is disabled; `symbolon user enable {user}` changes that"),
-            Barred::Ended => format!("no: {user} never signed in here, and their account in the directory has ended"),
+            Barred::Ended => format!("no: the account of {user} in the directory is locked, or has ended"),
             Barred::DirectorySilent => {
                 format!("unknown: {user} never signed in here, and the directory does not answer; ask again later")
             }

@@ -1,6 +1,8 @@
 //! Ending sessions: one by its id, one of a user's list, or all that a user has.
 
 use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
+use crate::config::CUTOFF_TTL;
+use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{EntryId, Profile, Subject, Thing};
 use crate::time::Wall;
@@ -43,7 +45,10 @@ impl Decision for EndSession {
 
     fn judge(&self, on: &Context<'_>) -> Decided {
         let entry = EntryId::session(self.sid);
-        let expiry = self.expires.unwrap_or_else(|| on.now.wall.after(on.state.config.tokens.session_ttl));
+        // The session may be from another node or an earlier day, with other settings than those here.
+        let longest =
+            if mutants::on(Mutant::EndedSessionReturns) { on.state.config.tokens.session_ttl } else { CUTOFF_TTL };
+        let expiry = self.expires.unwrap_or_else(|| on.now.wall.after(longest));
         let changes = match on.state.entries.contains(&entry) {
             true => Vec::new(),
             false => vec![Change::Void { entry, expiry, owner: None }],

@@ -163,8 +163,12 @@ struct SetUp {
 impl Session {
     /// Whether the user may change their factors and password in this session now.
     pub fn may_change(&self, state: &View, now: Wall) -> bool {
-        let is_full = !state.has_second_factor(&self.user) || self.amr.iter().any(|way| way == amr::SEVERAL);
-        is_full && now.0 < self.authenticated.0.saturating_add(FRESH_MS)
+        self.has_all_factors(state) && now.0 < self.authenticated.0.saturating_add(FRESH_MS)
+    }
+
+    /// Whether the user showed a second factor at this sign-in, or has none.
+    pub(super) fn has_all_factors(&self, state: &View) -> bool {
+        !state.has_second_factor(&self.user) || self.amr.iter().any(|way| way == amr::SEVERAL)
     }
 
     /// Validates the session again: on the newest state it may have ended.

@@ -3,6 +3,7 @@
 //! them against the current state of the user.
 
 mod account;
+mod browser;
 mod directory;
 mod link;
 mod listing;
@@ -21,6 +22,7 @@ pub use account::{
     AccountFault, AddPasskey, ChangePassword, Codes, ContinueSession, MIN_PASSWORD_CHARS, NewAuthenticator,
     NewPasskey, NewRecoveryCodes, RemovePasskey, SetUpAuthenticator, SetUpStarted, StopSecondFactor, UntieUpstream,
 };
+pub use browser::KeepInBrowser;
 pub use directory::HasEnded;
 pub(crate) use directory::{Newcomer, newcomer};
 pub use link::{

@@ -58,6 +58,8 @@ pub struct Session {
     pub known: KnownCutoffs,
     /// How the user authenticated, by the names of RFC 8176: `pwd`, `otp`, `hwk`, `swk`, `mfa`.
     pub amr: Vec<String>,
+    /// Whether somebody opened the session on a page. False if a program logged in, and in cookies of older builds.
+    pub in_browser: bool,
 }
 
 /// A session as it is encoded in its cookie.
@@ -80,6 +82,8 @@ struct SessionCookie<'a> {
     #[n(6)]
     #[cbor(default)]
     amr: Vec<String>,
+    #[n(7)]
+    in_browser: Option<bool>,
 }
 
 /// Finds the session in a cookie.
@@ -116,6 +120,7 @@ pub fn seal(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zer
         expires: now.after(view.config.tokens.session_ttl),
         known: view.cutoffs(&[Subject::Everybody, Subject::User(user)]),
         amr: amr.iter().map(|&way| way.to_owned()).collect(),
+        in_browser: false,
     };
     Some((cookie(on, &session)?, session))
 }
@@ -127,7 +132,7 @@ pub fn seal(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zer
 pub(super) fn cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<String>> {
     let (view, crypto) = (on.state, on.crypto);
     let key = view.wrapping.sealing()?;
-    let Session { sid, user, sub, authenticated, expires, known, amr } = session;
+    let Session { sid, user, sub, authenticated, expires, known, amr, in_browser } = session;
     let sealed = SessionCookie {
         sid: *sid,
         user: user.into(),
@@ -136,6 +141,7 @@ pub(super) fn cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<St
         expires: *expires,
         known: known.to_text().into(),
         amr: amr.clone(),
+        in_browser: in_browser.then_some(true),
     };
     let nonce = *crypto.bytes::<12>();
     let mut out = Vec::from([VERSION]);
@@ -211,13 +217,14 @@ impl Cookie {
 
 fn read(plaintext: &[u8]) -> Option<Session> {
     let mut d = minicbor::Decoder::new(plaintext);
-    let SessionCookie { sid, user, sub, authenticated, expires, known, mut amr } = d.decode().ok()?;
+    let SessionCookie { sid, user, sub, authenticated, expires, known, mut amr, in_browser } = d.decode().ok()?;
     let known = KnownCutoffs::parse(&known)?;
     if amr.is_empty() {
         amr.push(amr::PASSWORD.to_owned());
     }
     let is_whole = d.position() == plaintext.len();
-    is_whole.then(|| Session { sid, user: user.into(), sub, authenticated, expires, known, amr })
+    let in_browser = in_browser.unwrap_or_default();
+    is_whole.then(|| Session { sid, user: user.into(), sub, authenticated, expires, known, amr, in_browser })
 }
 
 pub(super) fn flaw(view: &View, session: &Session, now: Wall) -> Option<&'static str> {

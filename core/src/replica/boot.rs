@@ -112,7 +112,7 @@ pub(super) fn check(config: &Config) -> Result<(), BootError> {
         let problem = format!("the node's name has at most {MAX_ID_BYTES} bytes, an address {MAX_ADDRESS_BYTES}");
         return Err(BootError::Config(problem));
     }
-    if config.tokens.session_ttl > CUTOFF_TTL {
+    if config.tokens.session_ttl.max(config.tokens.stay_ttl) > CUTOFF_TTL {
         return Err(BootError::Config("a session that lasts longer than 30 days could not be ended".into()));
     }
     Ok(())

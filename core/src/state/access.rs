@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::text::{check_name, check_text};
-use super::{Client, Collection, Member, Sub, View};
+use super::{Client, Collection, Member, NodeRecord, Sub, View};
 use crate::codec;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
@@ -77,7 +77,7 @@ pub enum Barred {
     Unknown,
     /// They are disabled.
     Disabled,
-    /// The person never signed in here, and their account in the directory has ended.
+    /// The account of the person in the directory is locked, or has ended.
     Ended,
     /// The person never signed in here, and the directory does not answer.
     DirectorySilent,
@@ -271,6 +271,14 @@ impl View {
     /// The collections of restrictions that this build obeys.
     pub fn obeyed(&self) -> BTreeSet<Collection> {
         RESTRICTIONS.into_iter().filter(|collection| self.knows(*collection)).collect()
+    }
+
+    /// The names of the members whose builds do not obey all restrictions.
+    pub fn older_members(&self) -> BTreeSet<&str> {
+        let obeys = |record: &NodeRecord| RESTRICTIONS.iter().all(|collection| record.obeys.contains(collection));
+        // Only nodes whose keys may sign tokens let people in. A peer that was never heard from has no such key.
+        let serving = self.token_keys.values().filter_map(|key| self.nodes.get(&key.owner));
+        serving.filter(|record| !obeys(record)).map(|record| &*record.name).collect()
     }
 
     fn app_denial(&self, sub: Sub, client: &str) -> Option<Barred> {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use symbolon_core::config::MAX_STAY_TTL;
 use symbolon_core::config::Registration;
 use symbolon_core::crypto::JwsAlgorithm;
 
@@ -560,6 +561,16 @@ const OPTIONS: &[Opt] = &[
         meaning: "Lifetime of sessions.",
         set: |s, v| {
             s.tokens.session_ttl = v.seconds();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "tokens.stay_ttl_s",
+        kind: number("seconds", 0, MAX_STAY_TTL.as_secs()),
+        default: Some("2505600"),
+        meaning: "Lifetime of the sessions of people who tick \"Stay signed in\". With 0 the sign-in page has no such box.",
+        set: |s, v| {
+            s.tokens.stay_ttl = v.seconds();
             Ok(())
         },
     },

@@ -94,7 +94,7 @@ impl<'a> Holder<'a> {
         let question = ReadLink { link: link.clone(), session: session.clone() };
         match app.ask(visitor.actor(), question, None).await {
             Ok((Ok(Opened { ticket: Some(ticket), .. }), _)) => {
-                Err(second_step::begin(app, &format!("to={PAGE}"), &ticket.0))
+                Err(second_step::begin(app, &format!("to={PAGE}"), &ticket.0, false))
             }
             Ok((Ok(opened), _)) => Ok(Holder { app, visitor, link, session, opened }),
             Ok((Err(fault), _)) => Err(closed(app, &fault)),
@@ -161,7 +161,7 @@ fn closed(app: &Pages, fault: &LinkFault) -> Response {
 }
 
 async fn show(app: Pages, ConnectInfo(peer): ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
     match Holder::find(&app, visitor).await {
         Ok(holder) => holder.page(None),
         Err(instead) => instead,
@@ -177,7 +177,7 @@ async fn set_password(
 ) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let password = Zeroizing::new(form.get("new").unwrap_or_default().to_owned());
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
     let holder = Holder::find(&app, visitor).await?;
     let refused = || holder.page(Some(app.text.password.refused(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES)));
     if password.len() > MAX_PASSWORD_BYTES {
@@ -204,7 +204,7 @@ async fn ask_for_passkey(
     _: SameOrigin,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
     let Holder { link, session, opened, .. } = Holder::find(&app, visitor).await.map_err(|_| LinkFault::Void)?;
     let question = NewPasskeyByLink { link, session, user: opened.user };
     let options = app.ask(visitor.actor(), question, None).await?.0?;
@@ -220,7 +220,7 @@ async fn take_passkey(
     headers: HeaderMap,
     Json(MadePasskey { name, credential }): Json<MadePasskey>,
 ) -> Result<Response, ApiError> {
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
     let holder = Holder::find(&app, visitor).await.map_err(|_| LinkFault::Void)?;
     let (link, session, user) = (holder.link.clone(), holder.session.clone(), holder.opened.user.clone());
     let question = AddPasskeyByLink { link, user, session, name, answer: credential };

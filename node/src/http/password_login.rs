@@ -75,7 +75,7 @@ async fn login(
         Required::All(claims) => vec![claims],
         Required::AllOfOne(choices) => choices,
     };
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::program(&app, peer.ip(), &headers);
     let SignInStep::In(session, _) = visitor.log_in(&username, password).await?? else {
         let why = "this user has a second factor, and gets no token for a password: they sign in with a browser";
         return Err(ApiError::new(401, "second_factor_required", why));

@@ -71,6 +71,8 @@ struct SignInPage<'a> {
     upstreams: &'a [Upstream],
     /// Whether people who forgot their password get a mail.
     has_mail: bool,
+    /// Whether the box to stay signed in is ticked; `None` if the page has none.
+    stays: Option<bool>,
 }
 
 /// The page after a form, which leads on by itself. A redirect would not do: browsers apply `form-action` to each redirect after a form, and this
@@ -164,7 +166,7 @@ async fn show(app: Pages, peer: ConnectInfo<SocketAddr>, RawQuery(query): RawQue
     };
     let username = username.unwrap_or_default();
     let mut response = page(&app, peer, query, &username, None).await;
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
     if let Some(forget) = visitor.forget_ticket().await {
         response.headers_mut().append(SET_COOKIE, forget);
     }
@@ -190,11 +192,29 @@ pub(super) async fn begin_anew(app: &Pages, peer: ConnectInfo<SocketAddr>, query
 
 pub(super) async fn page(
     app: &Pages,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    peer: ConnectInfo<SocketAddr>,
     query: &str,
     username: &str,
     problem: Option<Words<'_>>,
 ) -> Response {
+    filled_page(app, peer, query, Typed { username, stays: false }, problem).await
+}
+
+/// The entries of the sign-in form that the page shows again.
+#[derive(Clone, Copy)]
+struct Typed<'a> {
+    username: &'a str,
+    stays: bool,
+}
+
+async fn filled_page(
+    app: &Pages,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    query: &str,
+    Typed { username, stays }: Typed<'_>,
+    problem: Option<Words<'_>>,
+) -> Response {
+    let stays = app.handle.view().lets_people_stay().then_some(stays);
     let form = |client: Option<&oauth::App>, request: &str, username: &str| {
         let site = app.site();
         let letter = client.map(|client| letter_of(&client.name)).unwrap_or_default();
@@ -203,7 +223,8 @@ pub(super) async fn page(
         let upstreams = config.upstreams.as_slice();
         let problem = problem.clone();
         let has_mail = app.mailer.is_there();
-        let page = SignInPage { site, app: client, letter, request, username, refuse, problem, upstreams, has_mail };
+        let page =
+            SignInPage { site, app: client, letter, request, username, refuse, problem, upstreams, has_mail, stays };
         let response = if page.problem.is_some() { again(&page) } else { render(&page) };
         with_logo(response, client)
     };
@@ -240,25 +261,19 @@ async fn sign_in(
     if keeps_no_session(&app, &headers) {
         return Ok(elsewhere(&app, query));
     }
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let stays = form.get("stay").is_some();
+    let again = |problem| filled_page(&app, peer, query, Typed { username, stays }, Some(problem));
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers).staying(stays);
     let entry = match visitor.log_in(username, password).await {
         Ok(Ok(entry)) => entry,
-        Ok(Err(LoginFault::BadCredentials)) => {
-            return Ok(page(&app, peer, query, username, Some(text.wrong())).await);
-        }
-        Ok(Err(LoginFault::MustChange)) => {
-            return Ok(page(&app, peer, query, username, Some(app.text.upstreams.must_change())).await);
-        }
-        Ok(Err(LoginFault::Ended)) => {
-            return Ok(page(&app, peer, query, username, Some(app.text.upstreams.ended())).await);
-        }
+        Ok(Err(LoginFault::BadCredentials)) => return Ok(again(text.wrong()).await),
+        Ok(Err(LoginFault::MustChange)) => return Ok(again(app.text.upstreams.must_change()).await),
+        Ok(Err(LoginFault::Ended)) => return Ok(again(app.text.upstreams.ended()).await),
         Ok(Err(fault @ LoginFault::DirectorySilent)) => {
             return Ok(wait(&app, text.no_directory(), &fault.to_string()));
         }
         Ok(Err(fault)) => return Ok(not_now(&app, &fault.to_string())),
-        Err(error) if error.status == 429 => {
-            return Ok(page(&app, peer, query, username, Some(text.too_many())).await);
-        }
+        Err(error) if error.status == 429 => return Ok(again(text.too_many()).await),
         Err(error) => return Ok(not_now(&app, &error.message)),
     };
     // Pages of ours give power over the account and the cluster. For them the second factor is always asked for, also in a trusted browser.
@@ -270,7 +285,7 @@ async fn sign_in(
     };
     Ok(match entry {
         SignInStep::In(session, cookies) => signed_in(&app, query, session, cookies).await,
-        SignInStep::Half(ticket) => second_step::begin(&app, query, &ticket),
+        SignInStep::Half(ticket) => second_step::begin(&app, query, &ticket, stays),
     })
 }
 

@@ -46,10 +46,13 @@ struct SecondFactorPage<'a> {
 }
 
 /// Leads to the second step, with the ticket of the first one.
-pub(super) fn begin(app: &Pages, query: &str, ticket: &str) -> Response {
+pub(super) fn begin(app: &Pages, query: &str, ticket: &str, stays: bool) -> Response {
     let mut response = go(&format!("{}/ui/sign-in/second?{query}", app.site().root));
     let cookie = app.set_cookie(&app.own_name(TICKET), ticket, "Strict", TICKET_MAX_AGE_S);
     response.headers_mut().append(SET_COOKIE, cookie);
+    if stays {
+        response.headers_mut().append(SET_COOKIE, app.stay_cookie(ticket));
+    }
     response
 }
 
@@ -59,7 +62,7 @@ async fn ask_for_code(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
     page(&app, visitor, &query.unwrap_or_default(), false, None).await
 }
 
@@ -69,7 +72,7 @@ async fn ask_for_recovery_code(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
     page(&app, visitor, &query.unwrap_or_default(), true, None).await
 }
 
@@ -111,25 +114,31 @@ async fn take_code(
     let field = |name: &str| form.get(name).unwrap_or_default();
     let (query, recovers) = (field("request"), form.get("recovers").is_some());
     let app = app.for_request(query);
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
     let ticket = visitor.own_cookie(TICKET).unwrap_or_default();
     let text = &app.text.second_step;
     let wrong = if recovers { text.wrong_recovery_code() } else { text.wrong_code() };
-    Ok(match visitor.show_code(ticket, Zeroizing::new(field("code").to_owned())).await {
-        Ok(Ok(SignInStep::In(session, mut cookies))) => {
-            if form.get("trust").is_some() {
-                cookies.trust(&app, &session.user).await?;
+    Ok(
+        match visitor
+            .staying(visitor.ticked_before())
+            .show_code(ticket, Zeroizing::new(field("code").to_owned()))
+            .await
+        {
+            Ok(Ok(SignInStep::In(session, mut cookies))) => {
+                if form.get("trust").is_some() {
+                    cookies.trust(&app, &session.user).await?;
+                }
+                signed_in(&app, query, session, cookies).await
             }
-            signed_in(&app, query, session, cookies).await
-        }
-        Ok(Ok(SignInStep::Half(_)) | Err(LoginFault::TooLate)) => begin_anew(&app, peer, query).await,
-        Ok(Err(LoginFault::NotReady)) => not_now(&app, &LoginFault::NotReady.to_string()),
-        Ok(Err(_)) => page(&app, visitor, query, recovers, Some(wrong)).await,
-        Err(error) if error.status == 429 => {
-            page(&app, visitor, query, recovers, Some(app.text.sign_in.too_many())).await
-        }
-        Err(error) => not_now(&app, &error.message),
-    })
+            Ok(Ok(SignInStep::Half(_)) | Err(LoginFault::TooLate)) => begin_anew(&app, peer, query).await,
+            Ok(Err(LoginFault::NotReady)) => not_now(&app, &LoginFault::NotReady.to_string()),
+            Ok(Err(_)) => page(&app, visitor, query, recovers, Some(wrong)).await,
+            Err(error) if error.status == 429 => {
+                page(&app, visitor, query, recovers, Some(app.text.sign_in.too_many())).await
+            }
+            Err(error) => not_now(&app, &error.message),
+        },
+    )
 }
 
 /// Options for `navigator.credentials.get()`. They are bound to the browser by a cookie: the ticket, or one that is made here.
@@ -139,7 +148,7 @@ async fn ask_for_passkey(
     _: SameOrigin,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
     let kept = visitor.own_cookie(TICKET).filter(|cookie| !cookie.is_empty());
     let browser =
         kept.unwrap_or_else(|| Zeroizing::new(format!("{:032x}", u128::from_ne_bytes(*app.crypto.bytes()))));
@@ -157,6 +166,9 @@ async fn ask_for_passkey(
 struct PasskeyAnswer {
     request: String,
     credential: Answer,
+    /// Whether the box to stay signed in is ticked on the page.
+    #[serde(default)]
+    stay: bool,
 }
 
 async fn take_passkey(
@@ -164,9 +176,10 @@ async fn take_passkey(
     peer: ConnectInfo<SocketAddr>,
     _: SameOrigin,
     headers: HeaderMap,
-    Json(PasskeyAnswer { request, credential }): Json<PasskeyAnswer>,
+    Json(PasskeyAnswer { request, credential, stay }): Json<PasskeyAnswer>,
 ) -> Result<Response, ApiError> {
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
+    let visitor = visitor.staying(stay || visitor.ticked_before());
     let SignInStep::In(session, cookies) = visitor.use_passkey(credential).await?? else {
         return Err(LoginFault::TooLate.into());
     };

@@ -83,7 +83,7 @@ async fn login(
     if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
         return Err(ApiError::new(400, "invalid", "user name or password is too long"));
     }
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::program(&app, peer.ip(), &headers);
     let entry = match (visitor.log_in(&username, password).await??, code) {
         (SignInStep::Half(ticket), Some(code)) => visitor.show_code(ticket, code).await??,
         (entry, _) => entry,

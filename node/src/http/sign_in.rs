@@ -9,8 +9,8 @@ use symbolon_core::ask::{Actor, Question, WriteConcern};
 use symbolon_core::login::session::amr;
 use symbolon_core::login::webauthn::Answer;
 use symbolon_core::login::{
-    AddPasskeyByLink, Awaited, FactorProof, LogIn, LogInWithPasskey, LoggedIn, LoginFault, Passed, ReadTicket,
-    Session, ShowSecondFactor, TRUST_TTL_MS, TrustBrowser, UseLink, name_in_trail,
+    AddPasskeyByLink, Awaited, FactorProof, KeepInBrowser, LogIn, LogInWithPasskey, LoggedIn, LoginFault, Passed,
+    ReadTicket, Session, ShowSecondFactor, TRUST_TTL_MS, TrustBrowser, UseLink, name_in_trail,
 };
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
 use symbolon_core::state::Barred;
@@ -37,6 +37,8 @@ const BROWSER_MAX_AGE_S: u64 = 365 * 24 * 3600;
 /// The cookie that leads from the first factor to the second, and how long it stays.
 pub(super) const TICKET: &str = "symbolon_ticket";
 pub(super) const TICKET_MAX_AGE_S: u64 = 5 * 60;
+/// The cookie that says, beside a ticket, that the person wants to stay signed in.
+const STAYS: &str = "symbolon_stays";
 /// The cookie of a browser that a user trusts.
 const TRUSTED: &str = "symbolon_trusted";
 /// The query of the sign-in page after the first setup, for which that page says that the setup worked. `/ui/`
@@ -72,6 +74,50 @@ pub(super) struct Visitor<'a> {
     pub(super) app: &'a App,
     pub(super) address: IpAddr,
     pub(super) headers: &'a HeaderMap,
+    pub(super) wants: SessionKind,
+}
+
+/// The kind of session that a sign-in opens.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum SessionKind {
+    /// A program logs in through the API.
+    Program,
+    /// Somebody signs in on a page.
+    Browser,
+    /// Somebody signs in on a page, and asks to stay signed in.
+    Staying,
+}
+
+impl<'a> Visitor<'a> {
+    pub(super) fn in_browser(app: &'a App, address: IpAddr, headers: &'a HeaderMap) -> Visitor<'a> {
+        Visitor { app, address, headers, wants: SessionKind::Browser }
+    }
+
+    pub(super) fn program(app: &'a App, address: IpAddr, headers: &'a HeaderMap) -> Visitor<'a> {
+        Visitor { app, address, headers, wants: SessionKind::Program }
+    }
+
+    /// The same visitor, who stays signed in if they ticked the box: on this page, or before the second step.
+    pub(super) fn staying(self, is_ticked: bool) -> Visitor<'a> {
+        if is_ticked { Visitor { wants: SessionKind::Staying, ..self } } else { self }
+    }
+
+    /// Whether the box to stay signed in was ticked at the first step of the sign-in that this browser is in.
+    pub(super) fn ticked_before(self) -> bool {
+        self.own_cookie(STAYS).zip(self.own_cookie(TICKET)).is_some_and(|(mark, ticket)| *mark == stay_mark(&ticket))
+    }
+}
+
+impl App {
+    /// The cookie that takes a ticked box to stay signed in along to the second step.
+    pub(super) fn stay_cookie(&self, ticket: &str) -> HeaderValue {
+        self.set_cookie(&self.own_name(STAYS), stay_mark(ticket), "Strict", TICKET_MAX_AGE_S)
+    }
+}
+
+/// The end of a ticket. It ties the cookie [`STAYS`] to one sign-in, so that the next person in this browser does not stay.
+fn stay_mark(ticket: &str) -> &str {
+    ticket.get(ticket.len().saturating_sub(16)..).unwrap_or_default()
 }
 
 /// The outcome of one step of a sign-in.
@@ -238,12 +284,16 @@ impl Visitor<'_> {
     }
 
     /// Ends a sign-in: writes it to the audit trail, lists the session, and makes the cookies.
-    pub(super) async fn welcome(
-        self,
-        LoggedIn { cookie, session }: LoggedIn,
-        how: &'static str,
-    ) -> Result<SignInStep, ApiError> {
-        let (app, user) = (self.app, session.user.clone());
+    pub(super) async fn welcome(self, logged_in: LoggedIn, how: &'static str) -> Result<SignInStep, ApiError> {
+        let app = self.app;
+        let LoggedIn { cookie, session } = match self.wants {
+            SessionKind::Program => logged_in,
+            kind @ (SessionKind::Browser | SessionKind::Staying) => {
+                let question = KeepInBrowser { session: logged_in.session, stays: kind == SessionKind::Staying };
+                app.ask(self.actor(), question, None).await?.0?
+            }
+        };
+        let user = session.user.clone();
         app.note_sign_in(&self.actor(), how, &session);
         app.list_session(&session, app.place_of(self.address, self.headers));
         let is_link = [UseLink::NAME, AddPasskeyByLink::NAME].contains(&how);

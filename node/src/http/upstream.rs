@@ -70,7 +70,7 @@ async fn come_back(
     let Ok(answer) = Form::parse(query.unwrap_or_default().as_bytes()) else {
         return failed(&app, peer, None, UpstreamFault::Damaged).await;
     };
-    let visitor = Visitor { app: &app, address: peer.ip(), headers: &headers };
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
     let question = ComeBack { upstream: upstream.clone(), answer, cookie: visitor.own_cookie(JOURNEY) };
     let Returned { request, ties, who } = match app.ask(actor(peer), question, None).await {
         Ok((returned, _)) => returned,

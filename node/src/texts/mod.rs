@@ -125,7 +125,7 @@ texts! {
     }
     sign_in: SignIn {
         for_app(app), for_us, confirm, user_name, password, show_password, hide_password, back_to_app(app), wrong,
-        too_many, too_late, no_directory, done, done_lead(link), forgot, ask(helper)
+        too_many, too_late, no_directory, done, done_lead(link), forgot, ask(helper), stay
     }
     forgot: Forgot {
         title, lead, who, send, back, nobody, too_many, sent, sent_lead(typed), nothing, nothing_lead, ask(helper)
@@ -238,7 +238,8 @@ texts! {
         make_link
     }
     handed_out: HandedOut {
-        title(name), copy_now, user_name, works, until(date), mailed_to, not_mailed, held_by, done, only_here(link), another
+        title(name), copy_now, user_name, works, until(date), mailed_to, not_mailed, held_by, done, only_here(link), another,
+        by_mail_alone
     }
     person: Person {
         active, disabled, never_in, edit, new_link, new_password, sessions, no_sessions, apps, no_apps, app, since, end_sessions, groups,
@@ -379,7 +380,8 @@ texts! {
     app_access: AppAccess {
         title(app), who, everybody, in_groups, nobody, groups, groups_help, which, second_factor, second_factor_help,
         no_groups, no_group(group, link), denied, denied_lead, person, person_help, deny, allow, everybody_may, nobody_may,
-        groups_may(groups), change, several(names), closed_role(roles, groups), not_you(app)
+        groups_may(groups), change, several(names), closed_role(roles, groups), not_you(app),
+        each_may(lists), contested
     }
     app_delete: AppDelete {
         question(app), nobody, tokens, for_good, sure(app), differs(app), go

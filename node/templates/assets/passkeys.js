@@ -58,7 +58,8 @@
     return navigator.credentials.get({ publicKey, mediation, signal: own.signal });
   };
   const enter = async (url, credential) => {
-    location = (await post(url + '/answer', { request: one('[name=request]').value, credential: write(credential) })).next;
+    const answer = { request: one('[name=request]').value, credential: write(credential), stay: one('[name=stay]')?.checked };
+    location = (await post(url + '/answer', answer)).next;
   };
   // The server forgets a question after five minutes, so the field asks anew before. Nobody has to hear that a question was not answered, but
   // whoever chose a passkey there hears what came of it.

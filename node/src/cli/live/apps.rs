@@ -104,7 +104,7 @@ impl Add {
         let mut values = common_values(node, reach, &wanted.addresses).await?;
         values.extend(wanted.chosen.clone());
         warn_of_loopback(&values);
-        let mut came = Ok(());
+        let (mut came, mut first) = (Ok(()), None);
         for (suffix, mut profile) in wanted.profiles(&values).map_err(Failure::Usage)? {
             if wanted::leave_out_uncallable(&mut profile) {
                 eprintln!("symbolon: the app is not told when somebody signs out, since its address is not https");
@@ -114,6 +114,7 @@ impl Add {
             came = came.and(lag);
             values.insert(format!("{dot}id"), id);
             values.extend(answer["client_secret"].as_str().map(|secret| (format!("{dot}secret"), secret.to_owned())));
+            first.get_or_insert(answer);
         }
         for (group, body) in wanted.groups() {
             let path = format!("/api/admin/groups/{}", segment(group));
@@ -128,8 +129,7 @@ impl Add {
         if !node.json {
             notes(node, reach, wanted.recipe, &wanted.id, &wanted.chosen).await?;
             if !wanted.typed.contains_key(FOR) {
-                let id = &wanted.id;
-                show::line(&format!("* Everybody may use it. To change that: symbolon app set {id} for=GROUP"))?;
+                show::line(&for_whom(&wanted.id, &first.unwrap_or_default()))?;
             }
         }
         came
@@ -155,11 +155,15 @@ impl Add {
         let mut values = common_values(node, reach, &addresses).await?;
         warn_of_loopback(&values);
         profile.entry("client_name").or_insert_with(|| json!(self.name));
+        let names_rule = profile.contains_key(FOR);
         wanted::with_defaults(&mut profile, &values);
         let (answer, came) = register(node, &id, profile, &self.wait).await?;
-        values.insert("id".into(), id);
+        values.insert("id".into(), id.clone());
         values.extend(answer["client_secret"].as_str().map(|secret| ("secret".to_owned(), secret.to_owned())));
         print_filled(node, &values, None, &[general(&values, &answer)])?;
+        if !node.json && !names_rule && answer.get(FOR).is_some() {
+            eprintln!("{}", for_whom(&id, &answer));
+        }
         came
     }
 
@@ -313,4 +317,16 @@ fn warn_of_loopback(values: &Values) {
 /// Whether an argument is name=value. Addresses may have = in them, but behind a colon.
 fn is_field(typed: &str) -> bool {
     typed.split_once('=').is_some_and(|(name, _)| !name.contains(['/', ':']))
+}
+
+/// Says who may use a new app for which nobody named groups. It keeps the rule of a deleted app that had its id.
+fn for_whom(id: &str, app: &Value) -> String {
+    let groups: Option<Vec<&str>> =
+        app[FOR].as_array().map(|groups| groups.iter().filter_map(Value::as_str).collect());
+    let who = match groups.as_deref() {
+        None => "Everybody may use it".to_owned(),
+        Some([]) => "Nobody may use it, as it was with the deleted app of this id".to_owned(),
+        Some(groups) => format!("It is for {}, as the deleted app of this id was", groups.join(", ")),
+    };
+    format!("* {who}. To change that: symbolon app set {id} for=GROUP")
 }

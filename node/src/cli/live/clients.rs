@@ -290,8 +290,13 @@ pub(super) fn show_secret(answer: &Value) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Warns about scopes and groups that do not exist. They may be added later, or be misspelt.
+/// Warns about concurrent rules, and about scopes and groups that do not exist. These may be added later, or be misspelt.
 pub(super) fn warn(answer: &Value) {
+    if let Some(lists) = answer.get("for_each_of") {
+        eprintln!(
+            "symbolon: warning: rules were set at several nodes at the same time, so people need a group of each of {lists}; `for=GROUP` replaces them"
+        );
+    }
     for scope in answer["undefined_scopes"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         eprintln!(
             "symbolon: warning: there is no scope {scope}, so the client does not get it; `symbolon scope add {scope}` makes it"

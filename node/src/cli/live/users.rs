@@ -174,11 +174,17 @@ async fn print_link(node: &RemoteNode, endpoint: &str, note: &str, no_mail: bool
     let (user, expires) =
         (made["username"].as_str().unwrap_or_default(), made["expires"].as_u64().unwrap_or_default());
     let until = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(expires));
+    let Some(link) = made["link"].as_str() else {
+        let address = made["mailed_to"].as_str().unwrap_or_default();
+        return show::line(&format!(
+            "{note}The link goes by mail to {address}, and helpers do not see it. It works once, until {until}."
+        ));
+    };
     match made["mailed_to"].as_str() {
         Some(address) => eprintln!("{note}This link goes by mail to {address}. It works once, until {until}:"),
         None => eprintln!("{note}Give this link to {user} alone. It works once, until {until}:"),
     }
-    show::line(made["link"].as_str().unwrap_or_default())
+    show::line(link)
 }
 
 impl UserCommand {

@@ -14,7 +14,7 @@ mod users;
 
 pub(super) use access::rule_of;
 pub(super) use nodes::Peer;
-pub(super) use users::link_for;
+pub(super) use users::{MadeLink, link_for};
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use hyper::http::request::Parts;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
-use symbolon_core::login::Session;
+use symbolon_core::login::{AccountFault, Session};
 
 use super::operator::Operator;
 use super::read::Wait;
@@ -62,7 +62,9 @@ impl FromRequestParts<Arc<App>> for Admin {
             return Ok(Admin(Actor::Operator));
         }
         let Signed(session) = Signed::from_request_parts(parts, app).await?;
-        Admin::judged(app, &session, parts.uri.path())
+        let admin = Admin::judged(app, &session, parts.uri.path())?;
+        check_recent(app, &session, parts)?;
+        Ok(admin)
     }
 }
 
@@ -77,11 +79,24 @@ impl FromRequestParts<Arc<App>> for Helper {
         if parts.extensions.get::<Operator>().is_none() {
             let Signed(session) = Signed::from_request_parts(parts, app).await?;
             if app.handle.view().is_helper(&session.user) {
+                check_recent(app, &session, parts)?;
                 return Ok(Helper(Admin::of(&session)));
             }
         }
         Admin::from_request_parts(parts, app).await.map(Helper)
     }
+}
+
+/// Refuses a change by the cookie of a browser, unless its sign-in is recent. The console demands that for its most powerful
+/// changes, and these routes must be no way around it.
+fn check_recent(app: &App, session: &Session, request: &Parts) -> Result<(), ApiError> {
+    if request.method.is_safe() || !session.in_browser || session.may_empower(&app.handle.view(), app.now()) {
+        return Ok(());
+    }
+    let (user, path) = (Actor::User(session.user.clone()), request.uri.path().to_owned());
+    app.note_refusal(&user, "administer", path, &AccountFault::SignInAgain.to_string());
+    let how = "the session of a browser makes changes here for 15 minutes after a sign-in with all factors: sign in again, or log in at /api/auth/login";
+    Err(ApiError::new(403, "sign_in_again", how))
 }
 
 impl Admin {

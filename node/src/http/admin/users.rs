@@ -9,10 +9,11 @@ use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::{AddUser, DeleteUser, EditUser, Password, ResetFactors, SetDisabled, SetMembership};
-use symbolon_core::ask::{Question, Refusal};
-use symbolon_core::login::{Link, LinkPurpose, LoginFault, MakeLink};
+use symbolon_core::ask::{Actor, Question, Refusal};
+use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{Profile, View};
+use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
 use super::{Admin, Helper, Pagination, change, done, merged, not_found, receipt_json};
@@ -205,31 +206,42 @@ async fn make_link(
     by_mail: &ByMail,
 ) -> Result<Response, ApiError> {
     let user = meant(app, name.to_owned());
-    let (link, mailed_to) = link_for(app, admin, &user, purpose, by_mail.mail != Some(false)).await?;
-    let expires = link.expires.seconds();
-    let told = json!({ "username": user, "link": *link.address, "expires": expires, "mailed_to": mailed_to });
+    let MadeLink { address, expires, mailed_to } =
+        link_for(app, admin, &user, purpose, by_mail.mail != Some(false)).await?;
+    let told =
+        json!({ "username": user, "link": address.as_deref(), "expires": expires.seconds(), "mailed_to": mailed_to });
     let mut response = (StatusCode::CREATED, axum::Json(told)).into_response();
     no_store(response.headers_mut());
     Ok(response)
 }
 
-/// Makes a link with which a user sets a password, and returns the address to which it was mailed. A new link changes no state, so its line in the
-/// audit trail is written here.
+/// A new link, as its maker gets it.
+pub(in crate::http) struct MadeLink {
+    /// `None` if the maker may not see the link.
+    pub(in crate::http) address: Option<Zeroizing<String>>,
+    pub(in crate::http) expires: Wall,
+    pub(in crate::http) mailed_to: Option<String>,
+}
+
+/// Makes a link with which a user sets a password. Whoever sees it can sign in as that user, so helpers see it only if it cannot go by mail.
+/// A new link changes no state, so its line in the audit trail is written here.
 pub(in crate::http) async fn link_for(
     app: &App,
     admin: Admin,
     user: &str,
     purpose: LinkPurpose,
     by_mail: bool,
-) -> Result<(Link, Option<String>), ApiError> {
+) -> Result<MadeLink, ApiError> {
     let actor = admin.0.clone();
     let question = || MakeLink { user: user.to_owned(), purpose, maker: actor.clone() };
     let subject = question().subject();
     let (link, _) = change(app, admin, question(), &Wait::default()).await?;
     let link = link.ok_or(LoginFault::NotReady)?;
     app.note(&actor, MakeLink::NAME, subject);
-    let mailed_to = if by_mail { app.mail_link(question()).await } else { None };
-    Ok((link, mailed_to))
+    let is_helper = matches!(&actor, Actor::User(maker) if !app.handle.view().is_admin(maker));
+    let mailed_to = if by_mail || is_helper { app.mail_link(question()).await } else { None };
+    let address = Some(link.address).filter(|_| !is_helper || mailed_to.is_none());
+    Ok(MadeLink { address, expires: link.expires, mailed_to })
 }
 
 async fn join(

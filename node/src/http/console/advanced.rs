@@ -245,10 +245,10 @@ async fn ask_to_withdraw(console: Console, Path(kid): Path<String>) -> Response 
     let node = name_or_id(&view, key.owner).to_string();
     let frame = console.frame(Here::Advanced, "");
     let text = frame.text.clone();
-    let text = &text.advanced;
+    let (is_final, text) = (text.person_questions.final_end(), &text.advanced);
     render(&ConfirmPage {
         headline: text.withdraw_key(node.as_str()).to_string(),
-        leads: vec![text.withdraw_lead(node.as_str()).to_string(), text.withdraw_why().to_string()],
+        leads: [text.withdraw_lead(node.as_str()), text.withdraw_why(), is_final].map(|lead| lead.to_string()).into(),
         action: format!("{PAGE}/keys/{}/withdraw", super::line::url_safe(&kid)),
         button: text.withdraw_it().to_string(),
         frame,

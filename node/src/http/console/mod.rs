@@ -169,7 +169,7 @@ impl Console {
     /// Redirects to the sign-in unless the reader signed in recently with all factors. This is required for secrets,
     /// links for others, and new administrators.
     pub(super) fn must_be_fresh(&self) -> Result<(), Response> {
-        match self.session.may_change(&self.view(), self.app.now()) {
+        match self.session.may_empower(&self.view(), self.app.now()) {
             true => Ok(()),
             false => Err(sign_in_for(&self.app, &self.address)),
         }

@@ -152,7 +152,7 @@ fn users() -> Vec<Operation> {
     let edit = |operation| changes(operation).json(a("UserProfile"), email.clone());
     let created = all(&[json!({ "username": "ada", "sub": "a UUID" }), a("Receipt")]);
     let mailed_to = maybe(&json!("ada@example.org"));
-    let link = json!({ "username": "ada", "link": "https://…/ui/link/…", "expires": 0, "mailed_to": mailed_to });
+    let link = json!({ "username": "ada", "link": maybe(&json!("https://…/ui/link/…")), "expires": 0, "mailed_to": mailed_to });
     let by_mail = ("mail?", "`false`: the person does not get it by mail, either.", json!(false));
     let makes_link = |operation: Operation| {
         operation.by(Admin).asks(std::slice::from_ref(&by_mail)).fails(&[400, 404]).gives(201, link.clone())

@@ -123,7 +123,7 @@ pub(crate) fn client_schema() -> Value {
 /// The schemas that operations refer to by name.
 pub(super) fn named() -> Value {
     let client = json!({
-        "client_id": "a UUID", "client_id_issued_at": 0, "undefined_scopes?": ["a scope"], "undefined_groups?": ["a group"], "denied?": ["ada"],
+        "client_id": "a UUID", "client_id_issued_at": 0, "undefined_scopes?": ["a scope"], "undefined_groups?": ["a group"], "for_each_of?": [["a group"]], "denied?": ["ada"],
     });
     let new_user = json!({ "username": "ada", "password?": "", "password_hash?": "", "groups?": ["staff"] });
     let user = json!({

@@ -94,6 +94,8 @@ pub(super) struct AccessSummary {
     needs_second_factor: bool,
     /// Groups that nobody made yet.
     unknown: Vec<String>,
+    /// The lists of groups, if several were set at the same time and each has to let a person in.
+    each_of: Vec<Vec<String>>,
 }
 
 impl AccessPage<'_> {
@@ -113,25 +115,32 @@ impl AccessSummary {
         let rule = rule_of(view, id);
         let groups: Option<Vec<&str>> =
             rule["for"].as_array().map(|groups| groups.iter().filter_map(Value::as_str).collect());
+        let each_of: Vec<Vec<String>> = serde_json::from_value(rule["for_each_of"].clone()).unwrap_or_default();
         let who = match &groups {
             None => "all",
-            Some(groups) if groups.is_empty() => "nobody",
+            Some(groups) if groups.is_empty() && each_of.is_empty() => "nobody",
             Some(_) => "groups",
         };
         let groups = groups.unwrap_or_default().join("\n");
         let unknown = rule["undefined_groups"].as_array().into_iter().flatten().filter_map(Value::as_str);
         let unknown = unknown.map(str::to_owned).collect();
-        AccessSummary { who, groups, needs_second_factor: !rule["second_factor"].is_null(), unknown }
+        AccessSummary { who, groups, needs_second_factor: !rule["second_factor"].is_null(), unknown, each_of }
     }
 
     /// Reads the rule from the form. Entering groups where there were none restricts the app to them, even if
     /// "everybody" or "nobody" is still selected.
     fn typed(form: &FormFields, before: &AccessSummary) -> AccessSummary {
         let groups = form.get("groups").unwrap_or_default().to_owned();
-        let names_first = !names(&groups).is_empty() && before.names().is_empty();
+        let names_first = !names(&groups).is_empty() && before.who != "groups";
         let chosen = ["all", "nobody"].into_iter().find(|who| form.get("who") == Some(who) && !names_first);
         let needs_second_factor = form.get("second_factor").is_some();
-        AccessSummary { who: chosen.unwrap_or("groups"), groups, needs_second_factor, unknown: Vec::new() }
+        AccessSummary {
+            who: chosen.unwrap_or("groups"),
+            groups,
+            needs_second_factor,
+            unknown: Vec::new(),
+            each_of: Vec::new(),
+        }
     }
 
     pub(super) fn is_for_nobody(&self) -> bool {
@@ -148,6 +157,10 @@ impl AccessSummary {
         match self.who {
             "all" => text.app_access.everybody_may(),
             "nobody" => text.app_access.nobody_may(),
+            _ if !self.each_of.is_empty() => {
+                let lists: Vec<String> = self.each_of.iter().map(|list| format!("({})", list.join(", "))).collect();
+                text.app_access.each_may(lists.join(" "))
+            }
             _ => text.app_access.groups_may(self.names().join(", ")),
         }
     }
@@ -292,15 +305,27 @@ async fn set(console: Console, id: String, request: Request, denied: bool) -> Re
         }
         Meant::Nobody => return Ok(refused(&segment(&id), &console.app.text.group.unknown(typed).plain())),
     };
+    let segment = segment(&id);
+    Ok(match set_denial(&console, &user, &id, denied).await {
+        Ok(receipt) => console.done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
+        Err(error) => refused(&segment, &error.message),
+    })
+}
+
+/// Keeps a person out of an app and of its additional clients, or lets them into all of them again.
+pub(in crate::http::console) async fn set_denial(
+    console: &Console,
+    user: &str,
+    id: &str,
+    denied: bool,
+) -> Result<Receipt, ApiError> {
+    let view = console.view();
+    let further = view.get::<Client>(id).map(|client| further(&view, id, client)).unwrap_or_default();
     let by = Actor::User(console.session.user.clone()).to_string();
-    let (segment, wait) = (segment(&id), Wait::default());
     let mut last = Receipt::default();
-    for client_id in further(&view, &id, client).into_iter().chain([id.clone()]) {
-        let question = SetDenial { user: user.clone(), client: client_id, denied, by: by.clone() };
-        match console.change(question, &wait).await {
-            Ok(((), receipt)) => last = receipt,
-            Err(error) => return Ok(refused(&segment, &error.message)),
-        }
+    for client in further.into_iter().chain([id.to_owned()]) {
+        let question = SetDenial { user: user.to_owned(), client, denied, by: by.clone() };
+        ((), last) = console.change(question, &Wait::default()).await?;
     }
-    Ok(console.done(&format!("/ui/apps/{segment}/access"), "saved", &last))
+    Ok(last)
 }

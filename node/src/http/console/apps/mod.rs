@@ -22,6 +22,7 @@ use axum::response::Response;
 use symbolon_core::state::{Client, View};
 use symbolon_core::time::Wall;
 
+pub(super) use self::access::set_denial;
 use self::start::{place, segment};
 use super::frame::{Frame, Here};
 use super::{Console, parameter};

@@ -235,10 +235,10 @@ async fn by_recipe(
     Ok(connected(console, &wanted.id, values, &last, notes))
 }
 
-/// Who may use the app, as fields of its profile. Without a group it is everybody.
+/// Who may use the app, as fields of its profile. Without a group it is everybody, also if a deleted app of this id left a rule.
 fn rule(form: &FormFields) -> Map<String, Value> {
     let groups = names(form.get("for").unwrap_or_default());
-    Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
+    Map::from_iter([("for".to_owned(), json!(Some(groups).filter(|groups| !groups.is_empty())))])
 }
 
 /// Creates the groups with access to the app that do not exist yet. Returns the last receipt.

@@ -15,6 +15,7 @@ use super::draw::NodeRow;
 use super::history::Heard;
 use crate::http::console::apps::is_loopback;
 use crate::http::console::frame::{Frame, Here};
+use crate::http::console::held::{self, Held};
 use crate::http::console::{Console, parameter};
 use crate::http::join;
 use crate::http::node_name::name_or_id;
@@ -66,6 +67,8 @@ struct InvitePage {
     command: String,
     /// The expiry of a new invitation, and the commands that use it on the new machine. They are shown only once.
     made: Option<(Words<'static>, [(Installed, String); 3])>,
+    /// The nodes that hold a new invitation; `None` where there are no other nodes.
+    held: Option<Held>,
     problem: String,
 }
 
@@ -141,6 +144,7 @@ fn invite_page(console: &Console, has_key: bool) -> InvitePage {
         only_here: Some(address).filter(|address| is_loopback(address)),
         command,
         made: None,
+        held: None,
         problem: String::new(),
     }
 }
@@ -150,11 +154,13 @@ async fn invite(console: Console) -> Result<Response, Response> {
     console.must_be_fresh()?;
     let page = invite_page(&console, true);
     Ok(match console.change(Invite, &Wait::default().or_soon()).await {
-        Ok((invitation, _)) => {
+        Ok((invitation, receipt)) => {
             let until: Wall = console.app.now().after(INVITATION_TTL);
             let invitation = join::written(&console.app, &invitation);
             let ways = console.app.branding.home.others().map(|installed| (installed, installed.join(&invitation)));
-            render(&InvitePage { made: Some((clock(&console.app.text, until), ways)), ..page })
+            let held =
+                page.frame.has_peers.then(|| Held::read(&console.view(), &held::lacking(&console.view(), &receipt)));
+            render(&InvitePage { made: Some((clock(&console.app.text, until), ways)), held, ..page })
         }
         Err(error) => again(&InvitePage { problem: error.message, ..page }).into_response(),
     })

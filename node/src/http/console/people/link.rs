@@ -5,7 +5,7 @@ use askama::Template;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use symbolon_core::ask::Receipt;
-use symbolon_core::login::{Link, LinkPurpose};
+use symbolon_core::login::LinkPurpose;
 
 use super::super::apps::is_loopback;
 use super::super::frame::{Frame, Here};
@@ -13,7 +13,7 @@ use super::super::held::{self, Held};
 use super::super::question::QuestionPage;
 use super::super::{Console, address};
 use super::{below, called, nobody, page_of, ways_in};
-use crate::http::admin::{Admin, link_for};
+use crate::http::admin::{Admin, MadeLink, link_for};
 use crate::http::people::{again, go, render, stop};
 use crate::http::read::Named;
 use crate::texts::Words;
@@ -26,7 +26,8 @@ struct NewLinkPage<'a> {
     name: &'a str,
     user: &'a str,
     page: String,
-    link: &'a str,
+    /// `None` for a helper, if the link went by mail.
+    link: Option<&'a str>,
     until: Words<'a>,
     mailed_to: Option<&'a str>,
     /// The page for changing the public address, if the link points to a loopback address.
@@ -104,7 +105,7 @@ fn question<'a>(console: &'a Console, user: &str, problem: String) -> Result<Que
 fn show(
     console: &Console,
     user: &str,
-    (Link { address, expires }, mailed_to): &(Link, Option<String>),
+    MadeLink { address, expires, mailed_to }: &MadeLink,
     receipt: Option<&Receipt>,
 ) -> Response {
     let (view, frame) = (console.view(), console.frame(Here::People, ""));
@@ -113,7 +114,7 @@ fn show(
         name: called(&view, user),
         user,
         page: page_of(user),
-        link: address,
+        link: address.as_deref().map(String::as_str),
         until: frame.time(*expires),
         mailed_to: mailed_to.as_deref(),
         address_page: is_loopback(&view.config.issuer).then(|| frame.at(address::PAGE)),

@@ -144,6 +144,9 @@ pub(super) async fn carry_out(
         Act::MakeAdministrator => console.change(administers(true), &wait).await,
         Act::Dismiss => console.change(administers(false), &wait).await,
     };
+    if act == Act::EndSessions && done.is_ok() {
+        console.app.tell_all_apps(&name);
+    }
     Ok(match done {
         Ok(((), receipt)) if act == Act::Delete => console.done("/ui/people", "deleted", &receipt),
         Ok(((), receipt)) => console.done(&page_of(&name), "saved", &receipt),

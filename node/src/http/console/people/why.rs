@@ -2,16 +2,14 @@
 //! it. For an app the verdict is that of `symbolon why`, even for directory users who never signed in here. Helpers see
 //! nothing about apps or the directory.
 
-use std::time::Duration;
-
 use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
-use symbolon_core::admin::{SetDenial, Why};
+use symbolon_core::admin::Why;
 use symbolon_core::ask::Actor;
-use symbolon_core::login::HasEnded;
 use symbolon_core::state::{Barred, Client, View};
 
+use super::super::apps::set_denial;
 use super::super::cluster::clock;
 use super::super::frame::{Frame, Here};
 use super::super::{Console, parameter};
@@ -20,15 +18,13 @@ use crate::http::ApiError;
 use crate::http::account::shown_moment;
 use crate::http::barred::can_use_passkey;
 use crate::http::people::{not_now, render};
-use crate::http::read::{self, Named, Wait};
+use crate::http::read::{self, Named};
 use crate::texts::Words;
 
 /// Apps that a field proposes.
 const PROPOSED_APPS: usize = 200;
 /// The most groups that are proposed, each with a button that adds the person.
 const PROPOSED_GROUPS: usize = 5;
-/// Pages wait this long for the directory, and then answer from this node's data.
-const PATIENCE: Duration = Duration::from_secs(1);
 
 #[derive(Template)]
 #[template(path = "console/people/why.html")]
@@ -209,12 +205,8 @@ async fn against<'a>(console: &'a Console, view: &View, name: &str) -> Option<(W
 
 /// Whether the directory has locked the account of one of its users. The lookup has a short timeout.
 async fn has_ended(console: &Console, view: &View, name: &str) -> bool {
-    if !console.is_admin() || !is_in_directory(view, name) {
-        return false;
-    }
-    let (actor, question) = (Actor::User(console.session.user.clone()), HasEnded { user: name.to_owned() });
-    let answer = tokio::time::timeout(PATIENCE, console.app.ask(actor, question, None)).await;
-    matches!(answer, Ok(Ok((true, _))))
+    let reader = Actor::User(console.session.user.clone());
+    console.is_admin() && is_in_directory(view, name) && console.app.has_ended(reader, name).await
 }
 
 /// One sentence on why a person can no longer sign in; `None` if no reason is found.
@@ -289,10 +281,8 @@ fn explain<'a>(
 /// Lifts the denial that kept a person out of an app.
 pub(super) async fn pardon(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
-    let (client, by) = (form.get("app").unwrap_or_default(), Actor::User(console.session.user.clone()).to_string());
-    let question = SetDenial { user: name.clone(), client: client.to_owned(), denied: false, by };
-    match console.change(question, &Wait::default()).await {
-        Ok(((), receipt)) => Ok(console.done(&super::page_of(&name), "saved", &receipt)),
+    match set_denial(&console, &name, form.get("app").unwrap_or_default(), false).await {
+        Ok(receipt) => Ok(console.done(&super::page_of(&name), "saved", &receipt)),
         Err(error) => Err(error.into_response()),
     }
 }

@@ -1,0 +1,85 @@
+//! Sessions of people who ask to stay signed in: how long they last, and that they end like any other.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use symbolon_core::admin::{EndSession, EndSessions};
+use symbolon_core::ask::at_once;
+use symbolon_core::config::{Config, TokenConfig, Without};
+use symbolon_core::login::{KeepInBrowser, LogIn, LoggedIn, OpenSession};
+use symbolon_core::state::RESTRICTIONS;
+use symbolon_core::testkit::{PASSWORD, USER};
+
+use crate::common::cluster::Cluster;
+
+const MINUTE_MS: u64 = 60_000;
+const HOUR_MS: u64 = 60 * MINUTE_MS;
+
+/// Two nodes whose usual sessions last a minute, and those of people who stay an hour.
+fn cluster() -> Cluster {
+    let mut cluster = Cluster::of(2);
+    let (session_ttl, stay_ttl) = (Duration::from_millis(MINUTE_MS), Duration::from_millis(HOUR_MS));
+    for place in 0..2 {
+        let tokens = TokenConfig { session_ttl, stay_ttl, ..TokenConfig::default() };
+        cluster.reconfigure(place, Config { tokens, ..(*cluster.nodes[place].config).clone() });
+    }
+    cluster
+}
+
+fn sign_in(cluster: &mut Cluster, stays: bool) -> LoggedIn {
+    let passed = cluster.ask(0, LogIn { username: USER.into(), password: PASSWORD.to_owned().into() });
+    let session = passed.expect("the password is right").signed_in().expect("there is no second factor").session;
+    cluster.ask(0, KeepInBrowser { session, stays }).expect("the node is ready")
+}
+
+/// Whether the second node takes the cookie.
+fn opens(cluster: &Cluster, LoggedIn { cookie, .. }: &LoggedIn) -> bool {
+    let (node, question) = (&cluster.nodes[1], OpenSession { cookie: cookie.clone() });
+    at_once(&question, &node.view, cluster.now(1), &node.crypto).is_some_and(|session| session.is_ok())
+}
+
+#[test]
+fn whoever_asks_to_stay_is_signed_in_longer_until_everything_of_theirs_is_ended() {
+    let mut cluster = cluster();
+    let (usual, staying) = (sign_in(&mut cluster, false), sign_in(&mut cluster, true));
+    cluster.run_ms(HOUR_MS - MINUTE_MS);
+    assert!(!opens(&cluster, &usual) && opens(&cluster, &staying));
+    let later = sign_in(&mut cluster, true);
+    cluster.run_ms(2 * MINUTE_MS);
+    assert!(!opens(&cluster, &staying) && opens(&cluster, &later));
+    cluster.ask(0, EndSessions { user: USER.into() }).expect("it is a name");
+    cluster.run_ms(1_000);
+    assert!(!opens(&cluster, &later));
+}
+
+#[test]
+fn a_session_that_was_ended_by_its_id_alone_stays_ended() {
+    let mut cluster = cluster();
+    let (ended, other) = (sign_in(&mut cluster, true), sign_in(&mut cluster, true));
+    cluster.ask(1, EndSession { sid: ended.session.sid, expires: None }).expect("any id can be ended");
+    cluster.run_ms(HOUR_MS - MINUTE_MS);
+    assert!(!opens(&cluster, &ended) && opens(&cluster, &other));
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn a_mutant_that_forgets_an_ended_session_too_soon_is_caught() {
+    crate::common::noticed::notices(
+        symbolon_core::mutants::Mutant::EndedSessionReturns,
+        a_session_that_was_ended_by_its_id_alone_stays_ended,
+    );
+}
+
+#[test]
+fn nobody_stays_while_a_member_has_an_older_build() {
+    let mut cluster = cluster();
+    cluster.kill(1);
+    let without = Without { collections: RESTRICTIONS.map(|collection| collection.0).into(), ..Without::default() };
+    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
+    cluster.boot(1).expect("the disk of another version is sound");
+    cluster.run_ms(5_000);
+    let asked = sign_in(&mut cluster, true);
+    assert!(opens(&cluster, &asked));
+    cluster.run_ms(2 * MINUTE_MS);
+    assert!(!opens(&cluster, &asked));
+}

@@ -1,0 +1,130 @@
+//! The session of a browser: how long it lasts, and what its cookie can do once the sign-in is no longer recent.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use hyper::Request;
+use serde_json::json;
+use symbolon_core::config::MAX_STAY_TTL;
+
+use crate::common::ahead::Ahead;
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::{Answer, FORM, Gate, World, directory};
+use crate::factors::turn_on;
+use crate::software_key::SoftwareKey;
+
+const OPTIONS: [(&str, &str); 3] = [
+    ("SYMBOLON_HTTP__PLAIN", "true"),
+    ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
+    ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
+];
+const USUAL_HOURS: u64 = 8;
+const STAYING_HOURS: u64 = MAX_STAY_TTL.as_secs() / 3600;
+
+/// For how many hours a browser keeps the session cookie of this answer.
+fn hours(answer: &Answer) -> u64 {
+    let mut cookies = answer.headers.get_all("set-cookie").iter().map(|cookie| cookie.to_str().expect("text"));
+    let cookie = cookies.find(|cookie| cookie.starts_with("symbolon_session=")).expect("somebody is signed in");
+    let (_, seconds) = cookie.split_once("Max-Age=").expect("it ends");
+    seconds.parse::<u64>().expect("a number").div_ceil(3600)
+}
+
+async fn ticked(browser: &mut Browser<'_>, password: &str) -> Answer {
+    let form = [("request", "to=/ui/account"), ("username", "bob"), ("password", password), ("stay", "on")];
+    browser.post("/ui/sign-in", &form).await
+}
+
+#[tokio::test]
+async fn the_box_to_stay_signed_in_counts_with_a_password_a_passkey_and_a_second_step() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut bob = Browser::new(&world);
+    assert!(html(&bob.get("/ui/sign-in").await).contains(r#"name="stay">"#));
+    assert!(html(&ticked(&mut bob, "mistyped").await.expect(400)).contains(r#"name="stay" checked>"#));
+    assert_eq!(hours(&ticked(&mut bob, "alice123").await), STAYING_HOURS);
+    assert_eq!(hours(&bob.password("bob").await), USUAL_HOURS);
+
+    let mut key = SoftwareKey::new(7, "id.example");
+    let options = bob.json("/ui/account/passkeys", json!({})).await.expect(200).json();
+    let made = json!({ "name": "Laptop", "credential": key.create_json(&options) });
+    bob.json("/ui/account/passkeys/answer", made).await.expect(200);
+    for (stay, expected) in [(true, STAYING_HOURS), (false, USUAL_HOURS)] {
+        let options = bob.json("/ui/sign-in/passkey", json!({})).await.expect(200).json();
+        let shown = json!({ "request": "to=/ui/account", "credential": key.get_json(&options), "stay": stay });
+        assert_eq!(hours(&bob.json("/ui/sign-in/passkey/answer", shown).await), expected);
+    }
+
+    let (_, codes) = turn_on(&mut bob).await;
+    let second_step = |code| [("request", "to=/ui/account"), ("code", code)];
+    ticked(&mut bob, "alice123").await.expect(303);
+    assert_eq!(hours(&bob.post("/ui/sign-in/second", &second_step(&*codes[0])).await), STAYING_HOURS);
+    bob.password("bob").await.expect(303);
+    let unticked = bob.post("/ui/sign-in/second", &second_step(&*codes[1])).await;
+    assert_eq!(hours(&unticked), USUAL_HOURS, "the box of an earlier sign-in does not count");
+}
+
+#[tokio::test]
+async fn the_operator_can_take_the_box_away() {
+    let world = World::of(directory(), &[&OPTIONS[..], &[("SYMBOLON_TOKENS__STAY_TTL_S", "0")]].concat()).await;
+    let mut bob = Browser::new(&world);
+    assert!(!html(&bob.get("/ui/sign-in").await.expect(200)).contains(r#"name="stay""#));
+    assert_eq!(hours(&ticked(&mut bob, "alice123").await), USUAL_HOURS);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_quarter_of_an_hour_the_cookie_of_a_browser_makes_no_links_by_any_route() {
+    let clock = Arc::new(Ahead::default());
+    let own = clock.clone();
+    let world = World::begin_on(directory(), &OPTIONS, Gate::default(), |ports| ports.clock = own).await;
+    world.ready().await;
+    world.login("alice", "alice123").await.expect(200);
+    world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
+    let (page, route) = ("/ui/people/eva/link", "/api/admin/users/eva/reset");
+    let mut browsers = [Browser::new(&world), Browser::new(&world)];
+    browsers[0].password("alice").await.expect(200);
+    browsers[1].password("bob").await.expect(200);
+
+    clock.1.store(14, Ordering::SeqCst);
+    for browser in &mut browsers {
+        browser.post(page, &[]).await.expect(200);
+        browser.json(route, json!({})).await.expect(201);
+    }
+    clock.1.store(16, Ordering::SeqCst);
+    for browser in &mut browsers {
+        assert!(browser.post(page, &[]).await.expect(303).header("location").starts_with("/ui/sign-in"));
+        browser.json(route, json!({})).await.error(403, "sign_in_again");
+        browser.get("/api/admin/users/eva").await.expect(200);
+    }
+    let administrator = json!({ "username": "mallory", "groups": ["admins"] });
+    browsers[0].json("/api/admin/users", administrator).await.error(403, "sign_in_again");
+    // Programs that log in through the API work for as long as their session lasts.
+    world.json("POST", route, None).await.expect(201);
+}
+
+#[tokio::test]
+async fn no_form_of_the_console_works_from_another_site() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await.expect(200);
+    alice.post("/ui/apps/new", &[("kind", "service"), ("name", "Shop")]).await.expect(200);
+    for (path, form) in [
+        ("/ui/apps/new", "kind=service&name=Other"),
+        ("/ui/apps/shop/secret", ""),
+        ("/ui/apps/shop/access", "who=nobody"),
+        ("/ui/people/new", "username=mallory"),
+        ("/ui/people/bob/administrator", ""),
+        ("/ui/people/bob/link", ""),
+        ("/ui/groups", "name=new"),
+        ("/ui/nodes/invite", ""),
+    ] {
+        for (origin, site) in [
+            ("https://elsewhere.example", "cross-site"),
+            ("null", "cross-site"),
+            ("https://a.id.example", "same-site"),
+        ] {
+            let request = Request::post(path).header("content-type", FORM).header("origin", origin);
+            let refused = alice.send(request.header("sec-fetch-site", site), form.to_owned()).await;
+            assert_eq!(refused.status, 403, "{path} from {origin}");
+        }
+    }
+    assert_eq!(alice.get("/api/admin/users/bob").await.expect(200).json()["groups"], json!(["staff"]));
+}
