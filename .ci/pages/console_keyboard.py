@@ -64,7 +64,7 @@ def by_keyboard(stage, person):
     person.see("Invite somebody")
     write(person, "Name", "Tom Herrera")
     write(person, "User name", f"{person.name}-tom")
-    reach(person, person.page.get_by_label(f"crew of {person.name}", exact=True))
+    reach(person, person.page.locator(f"input[value='crew of {person.name}']"))
     person.page.keyboard.press("Space")
     follow(person, "Make the link")
     person.see("A link for Tom Herrera")

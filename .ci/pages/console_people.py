@@ -8,7 +8,7 @@ from console import administer
 from playwright.sync_api import expect
 from scenes import scene
 
-from stage import PASSWORD, Person
+from stage import PASSWORD, Person, Stage
 
 
 def guess_password(node, name):
@@ -216,3 +216,29 @@ def help_somebody(stage, person):
     person.look("helper-refused")
     person.press("See the people whom you can help")
     person.see("People")
+
+
+@scene("somebody is refused at an app, let in, and tries again")
+def refused_and_let_in(stage: Stage, person: Person) -> None:
+    group, app = f"crew of {person.name}", f"Notes of {person.name}"
+    stage.node.run("group", "add", group)
+    client = stage.client(app, f"for={group}")
+    tom = stage.person(f"{person.name}-tom", person.scripts)
+    tom.open(stage.authorize(client))
+    tom.give_password()
+    tom.see(f"You may not use {app}")
+    tom.look("barred")
+    administer(person, "/ui/audit")
+    person.see("Audit log")
+    person.open(f"/ui/audit?q={tom.name}")
+    person.look("audit-refused")
+    person.press("See why")
+    person.see(f"{tom.name} can’t use {app}")
+    person.open(f"/ui/people/{tom.name}/why")
+    person.see(f"{tom.name} can sign in, but not to every app")
+    person.look("person-why-closed")
+    person.open(f"/ui/people/{tom.name}/why?app={client}")
+    person.press(f"Add them to {group}")
+    person.read("Saved.")
+    tom.press("Try again")
+    assert "code" in tom.back_at_app()

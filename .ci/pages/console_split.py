@@ -1,10 +1,13 @@
-"""A split before one's eyes: three nodes that all live, of which one cannot hear the others."""
+"""A split before one's eyes: of three nodes one cannot hear the others, and another dies meanwhile."""
+
+from urllib.parse import urlencode
+from urllib.request import urlopen
 
 from console import administer
 from console_cluster import LIVELY, says
 from playwright.sync_api import expect
 from scenes import scene
-from stage import PASSWORD, PATIENCE_MS, Person
+from stage import PASSWORD, PATIENCE_MS, VERIFIER, Person, Stage
 from wires import Wire, heal, part
 
 
@@ -68,8 +71,14 @@ def split(stage, person):
     person.read(f"{person.name} joined the group admins")
     person.open("/ui/groups")
     expect(person.page.get_by_role("link", name="night-shift")).to_have_count(0)
-    connect_for_staff(person)
+    secret = connect_for_staff(stage, person)
+    # Meanwhile a node of the other side dies.
+    nodes[1].process.kill()
+    nodes[1].process.wait()
     newcomer = invite(stage, person)
+    newcomer.open(way_to_grafana(stage, person))
+    # A node that is cut off cannot know that nobody let the newcomer in elsewhere.
+    newcomer.see("Not now")
     person.open(f"/ui/people/{newcomer.name}")
     person.fill("At which app?", "Grafana")
     person.press("See why")
@@ -79,10 +88,12 @@ def split(stage, person):
     person.read("Not yet on")
     newcomer.open("/ui/my-apps")
     newcomer.read("Grafana")
+    try_grafana(stage, person, newcomer, secret)
     person.open("/ui/overview")
     shows(person, [0, 0, 2], [True, True, False])
     person.look("overview-split-alone")
 
+    nodes[1].serve()
     heal(nodes)
     says(person, "All 3 nodes hold the same state")
     shows(person, [0, 0, 0], [False, False, False])
@@ -95,15 +106,33 @@ def split(stage, person):
     newcomer.read("Grafana")
 
 
-def connect_for_staff(person):
+def connect_for_staff(stage: Stage, person: Person) -> str:
+    """Connects Grafana, which the app of the stage plays; gives its secret."""
     person.open("/ui/apps/new?recipe=grafana")
-    person.fill("Address", "https://grafana.example.org")
+    person.fill("Address", stage.app.origin)
     person.fill("Who may use it?", "staff")
     person.press("Connect")
     person.see("Grafana is connected")
     person.read("For staff.")
     person.read("Not yet on")
     person.look("split-connected")
+    return person.page.locator("pre").first.inner_text().split("client_secret = ")[1].split("\n")[0]
+
+
+def way_to_grafana(stage: Stage, person: Person) -> str:
+    """The address to which Grafana sends people."""
+    address: str = stage.authorize("grafana", redirect_uri=f"{stage.app.origin}/login/generic_oauth")
+    return address.replace(stage.node.origin, person.node.origin)
+
+
+def try_grafana(stage: Stage, person: Person, newcomer: Person, secret: str) -> None:
+    """The newcomer signs in at Grafana, and the administrator sees that it worked."""
+    newcomer.open(way_to_grafana(stage, person))
+    form = {"grant_type": "authorization_code", "code": newcomer.back_at_app()["code"], "code_verifier": VERIFIER}
+    form |= {"client_id": "grafana", "client_secret": secret, "redirect_uri": f"{stage.app.origin}/login/generic_oauth"}
+    urlopen(f"{person.node.origin}/token", urlencode(form).encode()).close()
+    person.open("/ui/apps/grafana/trial")
+    person.see("Grafana is connected")
 
 
 def invite(stage, person):

@@ -96,12 +96,15 @@ def sign_in(stage, person):
         person.fill("Password", "seen")
         person.press("Show password")
         assert person.page.locator("#password").get_attribute("type") == "text"
+    person.page.get_by_label("Stay signed in for 29 days").check()
     person.give_password("wrong")
     person.read("User name or password is wrong")
     assert person.page.get_by_label("User name").input_value() == person.name, "the name was typed for nothing"
     person.look("sign-in-wrong")
     person.give_password()
     back = person.back_at_app()
+    ends = next(cookie["expires"] for cookie in person.context.cookies() if cookie["name"] == "symbolon_session")
+    assert ends > time.time() + 28 * 24 * 3600, "the box was ticked for nothing"
     assert back["state"] == "s" and "access_token" in stage.redeem(client, back["code"])
     # The back button leads to a page that still works.
     person.page.go_back()

@@ -141,7 +141,7 @@ async fn somebody_who_may_not_use_an_app_reads_who_can_help_and_goes_back() {
     alice.password("alice").await.expect(200);
     let audit = html(&alice.get("/ui/audit?q=notes").await.expect(200));
     assert!(
-        audit.contains("for groups in which they were not") && audit.contains("<code>in_no_group</code>"),
+        audit.contains("was in none of the app’s groups") && audit.contains("<code>in_no_group</code>"),
         "{audit}"
     );
 

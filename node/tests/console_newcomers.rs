@@ -88,3 +88,46 @@ async fn the_account_page_leads_only_administrators_to_the_console() {
         assert_eq!(page.contains("href=\"/ui/overview\""), is_admin, "{page}");
     }
 }
+
+#[tokio::test]
+async fn a_refusal_is_found_from_the_name_of_the_person_and_leads_to_its_reason() {
+    let world = world().await;
+    world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
+    world.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": "Bob Okafor" }))).await.expect(204);
+    add_app(&world, "photos", json!({ "for": ["family"], "pkce_optional": true })).await;
+    let mut bob = Browser::new(&world);
+    bob.password("bob").await.expect(200);
+    let asked = "/authorize?client_id=photos&response_type=code&scope=openid&redirect_uri=https://app.example/back";
+    assert!(html(&bob.get(asked).await.expect(403)).contains("Try again"));
+
+    let reason = "href=\"/ui/people/bob/why?app=photos\"";
+    for path in ["/ui/audit?q=bob", "/ui/audit?q=Bob+Okafor", "/ui/audit?who=Bob+Okafor", "/ui/people/bob/why"] {
+        let page = page(&world, "alice", path).await;
+        assert!(page.contains(reason), "{path}: {page}");
+    }
+    assert!(!page(&world, "alice", "/ui/audit?q=alice").await.contains(reason));
+    let why = page(&world, "alice", "/ui/people/bob/why?app=photos").await;
+    assert!(why.contains("href=\"/ui/apps/photos/access\""), "{why}");
+}
+
+#[tokio::test]
+async fn an_invitation_says_what_its_groups_give_and_the_audit_log_names_them() {
+    let world = world().await;
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await.expect(200);
+    let grafana =
+        [("recipe", "grafana"), ("name", "Grafana"), ("address", "https://graphs.example"), ("for", "crew")];
+    let connected = html(&alice.post("/ui/apps/new", &grafana).await.expect(200));
+    assert!(
+        connected.contains("<a target=\"_blank\" href=\"/ui/people/alice/why?app=grafana\">Let yourself in"),
+        "{connected}"
+    );
+    let form = html(&alice.get("/ui/people/new").await.expect(200));
+    assert!(
+        form.contains("crew<small>May use Grafana") && form.contains("admins<small>Its people may change"),
+        "{form}"
+    );
+    alice.post("/ui/people/new", &[("username", "eva"), ("group", "crew")]).await.expect(200);
+    let log = html(&alice.get("/ui/audit?q=crew").await.expect(200));
+    assert!(log.contains("got an account, as a member of <a href=\"/ui/groups/crew\">"), "{log}");
+}

@@ -348,7 +348,7 @@ async fn a_page_says_why_somebody_may_not_use_an_app_and_mends_it() {
     world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
     for typed in ["wiki-1", "the+wiki"] {
         let page = html(&alice.get(&format!("/ui/people/bob/why?app={typed}")).await.expect(200));
-        assert!(page.contains("bob can’t use The wiki") && page.contains("is for family"), "{page}");
+        assert!(page.contains("bob can’t use The wiki") && page.contains("is only for members of family"), "{page}");
         assert!(page.contains("name=\"join\" value=\"family\""), "{page}");
     }
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);

@@ -156,7 +156,7 @@ async fn a_page_says_what_somebody_may_use_who_never_signed_in() {
     for (path, told) in [
         ("ada/why", "ada can sign in"),
         ("ada/why?app=wiki", "ada may use wiki"),
-        ("ada/why?app=vault", "The app is for crew"),
+        ("ada/why?app=vault", "The app is only for members of crew"),
         ("nobody/why", "Nobody of this name is known here or in the directory"),
     ] {
         let page = read(&format!("/ui/people/{path}")).await;

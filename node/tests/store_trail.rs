@@ -44,7 +44,9 @@ fn matches(past: &Past, id: i64, (at_ms, line): &Written) -> bool {
         && *at_ms >= past.since_ms
         && past.until_ms.is_none_or(|until| made_ms <= until)
         && past.actor.as_ref().is_none_or(|actor| *actor == line.actor || is_proven)
-        && (past.subject.is_none() || past.subject.iter().chain(&past.also).any(|text| line.subject.contains(text)))
+        && (past.subject.is_none()
+            || past.subject.iter().chain(&past.also).any(|text| line.subject.contains(text))
+            || past.acting.as_ref() == Some(&line.actor))
 }
 
 fn searches() -> Vec<Past> {
@@ -55,6 +57,7 @@ fn searches() -> Vec<Past> {
         searches.extend([
             Past { subject: text.clone(), ..all.clone() },
             Past { subject: Some("nothing".into()), also: text.clone(), ..all.clone() },
+            Past { subject: text.clone(), acting: actor.clone(), ..all.clone() },
             Past { actor: actor.clone(), ..all.clone() },
             Past { actor, proven: text, ..all.clone() },
         ]);

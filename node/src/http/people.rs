@@ -73,6 +73,8 @@ struct SignInPage<'a> {
     has_mail: bool,
     /// Whether the box to stay signed in is ticked; `None` if the page has none.
     stays: Option<bool>,
+    /// The whole days for which people stay signed in.
+    stay_days: usize,
 }
 
 /// The page after a form, which leads on by itself. A redirect would not do: browsers apply `form-action` to each redirect after a form, and this
@@ -221,10 +223,21 @@ async fn filled_page(
         let refuse = format!("{}/authorize?{}", site.root, Authorize::refusal(query));
         let config = app.handle.view().config.clone();
         let upstreams = config.upstreams.as_slice();
-        let problem = problem.clone();
+        let (problem, stay_days) = (problem.clone(), (config.tokens.stay_ttl.as_secs() / 86_400) as usize);
         let has_mail = app.mailer.is_there();
-        let page =
-            SignInPage { site, app: client, letter, request, username, refuse, problem, upstreams, has_mail, stays };
+        let page = SignInPage {
+            site,
+            app: client,
+            letter,
+            request,
+            username,
+            refuse,
+            problem,
+            upstreams,
+            has_mail,
+            stays,
+            stay_days,
+        };
         let response = if page.problem.is_some() { again(&page) } else { render(&page) };
         with_logo(response, client)
     };

@@ -34,6 +34,9 @@ pub(super) struct TrailRequest {
     /// An alternative text that the subject may contain. Older builds ignore this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) also: Option<String>,
+    /// An actor whose lines are wanted whatever their subject is. Older builds ignore this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) acting: Option<String>,
     /// The actor's name, to match lines that have only their address as the actor. Older builds ignore this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) proven: Option<String>,
@@ -69,8 +72,10 @@ impl TrailRequest {
 }
 
 impl From<TrailRequest> for Past {
-    fn from(TrailRequest { since_ms, until_ms, actor, subject, also, proven, limit, authors }: TrailRequest) -> Past {
-        Past { before: None, since_ms, until_ms, actor, subject, also, proven, limit, authors }
+    fn from(
+        TrailRequest { since_ms, until_ms, actor, subject, also, acting, proven, limit, authors }: TrailRequest,
+    ) -> Past {
+        Past { before: None, since_ms, until_ms, actor, subject, also, acting, proven, limit, authors }
     }
 }
 

@@ -14,7 +14,7 @@ use symbolon_core::login::{
 use symbolon_core::oauth::{ComeBack, Form, LeaveFor, Left, Returned};
 
 use super::pages::{Pages, Site};
-use super::people::{go, go_on, not_now, own_page, page, render, sign_in_for, signed_in};
+use super::people::{go, go_on, not_now, or_account, own_page, page, render, sign_in_for, signed_in};
 use super::routing::{Routes, get};
 use super::session::{Signed, open};
 use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
@@ -222,7 +222,7 @@ async fn failed(app: &Pages, peer: ConnectInfo<SocketAddr>, request: Option<&str
     match request {
         _ if fault == UpstreamFault::NotReady => not_now(app, &fault.to_string()),
         Some(request) if fault != UpstreamFault::Damaged => {
-            page(app, peer, request, "", Some(words_of(&app.text, fault))).await
+            page(app, peer, or_account(request), "", Some(words_of(&app.text, fault))).await
         }
         _ => cannot(app, fault),
     }

@@ -144,6 +144,8 @@ pub struct Past {
     pub subject: Option<String>,
     /// An alternative text that the line's subject may contain instead of `subject`.
     pub also: Option<String>,
+    /// An actor whose lines count as if their subject held `subject`.
+    pub acting: Option<String>,
     /// The login name or client id of `actor`. It also matches lines in which an anonymous caller authenticated as that
     /// actor, such as sign-ins.
     pub proven: Option<String>,

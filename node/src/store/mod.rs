@@ -7,6 +7,7 @@ mod pins;
 mod sqlite;
 mod trail;
 mod trail_index;
+mod trail_line;
 mod writer;
 
 pub use backup::{Stopped, check, copy};

@@ -1,12 +1,11 @@
 //! The table of the audit trail. A node never reads it to boot, so builds without an audit trail ignore it.
 
-use std::ops::Range;
-
-use rusqlite::{Connection, Statement, named_params};
+use rusqlite::Connection;
 use symbolon_core::wire::audit;
 
 use super::trail_index::{BLOCK_LINES, TrailIndex};
-use crate::ports::{Authors, BY_SUBJECT, Past};
+use super::trail_line::SearchedLine;
+use crate::ports::Past;
 
 /// Creates the audit trail table if it does not exist.
 pub(super) const TABLE: &str =
@@ -27,12 +26,6 @@ pub(super) fn add(connection: &Connection, key: &[u8], line: &[u8]) -> rusqlite:
     Ok(())
 }
 
-/// The bytes that mark a line about a change from another node. Text in a line cannot contain them, since its quotes are escaped.
-const OF_NODE: &[u8] = br#""node":"#;
-
-/// The bytes that mark an audit line whose actor is an anonymous caller, identified only by address.
-const OF_ADDRESS: &[u8] = br#""actor":"anonymous "#;
-
 /// A line as it is stored: its number, its time, and its JSON.
 type StoredLine = (i64, i64, Vec<u8>);
 
@@ -50,80 +43,25 @@ pub(super) fn read(
         return Ok(Vec::new());
     };
     index.forget_before(first);
-    let (mut search, mut lines) = (search(&moment)?, Vec::new());
+    let mut block =
+        moment.prepare("SELECT id, at_ms, line FROM audit WHERE id >= ?1 AND id < ?2 ORDER BY id DESC")?;
+    let mut lines = Vec::new();
     let mut end = past.before.unwrap_or(i64::MAX).min(last + 1);
     while end > first && lines.len() < past.limit {
         let start = (end - 1) / BLOCK_LINES * BLOCK_LINES;
         let is_growing = start + BLOCK_LINES > last + 1;
         if is_growing || index.may_match(&moment, start, past)? {
-            lines.extend(find(&mut search, past, start..end, past.limit - lines.len())?);
+            let mut rows = block.query([start, end])?;
+            while lines.len() < past.limit
+                && let Some(row) = rows.next()?
+            {
+                let (at_ms, line) = (row.get(1)?, row.get_ref(2)?.as_bytes()?);
+                if SearchedLine::parse(line).matches(at_ms, past) {
+                    lines.push((row.get(0)?, at_ms, line.to_vec()));
+                }
+            }
         }
         end = start;
     }
     Ok(lines)
-}
-
-/// The query for the matching lines of one block. Bytes are compared first, since most lines need not be parsed then.
-fn search(connection: &Connection) -> rusqlite::Result<Statement<'_>> {
-    connection.prepare(
-        "SELECT id, at_ms, line FROM audit
-         WHERE id >= :from AND id < :before AND at_ms >= :since AND (:until IS NULL OR :foreign OR at_ms <= :until)
-           AND (:actor IS NULL OR
-                  instr(line, :actor_bytes) > 0 AND json_extract(CAST(line AS TEXT), '$.actor') = :actor
-                OR :proven IS NOT NULL AND instr(line, :proven_bytes) > 0 AND instr(line, :of_address) > 0
-                  AND json_extract(CAST(line AS TEXT), '$.subject') = :proven
-                  AND json_extract(CAST(line AS TEXT), '$.refused') IS NULL
-                  AND (json_extract(CAST(line AS TEXT), '$.session') IS NOT NULL
-                    OR json_extract(CAST(line AS TEXT), '$.action') IN (SELECT value FROM json_each(:by_subject))))
-           AND (:subject IS NULL OR
-                  instr(line, :subject_bytes) > 0
-                  AND instr(json_extract(CAST(line AS TEXT), '$.subject'), :subject) > 0
-                OR :also IS NOT NULL AND instr(line, :also_bytes) > 0
-                  AND instr(json_extract(CAST(line AS TEXT), '$.subject'), :also) > 0)
-           AND (:foreign IS NULL OR (instr(line, :of_node) > 0) = :foreign)
-           AND (:until IS NULL OR :foreign IS NOT 1
-                  OR coalesce(json_extract(CAST(line AS TEXT), '$.written_ms'), at_ms) <= :until)
-           AND (:known IS NULL OR json_extract(CAST(line AS TEXT), '$.node') NOT IN (SELECT value FROM json_each(:known)))
-         ORDER BY id DESC",
-    )
-}
-
-fn find(
-    statement: &mut Statement<'_>,
-    past: &Past,
-    ids: Range<i64>,
-    limit: usize,
-) -> rusqlite::Result<Vec<StoredLine>> {
-    let (foreign, known) = match &past.authors {
-        Authors::All => (None, None),
-        Authors::This => (Some(false), None),
-        Authors::Others(known) => (Some(true), Some(serde_json::json!(known).to_string())),
-    };
-    let parameters = named_params! {
-        ":from": ids.start,
-    ":before": ids.end,
-        ":since": past.since_ms,
-        ":until": past.until_ms,
-        ":actor": past.actor,
-        ":actor_bytes": past.actor.as_deref().map(written),
-        ":proven": past.proven,
-        ":proven_bytes": past.proven.as_deref().map(written),
-        ":of_address": OF_ADDRESS,
-        ":by_subject": serde_json::json!(BY_SUBJECT).to_string(),
-        ":subject": past.subject,
-        ":subject_bytes": past.subject.as_deref().map(written),
-        ":of_node": OF_NODE,
-        ":also": past.also,
-        ":also_bytes": past.also.as_deref().map(written),
-        ":foreign": foreign,
-        ":known": known,
-    };
-    let lines = statement.query_map(parameters, |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
-    lines.take(limit).collect()
-}
-
-/// Escapes text as in a JSON string, without the surrounding quotes.
-fn written(text: &str) -> Vec<u8> {
-    let quoted = serde_json::json!(text).to_string();
-    quoted[1..quoted.len() - 1].into()
 }

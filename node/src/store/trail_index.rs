@@ -3,15 +3,13 @@
 //! A block is summarized when a search first comes to it, and lines never change. So writing a line costs nothing here, and
 //! the database stays as older builds know it. The summaries of a full trail take 8 MiB.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::hash::{DefaultHasher, Hasher};
 
 use rusqlite::Connection;
-use serde::Deserialize;
-use serde::de::IgnoredAny;
 
+use super::trail_line::SearchedLine;
 use crate::ports::{Authors, Past};
 
 /// The number of lines in a block. Each block begins at a multiple of it.
@@ -26,23 +24,12 @@ const GRAM_BYTES: [usize; 2] = [3, 7];
 pub(super) struct TrailIndex(BTreeMap<i64, BlockSummary>);
 
 struct BlockSummary {
-    /// Holds each actor, and the n-grams of each subject.
+    /// Holds each actor, and the n-grams of the names that the lines are about.
     filter: BloomFilter,
     earliest_ms: i64,
     latest_ms: i64,
     has_own_lines: bool,
     has_lines_of_peers: bool,
-}
-
-/// The fields of a line by which searches go.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct SearchedFields<'a> {
-    #[serde(borrow)]
-    actor: Cow<'a, str>,
-    #[serde(borrow)]
-    subject: Cow<'a, str>,
-    node: Option<IgnoredAny>,
 }
 
 struct BloomFilter(Box<[u64; FILTER_WORDS]>);
@@ -75,22 +62,22 @@ impl BlockSummary {
         let mut statement = connection.prepare_cached("SELECT at_ms, line FROM audit WHERE id >= ?1 AND id < ?2")?;
         let mut rows = statement.query([start, start + BLOCK_LINES])?;
         while let Some(row) = rows.next()? {
-            summary.add(row.get(0)?, &serde_json::from_slice(row.get_ref(1)?.as_bytes()?).unwrap_or_default());
+            summary.add(row.get(0)?, &SearchedLine::parse(row.get_ref(1)?.as_bytes()?));
         }
         Ok(summary)
     }
 
-    fn add(&mut self, at_ms: i64, line: &SearchedFields<'_>) {
+    fn add(&mut self, at_ms: i64, line: &SearchedLine<'_>) {
         self.earliest_ms = self.earliest_ms.min(at_ms);
         self.latest_ms = self.latest_ms.max(at_ms);
         self.has_own_lines |= line.node.is_none();
         self.has_lines_of_peers |= line.node.is_some();
         self.filter.insert(line.actor.as_bytes());
-        grams(&line.subject).for_each(|gram| self.filter.insert(gram));
+        line.topics().flat_map(grams).for_each(|gram| self.filter.insert(gram));
     }
 
     fn may_match(&self, past: &Past) -> bool {
-        let Past { before: _, since_ms, until_ms, actor, subject, also, proven, authors, limit: _ } = past;
+        let Past { before: _, since_ms, until_ms, actor, subject, also, acting, proven, authors, limit: _ } = past;
         let in_subject = |text: &str| grams(text).all(|gram| self.filter.may_contain(gram));
         let is_early_enough = until_ms.is_none_or(|until| self.earliest_ms <= until);
         let has_authors = match authors {
@@ -104,7 +91,9 @@ impl BlockSummary {
         has_authors
             && self.latest_ms >= *since_ms
             && actor.as_deref().is_none_or(has_actor)
-            && subject.as_deref().is_none_or(|text| in_subject(text) || also.as_deref().is_some_and(in_subject))
+            && (subject.is_none()
+                || subject.iter().chain(also).any(|text| in_subject(text))
+                || acting.as_ref().is_some_and(|actor| self.filter.may_contain(actor.as_bytes())))
     }
 }
 

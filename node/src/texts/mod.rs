@@ -125,7 +125,7 @@ texts! {
     }
     sign_in: SignIn {
         for_app(app), for_us, confirm, user_name, password, show_password, hide_password, back_to_app(app), wrong,
-        too_many, too_late, no_directory, done, done_lead(link), forgot, ask(helper), stay
+        too_many, too_late, no_directory, done, done_lead(link), forgot, ask(helper), stay, stay_for(count)
     }
     forgot: Forgot {
         title, lead, who, send, back, nobody, too_many, sent, sent_lead(typed), nothing, nothing_lead, ask(helper)
@@ -155,7 +155,7 @@ texts! {
     barred: Barred {
         closed(user, app),
         title, headline(app), lead(user, app), ask(helper), ask_anybody, second_step(app), second_step_lead(user),
-        second_step_by_passkey(user)
+        second_step_by_passkey(user), again
     }
     sign_out: SignOut {
         headline, lead(user), stay, title_done, done, done_lead, again
@@ -235,7 +235,7 @@ texts! {
     }
     invite: Invite {
         title, lead, name, name_help, email, email_help, email_mailed, user_name, user_name_help, no_user_name, groups,
-        make_link
+        make_link, opens(apps), only_here(link)
     }
     handed_out: HandedOut {
         title(name), copy_now, user_name, works, until(date), mailed_to, not_mailed, held_by, done, only_here(link), another,
@@ -255,7 +255,7 @@ texts! {
         title(name), yes(name), no(name), disabled, no_password, two_passwords, too_many_guesses(time), too_many_or_link(time), nothing_known, new_link,
         app, no_app(app), yes_app(name, app), no_to_app(name, app), may_use, in_no_group(groups), add_to(group), for_nobody,
         change_app, kept_out, kept_out_by(who, date), let_in, unreadable, no_second_step, passkey_unasked, newcomer, unknown,
-        ended, directory_silent
+        ended, directory_silent, yes_but(name), closed_apps(apps), else_forgotten
     }
     helping: Helping {
         let_in, why, disabled, in_directory, only_administrators, not_by_you(name), not_by_you_lead(link), not_yours_lead(link)
@@ -319,7 +319,7 @@ texts! {
         scope_added(scope), scope_changed(scope), scope_deleted(scope), node_invited, node_joined(node),
         node_left(node), cluster_founded, roster_changed, backup_restored, key_replaced, key_withdrawn,
         session_key_added, administered(page), more_changes(count), more_refusals(count), saved(thing),
-        removed(thing)
+        removed(thing), person_added_to(person, groups)
     }
     refusals: Refusals {
         signed_in(person), signed_in_by(person, provider), signed_out(person), session_ended(person), everything_ended, link_made(person),
@@ -332,7 +332,7 @@ texts! {
         token_judged(app), token_revoked(app), device_asked(app), device_answered(app), group_changed(group),
         group_deleted(group), scope_changed(scope), scope_deleted(scope), node_invited, node_joined(node),
         node_left(node), cluster_founded, roster_changed, key_replaced, key_withdrawn, session_key_added,
-        administered(page), saved(thing), removed(thing)
+        administered(page), saved(thing), removed(thing), turned_away(person, app)
     }
     my_apps: MyApps {
         lead, find, none, none_lead, welcome(name), welcome_by_passkey(name)
@@ -354,7 +354,7 @@ texts! {
         title(app), connected(app), new_secret(app), lead, again_lead, once, once_lead, no_secret(link), or_as_variables,
         or_as_compose, or_as_flags, or_as_file,
         notes, role(group, about), needs(claim), private_authority(link), loopback(issuer, link), own_recipe(command), not_told, try_it, try_lead,
-        open(app), did_it_work
+        open(app), did_it_work, not_you(app, link)
     }
     app_trial: AppTrial {
         title(app), works(app), works_lead(time, app), nobody(app), nobody_lead(time), barred(user, app),

@@ -108,6 +108,13 @@ impl fmt::Display for Words<'_> {
     }
 }
 
+impl Words<'_> {
+    /// The same words, with links that open another tab: for a page that cannot be loaded again.
+    pub(crate) fn in_new_tab(&self) -> Words<'static> {
+        Words(self.0.replace("<a href=", "<a target=\"_blank\" href=").into())
+    }
+}
+
 impl HtmlSafe for Words<'_> {}
 
 /// Bypasses the formatter for speed, since pages consist of many fragments.

@@ -10,6 +10,7 @@ use super::cluster::time_of_day;
 use super::frame::{Frame, Here};
 use super::line::{AuditRow, Teller};
 use super::people::why::find_app;
+use super::people::{Meant, meant};
 use super::zone::Zone;
 use super::{Console, parameter};
 use crate::http::account::day;
@@ -109,7 +110,10 @@ impl Sought {
 
     fn wanted(&self, console: &Console, zone: Zone) -> TrailRequest {
         let (view, some) = (console.view(), |text: &str| (!text.is_empty()).then(|| text.to_owned()));
-        let user = |typed: &str| view.find_user(typed).map_or_else(|| typed.to_owned(), |user| user.to_string());
+        let user = |typed: &str| match meant(console, &view, typed) {
+            Meant::One(user) => user,
+            Meant::OneOf(_) | Meant::Nobody => typed.to_owned(),
+        };
         // The trail has apps by their ids, and people by their login names. A group may have the name of an app.
         let app = find_app(&view, &self.subject).map(|(id, _)| id.to_owned());
         let subject = app.unwrap_or_else(|| user(&self.subject));
@@ -121,7 +125,7 @@ impl Sought {
                 (some("operator"), None)
             }
             (_, Some((id, _))) => (Some(format!("client {id}")), some(id)),
-            (who, None) if who.contains(' ') => (some(who), None),
+            (who, None) if user(who).contains(' ') && view.user(&user(who)).is_none() => (some(who), None),
             (who, None) => (Some(format!("user {}", user(who))), Some(user(who))),
         };
         TrailRequest {
@@ -130,6 +134,7 @@ impl Sought {
             actor,
             proven,
             also: some(&self.subject).filter(|typed| *typed != subject),
+            acting: view.user(&subject).map(|_| format!("user {subject}")),
             subject: some(&subject),
             limit: self.asked(),
             ..TrailRequest::default()

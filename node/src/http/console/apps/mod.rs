@@ -34,7 +34,7 @@ use crate::recipes::wanted::of_suffix;
 use crate::texts::{Texts, Words};
 
 pub(super) use self::of_group::{NamedApp, OfGroup};
-pub(super) use self::of_person::UsableApps;
+pub(super) use self::of_person::{UsableApps, closed_to};
 pub(in crate::http) use self::people::Uses;
 pub(super) use self::start::{is_loopback, start_of};
 

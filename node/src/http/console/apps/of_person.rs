@@ -47,3 +47,13 @@ impl UsableApp<'_> {
         format!("/ui/apps/{}", segment(self.id))
     }
 }
+
+/// The ids and names of the apps whose rules keep a person out.
+pub(in crate::http::console) fn closed_to<'a>(
+    view: &'a View,
+    user: &'a str,
+) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let may_use = view.may_use_each(user);
+    let is_closed = move |id: &str| may_use(id).is_err_and(|barred| barred != Barred::NoSecondFactor);
+    for_people(view).filter(move |(id, _)| is_closed(id)).map(|(id, client)| (&**id, client.name.as_str()))
+}

@@ -7,7 +7,7 @@ use hyper::StatusCode;
 use serde_json::{Value, json};
 use symbolon_core::ask::Receipt;
 use symbolon_core::oauth;
-use symbolon_core::state::{Client, View};
+use symbolon_core::state::{Barred, Client, View};
 use symbolon_core::time::Wall;
 
 use super::of_group::closed_roles;
@@ -16,6 +16,7 @@ use super::{Console, Frame, Here, access};
 use crate::http::console::address;
 use crate::http::console::held::lacking;
 use crate::http::console::line::url_safe;
+use crate::http::console::people::why;
 use crate::http::people::{render, tell};
 use crate::http::read::Named;
 use crate::http::routing::{Routes, get};
@@ -54,6 +55,8 @@ struct SettingsPage<'a> {
     ways: Vec<SetupMethod>,
     /// Why the app cannot sign anybody in with these settings.
     obstacle: Option<Words<'a>>,
+    /// Says that the reader cannot try the app, since they may not use it.
+    not_for_reader: Option<Words<'a>>,
     notes: Vec<Words<'a>>,
     /// A short description of who may use the app.
     access: Words<'a>,
@@ -178,7 +181,21 @@ pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, qu
         .extend(closed_roles(view, id, client).map(|(roles, groups)| app.text.app_access.closed_role(roles, groups)));
     let issuer = view.config.issuer.as_str();
     let is_far = is_loopback(issuer) && values.get("address").is_some_and(|address| !is_loopback(address));
-    let obstacle = is_far.then(|| app.text.app_settings.loopback(issuer, app.site().at(address::PAGE)));
+    let mut obstacle = is_far.then(|| app.text.app_settings.loopback(issuer, app.site().at(address::PAGE)));
+    let reader = &console.session.user;
+    let mut not_for_reader =
+        view.may_use(reader, id).is_err_and(|barred| barred != Barred::NoSecondFactor).then(|| {
+            let why = format!("{}?app={}", why::page_of(reader), url_safe(id));
+            app.text.app_settings.not_you(&client.name, app.site().at(&why))
+        });
+    if occasion != Occasion::Again {
+        // The secret is gone once the reader leaves this page.
+        notes
+            .iter_mut()
+            .chain(&mut obstacle)
+            .chain(&mut not_for_reader)
+            .for_each(|words| *words = words.in_new_tab());
+    }
     let usual: Vec<FilledSetting> = ways[0].settings.iter().map(|setting| setting.filled.clone()).collect();
     let beside = left_out(&values, &usual);
     let app_page = format!("/ui/apps/{}", segment(id));
@@ -193,6 +210,7 @@ pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, qu
         beside,
         ways,
         obstacle,
+        not_for_reader,
         notes,
         access: access::AccessSummary::of(view, id).in_words(&app.text),
         start: start_of(client, &view.config.issuer),

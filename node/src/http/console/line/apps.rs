@@ -22,6 +22,9 @@ impl Teller<'_> {
             "edit_client" | "manage_registration" => [self.edited(deed, app), not.app_changed(app)],
             "delete_client" => [done.app_deleted(app), not.app_deleted(app)],
             "rotate_secret" => [done.new_secret(app), not.new_secret(app)],
+            "authorize" if deed.actor.starts_with("user ") => {
+                [done.app_opened(app), not.turned_away(self.person(deed, ""), app)]
+            }
             "authorize" | "push_request" | "confirm_sign_in" => [done.app_opened(app), not.app_opened(app)],
             "token" | "userinfo" => match deed.details["user"].as_str() {
                 Some(user) => [done.token_for(app, self.person(deed, user)), not.token_issued(app)],

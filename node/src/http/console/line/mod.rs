@@ -51,6 +51,8 @@ pub(super) struct AuditRow {
     pub(super) what: Words<'static>,
     /// Why it was refused.
     pub(super) refused: Option<Refusal>,
+    /// The page that explains a refusal, and offers to mend it.
+    pub(super) why_page: Option<String>,
     /// The node where it happened.
     pub(super) place: String,
 }
@@ -71,6 +73,8 @@ struct Deed<'a> {
     subject: &'a str,
     /// A changed entry, such as `clients/5f…`. The first entry that has a page is preferred.
     entry: &'a str,
+    /// All changed entries.
+    entries: &'a Value,
     /// Whether the action created the entry.
     is_new: bool,
     /// Whether the action opened a session.
@@ -106,6 +110,7 @@ impl Teller<'_> {
             from,
             what: self.sentence(&deed, refused.is_some()),
             refused: refused.map(|told| Refusal::of(self.text, told)),
+            why_page: refused.and_then(|_| self.why_page(&deed)),
             place: word("where").to_owned(),
         }
     }
@@ -139,7 +144,7 @@ impl Teller<'_> {
             "sign_out" => [done.signed_out(who), not.signed_out(who)],
             "end_session" => [done.session_ended(who), not.session_ended(who)],
             "end_sessions" => [done.sessions_ended(who), not.session_ended(who)],
-            "add_user" => [done.person_added(who), not.person_added(who)],
+            "add_user" => [self.added(deed, who), not.person_added(who)],
             "edit_user" if deed.is_new => [done.person_added(who), not.person_changed(who)],
             "edit_user" => [done.person_changed(who), not.person_changed(who)],
             "delete_user" => [done.person_deleted(who), not.person_deleted(who)],
@@ -156,6 +161,27 @@ impl Teller<'_> {
             "untie_upstream" => [done.account_removed(who), not.account_removed(who)],
             _ => return None,
         })
+    }
+
+    /// The sentence about a new account, with the groups in which it begins.
+    fn added(&self, deed: &Deed<'_>, who: &Words<'_>) -> Words<'static> {
+        let entries = deed.entries.as_array().into_iter().flatten().filter_map(Value::as_str);
+        let groups = entries.filter_map(|entry| moved("changed", entry));
+        let groups: Vec<Words<'_>> = groups.map(|(_, _, group)| self.thing(&format!("groups/{group}"))).collect();
+        let done = &self.text.actions;
+        let told = if groups.is_empty() {
+            done.person_added(who)
+        } else {
+            done.person_added_to(who, Words::joined(groups, ", "))
+        };
+        told.into_owned()
+    }
+
+    /// The page that says why somebody may not use an app, if the line is about that.
+    fn why_page(&self, deed: &Deed<'_>) -> Option<String> {
+        let user = deed.actor.strip_prefix("user ").filter(|_| deed.action == "authorize")?;
+        self.view.user(user).and(self.view.get::<Client>(deed.subject))?;
+        Some(format!("{}/ui/people/{}/why?app={}", self.root, url_safe(user), url_safe(deed.subject)))
     }
 
     /// The sentences for actions whose subject names both a person and something else.
@@ -371,6 +397,7 @@ impl<'a> Deed<'a> {
             action: action_of(word("action"), subject.split_once('/').map_or("", |(collection, _)| collection)),
             subject,
             entry,
+            entries: &line["entries"],
             is_new: line["new"] == true && has_page(&(at, entry)) && at == 0,
             opened_session: line["session"].is_string(),
             actor: word("actor"),

@@ -1,6 +1,6 @@
 //! The form that invites a person. They then get a [link](super::link).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
 use axum::extract::{RawQuery, Request};
@@ -8,10 +8,11 @@ use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use symbolon_core::admin::AddUser;
 use symbolon_core::state::name::{email_address, new_login_name};
-use symbolon_core::state::{Group, View};
+use symbolon_core::state::{Client, Group, View};
 
+use super::super::apps::is_loopback;
 use super::super::frame::{Frame, Here};
-use super::super::{Console, parameter};
+use super::super::{Console, address, parameter};
 use super::list::PROPOSED_GROUPS;
 use super::{FormProblem, TYPED, fresh_with, link};
 use crate::http::ApiError;
@@ -20,6 +21,8 @@ use crate::http::read::{self, FormFields, Wait};
 
 /// The page with the form.
 const PAGE: &str = "/ui/people/new";
+/// The most apps that are named beside a group.
+const NAMED_APPS: usize = 3;
 
 #[derive(Template)]
 #[template(path = "console/people/new.html")]
@@ -29,12 +32,16 @@ struct NewPage<'a> {
     groups: Vec<Choice<'a>>,
     /// Whether the link goes out by mail.
     has_mail: bool,
+    /// The page for changing the public address, if links would point to a loopback address.
+    address_page: Option<String>,
     problem: FormProblem,
 }
 
 struct Choice<'a> {
     name: &'a str,
     is_chosen: bool,
+    /// What the group gives its members, in a few words; empty if nothing is known.
+    gives: String,
 }
 
 /// What was filled in.
@@ -79,10 +86,40 @@ pub(super) async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<R
 }
 
 fn page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewPage<'a> {
-    let choice = |name: &'a str| Choice { name, is_chosen: typed.groups.contains(name) };
+    let opened = apps_by_group(view);
+    let choice = |name: &'a str| Choice {
+        name,
+        is_chosen: typed.groups.contains(name),
+        gives: gives(console, view, name, &opened),
+    };
     let groups = view.all::<Group>("").take(PROPOSED_GROUPS).map(|(name, _)| choice(name)).collect();
     let has_mail = console.app.mailer.is_there();
-    NewPage { frame: console.frame(Here::People, ""), typed, groups, has_mail, problem }
+    let frame = console.frame(Here::People, "");
+    let address_page = is_loopback(&view.config.issuer).then(|| frame.at(address::PAGE));
+    NewPage { frame, typed, groups, has_mail, address_page, problem }
+}
+
+/// The names of the first apps that each group opens.
+fn apps_by_group(view: &View) -> BTreeMap<&str, Vec<&str>> {
+    let mut opened: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (id, client) in view.all::<Client>("") {
+        for group in view.app_rules(id).into_iter().flatten().flat_map(|rule| rule.groups.iter().flatten()) {
+            let apps = opened.entry(group).or_default();
+            if apps.len() <= NAMED_APPS {
+                apps.push(if apps.len() < NAMED_APPS { &client.name } else { "…" });
+            }
+        }
+    }
+    opened
+}
+
+fn gives(console: &Console, view: &View, group: &str, opened: &BTreeMap<&str, Vec<&str>>) -> String {
+    let text = &console.app.text;
+    match opened.get(group) {
+        _ if group == view.config.admin_group => text.group.administrators().plain(),
+        Some(apps) => text.invite.opens(apps.join(", ")).plain(),
+        None => view.get::<Group>(group).and_then(|group| group.description.clone()).unwrap_or_default(),
+    }
 }
 
 pub(super) async fn invite(console: Console, request: Request) -> Result<Response, Response> {

@@ -9,9 +9,10 @@ use symbolon_core::admin::Why;
 use symbolon_core::ask::Actor;
 use symbolon_core::state::{Barred, Client, View};
 
-use super::super::apps::set_denial;
+use super::super::apps::{closed_to, set_denial};
 use super::super::cluster::clock;
 use super::super::frame::{Frame, Here};
+use super::super::line::url_safe;
 use super::super::{Console, parameter};
 use super::{below, called, in_address, is_in_directory, nobody, ways_in};
 use crate::http::ApiError;
@@ -23,6 +24,8 @@ use crate::texts::Words;
 
 /// Apps that a field proposes.
 const PROPOSED_APPS: usize = 200;
+/// The most apps that are named as closed to a person.
+const NAMED_APPS: usize = 10;
 /// The most groups that are proposed, each with a button that adds the person.
 const PROPOSED_GROUPS: usize = 5;
 
@@ -76,7 +79,7 @@ pub(in crate::http::console) fn find_app<'a>(view: &'a View, typed: &str) -> Opt
 }
 
 /// The page that says why somebody cannot get in.
-pub(super) fn page_of(name: &str) -> String {
+pub(in crate::http::console) fn page_of(name: &str) -> String {
     format!("{}/why", below(name))
 }
 
@@ -133,9 +136,29 @@ async fn of_user<'a>(
             None => (text.yes_app(shown, app), (text.may_use(), Vec::new())),
             Some(barred) => (text.no_to_app(shown, app), explain(console, view, name, id, barred)),
         },
-        (None, None) => (text.yes(shown), (text.nothing_known(), new_link(console, view, name))),
+        (None, None) => match closed_apps(console, view, name) {
+            None => (text.yes(shown), (text.nothing_known(), new_link(console, view, name))),
+            Some(apps) => {
+                let reasons = vec![text.closed_apps(apps), text.else_forgotten()];
+                return Ok(AccessVerdict {
+                    headline: text.yes_but(shown),
+                    reasons,
+                    mends: new_link(console, view, name),
+                });
+            }
+        },
     };
     Ok(AccessVerdict { headline, reasons: vec![reason], mends })
+}
+
+/// The first apps that a person may not use, each as a link to the reason. `None` if there is none, and for helpers.
+fn closed_apps(console: &Console, view: &View, name: &str) -> Option<Words<'static>> {
+    let page = console.app.site().at(&page_of(name));
+    let mut closed = closed_to(view, name).filter(|_| console.is_admin());
+    let link = |(id, app)| Words::link(&format!("{page}?app={}", url_safe(id)), app);
+    let mut links: Vec<Words<'_>> = closed.by_ref().take(NAMED_APPS).map(link).collect();
+    links.extend(closed.next().map(|_| Words::of("…")));
+    (!links.is_empty()).then(|| Words::joined(links, ", "))
 }
 
 /// Whether the directory can be asked about somebody of this name, who has no account here.
@@ -245,7 +268,8 @@ fn explain<'a>(
     barred: Barred,
 ) -> (Words<'a>, Vec<AccessRemedy<'a>>) {
     let (text, site) = (&console.app.text.why, console.app.site());
-    let change_app = || AccessRemedy::page(text.change_app(), site.at(&format!("/ui/apps/{}", in_address(id))));
+    let change_app =
+        || AccessRemedy::page(text.change_app(), site.at(&format!("/ui/apps/{}/access", in_address(id))));
     match barred {
         Barred::Unknown => (text.unknown(), Vec::new()),
         Barred::Disabled => (text.disabled(), Vec::new()),
