@@ -55,7 +55,8 @@ impl Model {
         }
     }
 
-    /// Notes that a batch is durable at this node, and with it the ops of this node that the batch claims.
+    /// Notes that a batch has become durable on a node's disk. The node's own ops that the batch covers count as
+    /// durable from now on.
     pub fn landed(&mut self, node: NodeId, rows: &[Row]) {
         for (replica, seq) in batch::vector(rows).filter(|(replica, _)| replica.node == node) {
             let durable = self.durable.entry(replica).or_default();
@@ -75,13 +76,13 @@ impl Model {
         self.durable.get(&replica).copied().unwrap_or(0)
     }
 
-    /// Every key that an op ever touched, in no order.
+    /// The ids of all cells that an op ever touched, in no particular order.
     pub fn keys(&self) -> impl Iterator<Item = &CellId> {
         self.ops.keys()
     }
 
-    /// The values of a cell that a node with this version vector holds, by their dots. A value counts if no other op in
-    /// the vector had seen it.
+    /// The dots of the values that a cell must have on a node with the version vector `held`. A value survives unless
+    /// another op that the vector covers had seen it.
     fn fold<'a>(&'a self, key: &CellId, held: &'a VersionVector) -> impl Iterator<Item = Dot> + 'a {
         let ops = self.ops.get(key).map_or(&[][..], Vec::as_slice);
         let seen = |op: &Op| ops.iter().any(|other| held.knows(other.dot) && other.has_seen(op.dot));
@@ -91,7 +92,7 @@ impl Model {
     /// Checks that a view holds exactly the values in a cell that its version vector implies.
     ///
     /// # Errors
-    /// The values that the view holds, and those that it should hold.
+    /// The error lists the values that the view holds, and those that it should hold.
     pub fn compare(&self, view: &View, key: &CellId) -> Result<(), String> {
         let found = view.cells.get(key);
         let held = || found.into_iter().flat_map(|cell| cell.siblings().map(|sibling| sibling.dot));

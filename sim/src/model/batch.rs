@@ -17,7 +17,7 @@ pub struct Batch<'a> {
 }
 
 impl<'a> Batch<'a> {
-    /// The batch of these rows, which the node with these keys wrote.
+    /// Wraps the rows that a node wrote, and decrypts its encrypted cells with the node's keys.
     pub fn new(rows: &'a [Row], keys: &IdentityKeys, crypto: &Crypto) -> Batch<'a> {
         let cells = rows.iter().filter(|row| row.table == Table::Cells);
         Batch { rows, clear: cells.filter_map(|row| keys.clear_row(crypto, row)).collect(), cells: OnceCell::new() }
@@ -44,7 +44,7 @@ pub fn dropped(rows: &[Row]) -> impl Iterator<Item = CellId> + '_ {
     cells.filter_map(|row| row::read_cell_key(&row.key).ok())
 }
 
-/// The cells that it puts.
+/// The cells that the batch writes in clear text. Deleted and encrypted cells are left out.
 pub fn cells(rows: &[Row]) -> impl Iterator<Item = (CellId, Cell<Value>)> + '_ {
     rows.iter().filter(|row| row.table == Table::Cells).filter_map(|row| {
         let key = row::read_cell_key(&row.key).ok()?;

@@ -40,7 +40,7 @@ impl Sense {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judgement {
     pub token: String,
-    /// The node that was asked.
+    /// The index of the node that introspected the token.
     pub node: usize,
     /// Whether the token is active; `None` if the caller was refused.
     pub active: Option<bool>,
@@ -50,7 +50,7 @@ pub struct Judgement {
 pub struct Meaning {
     /// The clients of the plan; `None` for those that were deleted or never created.
     pub clients: BTreeMap<String, Option<ClientMeaning>>,
-    /// Users: whether they may sign in, and the groups that they belong to.
+    /// For each user by name: whether the account is enabled, and the groups that it belongs to.
     pub users: BTreeMap<String, String>,
     /// The members of all plain collections, such as scopes.
     pub plain: BTreeMap<String, String>,
@@ -64,7 +64,7 @@ pub struct Meaning {
 pub struct ClientMeaning {
     pub name: String,
     pub auth: ClientAuthMethod,
-    /// What it may ask for.
+    /// The scopes that the client may request.
     pub scopes: Vec<String>,
 }
 

@@ -23,7 +23,7 @@ use crate::plan::verb::{self, DeviceCall, DeviceCodes, PasswordLink, PasswordLin
 
 /// A call that a step makes to a node.
 pub struct Ask {
-    /// What it is, for checks.
+    /// The description of the call that checks receive.
     pub call: Call,
     pub questions: Questions,
     pub requests: Requests,
@@ -33,19 +33,19 @@ pub struct Ask {
 /// The call as questions to a bare replica.
 pub type Questions = Box<dyn FnOnce(Asker) -> Pin<Box<dyn Future<Output = Result<Heard>>>> + Send>;
 
-/// The call as requests to the endpoints of a node. They can be repeated.
+/// The call as HTTP requests to the endpoints of a node. The requests can be sent more than once.
 #[derive(Clone)]
 pub enum Requests {
-    /// An administrator makes one request.
+    /// A single request to the admin API, which needs an administrator's session.
     Operators(Arc<Order>),
-    /// Anybody else makes some.
+    /// A function that sends the requests of a client or a user.
     Others(Arc<dyn Fn(Api) -> Sending + Send + Sync>),
 }
 
-/// Requests that are under way.
+/// The future that sends a call's requests and yields its result.
 type Sending = Pin<Box<dyn Future<Output = Result<Heard>> + Send>>;
 
-/// Remembers what names of the plan stand for, from the result of a call.
+/// A function that binds names of the plan to the ids, secrets or tokens that a call returned.
 pub type Learn = Box<dyn FnOnce(&mut Names, &Heard) + Send>;
 
 /// A request of an administrator.
@@ -54,7 +54,7 @@ pub struct Order {
     pub path: String,
     /// The JSON body of the request, or null if no body is sent.
     pub body: Value,
-    /// Reads the JSON of the answer.
+    /// Turns the JSON body of the response into the result of the call.
     pub read: Box<dyn Fn(Value) -> Result<Heard> + Send + Sync>,
 }
 
@@ -84,7 +84,7 @@ pub enum Call {
     PasswordLink(PasswordLinkCall),
     // An operator expels a node, with statements that the cluster key has signed.
     Expel { node: NodeId, said: Vec<Statement> },
-    // No check looks at it.
+    // Any call whose details no check needs.
     Other,
 }
 
@@ -105,7 +105,7 @@ pub enum Heard {
     Link(PasswordLink),
     // Recovery codes, each of which replaces the authenticator app once.
     Codes(Vec<String>),
-    // Whether a token is good.
+    // The result of an introspection: whether the token is active.
     Active(bool),
     // An errand is over. The error describes a promise that a node broke.
     Errand(Result<(), String>),
@@ -149,7 +149,8 @@ impl Ask {
         Ask::ordered(question, |_| Ok(Heard::Done), order)
     }
 
-    /// An administrator changes something. `words` reads the answer of a bare replica.
+    /// A call in which an administrator changes something and gets data back. A bare replica is asked `question`, and
+    /// `words` turns its answer into the result. A node with endpoints is sent `order`.
     pub fn ordered<T, E: Error + Send + Sync + 'static>(
         question: impl Question<Answer = Result<T, E>>,
         words: impl FnOnce(T) -> Result<Heard> + Send + 'static,
@@ -160,7 +161,7 @@ impl Ask {
         Ask { call: Call::Other, questions, requests: Requests::Operators(order.into()), learn: Box::new(|_, _| {}) }
     }
 
-    /// The token request of an app for a person.
+    /// A call in which an app posts this form to the token endpoint, to get tokens for a user.
     pub fn tokens(client: &Client, form: Vec<(&'static str, &str)>) -> Ask {
         type Request = (Client, Vec<(&'static str, String)>);
         fn form_of((_, form): &Request) -> Vec<(&str, &str)> {
@@ -232,7 +233,7 @@ impl Heard {
 }
 
 impl Call {
-    /// The user whose sessions this call ends: all that were opened before it.
+    /// The user whose existing sessions this call ends, if there is one.
     pub fn ends_sessions_of(&self) -> Option<&str> {
         match self {
             Call::EndSessions(user) | Call::DeleteUser(user) => Some(user),
@@ -267,7 +268,7 @@ pub fn authorization_query(client: &Client, offline: bool) -> String {
     serde_urlencoded::to_string(query).expect("pairs of strings make a query")
 }
 
-/// A request with the authentication of the client, as it arrives over HTTP.
+/// Builds a form request with the client's authentication, as an endpoint would parse it from HTTP.
 pub fn present(client: &Client, form: Vec<(&str, &str)>) -> Presentation {
     let (authorization, form) = client.present(form);
     let form = Form::parse(form.as_bytes()).expect("what a client of the plan sends is a form");

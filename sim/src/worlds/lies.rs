@@ -1,5 +1,5 @@
-//! Frames that no replica would send, sealed with the stolen keys of a node. The lies in them are the same in all
-//! simulated worlds; each world delivers them in its own way.
+//! Builds lies: gossip frames that no honest replica would send, sealed with the stolen keys of a member. The lies are
+//! the same in all simulated worlds; each world delivers them in its own way.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub struct Member {
     /// The configuration with which the member started.
     pub config: Arc<Config>,
     pub crypto: Crypto,
-    /// The format of its frames.
+    /// The envelope format in which the member seals its frames.
     pub envelope: Arc<dyn Envelope>,
     /// The view that the member published last, if it ever ran.
     pub view: Option<Arc<View>>,
@@ -49,18 +49,18 @@ pub struct Sealed {
     pub lie: Lie,
 }
 
-/// All lies of a run.
+/// The record of all lies that hostile members have sent in a run.
 #[derive(Default)]
 pub struct Said {
     lies: u64,
-    /// The scopes that they named.
+    /// The names of the scopes that lies have defined so far.
     scopes: BTreeSet<String>,
     /// Cells for which different nodes were sent different values.
     pub in_doubt: BTreeSet<CellId>,
 }
 
 impl Said {
-    /// Makes the scope that a lie defines unique: a member may lie twice in one millisecond.
+    /// Extends a scope name until no earlier lie has used it, because a member may lie twice in one millisecond.
     pub fn unused(&mut self, mut scope: String) -> String {
         while !self.scopes.insert(scope.clone()) {
             scope.push_str(", again");

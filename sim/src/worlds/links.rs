@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::plan::Weather;
 
-/// Links, each from the first node to the second.
+/// A list of directed links, each as the indices of its sender and its receiver.
 pub type Links = Vec<(usize, usize)>;
 
 /// All links from and to a node, in a run with this many nodes.
@@ -51,8 +51,8 @@ impl Faulty {
 pub struct Busy(BTreeMap<(usize, usize), u64>);
 
 impl Busy {
-    /// How long a message takes that is sent now, with the time that it waits for others. Without a bandwidth, links
-    /// have no limit.
+    /// Queues a message on a link, and returns the time until it is transmitted, including the wait for earlier
+    /// messages. The time is 0 if the weather sets no bandwidth limit.
     pub fn wait_ms(&mut self, link: (usize, usize), bytes: usize, weather: &Weather, at_ms: u64) -> u64 {
         if weather.bandwidth == 0 {
             return 0;

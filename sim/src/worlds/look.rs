@@ -13,7 +13,7 @@ use super::stage::Run;
 use crate::checks::Minted;
 use crate::plan::{Activity, Expect, Presence, Pulse};
 
-/// The state of a node at one moment.
+/// A node's published view and its clocks at one moment: enough to decide which tokens and sessions it accepts.
 pub struct Stand<'a> {
     pub view: &'a View,
     pub crypto: &'a Crypto,
@@ -21,7 +21,7 @@ pub struct Stand<'a> {
 }
 
 impl Stand<'_> {
-    /// This node's state, at another time by the wall clock.
+    /// Replaces the wall clock reading, to find out whether the same view would accept a token at another time.
     pub fn at(self, wall: Wall) -> Self {
         Stand { now: Now { wall, ..self.now }, ..self }
     }
@@ -29,7 +29,7 @@ impl Stand<'_> {
     /// Whether the node meets all parts of an expectation.
     ///
     /// # Errors
-    /// A description of what the node holds instead.
+    /// The error describes the first part of the expectation that the node does not meet.
     pub fn shows(&self, expect: &Expect, run: &Run) -> Result<(), String> {
         match (expect.ready, self.view.readiness.is_ready()) {
             (Some(true), false) => return Err(format!("not ready: {:?}", self.view.readiness.reasons)),

@@ -1,4 +1,5 @@
-//! Worlds: whatever runs a plan.
+//! The worlds in which a plan can run: `quick` simulates bare replicas, `whole` runs production nodes on a simulated
+//! network, and `live` runs real processes.
 
 mod calls;
 pub mod client;
@@ -41,12 +42,12 @@ pub struct Done {
     pub saw: Result<String, String>,
 }
 
-/// Why a world cannot run a plan.
+/// The reason why a world cannot run a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cannot {
-    /// The line of the plan.
+    /// The line of the plan file that asks for the unsupported feature.
     pub line: usize,
-    /// What the plan asks for that this world cannot do, and which world can.
+    /// A message that names the unsupported feature, and may suggest another world.
     pub problem: String,
 }
 

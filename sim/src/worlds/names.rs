@@ -1,5 +1,4 @@
-//! What the names of a plan stand for in a run: the ids, secrets and tokens that its steps got. This module calls no
-//! node.
+//! Maps the names in a plan to the ids, secrets and tokens that its steps got during a run. This module calls no node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +12,7 @@ use super::client::api::{Client, Session};
 use crate::errands::Ledger;
 use crate::plan::verb::{DeviceCodes, PasswordLink};
 
-/// What the names of a plan stand for.
+/// The clients, tokens, sessions and keys of a run, by the names that the plan gives them.
 #[derive(Default)]
 pub struct Names {
     /// The client id that each name stands for now. A name may be given again; the tokens of the former client still
@@ -37,7 +36,7 @@ pub struct Names {
     used_links: BTreeMap<String, usize>,
     /// The ledger of credentials that errands keep. One errand at a time holds it.
     pub ledger: Arc<Mutex<Ledger>>,
-    /// Wrapping keys.
+    /// The wrapping keys that steps have set, by their names in the plan.
     pub keys: BTreeMap<String, [u8; 32]>,
     /// The signing key that the present step withdraws: the one with which the named node signs now.
     pub signer: Option<String>,

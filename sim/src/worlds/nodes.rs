@@ -16,7 +16,7 @@ pub trait Nodes {
     fn stage(&mut self) -> Option<&mut dyn Stage> {
         None
     }
-    /// Does something after this time.
+    /// Schedules `end`, the action that ends a fault, to run after this delay.
     fn schedule(&mut self, after: Span, end: FaultEnd);
     /// Refuses the current step, because it cannot be carried out now.
     fn refuse(&mut self, why: &str);
@@ -28,13 +28,13 @@ pub trait Nodes {
     fn answers(&self, node: usize) -> bool;
     /// The number of the present incarnation, or 0 if the node never ran.
     fn incarnation(&self, node: usize) -> u64;
-    /// The process ends at once.
+    /// Kills the node's process at once, as a crash would.
     fn kill(&mut self, node: usize);
     /// Asks the node's process to end.
     fn stop(&mut self, node: usize);
     /// Starts the node's process, unless it is running.
     fn start(&mut self, node: usize);
-    /// Returns false if the process does not run, or is paused already.
+    /// Freezes the node's process. Returns false if the process does not run, or is paused already.
     fn pause(&mut self, node: usize) -> bool;
     fn resume(&mut self, node: usize);
 
@@ -43,13 +43,14 @@ pub trait Nodes {
     /// Ends the process at once, and replaces its disk by this copy, or by an empty one. Returns false if there is no
     /// such copy.
     fn exchange_disk(&mut self, node: usize, copy: Option<&str>) -> bool;
-    /// Ends the process at once. From then on, one of the files beside its identity is missing, or is there again.
+    /// Kills the node's process, and removes one of the trust files beside its identity. If `is_lost` is false, the
+    /// file is put back instead.
     fn lose_file(&mut self, _node: usize, _file: TrustFile, _is_lost: bool) {}
     /// Ends the process at once, and cuts one row on its disk in half.
     fn tear_disk(&mut self, node: usize);
     /// Makes commits take longer, by up to this time.
     fn slow_disk(&mut self, node: usize, by: Span);
-    /// Whether the next commit fails.
+    /// Makes the node's next commit fail, or cancels that fault if `fails` is false.
     fn fail_disk(&mut self, node: usize, fails: bool);
 
     /// Steps the wall clock by this much. Returns the number of this fault.
@@ -60,23 +61,23 @@ pub trait Nodes {
     fn freeze_clock(&mut self, _node: usize) -> u64 {
         0
     }
-    /// Sets the wall clock right, but for the error that the plan gives it from the beginning. Given the number of a
-    /// fault, it does so only if no later fault has changed the clock.
+    /// Ends the steps and freezes of the wall clock; the offset and drift that the plan configures remain. Given the
+    /// number of a fault, this does nothing if a later fault has changed the clock.
     fn right_clock(&mut self, _node: usize, _step: Option<u64>) {}
     /// An operator confirms the clock of a node.
     fn accept_clock(&mut self, node: usize);
 
-    /// Cuts these links: what is sent on them is lost. Returns the number of the cut.
+    /// Cuts these links, so that messages on them are lost. Returns the number of the cut, for `mend`.
     fn sever(&mut self, links: &[(usize, usize)]) -> u64;
     /// Ends one cut of each of these links.
     fn mend(&mut self, links: &[(usize, usize)], cut: u64);
-    /// Clogs these links: what is sent on them waits.
+    /// Clogs these links, so that messages on them wait until the clog ends.
     fn clog(&mut self, links: &[(usize, usize)]);
     /// Ends one clog of each of these links.
     fn unclog(&mut self, links: &[(usize, usize)]);
     /// Ends all cuts and clogs.
     fn mend_all(&mut self);
-    /// An old frame, counted back from the last one that was sent.
+    /// A recorded gossip frame, `back` frames before the latest one that was sent.
     fn heard(&self, back: u64) -> Option<Vec<u8>>;
     /// An attacker sends an old frame again.
     fn replay(&mut self, to: usize, back: u64);
@@ -96,12 +97,13 @@ pub trait Nodes {
     fn find_secret(&mut self, _node: usize, _loss: Option<u64>) {}
     /// Puts an attacker on each of these links, or removes one if `stays` is false.
     fn relay(&mut self, _links: &[(usize, usize)], _stays: bool) {}
-    /// An attacker connects to a node with the identity of another one.
+    /// An attacker connects to node `to` with the identity of node `from`. With `swapped`, they know the link secret
+    /// but swap the ids of both ends; otherwise they do not know it.
     fn intrude(&mut self, _from: usize, _to: usize, _swapped: bool) {}
 }
 
 impl dyn Nodes + '_ {
-    /// Ends a fault after this time. Without a time, nothing is planned.
+    /// Schedules the end of a fault that lasts this long. If `lasts` is `None`, nothing is scheduled.
     pub fn after(&mut self, lasts: Option<Span>, end: impl FnOnce(&mut dyn Nodes) + Send + 'static) {
         if let Some(lasts) = lasts {
             self.schedule(lasts, Box::new(end));

@@ -1,5 +1,5 @@
-//! What all simulated worlds give their nodes: the time at the beginning, the configuration of a plan, and clocks and disks
-//! that can fail. It runs nothing.
+//! The parts that all simulated worlds give their nodes: the start time, the configuration from the plan, and clocks
+//! and disks that can fail. This module runs nothing.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,8 +18,8 @@ use super::names::Names;
 use crate::errands;
 use crate::plan::{Chance, ClockError, Plan, Verb};
 
-/// The wall clock at the beginning. Purge marks move five seconds later, in the middle of the storm, so that some
-/// clocks are stepped across them.
+/// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
+/// faults are injected, so that some clocks are stepped across them.
 pub const EPOCH_MS: u64 = 1_800_000_015_000;
 
 /// The configuration with which a node of the plan starts, in this cluster and under a URL with this scheme.
@@ -44,8 +44,8 @@ fn older() -> Without {
     }
 }
 
-/// If the plan expels a node, gives all nodes a cluster key that has signed in all members. The operator of the plan
-/// gets the key.
+/// If the plan expels a node, configures all nodes with a cluster key and a signed membership statement for each
+/// member. The private key goes into `names`, so that the plan's operator can sign the expulsion.
 pub fn found<'a>(
     plan: &Plan,
     crypto: &Crypto,
@@ -77,7 +77,7 @@ pub fn config_on_disk(config: &Arc<Config>, lacks_cluster_key: bool) -> Arc<Conf
     config
 }
 
-/// Does slow work at once. The directory is that of the errands.
+/// Does a job of the blocking pool synchronously. Directory lookups go to the fake directory of the errands.
 pub fn work(work: Work) -> Worked {
     match work {
         Work::AskDirectory(inquiry) => Worked::Attested(errands::directory(&inquiry)),
@@ -85,7 +85,7 @@ pub fn work(work: Work) -> Worked {
     }
 }
 
-/// Random bytes of a draw.
+/// Expands a random draw into `N` bytes. `N` should be a multiple of 8, because any remaining bytes stay zero.
 pub fn bytes<const N: usize>(chance: Chance) -> [u8; N] {
     let mut bytes = [0; N];
     for (at, piece) in bytes.chunks_exact_mut(8).enumerate() {
@@ -121,7 +121,7 @@ impl Clock {
         Now { tick: Tick(at_ms), wall: self.frozen.unwrap_or(Wall(wall)) }
     }
 
-    /// Steps the wall clock. Returns the number of this fault.
+    /// Offsets the wall clock by `by_ms`, in place of any earlier step. Returns the number of this fault.
     pub fn step(&mut self, by_ms: i64) -> u64 {
         self.step_ms = by_ms;
         self.steps += 1;
@@ -135,8 +135,8 @@ impl Clock {
         self.steps
     }
 
-    /// Ends the faults of the wall clock, but not if there was a later one than that with this number. Returns whether
-    /// the clock changes.
+    /// Ends the faults of the wall clock. Given the number of a fault, this does nothing if a later fault has happened.
+    /// Returns whether the clock changes.
     pub fn right(&mut self, step: Option<u64>) -> bool {
         if step.is_some_and(|step| step != self.steps) {
             return false;
@@ -147,7 +147,7 @@ impl Clock {
     }
 }
 
-/// What is durable on a disk, and copies of it by their names in the plan.
+/// The durable rows of a simulated disk, and its backups by their names in the plan.
 #[derive(Default)]
 pub struct Stored {
     pub rows: Disk,
@@ -187,8 +187,8 @@ impl Stored {
         }
     }
 
-    /// Whether there is a statement of the cluster key. Without one, the node would not start if the file that names
-    /// the key is missing.
+    /// Whether the disk holds a statement that the cluster key signed. Without one, the node would not start if the
+    /// file that names the key is missing.
     pub fn names_cluster_key(&self) -> bool {
         self.rows.keys().any(|(table, key)| *table == Table::Pinned && row::is_statement_key(key))
     }

@@ -1,4 +1,4 @@
-//! What the weather of a plan does to one message. It sends nothing.
+//! Draws the delay and the faults of one message from the plan's weather. This module sends nothing.
 
 use crate::plan::verb::flip;
 use crate::plan::{Chance, Weather};
@@ -6,12 +6,12 @@ use crate::plan::{Chance, Weather};
 /// The second copy of a message comes at most this much later.
 const LATE_MS: u64 = 200;
 
-/// What happens to one message on its way.
+/// The delay and the faults that were drawn for one message.
 pub struct Fate {
     pub lost: bool,
     /// True if the sender gets no error when the message is lost.
     pub silent: bool,
-    /// How long it takes.
+    /// The time that the message takes to arrive.
     pub span_ms: u64,
     /// If the message is duplicated, the delay between the first copy and the second.
     pub twice_ms: Option<u64>,
@@ -21,7 +21,7 @@ pub struct Fate {
 }
 
 impl Fate {
-    /// The fate that this draw gives a message, with this rate of losses. If the weather is calm, only latency is left.
+    /// Draws the fate of a message, with `lost` as the loss rate in permille. With `is_calm`, only latency applies.
     pub fn of(weather: &Weather, lost: u64, is_calm: bool, chance: Chance) -> Fate {
         let rough = |at: u64, rate: u64| rate > 0 && !is_calm && chance.at(at).permille(rate);
         let slow = rough(0, weather.slow.permille);

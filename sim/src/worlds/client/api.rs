@@ -16,13 +16,13 @@ use crate::plan::verb::{Auth, CreateClient, DeviceCodes};
 use crate::worlds::{ADMINS, Heard};
 
 const JSON: &str = "application/json";
-/// Where peers send frames.
+/// The path of the endpoint to which peers post gossip frames.
 pub const SYNC: &str = "/api/gossip/sync";
 /// The media type of frames (RFC 8551, section 3.2.2).
 pub const FRAME: &str = "application/pkcs7-mime";
 pub(super) const FORM: &str = "application/x-www-form-urlencoded";
 
-/// One node's endpoints.
+/// A typed HTTP client for the endpoints of one node.
 #[derive(Clone)]
 pub struct Api {
     http: Http,
@@ -43,7 +43,7 @@ pub struct Session {
 #[derive(Clone, Debug)]
 pub struct Client {
     pub id: String,
-    /// Public clients have none.
+    /// The client secret. Public clients have none.
     pub secret: Option<String>,
     pub auth: Auth,
     /// Whether the client may introspect every token.
@@ -60,7 +60,7 @@ pub struct Refused {
 }
 
 impl Session {
-    /// The value of the cookie.
+    /// The value of the session cookie, without its name.
     pub fn value(&self) -> Option<&str> {
         self.cookie.split_once('=').map(|(_, value)| value)
     }
@@ -72,7 +72,7 @@ impl Session {
 }
 
 impl Api {
-    /// The endpoints behind this client.
+    /// Wraps an HTTP client of one node. Authenticator apps use this machine's clock by default.
     pub fn new(http: Http) -> Api {
         Api { http, clock: machine_clock }
     }
@@ -82,7 +82,7 @@ impl Api {
         Api { clock, ..self }
     }
 
-    /// The time on people's phones.
+    /// The time by which authenticator apps compute their codes.
     pub fn wall(&self) -> Wall {
         (self.clock)()
     }
@@ -96,7 +96,7 @@ impl Api {
         self.call(Some(session), method, path, body).await?.json()
     }
 
-    /// `GET` of a resource that may not exist.
+    /// Sends `GET` for a resource, and returns its JSON. Returns `None` if the status is 404.
     async fn find(&self, session: &Session, path: &str) -> Result<Option<Value>> {
         let reply = self.call(Some(session), Method::GET, path, Value::Null).await?;
         if reply.status == StatusCode::NOT_FOUND { Ok(None) } else { reply.json().map(Some) }
@@ -138,7 +138,7 @@ impl Api {
         }
     }
 
-    /// Registers a client that may introspect its own tokens alone.
+    /// Registers a client that may introspect only its own tokens.
     pub async fn create_client(&self, admin: &Session, name: &str, auth: Auth, scope: &str) -> Result<Client> {
         let (client, scope) = (name.to_owned(), scope.to_owned());
         self.create(admin, &CreateClient { client, auth, scope, ..CreateClient::default() }).await
@@ -149,12 +149,12 @@ impl Api {
         self.find(admin, &format!("/api/admin/clients/{id}")).await
     }
 
-    /// A member of a plain collection, if the member exists.
+    /// Fetches a member of a plain collection, such as a scope. Returns `None` if there is no such member.
     pub async fn member(&self, admin: &Session, collection: &str, id: &str) -> Result<Option<Value>> {
         self.find(admin, &format!("/api/admin/{collection}/{}", segment(id))).await
     }
 
-    /// Puts a member of a plain collection.
+    /// Creates or replaces a member of a plain collection, such as a scope.
     pub async fn put(&self, admin: &Session, collection: &str, id: &str, fields: &Value) -> Result<()> {
         let path = format!("/api/admin/{collection}/{}", segment(id));
         self.order(admin, Method::PUT, &path, fields.clone()).await.map(drop)
@@ -180,7 +180,7 @@ impl Api {
         self.order(admin, Method::POST, "/api/admin/users", body).await.map(drop)
     }
 
-    /// Puts a wrapping key.
+    /// Sets the node's wrapping key through the admin API.
     pub async fn set_cluster_key(&self, admin: &Session, key: &[u8; 32]) -> Result<()> {
         let body = json!({ "key": URL_SAFE_NO_PAD.encode(key) });
         self.order(admin, Method::PUT, "/api/admin/keys/cluster", body).await.map(drop)
@@ -192,7 +192,7 @@ impl Api {
         self.order(admin, method, &path, Value::Null).await.map(drop)
     }
 
-    /// `POST /token` by client credentials.
+    /// `POST /token` with the client credentials grant. Returns the access token.
     pub async fn token(&self, client: &Client, scope: Option<&str>) -> Result<String> {
         let mut form = vec![("grant_type", "client_credentials")];
         form.extend(scope.map(|scope| ("scope", scope)));
@@ -200,7 +200,7 @@ impl Api {
         Ok(answer["access_token"].as_str().context("no access_token")?.to_owned())
     }
 
-    /// `POST /token` for a person.
+    /// `POST /token` with a grant on behalf of a user. Returns the access token, and any refresh and ID token.
     pub async fn tokens(&self, client: &Client, form: Vec<(&str, &str)>) -> Result<Heard> {
         let answer = self.form("/token", client, form).await?.json()?;
         let word = |name: &str| answer[name].as_str().map(str::to_owned);
@@ -223,7 +223,7 @@ impl Api {
         Ok(DeviceCodes { device_code: word("device_code")?, user_code: word("user_code")?, expires_in_s })
     }
 
-    /// Sends any bytes as a frame, under these headers. Returns the answer, whatever it is.
+    /// Posts arbitrary bytes to the gossip endpoint, with these headers. Returns the response, whatever its status.
     pub async fn frame(&self, headers: Vec<(&'static str, String)>, bytes: Vec<u8>) -> Result<Reply> {
         let body = Some((FRAME, bytes));
         self.http
@@ -243,7 +243,7 @@ impl Api {
         self.order(admin, Method::POST, "/api/admin/nodes/seed", body).await.map(drop)
     }
 
-    /// `GET /api/gossip/stats`, all of it.
+    /// `GET /api/gossip/stats`: the full statistics, as an administrator sees them.
     pub async fn stats(&self, admin: &Session) -> Result<Value> {
         self.order(admin, Method::GET, "/api/gossip/stats", Value::Null).await
     }
@@ -312,7 +312,7 @@ impl Reply {
     }
 }
 
-/// An id as one segment of a path.
+/// Percent-encodes an id, so that it is one segment of a URL path.
 pub fn segment(id: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     id.bytes().map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()

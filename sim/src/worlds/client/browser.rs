@@ -12,7 +12,7 @@ use super::http::{HttpRequest, Reply};
 use crate::plan::verb::Authorize;
 use crate::worlds::{authorization_query, code_in};
 
-/// The page that asks a person for consent, and the endpoint to which it leads back.
+/// The path of the consent page, which leads back to `AUTHORIZE` after the user has answered.
 const CONSENT: &str = "/ui/consent?";
 const AUTHORIZE: &str = "/authorize?";
 
@@ -87,7 +87,7 @@ impl Api {
         Ok(())
     }
 
-    /// Types the code of a device, and allows or refuses the device.
+    /// Submits a device's user code on the confirmation page, and allows or denies the device (RFC 8628).
     pub async fn answer_device(&self, session: &Session, client: &str, typed: &str, allows: bool) -> Result<()> {
         let answer = if allows { "allow" } else { "deny" };
         let form = [("user_code", typed), ("client", client), ("answer", answer)];
@@ -106,7 +106,7 @@ pub fn goes_to(reply: &Reply, page: &str) -> bool {
     place(reply).is_ok_and(|address| address.contains(page))
 }
 
-/// The text between two others.
+/// The part of `text` between the first `before` and the next `after`.
 pub fn between<'a>(text: &'a str, before: &str, after: &str) -> Option<&'a str> {
     text.split_once(before)?.1.split_once(after).map(|(found, _)| found)
 }

@@ -1,5 +1,5 @@
-//! A small HTTP/1.1 client that keeps connections alive and waits for nothing without a limit. It keeps no cookies. Its
-//! world opens the connections.
+//! A small HTTP/1.1 client with keep-alive connections and a timeout on every request. It keeps no cookies. Each world
+//! supplies its own way to open connections.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -18,7 +18,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 pub const TIMEOUT: Duration = Duration::from_secs(5);
 /// The most bytes of a response that are read.
 const MAX_REPLY_BYTES: usize = 8 << 20;
-/// Idle connections that are kept.
+/// The most idle connections that a client keeps for reuse.
 const MAX_IDLE: usize = 64;
 
 /// An open connection, on which requests go one after another.
@@ -60,16 +60,16 @@ pub struct Reply {
     pub body: Bytes,
 }
 
-/// An answer that did not come in time.
+/// The error for a request that timed out.
 #[derive(Debug, thiserror::Error)]
 #[error("no answer from {from} within {} s", TIMEOUT.as_secs())]
 pub struct Silence {
-    /// Who was asked.
+    /// The host and port of the server that did not respond.
     pub from: Arc<str>,
 }
 
 impl Http {
-    /// A client of this host and port.
+    /// Creates a client for the server at `authority` (host and port), which connects through `open`.
     pub fn new(authority: &str, open: Arc<dyn Open>) -> Http {
         Http { authority: authority.into(), open, idle: Arc::default() }
     }

@@ -1,4 +1,4 @@
-//! A node as any outsider sees it, in whichever world: its endpoints, and an HTTP client under them. It decides nothing.
+//! A client for the endpoints of a node in any world, and the HTTP client under it. It decides nothing.
 
 pub mod api;
 pub mod browser;

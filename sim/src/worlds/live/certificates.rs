@@ -1,4 +1,5 @@
-//! A certificate authority for one run: P-256, one day, and one server certificate for 127.0.0.1 that all nodes share.
+//! Issues the certificates of one run: a P-256 certificate authority, and one server certificate for 127.0.0.1 that all
+//! nodes share. Both are valid for one day.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,7 +21,7 @@ const VALID: Duration = Duration::from_secs(24 * 3600);
 
 /// The files of the certificates, and the authority that clients trust.
 pub(super) struct Certificates {
-    /// The authority, for `curl --cacert`.
+    /// The PEM file with the authority's certificate, for `curl --cacert`.
     pub ca_file: PathBuf,
     pub cert_file: PathBuf,
     pub key_file: PathBuf,

@@ -1,4 +1,5 @@
-//! Nodes as processes: laid out in a temporary directory, started, made one cluster, ended.
+//! A cluster of real node processes. This module writes their files into a temporary directory, starts them, joins them
+//! into one cluster, and stops them.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -29,7 +30,7 @@ pub struct Layout {
     pub tls: bool,
     /// Whether there is a proxy in front of each node, to which its peers connect.
     pub proxies: bool,
-    /// The seed of everything that the network draws.
+    /// The seed for the random faults that the proxies inject.
     pub seed: u64,
     /// The number of threads that serve requests; the node's default if absent.
     pub workers: Option<usize>,
@@ -71,7 +72,8 @@ impl Cluster {
     /// Writes certificates, configurations and users into a fresh directory; nothing runs yet.
     ///
     /// # Errors
-    /// The node's program is missing or takes no such settings ([`Misconfigured`]), a port is in use, or the disk refuses.
+    /// The node's binary is missing or refuses the settings ([`Misconfigured`]), a port is in use, or a file cannot be
+    /// written.
     pub async fn lay_out(layout: &Layout) -> Result<Cluster> {
         let program = Arc::new(Program { binary: process::node_binary()?, workers: layout.workers });
         let ports = layout.ports.take(layout.names.len())?;
@@ -159,7 +161,7 @@ impl Cluster {
         Ok(sessions)
     }
 
-    /// Pins another node on this one.
+    /// Pins the keys and the address of node `other` on node `place`, in an administrator's session.
     pub async fn pin(&self, place: usize, admin: &Session, other: usize) -> Result<()> {
         self.nodes[place].api.seed(admin, self.nodes[other].info().await?).await
     }
@@ -202,7 +204,7 @@ impl Cluster {
         self.nodes[place].while_down(super::disk::wipe).await
     }
 
-    /// Ends every node.
+    /// Stops all running nodes, and waits until their processes have ended.
     pub async fn end(&self) -> Result<()> {
         let mut stops = Vec::new();
         for node in &self.nodes {
@@ -244,7 +246,7 @@ fn text(path: &Path) -> Result<&str> {
     path.to_str().context("temporary directories have plain names")
 }
 
-/// 32 random bytes.
+/// Draws a 256-bit key from the system's random number generator.
 pub(super) fn random_key() -> Result<[u8; 32]> {
     let mut key = [0; 32];
     aws_lc_rs::rand::fill(&mut key).map_err(|_| anyhow!("the system gives no randomness"))?;

@@ -14,13 +14,13 @@ use super::cluster::{Layout, Misconfigured};
 use crate::plan::Span;
 use crate::worlds::ADMINS;
 
-/// The user of every live run, an administrator.
+/// The name of the administrator who exists in every live run.
 pub const USER: &str = "alice";
 pub const PASSWORD: &str = "alice123";
 /// The administrator as whom the world itself acts, so that plans may end all sessions of alice.
 pub(super) const OPERATOR: &str = "operator";
 
-/// Where a node is.
+/// The directory, ports and issuer URL that go into the configuration of one node.
 pub(super) struct NodeLocation<'a> {
     /// The directory of the run. The files of the node are below it, in a directory with the name of the node.
     pub dir: &'a Path,
@@ -87,7 +87,7 @@ fn section(fields: impl IntoIterator<Item = (&'static str, Value)>) -> Table {
     fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-/// A section of the settings that the plan gives. The others keep their defaults.
+/// Builds a TOML section from the settings that have a value. The others are left out, and keep their defaults.
 fn given(fields: impl IntoIterator<Item = (&'static str, Option<Value>)>) -> Table {
     section(fields.into_iter().filter_map(|(name, value)| Some((name, value?))))
 }

@@ -10,17 +10,17 @@ use tokio_rustls::TlsConnector;
 
 use crate::worlds::client::http::{Http, Open, Opening, speak};
 
-/// How to trust a server.
+/// The TLS settings of a client: either no TLS, or the one certificate authority that it trusts.
 #[derive(Clone)]
 pub struct Trust(Option<TlsConnector>);
 
 impl Trust {
-    /// No TLS at all, for benchmarks on loopback.
+    /// Connects without TLS, for benchmarks on loopback.
     pub fn plain() -> Trust {
         Trust(None)
     }
 
-    /// TLS under this authority, and under no other.
+    /// Connects with TLS, and trusts only this certificate authority.
     pub fn pinned(ca: CertificateDer<'static>) -> Result<Trust> {
         let mut roots = RootCertStore::empty();
         roots.add(ca)?;
@@ -33,7 +33,7 @@ impl Trust {
     }
 }
 
-/// A client of 127.0.0.1 on this port.
+/// Creates an HTTP client for the server on this port of 127.0.0.1.
 pub fn loopback(port: u16, trust: Trust) -> Http {
     Http::new(&format!("127.0.0.1:{port}"), Arc::new(Loopback { port, trust }))
 }

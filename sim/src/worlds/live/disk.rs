@@ -77,7 +77,7 @@ pub(super) fn fill(database: &Path) -> Result<()> {
     })
 }
 
-/// Ends what [`fill`] did.
+/// Removes the triggers that [`fill`] installed, so that commits succeed again.
 pub(super) fn drain(database: &Path) -> Result<()> {
     on_each_table(database, |table| format!("DROP TRIGGER IF EXISTS full_{table};"))
 }

@@ -1,4 +1,4 @@
-//! Expectations on real nodes: polled until they hold or their time is over. They change nothing.
+//! Checks the expectations of a plan on real nodes, by polling until they hold or time out. It changes nothing.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,7 @@ use super::api::Refused;
 use super::stage::LiveStage;
 use crate::plan::{Activity, Expect, On, Presence, Pulse, Span, TokenIs};
 
-/// The pause between two attempts.
+/// The pause between two polls of an expectation that does not hold yet.
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
 /// The result of asking one node once: the error says what is not as expected.

@@ -22,7 +22,7 @@ type Job = Box<dyn FnOnce(Arc<LiveStage>) -> Pin<Box<dyn Future<Output = Result<
 struct Hand {
     stage: Arc<LiveStage>,
     jobs: Vec<Job>,
-    /// True if the actions end a fault. They then do not wait until nodes are ready.
+    /// True if the jobs end a fault. Such jobs normally start a node without waiting until it is ready.
     is_late: bool,
 }
 
@@ -50,7 +50,8 @@ impl LiveStage {
         let _ = self.work(hand.jobs).await;
     }
 
-    /// Kills the process, if there is one, and changes its database, whose faults end.
+    /// Kills the node's process if it runs, ends the faults of its disk, and then applies `change` to its database
+    /// file.
     async fn change_disk(
         &self,
         place: usize,
@@ -65,8 +66,8 @@ impl LiveStage {
         Ok(())
     }
 
-    /// Starts a node that is down. Like a supervisor, this makes room on a full disk and replaces the process that gave
-    /// up.
+    /// Starts a node that is down. If its disk is full, this first frees the disk and kills any remaining process, as a
+    /// supervisor would.
     async fn restart(&self, place: usize) -> Result<()> {
         let node = self.node(place);
         let is_full = self.state().full.contains(&place);
@@ -227,7 +228,7 @@ impl Nodes for Hand {
         });
     }
 
-    /// The disk has room again when the node is started.
+    /// Makes the node's disk full, so that every commit fails. The disk has room again when the node is restarted.
     fn fail_disk(&mut self, node: usize, _fails: bool) {
         self.then(move |stage| async move {
             disk::fill(&stage.node(node).database())?;

@@ -1,7 +1,7 @@
-//! The live world: real processes on loopback with TLS, disks and signals. Nothing is faked; it builds nothing itself, and
-//! ends only what it started.
+//! The live world: real processes on loopback, with TLS, disks and signals. Nothing is faked. It does not build the
+//! node's binary, and ends only the processes that it started.
 //!
-//! Plans that trouble the network put a [`proxy`] in front of each node. Clocks are those of the machine, so plans that move
+//! Plans with network faults put a [`proxy`] in front of each node. Clocks are those of the machine, so plans that move
 //! them are [refused](cannot()).
 
 mod certificates;

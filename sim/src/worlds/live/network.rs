@@ -49,7 +49,7 @@ struct NetworkState {
 }
 
 impl Network {
-    /// A calm network. The seed decides its random draws.
+    /// Creates a network without faults. The seed decides its random draws.
     pub fn new(seed: u64) -> Network {
         let (changed, _) = watch::channel(());
         Network { chance: Chance::of(seed, 0).at(LINK), begin: Instant::now(), state: Mutex::default(), changed }
@@ -76,7 +76,7 @@ impl Network {
         self.state().refused
     }
 
-    /// Sets the weather.
+    /// Sets the weather: the latency and the rates of random faults for all later messages.
     pub(super) fn blow(&self, weather: Weather) {
         self.state().weather = weather;
     }
@@ -87,7 +87,8 @@ impl Network {
         state.weather = Weather { latency: state.weather.latency, ..Weather::default() };
     }
 
-    /// An old frame, counted back from the last one. If there are too few frames, the oldest is returned.
+    /// A recorded frame for a replay, `back` frames before the latest one. If there are too few, the oldest is
+    /// returned.
     pub(super) fn old_frame(&self, back: u64) -> Option<Vec<u8>> {
         let state = self.state();
         let last = state.frames.len().checked_sub(1)?;
@@ -120,12 +121,12 @@ impl Network {
         state.frames.push_back(frame.to_vec());
     }
 
-    /// What happens to a request of this size.
+    /// Draws the delay and the faults for a request of this size on a link.
     pub(super) fn request(&self, link: Route, bytes: usize) -> Fate {
         self.fate(link, bytes, |weather| weather.lost_requests)
     }
 
-    /// What happens to a reply of this size.
+    /// Draws the delay and the faults for a reply of this size on a link.
     pub(super) fn reply(&self, link: Route, bytes: usize) -> Fate {
         self.fate(link, bytes, |weather| weather.lost_replies)
     }
@@ -141,7 +142,7 @@ impl Network {
         fate
     }
 
-    /// Waits out the delay of a message. Returns false if it is lost.
+    /// Waits out the delay of a message, and any clog of its link. Returns false if the message is lost.
     pub(super) async fn passes(&self, link: Route, fate: &Fate) -> bool {
         tokio::time::sleep(Duration::from_millis(fate.span_ms)).await;
         // Changes are noticed from here on, so none is missed between the check and the wait.

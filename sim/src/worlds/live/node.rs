@@ -1,5 +1,5 @@
-//! One node of a live cluster, up or down: its process, its endpoints and where its files lie. It never touches a file that a
-//! running process owns.
+//! One node of a live cluster, up or down: its process, its endpoints and the paths of its files. This module never
+//! touches a file that a running process owns.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ pub struct LiveNode {
     pub api: Api,
     /// The lock is held while the process starts or ends, so that a start and a stop never overlap.
     process: Mutex<Option<Process>>,
-    /// How often it was started.
+    /// The number of times that the node was started.
     lives: AtomicU64,
     info: OnceCell<serde_json::Value>,
     files: Files,
@@ -35,7 +35,7 @@ pub struct LiveNode {
 
 pub(super) struct Program {
     pub binary: PathBuf,
-    /// Threads that serve.
+    /// The number of threads that serve requests; the node's default if absent.
     pub workers: Option<usize>,
 }
 
@@ -55,7 +55,7 @@ pub enum ClockTrust {
 }
 
 impl LiveNode {
-    /// A node that is down.
+    /// Creates the handle of a node, without starting its process.
     pub(super) fn new(
         name: &str,
         port: u16,
@@ -77,10 +77,10 @@ impl LiveNode {
         }
     }
 
-    /// The id of its process.
+    /// The id of the node's process.
     ///
     /// # Errors
-    /// It is down.
+    /// The node is down.
     pub async fn pid(&self) -> Result<u32> {
         self.process.lock().await.as_ref().map(Process::pid).with_context(|| self.down())
     }
@@ -90,7 +90,7 @@ impl LiveNode {
         self.process.try_lock().map_or(true, |process| process.is_some())
     }
 
-    /// How often it was started.
+    /// The number of times that the node was started.
     pub fn lives(&self) -> u64 {
         self.lives.load(Ordering::SeqCst)
     }
@@ -133,7 +133,7 @@ impl LiveNode {
         Ok(true)
     }
 
-    /// Waits until it is ready.
+    /// Polls `/readyz` until the node is ready.
     ///
     /// # Errors
     /// The node ended, or is not ready in time; the error shows the end of its log.

@@ -14,7 +14,7 @@ pub enum Ports {
     /// Free ports that the system uses for no outgoing connection, so that a node which was down finds its port still
     /// free.
     Auto,
-    /// This port and the following ones.
+    /// Consecutive ports, one for each node, beginning with this one.
     From(u16),
 }
 
@@ -33,15 +33,15 @@ impl std::str::FromStr for Ports {
 }
 
 impl Ports {
-    /// One free port.
+    /// Finds one free port on loopback.
     ///
     /// # Errors
-    /// None is free.
+    /// No port is free below the range for outgoing connections.
     pub fn one_free() -> Result<u16> {
         Ok(Ports::Auto.take(1)?[0])
     }
 
-    /// As many ports as asked for, each free a moment ago.
+    /// Finds `count` ports that are free now. They are not reserved, so another process may still take one.
     pub(super) fn take(self, count: usize) -> Result<Vec<u16>> {
         match self {
             Ports::Auto => {

@@ -3,10 +3,10 @@
 use std::fs;
 use std::time::Duration;
 
-/// A process that listens.
+/// A process that listens on a TCP port.
 pub struct Holder {
     pub pid: u32,
-    /// Its command line.
+    /// The command line of the process.
     pub command: String,
 }
 
@@ -51,7 +51,7 @@ fn command(pid: u32) -> String {
 /// Processor time of the process so far, all threads, user and system.
 pub fn cpu(pid: u32) -> Option<Duration> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The command may hold spaces and parentheses; the fields are counted from its end, where `state` is the third.
+    // The command name may contain spaces and parentheses, so fields are counted after it. `state`, field 3, is first.
     let (_, fields) = stat.rsplit_once(") ")?;
     let mut fields = fields.split(' ').skip(11);
     let ticks = fields.next()?.parse::<u64>().ok()? + fields.next()?.parse::<u64>().ok()?;

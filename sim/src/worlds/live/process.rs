@@ -15,7 +15,7 @@ use tokio::process::{Child, Command};
 const GRACE: Duration = Duration::from_secs(5);
 /// The number of bytes at the end of a log that are read to show its last lines.
 const TAIL_BYTES: u64 = 8 << 10;
-/// Lines of a log that are shown.
+/// The number of lines from the end of a log that an error shows.
 const TAIL_LINES: usize = 15;
 
 pub struct Process {
@@ -65,7 +65,7 @@ impl Process {
 
     /// Asks the process to end, and kills it if it does not within the grace period.
     pub async fn stop(mut self) -> Result<()> {
-        // A frozen process would not notice SIGTERM. If the process has ended, the signals fail, and there is nothing to do.
+        // A frozen process would not notice SIGTERM, so it gets SIGCONT first. Both fail if the process has ended.
         let asked = self.signal(Signal::CONT).and_then(|()| self.signal(Signal::TERM));
         if asked.is_ok() && tokio::time::timeout(GRACE, self.child.wait()).await.is_ok() {
             return Ok(());

@@ -48,7 +48,7 @@ struct Endpoint {
     network: Arc<Network>,
 }
 
-/// One request on its way.
+/// A peer's request, read in full so that the proxy can delay, duplicate or alter it.
 #[derive(Clone)]
 struct Parcel {
     method: Method,
@@ -57,7 +57,7 @@ struct Parcel {
     frame: Vec<u8>,
 }
 
-/// What the sender of a request gets.
+/// The outcome of a proxied request, as its sender sees it.
 enum ProxyReply {
     Reply(Response<Full<Bytes>>),
     /// An error, because the request or its reply was lost.
@@ -100,7 +100,7 @@ async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, endpoint: Arc<E
         tokio::select! {
             biased;
             Some(_) = open.join_next() => {}
-            // An error here is about a connection that is gone already, or about a lack of file descriptors that will pass.
+            // An error here means a connection that is gone already, or a passing lack of file descriptors.
             accepted = listener.accept() => if let Ok((stream, _)) = accepted {
                 open.spawn(connection(stream, tls.clone(), endpoint.clone()));
             },

@@ -43,7 +43,7 @@ pub(super) fn of_verb(verb: &Verb) -> Option<String> {
     Some(format!("`{}` cannot be done in the live world: {reason}", verb.key()))
 }
 
-/// Whether the plan disturbs the network between nodes, which takes proxies.
+/// Whether the plan has network faults, and so needs a proxy in front of each node.
 pub(super) fn needs_network(plan: &Plan) -> bool {
     // The time of commits does not matter: here they take as long as the disk takes.
     let weather = Weather { commit: Range::default(), ..plan.weather };

@@ -40,7 +40,7 @@ pub(super) struct State {
     pub traffic: Vec<NodeTraffic>,
     /// For each node, the last administrator who logged in there.
     pub operators: BTreeMap<usize, Operator>,
-    /// Pairs of nodes of which the world has pinned the second on the first.
+    /// The pairs `(node, peer)` for which the world has already pinned `peer` on `node`.
     pinned: BTreeSet<(usize, usize)>,
     /// Nodes whose database was replaced since their administrator logged in.
     pub replaced: BTreeSet<usize>,
@@ -133,7 +133,8 @@ impl LiveStage {
         Ok(())
     }
 
-    /// Replaces an administrator whose sessions were ended by the world's own operator.
+    /// Forgets the admin sessions of a user whose sessions were ended. If the plan begins with a cluster, the world's
+    /// own operator logs in instead on the running nodes.
     pub(super) async fn relieve(&self, user: &str) -> Result<()> {
         let of_user = |(place, of): (&usize, &Operator)| (of.user == user).then_some(*place);
         let places: Vec<usize> = self.state().operators.iter().filter_map(of_user).collect();
@@ -146,7 +147,8 @@ impl LiveStage {
         Ok(())
     }
 
-    /// Pins the other nodes on this one, and this one on the others, as far as they run and it was not done before.
+    /// Pins the other members on this node, and this node on the others. Pins that exist already, and pins on nodes
+    /// that are down, are skipped.
     async fn pin_for(&self, place: usize) -> Result<()> {
         for other in (0..self.plan.nodes.len()).filter(|other| *other != place) {
             for (at, whom) in [(place, other), (other, place)] {
@@ -204,7 +206,7 @@ impl LiveStage {
         })
     }
 
-    /// The indices of the members that heal, and that ran at least once.
+    /// The indices of the members that must agree at the end: those that the plan heals, and that ran at least once.
     pub(super) fn standing(&self) -> Vec<usize> {
         let stands =
             |place: &usize| self.plan.heals(*place) && self.plan.invites(*place) && self.node(*place).lives() > 0;
@@ -223,7 +225,7 @@ impl LiveStage {
         Ok(())
     }
 
-    /// Does something in the background.
+    /// Runs `action` as a background task, which `forget_timers` can cancel.
     pub(super) fn beside<F>(self: &Arc<Self>, action: impl FnOnce(Arc<LiveStage>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,

@@ -64,7 +64,7 @@ impl LiveStage {
         let admin = if requests.need_admin() { Some(self.operator(place)?) } else { None };
         let heard = requests.send(&self.node(place).api, admin.as_ref()).await?;
         learn(&mut self.state().names, &heard);
-        // A session with a name in the plan may be ended by the plan. So the world acts only in sessions without a name.
+        // The plan may end any session that it names, so the world acts only in sessions without a name.
         if let (Verb::Login(login @ Login { name: None, .. }), Heard::Session(session)) = (verb, &heard)
             && session.admin
         {
@@ -80,7 +80,7 @@ impl LiveStage {
         })
     }
 
-    /// The key with which a node signs.
+    /// Asks the named node for the `kid` of its active signing key.
     async fn signer(&self, name: &str) -> Result<String> {
         let signer = self.plan.place(name).with_context(|| format!("there is no node {name}"))?;
         let stats = self.node(signer).api.stats(&self.operator(signer)?).await?;

@@ -1,4 +1,4 @@
-//! Sustained traffic: loops that get a token on one node and introspect it on the next, rotating over nodes and clients.
+//! Sustained traffic: loops that get a token on one node and introspect it on the next, over all nodes and clients.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -134,7 +134,7 @@ impl NodeTraffic {
         }
     }
 
-    /// The latency that this share of the good requests kept below, in milliseconds.
+    /// The latency quantile of the successful requests, in milliseconds. A `share` of 0.5 gives the median.
     pub fn quantile_ms(&self, share: f64) -> f64 {
         let mut sorted = self.latencies_us.clone();
         sorted.sort_unstable();
@@ -143,7 +143,7 @@ impl NodeTraffic {
 }
 
 impl TrafficReport {
-    /// The result in words. A single failed request makes it an error.
+    /// Summarizes the traffic in one line. A failed request, or a node that got no request, makes the result an error.
     pub(super) fn verdict(&self) -> Result<String> {
         let requests: u64 = self.nodes.iter().map(|node| node.requests).sum();
         let failures = requests - self.nodes.iter().map(|node| node.successes).sum::<u64>();

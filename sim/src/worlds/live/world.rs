@@ -22,9 +22,9 @@ const SLACK: Duration = Duration::from_secs(5);
 pub struct Live {
     stage: Arc<LiveStage>,
     begin: Instant,
-    /// The previous act, if it is a step with a time of its own, which may still be running.
+    /// The previous act, if it is a step with a start time (`at`). Such a step runs in the background.
     former: Option<JoinHandle<ActOutcome>>,
-    /// Earlier steps of this kind.
+    /// Earlier steps with a start time, whose results have not been collected yet.
     others: Vec<JoinHandle<ActOutcome>>,
 }
 
@@ -34,7 +34,7 @@ pub struct ActOutcome {
     /// The line of the plan; 0 for what the world does by itself.
     pub line: usize,
     pub on: String,
-    /// What was done or expected.
+    /// The description of the step or the expectation, for people.
     pub title: String,
     /// The result of the act in words, or its error.
     pub saw: Result<String, String>,
@@ -105,7 +105,7 @@ impl Live {
         ended
     }
 
-    /// Waits for all that is under way, ends all faults, and waits until the nodes agree.
+    /// Waits for the steps that still run in the background, ends all faults, and waits until the nodes agree.
     pub async fn finish(&mut self) -> Vec<ActOutcome> {
         let mut ended = Vec::new();
         for task in self.others.drain(..).chain(self.former.take()) {

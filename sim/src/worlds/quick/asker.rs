@@ -1,6 +1,6 @@
-//! Lets the calls of a plan ask bare replicas the same questions as the endpoints of a node ask. A call is a future that
-//! poses one question after the other. Each is answered from the published view where that is enough, otherwise by the
-//! replica. Nothing here judges the answers.
+//! Lets the calls of a plan ask bare replicas the same questions as the endpoints of a node ask. A call is a future
+//! that poses one question after the other. Each is answered from the published view where that is enough, otherwise by
+//! the replica. Nothing here judges the answers.
 
 use std::cell::RefCell;
 use std::error::Error;
@@ -137,7 +137,7 @@ impl QuickWorld<'_> {
         self.begin(node, number, Box::new(move |asker| Box::pin(ask(asker))));
     }
 
-    /// Lets a call go on until it has its result, or until a replica has to handle its question.
+    /// Polls a call until it has its result, waits for the nodes to agree, or has a question for the replica.
     fn go_on(&mut self, mut asking: Asking) {
         loop {
             let (node, place) = (asking.node, &self.nodes[asking.node]);
@@ -185,7 +185,8 @@ impl QuickWorld<'_> {
         }
     }
 
-    /// Cuts or mends the links of a node, as its call wants it. Returns true if they were mended just now.
+    /// Cuts a node's links if its call asks for isolation, and mends them when it no longer does. Returns true if they
+    /// were mended just now.
     fn cut_or_mend(&mut self, asking: &mut Asking) -> bool {
         if asking.asker.0.borrow().wants_isolation == asking.cut.is_some() {
             return false;

@@ -84,7 +84,7 @@ fn hash(tag: &[u8], parts: &[&[u8]]) -> blake3::Hasher {
     hasher
 }
 
-/// A hash that no other input of the same run has.
+/// A fast, non-cryptographic hash. Collisions within one run are improbable.
 fn digest(tag: &[u8], parts: &[&[u8]]) -> [u8; 32] {
     let mut hasher = FixedState::default().build_hasher();
     hasher.write(tag);
@@ -96,7 +96,7 @@ fn expanded<const N: usize>(hash: u64) -> [u8; N] {
     bytes(Chance::of(hash, N as u64))
 }
 
-/// A well-formed signature: both halves are below the group order, and the second one is in its lower half.
+/// Makes a fake signature that is well-formed ECDSA: `r` and `s` are below the group order, and `s` is low.
 fn sign(key: &[u8; 32], message: &[u8]) -> Signature {
     let mut hasher = FixedState::default().build_hasher();
     hasher.write(key);
@@ -111,7 +111,7 @@ pub fn sign_as(public: &PublicPoint, message: &[u8]) -> Signature {
     sign(&digest(b"sign", &[public]), message)
 }
 
-/// The public key of a private one.
+/// Derives the fake public key from a private scalar.
 pub fn point(scalar: &[u8]) -> PublicPoint {
     let x = digest(b"point", &[scalar]);
     let mut public = [4; 65];

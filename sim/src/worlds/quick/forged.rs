@@ -8,7 +8,7 @@ use symbolon_core::state::TokenKey;
 
 use super::crypto::sign_as;
 
-/// The forged tokens, each with what is wrong with it.
+/// Makes forged variants of a valid token. Each comes with a few words that say how it was forged.
 pub(super) fn forgeries(token: &str, key: &TokenKey) -> Vec<(&'static str, String)> {
     let JwsPublicKey::Es256(point) = &key.published.public else { return Vec::new() };
     let mut parts = token.split('.');

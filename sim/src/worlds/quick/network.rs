@@ -15,7 +15,8 @@ const LINK: u64 = 300;
 const KEPT: usize = 48;
 
 impl QuickWorld<'_> {
-    /// What happens to a message that is sent now, and how it is lost if it is.
+    /// Draws the delay and the faults for a message that is sent now, with `lost` as the loss rate in permille. Also
+    /// returns the cause of the loss, if the message is lost.
     fn fate(&mut self, from: usize, to: usize, bytes: usize, lost: u64) -> (Fate, Option<Loss>) {
         let count = &mut self.sent[from * self.nodes.len() + to];
         *count += 1;
@@ -29,8 +30,8 @@ impl QuickWorld<'_> {
         (fate, loss)
     }
 
-    /// The node that is reached at an address under an identity. A clone has the identity of another node, but an
-    /// address of its own.
+    /// The index of the node that a frame for this destination reaches. A clone shares the id of its original, so the
+    /// address decides between the two.
     pub(super) fn addressed(&self, to: &Destination) -> Option<usize> {
         let is_meant = |node: &super::node::QuickNode| node.keys.node() == to.node;
         let exact = self.nodes.iter().position(|node| is_meant(node) && node.config.address == *to.address);

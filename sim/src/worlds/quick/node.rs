@@ -39,9 +39,9 @@ pub(super) struct QuickNode {
     /// The time of the node's next tick on the heap, if there is one.
     pub tick_at: Option<u64>,
     pub dropped_at: Option<u64>,
-    /// When it was woken last.
+    /// The true time of the node's last tick.
     pub ticked_at: u64,
-    /// How often at that time.
+    /// The number of further ticks in the millisecond `ticked_at`. Too many of them reveal an endless loop.
     pub ticks: u32,
     pub asked: u64,
 }

@@ -1,5 +1,5 @@
 //! Processes and their disks: commits, crashes, restarts and pauses. A commit writes everything that waits, as one
-//! group. After a crash, only the first of the writes under way are on the disk.
+//! group. After a crash, only a prefix of the pending writes is on the disk.
 
 use std::sync::Arc;
 
@@ -73,7 +73,7 @@ impl QuickWorld<'_> {
         self.nodes[node].disk.stored.apply(batch);
     }
 
-    /// Ends the process. Of the writes under way only the first ones reach the disk, perhaps none.
+    /// Crashes the node's process. A random prefix of its pending writes reaches the disk, perhaps an empty one.
     pub(super) fn crash(&mut self, node: usize) {
         let incarnation = self.nodes[node].incarnation;
         let draw = self.run.chance.at(CRASH).at(node as u64).at(incarnation);
@@ -95,7 +95,7 @@ impl QuickWorld<'_> {
         self.down.insert(node);
     }
 
-    /// The process ends of itself.
+    /// Ends the process of a node that has decided to stop, unless that incarnation has ended already.
     pub(super) fn give_up(&mut self, node: usize, incarnation: u64) {
         if self.nodes[node].incarnation == incarnation && self.nodes[node].replica.is_some() {
             self.crash(node);

@@ -1,4 +1,4 @@
-//! A whole run in the quick world. A pure function of the plan.
+//! Runs a plan from start to verdict in the quick world. The result is a pure function of the plan.
 
 use symbolon_engine::How;
 

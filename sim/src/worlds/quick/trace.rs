@@ -17,7 +17,7 @@ pub(super) struct Trace {
 }
 
 impl Trace {
-    /// With every step, or without.
+    /// Creates an empty trace. If `steps` is true, it also keeps a description of each step beside the hash.
     pub(super) fn new(steps: bool) -> Trace {
         Trace { hasher: Folded::default(), steps: steps.then(Vec::new) }
     }
@@ -80,7 +80,7 @@ impl Hasher for Folded {
         self.block.extend_from_slice(bytes);
     }
 
-    /// Returns nothing of use: only [`Folded::so_far`] gives the whole hash.
+    /// Always returns 0, because a `u64` is too short for the hash. Use [`Folded::so_far`] instead.
     fn finish(&self) -> u64 {
         0
     }

@@ -37,26 +37,26 @@ pub(super) enum WorldEvent {
     // A waiting call checks whether the nodes agree by now.
     Awaits(Asking),
     Starts { node: usize },
-    // A fault ends whose time is limited.
+    // A fault of limited duration ends.
     Ends(FaultEnd),
     GivesUp { node: usize, incarnation: u64 },
 }
 
-/// The exchange that awaits a reply, and its node.
+/// The return address of a request: the node that sent it, and the exchange that awaits the reply.
 #[derive(Clone, Copy)]
 pub(super) struct ReplyTo {
     pub node: usize,
     pub incarnation: u64,
     pub exchange: ExchangeId,
     pub from: usize,
-    /// The request, in the history.
+    /// The index of the request in the recorded history.
     pub message: Place,
 }
 
 pub(super) struct QuickWorld<'a> {
     pub run: Run,
     pub planted: Option<Planted>,
-    /// From this time on, other random numbers are drawn.
+    /// A pending change of the random seed, which makes the run diverge from the original one at a given time.
     pub reseed: Option<Reseed>,
     pub at_ms: u64,
     pub nodes: Vec<QuickNode>,
@@ -66,7 +66,7 @@ pub(super) struct QuickWorld<'a> {
     pub observer: Option<&'a mut dyn Check>,
     pub trace: Trace,
     pub cut: Faulty,
-    /// Links on which messages wait.
+    /// The clogged links. Messages on them wait in `held`.
     pub clogged: Faulty,
     /// The messages that wait on clogged links.
     pub held: Vec<((usize, usize), WorldEvent)>,

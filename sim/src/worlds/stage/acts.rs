@@ -19,13 +19,13 @@ const PATIENCE_MS: u64 = 30_000;
 #[derive(Default)]
 pub struct Script {
     pub next: usize,
-    /// What the act that is under way waits for, and since when.
+    /// The condition that the current act waits for, and the time at which it began to wait.
     awaits: Option<(Awaits, u64)>,
-    /// Calls of the step that is under way.
+    /// The numbers of the current step's calls that have not been answered yet.
     calls: BTreeSet<u64>,
     /// True while the step that is under way makes its calls.
     is_asking: bool,
-    /// When all faults end.
+    /// The time at which all faults end. It is set once the last act is over.
     heals_ms: Option<u64>,
     /// The reason why the step that is under way was refused, if it has to be refused.
     refusal: Option<String>,
@@ -229,7 +229,7 @@ pub fn asked(stage: &mut dyn Stage, number: u64) {
     }
 }
 
-/// A call was answered, or never will be. Returns whether it belongs to the step that is under way.
+/// Notes that a call was answered, or never will be. Returns whether it belongs to the current step.
 pub fn answered(stage: &mut dyn Stage, number: u64) -> bool {
     stage.run_mut().script.calls.remove(&number)
 }

@@ -1,4 +1,4 @@
-//! Handles the answers to the plan's calls: names of the plan get their meaning, and checks receive the answers.
+//! Handles the answers to the plan's calls: it binds names of the plan to the results, and shows these to the checks.
 
 use std::sync::Arc;
 
@@ -31,8 +31,8 @@ pub struct PendingCall {
     asked: Option<(Arc<View>, Wall)>,
     /// The views that the node has published since the call began.
     pub later: Vec<Arc<View>>,
-    /// For an introspection, the index of the token among all tokens, and whether the caller may know about it. The
-    /// name of the token would not do, because another token may get it.
+    /// For an introspection, the index of the token among all tokens, and whether the caller may introspect it. The
+    /// token's name would not do, because the plan may give that name to another token meanwhile.
     token: Option<(usize, bool)>,
 }
 
@@ -140,8 +140,8 @@ fn issued(stage: &mut dyn Stage, node: usize, name: &str, value: String) {
     }
 }
 
-/// Handles the result of an introspection. If the node learned something during the call that decides about the token,
-/// both answers are right, and the checks do not see the result.
+/// Handles the result of an introspection. If the token's validity at the node changed during the call, both answers
+/// are right, and the checks do not see the result.
 fn judged(stage: &mut dyn Stage, open: &PendingCall, name: &str, active: Option<bool>) {
     let node = open.node;
     stage.run_mut().judgements.push(Judgement { token: name.to_owned(), node, active });
@@ -171,7 +171,7 @@ fn judged(stage: &mut dyn Stage, open: &PendingCall, name: &str, active: Option<
     stage.show_forgeries(node, &token, view);
 }
 
-/// Reads what checks need to know from the claims of a token.
+/// Decodes an access token's header and claims for the checks. Returns `None` if the token is malformed.
 fn minted(token: String, name: &str, issuer: usize) -> Option<Minted> {
     let mut parts = token.split('.').map(|part| URL_SAFE_NO_PAD.decode(part));
     let mut part = || -> Option<Value> { serde_json::from_slice(&parts.next()?.ok()?).ok() };

@@ -22,7 +22,7 @@ use crate::worlds::planted::{Planted, plant};
 pub struct Verdict {
     pub failure: Option<Failure>,
     pub trace: [u8; 32],
-    /// The amount of work.
+    /// The counters of the run: events, calls, faults, delivered frames and so on.
     pub counts: Counts,
     /// The time from the heal until the nodes agreed.
     pub converged_ms: Option<u64>,
@@ -73,7 +73,8 @@ fn words(panic: &(dyn Any + Send)) -> String {
     text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "a panic without words".into())
 }
 
-/// Plays the time after the storm. Returns how long the nodes took to agree, if they did.
+/// Plays the phases after the heal: convergence, a quiet period, and the final checks. Returns how long the nodes took
+/// to agree, if they did.
 fn calm(stage: &mut dyn Stage) -> Option<u64> {
     let converged_ms = settle(stage)?;
     let (ending, stood_ms) = (standing(stage), stage.at_ms());
@@ -83,8 +84,8 @@ fn calm(stage: &mut dyn Stage) -> Option<u64> {
     converged_ms
 }
 
-/// Waits until the nodes agree, or their time is over. `None` if a check failed meanwhile, otherwise the time that
-/// agreement took, if there was any.
+/// Lets time pass until the nodes agree, or the plan's time to settle is over. Returns `None` if a check failed
+/// meanwhile, `Some(None)` if the nodes did not agree, and otherwise the time that they took.
 fn settle(stage: &mut dyn Stage) -> Option<Option<u64>> {
     let healed_ms = stage.at_ms();
     let end_ms = healed_ms + stage.plan().settle_ms();
@@ -101,8 +102,8 @@ fn settle(stage: &mut dyn Stage) -> Option<Option<u64>> {
     Some(None)
 }
 
-/// Counts the frames in a quiet time. `None` if a check failed meanwhile, `Some(None)` if something changed in the
-/// state of the nodes.
+/// Counts the frames that the nodes exchange in two heartbeat intervals without any call. Returns `None` if a check
+/// failed meanwhile, and `Some(None)` if the state of a node changed.
 fn quiet(stage: &mut dyn Stage, ending: &[NodeSnapshot]) -> Option<Option<Calm>> {
     let beat_ms = stage.plan().gossip.heartbeat_ms();
     if !stage.pass_until(stage.at_ms() + beat_ms) {
@@ -151,7 +152,7 @@ fn conclude(
     run.checks.end(&end);
 }
 
-/// Members that ran at least once, and that heal.
+/// The indices of the members that must agree at the end: those that the plan heals, and that ran at least once.
 fn members(stage: &dyn Stage) -> impl Iterator<Item = usize> {
     let plan = stage.plan();
     (0..plan.nodes.len()).filter(move |node| plan.heals(*node) && plan.invites(*node) && stage.incarnation(*node) > 0)
@@ -178,7 +179,7 @@ pub fn sense(stage: &dyn Stage) -> Sense {
     Sense { meaning: meaning.unwrap_or_default(), judgements: run.judgements.clone() }
 }
 
-/// Which version of each record a view holds.
+/// The version of each node record that a view holds, with the id of its node.
 fn versions(view: &View) -> Vec<(NodeId, u64)> {
     view.nodes.values().map(|record| (record.node, record.version)).collect()
 }

@@ -43,7 +43,7 @@ pub struct Run {
     pub counts: Counts,
     pub said: Said,
     pub coverage: Coverage,
-    /// Writes the history, if somebody asked for it.
+    /// The recorder that writes the run's history, if the run keeps one.
     pub recorder: Option<Box<Recorder>>,
     pub healed: bool,
     /// A failure that no check found, such as a node that does not boot.
@@ -55,7 +55,7 @@ pub trait Stage: Nodes {
     /// The state that all simulated worlds have in common.
     fn run(&self) -> &Run;
     fn run_mut(&mut self) -> &mut Run;
-    /// Shows something to all checks.
+    /// Passes an observation at this node to all checks.
     fn see(&mut self, node: usize, observation: &Observation<'_>);
     /// The recorder of the history, if there is one.
     fn recorder(&mut self) -> Option<&mut Recorder>;
@@ -96,8 +96,8 @@ pub trait Stage: Nodes {
     /// Starts a process with the identity of another node and a copy of its disk. Returns false if a process runs on
     /// the node already, or if there is nothing to copy.
     fn begin_as(&mut self, node: usize, of: usize) -> bool;
-    /// Sends a call of the plan, in one of its forms. Its result goes to [`answers::answered`], under this number. Calls
-    /// that may be repeated are repeated while the node is not ready.
+    /// Sends a call of the plan, in the form that this world needs. Its result goes to [`answers::answered`], under
+    /// this number. With `repeats`, the call may be retried while the node is not ready.
     fn ask(&mut self, node: usize, number: u64, call: (Questions, Requests), repeats: bool);
     /// An attacker alters a token that was just introspected, and presents the forged copies to the same node.
     fn show_forgeries(&mut self, _node: usize, _token: &Minted, _view: &Arc<View>) {}
@@ -139,7 +139,7 @@ impl Run {
         self.checks.failure().is_none() && self.trouble.is_none()
     }
 
-    /// A number that no other call has.
+    /// Allocates a number for a new call, unique within the run.
     pub fn name_call(&mut self) -> u64 {
         self.calls += 1;
         self.calls
@@ -151,7 +151,7 @@ impl Run {
     }
 }
 
-/// The present state of a node.
+/// Combines a view with the node's present clocks and its cryptography, to check tokens and sessions against it.
 pub fn stand<'s>(stage: &'s dyn Stage, node: usize, view: &'s View) -> Stand<'s> {
     Stand { view, crypto: stage.crypto(node), now: stage.now(node) }
 }

@@ -1,4 +1,4 @@
-//! Begins the steps of a plan: its verbs cause their faults, and make their calls. It also ends all faults when the plan
+//! Begins the steps of a plan: their verbs inject faults and make calls. This module also ends all faults when the plan
 //! is over.
 
 use super::answers::{PendingCall, begin};
@@ -11,7 +11,8 @@ use crate::plan::verb::{Kind, Verb};
 use crate::worlds::Call;
 use crate::worlds::links::links_of;
 
-/// This long after the heal an operator confirms the clocks, if the peers that could confirm them may be gone for ever.
+/// The delay after the heal until an operator confirms the clock of a node that is not ready. This happens only if some
+/// nodes never heal, because the peers that could confirm the clock may be among them.
 const VOUCH: Span = Span::of_ms(1000);
 
 /// Begins a step on all its nodes.

@@ -12,7 +12,7 @@ use crate::worlds::client::http::Silence;
 use crate::worlds::stage::answers;
 use crate::worlds::{Heard, Nodes};
 
-/// The name of the check that calls are answered. In this world, it looks at them from the caller's side.
+/// The name of the check that fails when a running node leaves a call unanswered.
 const ANSWERS: &str = "answers";
 
 /// The answers that have come back to the desk, each with the number of its call.
@@ -44,7 +44,7 @@ impl WholeWorld {
         let answers = std::mem::take(&mut *self.answers.lock().unwrap_or_else(PoisonError::into_inner));
         for (number, answer) in answers {
             let Some((node, life)) = self.lives.remove(&number) else { continue };
-            // Everything random in an answer comes from the seed.
+            // Answers may go into the run's hash, because everything random in them comes from the seed.
             let words = answer.as_ref().map_or_else(|error| format!("{error:#}"), |heard| format!("{heard:?}"));
             self.record.tell(self.at_ms, node, words.as_bytes());
             let is_answered = answer.as_ref().map_or_else(|error| status(error).is_some(), |_| true);

@@ -1,5 +1,5 @@
-//! A caller of one node's endpoints, who can also act as its administrator. They call again if the node is not ready
-//! yet. Nothing is judged here.
+//! A caller of one node's endpoints, which can also act as its administrator. It retries while the node is not ready.
+//! Nothing is judged here.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,7 +57,7 @@ impl HttpCaller {
         }
     }
 
-    /// Pins other nodes on this one.
+    /// Pins the nodes behind `others` on this caller's node, as its administrator.
     pub(super) async fn pin(self, others: Vec<Api>) -> Result<Heard> {
         let admin = self.session().await?;
         for other in others {
@@ -77,7 +77,7 @@ impl HttpCaller {
     }
 }
 
-/// The status of an answer that was not expected.
+/// The HTTP status in an error, if the error is an unexpected response and not a failure to get one.
 pub(super) fn status(error: &anyhow::Error) -> Option<StatusCode> {
     error.downcast_ref::<Refused>().map(|refused| refused.status)
 }

@@ -1,6 +1,6 @@
 //! A disk in memory, behind the storage port of the node. Commits take time, and write several batches as one group.
-//! After a crash, only the first of the writes under way are on the disk. Faults come when the world says so. It uses
-//! tasks of its simulated host, and no threads.
+//! After a crash, only a prefix of the pending writes is on the disk. The world injects the faults. The disk uses tasks
+//! of its simulated host, and no threads.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,7 +65,7 @@ impl WholeDisk {
     }
 }
 
-/// Ends the process. Of the writes under way only the first ones reach the disk, perhaps none.
+/// Applies a crash to the disk: a random prefix of the pending writes becomes durable, perhaps an empty one.
 pub(super) fn crash(place: &Place, at_ms: u64) {
     let incarnation = place.incarnation().number;
     let mut disk = place.disk();
@@ -180,8 +180,8 @@ impl MemoryStore {
         Some(chance.between(disk.commit.min.ms(), disk.commit.max.ms()) + slow_ms)
     }
 
-    /// Makes the group durable. Returns false if the disk failed. Then nothing more that was written since this opening
-    /// becomes durable.
+    /// Makes the batches of the current commit durable. Returns false if the disk failed; all writes are then ignored
+    /// until the disk is opened again.
     fn finish(&self) -> bool {
         let mut disk = self.place.disk();
         if disk.opened != self.opened {

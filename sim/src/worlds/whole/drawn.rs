@@ -1,5 +1,5 @@
-//! Random draws whose source changes at a certain time: earlier draws stay the same. The purpose of a draw does not
-//! matter here.
+//! A source of random draws that can be reseeded at a given time. Draws before that time stay the same, so a reseeded
+//! run shares its beginning with the original one.
 
 use symbolon_engine::Reseed;
 

@@ -92,7 +92,7 @@ impl Keyring {
         }
     }
 
-    /// The numbers of the current secret, and of the one that is accepted beside it.
+    /// The serial numbers of the node's current link secret, and of the second one that it accepts during a rotation.
     fn numbers(&self) -> [Option<u64>; 2] {
         let Known { steps, lost, .. } = *self.known();
         let old = steps / STEPS;

@@ -47,8 +47,8 @@ struct Met {
 }
 
 impl WholeWorld {
-    /// Sends a lie to its receiver, by the way that a frame of the member would take. It leaves from the desk, because
-    /// the process of the member has no part in it.
+    /// Posts a lie to the gossip endpoint of its receiver, subject to cuts and clogs of the liar's link. The request
+    /// comes from the callers' simulated host, because the liar's process has no part in it.
     pub(super) fn post(&mut self, Sealed { from, to, frame, sent, lie }: Sealed) {
         let name = name(&frame);
         self.told(|recorder| recorder.lied(from, lie.dot, &lie.key));

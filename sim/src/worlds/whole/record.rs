@@ -78,7 +78,7 @@ impl Record {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).tell(at_ms, node, what);
     }
 
-    /// Adds a frame to the hash that was not sent by the process of the node.
+    /// Adds a forged frame to the hash of the run, under a node whose process did not send it.
     pub(super) fn tell_frame(&self, at_ms: u64, node: usize, frame: &[u8]) {
         self.tell(at_ms, node, tail(frame));
     }

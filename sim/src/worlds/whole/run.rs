@@ -1,4 +1,4 @@
-//! A whole run in this world. A pure function of the plan.
+//! Runs a plan from start to verdict in the whole world. The result is a pure function of the plan.
 
 use symbolon_engine::How;
 
@@ -16,9 +16,9 @@ pub struct Outcome {
     pub sense: Sense,
     /// Every step of the trace, if they were asked for.
     pub steps: Vec<Step>,
-    /// Calls of the plan that a node answered, with success or not.
+    /// The number of the plan's calls that a node answered, with success or not.
     pub answered: u64,
-    /// Frames that peers answered over an open link.
+    /// The number of frames that peers answered over a replica link, and not over HTTP.
     pub linked: u64,
     pub lasted_ms: u64,
 }
@@ -31,8 +31,8 @@ pub fn run_planted(plan: &Plan, planted: Option<Planted>) -> Outcome {
     play(plan, planted, How::Plain)
 }
 
-/// Runs a plan in the mode `how`, perhaps with a planted bug. If other random numbers are asked for, the latency of
-/// each segment still stays as it was, because turmoil draws it.
+/// Runs a plan in the mode `how`, perhaps with a planted bug. Reseeding does not change the latency of TCP segments,
+/// because turmoil draws that itself.
 pub fn play(plan: &Plan, planted: Option<Planted>, how: How) -> Outcome {
     let mut world = WholeWorld::new(plan, planted, how);
     let ended = end::play(&mut world, planted);

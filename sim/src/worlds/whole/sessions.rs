@@ -1,6 +1,6 @@
-//! Sessions between members, in place of TLS. Each end learns who the other one is, and both get a value that nobody
-//! else has, as from a TLS exporter. An attacker with the keys of both nodes can sit between them. Then there are two
-//! sessions, each with a value of its own.
+//! Simulates the TLS sessions that carry replica links between members. Each end learns the other's public key, and
+//! both get a shared value that stands in for the TLS exporter. An attacker with the keys of both nodes can sit between
+//! them. Then there are two sessions, and the two ends get different exporter values.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -24,18 +24,18 @@ use super::place::Place;
 use super::record::Seen;
 use crate::checks::Way;
 
-/// The port on which members accept sessions.
+/// The port on which members accept simulated TLS sessions for replica links.
 const PORT: u16 = 81;
 const PATIENCE: Duration = Duration::from_secs(5);
 /// The buffer of an attacker who relays a session, in bytes.
 const RELAY_BYTES: usize = 1 << 16;
 
-/// The address at which a node accepts sessions.
+/// The address at which a node accepts simulated TLS sessions for replica links.
 pub(super) fn address(node: &str) -> String {
     format!("{node}:{PORT}")
 }
 
-/// What the two ends of each session know of each other.
+/// The state that all nodes share in place of TLS handshakes: pending sessions, and the attackers who relay them.
 pub(super) struct Register {
     nodes: Vec<String>,
     inner: Mutex<RegisterState>,
@@ -43,15 +43,16 @@ pub(super) struct Register {
 
 #[derive(Default)]
 struct RegisterState {
-    /// Sessions that have begun: the key of the caller, and the value for the called end, by a number that the caller
-    /// sends first.
+    /// The simulated TLS sessions that a caller has begun and the called node has not accepted yet. The key is the
+    /// session number, which the caller sends first on the stream. The value is the caller's public key, and the
+    /// exporter value for the called node.
     begun: BTreeMap<u64, (PublicPoint, [u8; 32])>,
     last: u64,
     /// Pairs of nodes with an attacker between them, each with the number of attackers.
     relayed: BTreeMap<(usize, usize), u32>,
 }
 
-/// The end of a session at its caller.
+/// The caller's end of an established session, with the caller's exporter value.
 struct Called {
     stream: TcpStream,
     exporter: [u8; 32],
@@ -76,7 +77,7 @@ impl Register {
         self.inner().relayed.clear();
     }
 
-    /// Opens a session from one node to another. It fails if the other end does not have this key.
+    /// Opens a session to the node at the address `place`. It fails unless that node shows the public key `called`.
     async fn open(&self, caller: &Place, called: &PublicPoint, place: &str) -> io::Result<Called> {
         let mut stream = TcpStream::connect(place).await?;
         let to = self.nodes.iter().position(|node| address(node) == place).unwrap_or(caller.index);
@@ -154,7 +155,7 @@ impl Sessions for NodeSessions {
     }
 }
 
-/// The caller's stream of a session that ends at an attacker, who passes everything on in a session of their own.
+/// Routes a session through an attacker, who relays its bytes in both directions. Returns the caller's stream.
 fn through_somebody(far: TcpStream, caller: Arc<Place>, place: &str) -> DuplexStream {
     let (near, end) = tokio::io::duplex(RELAY_BYTES);
     let to = caller.register.nodes.iter().position(|node| address(node) == place);
@@ -166,7 +167,8 @@ fn through_somebody(far: TcpStream, caller: Arc<Place>, place: &str) -> DuplexSt
     near
 }
 
-/// Passes on the two frames of the handshake, and whatever follows. Calls `tell` if anything follows.
+/// Relays the two frames of the link handshake, and then all further bytes. Calls `tell` if any bytes follow the
+/// handshake, which means that the relayed link was accepted.
 async fn pass_on(mut caller: DuplexStream, mut called: TcpStream, tell: impl FnOnce()) -> io::Result<()> {
     let mut frame = [0; FRAME_BYTES];
     caller.read_exact(&mut frame).await?;

@@ -53,7 +53,7 @@ impl SigningKey for Signer {
     }
 }
 
-/// A number of 32 bytes, reduced to one below the group order.
+/// Reads 32 big-endian bytes as a scalar, modulo the group order.
 fn number(bytes: &[u8]) -> Scalar {
     Scalar::reduce(&U256::from_be_slice(bytes))
 }

@@ -90,7 +90,7 @@ impl Nodes for WholeWorld {
         self.places[node].incarnation().number
     }
 
-    /// Of the writes that are not durable yet, only the first ones reach the disk, perhaps none.
+    /// Crashes the node's host. A random prefix of its pending writes reaches the disk, perhaps an empty one.
     fn kill(&mut self, node: usize) {
         self.thaw(node);
         let place = self.places[node].clone();
@@ -104,7 +104,7 @@ impl Nodes for WholeWorld {
         self.record.add(self.at_ms, node, Seen::Ended);
     }
 
-    /// The node answers open requests first, and makes its last writes durable.
+    /// Asks the node to shut down. It answers open requests first, and makes its last writes durable.
     fn stop(&mut self, node: usize) {
         let mut incarnation = self.places[node].incarnation();
         if let Some(stopper) = incarnation.stopper.take() {
@@ -113,7 +113,7 @@ impl Nodes for WholeWorld {
         }
     }
 
-    /// If the process was asked to end and still runs, it is killed first. Its clock is right again.
+    /// Starts the node, and ends any fault of its clock. A process that is still shutting down is killed first.
     fn start(&mut self, node: usize) {
         if self.stays(node) {
             return;
@@ -236,7 +236,7 @@ impl Nodes for WholeWorld {
         self.weather.sky().clogged.remove(links);
     }
 
-    /// Also removes all attackers from links.
+    /// Ends all cuts and clogs, and removes all attackers from links.
     fn mend_all(&mut self) {
         self.told(|recorder| recorder.mended(None));
         self.cut.clear();
@@ -280,8 +280,8 @@ impl Nodes for WholeWorld {
         self.entrusted(node);
     }
 
-    /// A node without any secret is restarted, because it would otherwise keep the connections that the secret has
-    /// opened.
+    /// Takes the link secret from a node. If it gets no wrong one instead, the node is restarted, because it would
+    /// otherwise keep the connections that the secret has opened.
     fn lose_secret(&mut self, node: usize, what: LostSecret) -> u64 {
         let loss = self.places[node].keyring.lose(what);
         if what == LostSecret::Absent && self.stays(node) {
@@ -356,7 +356,7 @@ impl Stage for WholeWorld {
         true
     }
 
-    /// Does nothing, because the plan is asked in every step of time whether it can go on.
+    /// Does nothing, because this world polls the plan in every time step.
     fn wake(&mut self, _at_ms: u64) {}
 
     fn member(&self, node: usize) -> Member {
@@ -376,8 +376,8 @@ impl Stage for WholeWorld {
         incarnation.handle.as_ref().and(incarnation.view.clone())
     }
 
-    /// After a failure of its disk, a node answers from the view of its former incarnation until the next one has made
-    /// something durable.
+    /// The view from which the node answers callers. After a failure of its disk, this is the view of its former
+    /// incarnation until the next one has made something durable.
     fn shown(&self, node: usize) -> Option<Arc<View>> {
         self.places[node].incarnation().handle.as_ref().map(|handle| Arc::clone(&handle.view()))
     }

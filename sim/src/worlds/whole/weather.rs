@@ -1,5 +1,5 @@
-//! The weather of a run: it decides what happens to each exchange, by a draw for its number on its link. It also keeps
-//! old frames for replays. It sends nothing itself.
+//! Draws the network faults of each exchange from the plan's weather. The draw depends on the link, and on how many
+//! exchanges that link has carried. This module also keeps old frames for replays. It sends nothing itself.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -17,7 +17,7 @@ const KEPT: usize = 48;
 /// The second copy of a request comes at most this much later.
 const LATE_MS: u64 = 200;
 
-/// What the network does to exchanges.
+/// The source of the delays, losses and damage that exchanges between nodes suffer.
 pub(super) struct NetworkFaults {
     plan: crate::plan::Weather,
     chance: Drawn,
@@ -31,7 +31,7 @@ pub(super) struct Sky {
     /// True once the faults of the weather have ended. Latency stays.
     pub is_clear: bool,
     pub clogged: Faulty,
-    /// Exchanges begun on each link.
+    /// The number of exchanges that have begun on each link, which selects the random draw for the next one.
     begun: BTreeMap<(usize, usize), u64>,
     busy: Busy,
     heard: VecDeque<Vec<u8>>,
@@ -109,7 +109,7 @@ impl NetworkFaults {
         sky.heard.push_back(frame.to_vec());
     }
 
-    /// An old frame, counted back from the last one that was sent.
+    /// A recorded gossip frame, `back` frames before the latest one that was sent.
     pub(super) fn heard(&self, back: u64) -> Option<Vec<u8>> {
         let sky = self.sky();
         let at = sky.heard.len().checked_sub(1 + usize::try_from(back).ok()?)?;

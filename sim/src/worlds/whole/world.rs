@@ -61,9 +61,9 @@ pub(super) struct WholeWorld {
     /// For each open call, the node that was called, and its incarnation at that time.
     pub lives: BTreeMap<u64, (usize, Uptime)>,
     pub said: Said,
-    /// Calls of the plan that a node answered, with success or not.
+    /// The number of the plan's calls that a node answered, with success or not.
     pub answered: u64,
-    /// Frames that were answered over an open link.
+    /// The number of frames that peers answered over a replica link, and not over HTTP.
     pub linked: u64,
     pub asked: Vec<u64>,
     pub cut: Faulty,
@@ -284,7 +284,7 @@ fn simulation(plan: &Plan) -> Sim<'static> {
         .build()
 }
 
-/// Gives a node its host, and the pins of its peers if the plan begins with them.
+/// Registers a node's host with the simulation. Its peers are pinned on it unless the plan begins with strangers.
 fn settle(
     sim: &mut Sim<'static>,
     place: &Arc<Place>,
