@@ -25,7 +25,7 @@ pub struct History {
     pub entries: Vec<Entry>,
     /// All messages between nodes.
     pub messages: Vec<Message>,
-    /// Everything that spreads from node to node.
+    /// All changes and records that are replicated from node to node.
     pub items: Vec<Item>,
     /// The names of everything that items and entries are about.
     pub subjects: Vec<String>,
@@ -51,17 +51,17 @@ pub struct Entry {
     pub states: Arc<[Option<usize>]>,
 }
 
-/// The kind of an event, with its details. Texts are in the words of the plan, or in plain ones.
+/// The kind of an event, with its details. Its texts use the names from the plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the description of each kind tells what its fields are")]
 pub enum Kind {
     /// A step of the plan: a fault, a request that a node is asked to carry out and may refuse, or neither.
     Step { title: String, fault: bool, asked: bool },
-    /// The result of a step that somebody waited for or looked at, with the entry of the step, if it is known.
+    /// The result of a step. `step` is the index of the step's entry, if it is known.
     Answer { what: String, step: Option<Place> },
-    /// A step had no effect, for this reason. `step` is its entry.
+    /// A step had no effect, for the reason `why`. `step` is the index of the step's entry.
     Vain { what: String, why: String, step: Place },
-    /// A process started: on the disk that its node had before, or on another one.
+    /// A process started. `kept` is true if it has the same disk as before.
     Up { kept: bool },
     /// A process ended.
     Down,
@@ -72,14 +72,15 @@ pub enum Kind {
     /// A change that a caller asked for is durable. `step` is the entry of the step that asked for it. Every run begins
     /// with some changes that are marked `routine`.
     Changed { what: String, step: Option<Place>, routine: bool },
-    /// Changes of a peer were merged, as in `merge 3`, and are durable. `full` says that the peer sent its whole state.
-    /// Only items that have the same `way` arrived in this merge.
+    /// The node merged changes from the peer `from`, and they are durable. `what` describes the merge, as in `merge 3`.
+    /// `full` is true if the peer sent its whole state. `way` is the replication channel: the merge brought only items
+    /// with the same [`Item::way`].
     Merged { from: usize, what: String, full: bool, way: u8 },
     /// A fact that the node reported and that has no kind of its own.
     Noted { what: String, weight: Weight },
     /// A frame was refused. `from` is its sender, if known. The reason is a stable name.
     Refused { from: Option<usize>, reason: &'static str },
-    /// An exchange with a peer failed, for the peer's reason if it gave one.
+    /// A gossip round with the peer `with` failed. `reason` is the peer's reason, if it gave one.
     RoundFailed { with: usize, reason: Option<&'static str> },
     /// Links are cut, each from a sender to a receiver. The event that ends the cut has the same number.
     Cut { cut: u64, links: Vec<(usize, usize)> },
@@ -105,9 +106,9 @@ pub enum Kind {
 pub enum Weight {
     /// Every node reports the fact when it starts, or from time to time.
     Routine,
-    /// It is worth a line.
+    /// The fact is worth a line in the usual timeline.
     News,
-    /// It means trouble.
+    /// The fact indicates a problem.
     Alarm,
 }
 
@@ -116,7 +117,7 @@ pub enum Weight {
 pub struct Carried {
     /// The content, in words.
     pub what: String,
-    /// The purpose.
+    /// The purpose of the message.
     pub cargo: Cargo,
     /// The items that the message carries: indices into [`History::items`].
     pub items: Vec<Place>,
@@ -125,7 +126,7 @@ pub struct Carried {
 /// The purpose of a message, by which the page colours and filters it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cargo {
-    /// It carries changes.
+    /// The message carries changes.
     Changes,
     /// The message is a request, or the refusal of a request.
     Question,
@@ -164,11 +165,11 @@ pub struct Message {
 pub enum Fate {
     /// The run ended before the message arrived.
     UnderWay,
-    /// It was delivered.
+    /// The message was delivered.
     Arrived { at_ms: u64, after: Place },
     /// The message was delivered, and its receiver refused it. The reason is a stable name.
     Refused { at_ms: u64, after: Place, reason: &'static str },
-    /// It was never delivered.
+    /// The message was never delivered.
     Lost(Loss),
 }
 
@@ -186,7 +187,7 @@ pub enum Loss {
 /// A change or a record, which spreads from node to node.
 #[derive(Clone, Debug)]
 pub struct Item {
-    /// The node that made it.
+    /// The node that made the item.
     pub author: usize,
     /// The true time at which the item was made.
     pub at_ms: u64,
@@ -196,7 +197,8 @@ pub struct Item {
     pub what: String,
     /// True if the item is a version of a node's record about itself. Only the latest version counts.
     pub is_record: bool,
-    /// The channel by which the item travels between nodes, as in [`Kind::Merged`].
+    /// The replication channel of the item. A world that replicates several kinds of data separately gives each kind a
+    /// number, so that an item can be matched with the [`Kind::Merged`] entry that brought it.
     pub way: u8,
     /// The subjects of the item: indices into [`History::subjects`].
     pub about: Vec<Place>,
@@ -211,7 +213,7 @@ pub struct Holding {
     pub node: usize,
     /// The true time.
     pub at_ms: u64,
-    /// The number of entries before.
+    /// The number of entries in the history at that moment.
     pub after: Place,
     /// The message that brought the item to the node, if one did.
     pub message: Option<Place>,
@@ -220,7 +222,8 @@ pub struct Holding {
 }
 
 impl History {
-    /// Entries that other entries repeat: steps whose result has an entry of its own, and cuts that a step caused.
+    /// The entries that are redundant in a report: steps whose result has an entry of its own, cuts that a step caused,
+    /// and entries that end all cuts.
     pub fn told_by_others(&self) -> BTreeSet<Place> {
         let mut told = BTreeSet::new();
         for (place, entry) in self.entries.iter().enumerate() {

@@ -1,5 +1,5 @@
-//! Searches for a seed that notices a planted bug: it fails with the bug and holds without it. A check that no planted bug trips may check
-//! nothing.
+//! Searches for a seed that detects a planted bug: its run fails with the bug and passes without it. A check that no
+//! planted bug trips may check nothing.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::world::{How, World};
 pub struct Catch<P> {
     /// The seed.
     pub seed: u64,
-    /// Its plan.
+    /// The plan of the seed.
     pub plan: P,
     /// The check that failed.
     pub failure: Failure,
@@ -46,7 +46,7 @@ pub fn hunt<W: World>(world: &W, first: u64, most: Duration) -> Hunt<W::Plan> {
     }
 }
 
-/// How a plan fails with the bug of this world; `None` if it holds, or fails without the bug too.
+/// The failure of a plan with the planted bug of this world. `None` if the plan passes, or fails without the bug too.
 pub fn noticed<W: World>(world: &W, plan: &W::Plan) -> Option<Failure> {
     let failure = world.run(plan, How::Plain).failure?;
     let sound = world.with_bug(None)?;

@@ -22,9 +22,9 @@ const FEW: usize = 3;
 /// The limit that ended a shrinking before everything was tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Limit {
-    /// It took this many runs.
+    /// The search reached this maximum number of runs.
     Runs(usize),
-    /// It took this long.
+    /// The search reached this time limit.
     Time(Duration),
 }
 
@@ -51,7 +51,7 @@ impl fmt::Display for Limit {
 pub struct Shrunk<P> {
     /// The plan.
     pub plan: P,
-    /// How it fails.
+    /// The failure of this plan.
     pub failure: Failure,
     /// How many runs the search took.
     pub runs: usize,
@@ -71,7 +71,8 @@ pub fn shrink_with<P: Plan>(plan: &P, bound: Bound, run: impl FnMut(&P) -> Optio
     let symptom = Symptom::of(plan, &failure);
     let shrunk = Shrunk { plan: plan.clone(), failure, runs: 1, limit: None };
     let mut shrinker = Shrinker { best: shrunk, symptom, bound, begun, run };
-    // A step that needs a deleted one must be passed over. A plan that fails because of such a step has to stay strict.
+    // Try a lenient plan, which skips steps that depend on deleted ones. If the failure is itself a step that cannot be
+    // done, the lenient plan does not reproduce it, and the plan stays strict.
     shrinker.attempt(P::forgive);
     // Acts that begin after the failure cannot have caused it.
     let at_ms = shrinker.best.failure.at_ms;

@@ -11,7 +11,7 @@ use crate::history::History;
 
 /// A simulated world, with a planted bug or without one. In one build the same plan has to give the same run, on every machine.
 pub trait World: Clone + Send + Sync {
-    /// What a run follows.
+    /// The type of the plans that this world runs.
     type Plan: Plan;
 
     /// The program that runs this world, as people call it in a shell.
@@ -29,7 +29,7 @@ pub trait World: Clone + Send + Sync {
     /// A copy of this world with this bug, or without any; `None` if there is no such bug.
     fn with_bug(&self, name: Option<&str>) -> Option<Self>;
 
-    /// The arguments with which the program runs this very world.
+    /// The command-line arguments that make the program run this world, with the same planted bug.
     fn arguments(&self) -> Vec<String> {
         self.bug().map_or(Vec::new(), |bug| vec!["--bug".into(), bug.into()])
     }
@@ -44,7 +44,7 @@ pub trait World: Clone + Send + Sync {
         Vec::new()
     }
 
-    /// How far the shrinking of a plan may go.
+    /// The limits on runs and time for shrinking one plan.
     fn bound(&self) -> Bound {
         Bound::QUICK
     }
@@ -98,7 +98,7 @@ pub trait Plan: Clone + PartialEq + Sized + 'static {
     /// Deletes a node, with every act that names it.
     fn leave(&mut self, node: usize);
 
-    /// Draws everything that the plan does not fix from another seed.
+    /// Replaces the seed from which a run draws everything that the plan leaves to chance.
     fn reseed(&mut self, seed: u64);
 }
 
@@ -209,7 +209,7 @@ impl fmt::Display for Build {
     }
 }
 
-/// How far one shrinking may go. No run begins once either limit is reached.
+/// The limits for shrinking one plan. No run begins once either limit is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bound {
     /// The maximum number of runs, including the first one.

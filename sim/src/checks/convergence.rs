@@ -1,4 +1,4 @@
-//! After the heal, the nodes that healed hold the same state within the bound, and are ready to serve.
+//! After faults have ended, the nodes that healed reach the same state within the time limit, and are ready to serve.
 
 use symbolon_core::state::{EntryId, EntryKind, View};
 

@@ -1,5 +1,5 @@
-//! A deleted client stays deleted: once its deletion is acknowledged and the nodes agree, every node denies it, even if
-//! somebody changed it at the same time elsewhere.
+//! A deleted client stays deleted: once its deletion is acknowledged and the nodes agree, every node rejects the
+//! client, even if somebody edited it concurrently on another node.
 
 use std::collections::BTreeMap;
 

@@ -47,7 +47,8 @@ impl Check for Digests {
     }
 }
 
-/// A hash of all live siblings. All bytes are hashed at once, which is faster than piece by piece.
+/// A hash of the live values of all cells, including concurrent ones. The bytes are collected and hashed in one call,
+/// which is faster than hashing each value.
 fn live(view: &View) -> [u8; 32] {
     let mut bytes = Vec::with_capacity(256 * view.cells.len());
     for (key, cell) in view.cells.iter() {

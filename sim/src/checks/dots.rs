@@ -1,4 +1,5 @@
-//! Ids are used once: no incarnation begins twice, and no dot names two ops.
+//! Ids are never reused: no incarnation of a node starts twice, and no two ops have the same dot (replica id and
+//! sequence number).
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

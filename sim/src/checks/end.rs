@@ -48,7 +48,7 @@ pub struct FinalState<'a> {
     pub wall: Wall,
     pub tick: Tick,
     pub crypto: &'a Crypto,
-    /// The view that the node publishes now, after the quiet time.
+    /// The view that the node publishes now, after the idle time that follows convergence.
     pub latest: &'a Arc<View>,
 }
 

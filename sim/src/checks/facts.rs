@@ -1,4 +1,4 @@
-//! No node reports a fact that means a defect, unless a step of the plan caused it.
+//! No node reports an event (`Fact`) that indicates a defect, unless a step of the plan caused it.
 
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;

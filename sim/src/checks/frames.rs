@@ -1,5 +1,5 @@
-//! A node accepts a request only as a peer sent it, once in an incarnation, and in time. Requests that were altered,
-//! repeated or sent before the node started change nothing.
+//! A node accepts a peer's request only if it is unaltered and recent, and at most once per incarnation. Requests that
+//! were altered, repeated or sent before the node started change nothing.
 
 use std::collections::{HashMap, HashSet};
 

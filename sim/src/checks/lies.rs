@@ -46,8 +46,8 @@ impl Lies {
 
     fn took(&mut self, moment: Moment<'_>, name: u64) {
         let lives = |lie: &&Lie| self.latest.get(&moment.node).is_none_or(|view| view.identity.incarnation == lie.to);
-        // A node that does not know the author of a lie yet postpones it instead of refusing it. So acceptance says
-        // nothing of a lie that every node can recognise: `holds` checks that no node merges one.
+        // A node that does not know the author of a lie yet postpones the lie instead of refusing it. So an accepted
+        // frame is no failure, even if its lie is detectable. `holds` checks that no node merges such a lie.
         let lie = self.told.get(&name).filter(lives).filter(|lie| lie.shows == Shows::Never);
         self.believed.extend(lie.cloned());
     }
@@ -79,7 +79,7 @@ impl Lies {
         Ok(())
     }
 
-    /// No view contains a lie that every node can recognise.
+    /// Fails if the view contains a forged change that every node should have detected.
     fn holds(&self, view: &View) -> Result<()> {
         let forged = self.told.values().filter(|lie| lie.shows == Shows::Always);
         let held = forged.into_iter().find(|lie| view.cells.get(&lie.key).is_some());

@@ -4,8 +4,7 @@
 use super::{Check, Entrusted, Kinds, Moment, Observation, Result, Way, bail};
 use crate::plan::{Plan, Verb};
 
-/// Open links still carry the requests that were under way when their secret stopped being valid. That takes less than
-/// this.
+/// A request that was under way when its link secret became invalid may still be accepted for this long.
 const PARTING_MS: u64 = 1_000;
 
 pub(super) struct ReplicaLinks {

@@ -79,7 +79,8 @@ impl Log {
         self.broken.is_empty()
     }
 
-    /// Whether all nodes must hold in the end what this node acknowledged.
+    /// Whether all nodes must end up with the changes that this node acknowledged: the node healed and kept its disk,
+    /// and the cluster converged.
     pub(super) fn is_known(&self, end: &End<'_>, node: usize) -> bool {
         end.converged_ms.is_some() && !self.broken.contains_key(&node) && end.nodes.iter().any(|one| one.node == node)
     }

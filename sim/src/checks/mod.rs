@@ -83,12 +83,12 @@ pub trait Check {
     }
 }
 
-/// The purpose of the random draw that decides whether a plan is searched for secrets.
+/// The label of the random draw that decides whether a run is searched for leaked secrets.
 const SCAN: u64 = 60;
 /// Frames are searched for secrets in all written plans, and in this many of a thousand drawn ones.
 const SCANNED: u64 = 5;
-/// Rows of disks are searched for secrets in this many of a thousand drawn plans. Every plan writes them as real nodes
-/// do.
+/// Rows on disk are searched for secrets in this many of a thousand drawn plans. Unlike frames, rows have their real
+/// format in every plan.
 const ROWS_SCANNED: u64 = 125;
 
 /// Whether the frames of this plan are searched for secrets. If so, they have to be encrypted as those of real nodes

@@ -26,7 +26,7 @@ impl<'a> Moment<'a> {
     }
 }
 
-/// What a check sees. Clock readings are those of the node.
+/// An event that checks can observe. Times in it are readings of the node's own clock.
 pub enum Observation<'a> {
     /// A node began an incarnation with what it read from its disk.
     Booted {
@@ -43,23 +43,23 @@ pub enum Observation<'a> {
         after: &'a Arc<View>,
         wall: Wall,
     },
-    /// Bytes leave for a peer.
+    /// The node sends these bytes to a peer.
     Sent(&'a [u8]),
-    /// A request leaves for a peer. Its name is a hash of all its bytes.
+    /// The node sends a request to a peer. `name` is a hash of all bytes of the request.
     Requested {
         name: u64,
         wall: Wall,
     },
-    /// A node accepted a request of a peer, with this hash of all bytes as they arrived. `began` is the time at which
-    /// the node's incarnation began.
+    /// The node accepted a request of a peer. `name` is a hash of the bytes as they arrived, and `began` is the time at
+    /// which the node's incarnation began.
     Took {
         name: u64,
         wall: Wall,
         began: Wall,
     },
     Asked(CallId),
-    /// The replica answered, and publishes this view at that moment. `changed` tells whether the answer acknowledges a
-    /// change.
+    /// The replica answered a call. `view` is its published view at that moment, and `changed` tells whether the answer
+    /// acknowledges a change.
     Answered {
         call: CallId,
         changed: bool,
@@ -86,7 +86,7 @@ pub enum Observation<'a> {
         view: &'a Arc<View>,
         wall: Wall,
     },
-    /// A client introspected a token that it may not know about.
+    /// A client introspected a token that it is not allowed to introspect.
     Overheard {
         token: &'a Minted,
         active: bool,
@@ -113,7 +113,7 @@ pub enum Observation<'a> {
         asked_ms: u64,
         way: Way,
     },
-    /// Secrets that a node drew. They must never appear in clear text.
+    /// Secrets that a node generated. They must never appear in clear text.
     Secrets(&'a [[u8; 32]]),
 }
 
@@ -155,7 +155,7 @@ pub struct Lie {
 /// Whether a node can detect a hostile member's false message on arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shows {
-    /// Every node can.
+    /// Every node can detect the lie on arrival.
     Always,
     /// No node can detect the lie from this message alone. Only its later effects reveal it.
     Never,

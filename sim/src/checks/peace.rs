@@ -1,5 +1,5 @@
-//! Determines whether a plan does anything that ends the access of an app to a person's account. Checks which demand
-//! that the access goes on consult this module first.
+//! Determines whether a plan does anything that ends an app's access to a person's account. A check that expects the
+//! access to last asks this module first.
 
 use crate::plan::{Plan, Verb};
 

@@ -12,8 +12,8 @@ impl Check for Quiet {
         // and jitter may add a heartbeat.
         let beats = span_ms / end.plan.gossip.heartbeat_ms() + 2;
         let most = nodes * nodes.saturating_sub(1) * 2 * beats;
-        // After a heartbeat of silence some node must ask a peer in the next interval. Requests are counted, not
-        // deliveries, because the peer may be one that is lost.
+        // After a heartbeat period of silence, some node must ask a peer within the next gossip interval. Requests are
+        // counted instead of deliveries, because the chosen peer may be one that never healed.
         let gossip = end.plan.gossip.config();
         let patience_ms = (gossip.heartbeat + gossip.interval * 3 / 2).as_millis() as u64;
         if asked == 0 && nodes > 1 && span_ms >= patience_ms {

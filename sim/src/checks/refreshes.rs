@@ -1,6 +1,6 @@
-//! Refresh token rotation, in which each refresh token works once. An app and a thief with a copy of its token are not
-//! both served for long. An app whose tokens nobody copied keeps its access, even if an answer gets lost and it
-//! presents the same token to another node.
+//! With refresh token rotation, each refresh token works once. An app and a thief with a copy of its token cannot both
+//! keep refreshing. An app whose tokens nobody copied keeps its access, even if an answer gets lost and it presents the
+//! same token to another node.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! State is bounded: nodes drop removed cells after the horizon, even if some peers do not know of the removal.
+//! State is bounded: nodes drop the tombstones of removed cells after `remove_horizon`, even if some peers do not know
+//! of the removal.
 
 use std::time::Duration;
 

@@ -6,7 +6,7 @@ use crate::worlds::{Call, Heard, refreshing};
 
 pub(super) struct Resets;
 
-/// Something that a user opened.
+/// A link, a session or a refresh token of a user.
 struct UserHolding<'a> {
     user: &'a str,
     what: String,

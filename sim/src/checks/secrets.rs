@@ -7,11 +7,11 @@ use foldhash::fast::FixedState;
 use super::{Check, Kinds, Moment, Observation, Result, bail, scans, scans_rows};
 use crate::plan::Plan;
 
-/// A piece of a secret, by which the secret is found.
+/// Eight consecutive bytes of a secret. The search looks for these pieces instead of whole secrets.
 type Piece = [u8; 8];
 
-/// Only one in this many positions is searched. So the pieces of a secret begin at as many consecutive positions: one
-/// of them is searched, wherever the secret stands.
+/// The search tests only one in this many byte offsets. Each secret is stored as this many pieces, which begin at
+/// consecutive offsets, so one piece is tested wherever the secret lies.
 const STRIDE: usize = 16;
 
 pub(super) struct Secrets {
@@ -25,7 +25,8 @@ pub(super) struct Secrets {
 /// A quick filter with one bit for each hash of a piece. If the bit is not set, the piece is unknown.
 struct Likely(Vec<u64>);
 
-/// The filter fits into the first-level cache, and is large enough for the pieces of some hundred secrets.
+/// The size of the filter in 64-bit words. It fits into the L1 cache, and is large enough for the pieces of some
+/// hundred secrets.
 const WORDS: usize = 1 << 10;
 
 impl Default for Likely {

@@ -1,4 +1,5 @@
-//! A node that nobody invited changes nothing: members hold no op and no record of it.
+//! A node that nobody invited cannot change the cluster's state: members hold none of its ops, and no record of the
+//! node.
 
 use std::collections::BTreeSet;
 

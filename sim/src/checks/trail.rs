@@ -1,4 +1,4 @@
-//! Each change that a caller made has its line in the audit trail, on the disk before the change is reported to
+//! Each change that a caller made has a line in the audit trail. The line is durable before the change is reported to
 //! anybody.
 
 use symbolon_core::replica::{Fact, Table};
@@ -28,7 +28,8 @@ impl Check for Trail {
             Observation::Noted(Fact::Changed { actor, request, subject }) => {
                 let (actor, action, subject) = (actor.to_string(), (*request).into(), subject.clone());
                 let line = AuditEntry { actor, action, subject, ..AuditEntry::default() }.to_bytes();
-                // The line also names the members of collections that changed, at its end.
+                // The stored line may end with more fields, which list the changed objects. So the closing brace is cut
+                // off, and the rest is compared as a prefix.
                 let line = &line[..line.len() - 1];
                 let mut lines = self.lines.iter();
                 let place = lines.position(|(node, known)| *node == moment.node && known.starts_with(line));

@@ -21,7 +21,7 @@ pub(super) struct Truth {
 #[derive(Default)]
 struct NodeModel {
     id: ReplicaId,
-    /// The version vector that all batches written to the disk so far amount to.
+    /// The version vector that the disk will have once all batches written so far are durable.
     pending: VersionVector,
     /// The cells of the last commit that became durable, and whether a view was published since.
     fresh: (Vec<CellId>, bool),

@@ -1,5 +1,5 @@
-//! A node accepts a token exactly if a plain reading of its view and its clock finds nothing against it. It never
-//! accepts a forged token.
+//! A node accepts a token if, and only if, a simple reference check of the node's view and clock finds no reason to
+//! refuse it. A node never accepts a forged token.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -63,8 +63,8 @@ fn issued(claims: &Value) -> Option<Wall> {
     claims.get("iat")?.as_u64().map(Wall::from_seconds)
 }
 
-/// Whether everything that this client or everybody had was ended after the token was issued: the view then names a
-/// cutoff that the token does not.
+/// Whether all tokens of this client, or of everybody, were revoked after this token was issued. The view then holds a
+/// cutoff that the token's `cut` claim does not list.
 fn is_cut(view: &View, claims: &Value, client: &str) -> bool {
     let known = claims["cut"].as_str().and_then(KnownCutoffs::parse).unwrap_or_default();
     [Subject::Everybody, Subject::Client(client)].into_iter().enumerate().any(|(place, subject)| {

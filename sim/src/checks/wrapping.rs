@@ -8,8 +8,8 @@ use symbolon_core::replica::Fact;
 
 use super::{Check, End, Kinds, Log, Moment, Observation, Result, bail};
 
-/// A node may hold a key for this long before its record names it: keys that arrive together are named together, and
-/// then the record has to be written.
+/// A node may hold a wrapping key for this long before its record lists the key. Keys that arrive together are added in
+/// one update, which then has to be written to the disk.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 #[derive(Default)]

@@ -16,7 +16,7 @@ impl Rule {
 }
 
 impl Caller {
-    /// Demands that `symbolon why` agrees with the ledger, for everybody at every app.
+    /// Checks that `symbolon why` agrees with the ledger on whether each person may use each app.
     pub fn compare_why(&self) -> Result<()> {
         let probe = self.probe();
         for who in self.ledger.people.keys() {
@@ -50,7 +50,7 @@ impl Caller {
         let groups = self.once_in(2).then(|| GROUPS.into_iter().filter(|_| !self.once_in(3)).collect());
         let rule = Rule { groups, wants_second_factor: self.once_in(5) };
         self.ask(rule.set_at(self.app)).await?;
-        // A change of one field leaves the others as they are.
+        // Editing one field of the client must leave the rest of its access rule unchanged.
         let profile = if self.once_in(2) { json!({ "for": rule.groups }) } else { json!({ "client_name": "new" }) };
         self.ask(EditClient { id: self.app.to_string(), profile }).await?;
         self.ledger.rules.insert(self.app, vec![rule]);

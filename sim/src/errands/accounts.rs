@@ -23,7 +23,7 @@ pub(super) fn new_password(name: String, password: &str) -> EditUser {
 }
 
 impl Caller {
-    /// Adds the person of this errand if their name is free. Half of the errands of a disabled person enable them.
+    /// Adds the person of this errand if they do not exist. A disabled person is enabled again in half of the errands.
     pub async fn prepare_person(&mut self) -> Result<()> {
         match self.ledger.people.get(&self.who) {
             None => self.add_person().await,
@@ -65,7 +65,7 @@ impl Caller {
         self.hold_password(password)
     }
 
-    /// Enters a new password, which ends the former one and everything that the person has open.
+    /// Records a new password in the ledger. The former password ends, and so do all sessions and tokens of the person.
     pub fn hold_password(&mut self, password: String) -> Result<()> {
         let who = self.who;
         self.ledger.end(Tie::Password(who), "it was replaced");
@@ -83,7 +83,8 @@ impl Caller {
         self.hold(credential.ends_with([Tie::Password(who), Tie::Account(who)]).needs(Gate::Enabled(who))).map(drop)
     }
 
-    /// Enters the e-mail address as a name to sign in with, if it is verified.
+    /// Records the person's e-mail address in the ledger as a login name. If the address is not verified, checks
+    /// instead that nobody can sign in with it.
     fn hold_address(&mut self) -> Result<()> {
         let (who, Account { email, is_email_verified, password, .. }) = (self.who, self.account().clone());
         if !is_email_verified {

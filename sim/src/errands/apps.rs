@@ -1,4 +1,5 @@
-//! The apps of errands, and what administrators do to them. Each app proves itself in another way.
+//! The OAuth clients that errands use, and what administrators do to them. The clients cover the different methods of
+//! client authentication.
 
 use std::fmt;
 
@@ -13,32 +14,33 @@ pub(super) const STOCK: &str = "https://stock.example";
 pub(super) const FILES: &str = "https://files.example";
 /// The redirect URI of [`App::Phone`] at which any program on the person's machine could listen.
 pub(super) const LOOPBACK: &str = "http://127.0.0.1/back";
-/// One name is the beginning of the other, to catch searches by prefix.
+/// The groups that errands use. One name is a prefix of the other, to catch lookups that match by prefix.
 pub(super) const GROUPS: [&str; 2] = ["staff", "staff-alumni"];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum App {
-    /// Sends its secret in the header, needs no PKCE, gets claims in ID tokens, and hears of one group only.
+    /// The app that sends its secret in the `Authorization` header and needs no PKCE. Its ID tokens contain the user's
+    /// claims, and its `groups` claim is limited to one group.
     #[default]
     Wiki,
-    /// Sends its secret in the form, needs consent, and gets pairwise subjects.
+    /// The app that sends its secret in the form body, needs the user's consent, and gets pairwise subjects.
     Shop,
     /// A public client, whose refresh tokens rotate.
     Phone,
     /// A public client with DPoP.
     Wallet,
-    /// Follows FAPI 2.0: `private_key_jwt`, pushed requests and DPoP.
+    /// The app that follows FAPI 2.0: it uses `private_key_jwt`, pushed authorization requests and DPoP.
     Bank,
-    /// Proves itself by a certificate, to which its tokens are bound.
+    /// The app that authenticates with a TLS client certificate, to which its access tokens are bound.
     Kiosk,
     /// The service for which the apps above get tokens. It exchanges them for tokens for [`App::Stock`].
     Orders,
     Stock,
-    /// Another honest client, which tries the credentials of the others.
+    /// A properly registered client that presents the codes and tokens of other apps.
     #[serde(skip_deserializing)]
     Stranger,
-    /// May introspect every token.
+    /// The client that may introspect every token.
     #[serde(skip_deserializing)]
     Auditor,
 }
@@ -143,7 +145,8 @@ impl Caller {
         Ok(())
     }
 
-    /// Goes on with this app. If it is missing it is registered, perhaps under the id of a deleted one.
+    /// Makes this app the current one of the errand. A missing app is registered, perhaps under the id of a deleted
+    /// one.
     pub async fn turn_to(&mut self, app: App) -> Result<()> {
         self.app = app;
         if self.ledger.secrets.contains_key(&app) {
@@ -184,7 +187,7 @@ impl Caller {
         Ok(())
     }
 
-    /// The secret that the app has now, as a credential.
+    /// The app's current client secret, as a credential for the ledger. `None` if the app has no secret.
     fn present_secret(&self) -> Option<Credential> {
         let app = self.app;
         let secret = self.ledger.secrets.get(&app).filter(|secret| !secret.is_empty())?.clone();

@@ -24,7 +24,7 @@ pub(super) fn parameters(id: impl ToString, back: &str, scope: &str) -> Request 
         .with("code_challenge_method", "S256")
 }
 
-/// A parameter with which the browser returns to the app.
+/// The value of a parameter in the authorization response, with which the browser returns to the app.
 pub(super) fn returned(answer: &Authorization, name: &str) -> Option<String> {
     let Authorization::Back(address) = answer else { return None };
     serde_urlencoded::from_str::<BTreeMap<String, String>>(address.split_once('?')?.1).ok()?.remove(name)
@@ -41,7 +41,8 @@ impl Probe {
 }
 
 impl Caller {
-    /// The query with which the app sends a browser. It is empty if the app pushes its request, and is refused.
+    /// The query string with which the app sends a browser to the authorization endpoint. [`App::Bank`] pushes its
+    /// request first (RFC 9126), and its query is empty if the node refuses the push.
     fn query(&self, request: &Request) -> String {
         if self.app != App::Bank {
             return request.query();
@@ -60,7 +61,7 @@ impl Caller {
         let mut terms = self.draw_terms(&browser);
         terms.is_narrow = app != App::Stock && self.once_in(3);
         terms.is_payment = self.once_in(6);
-        // The scope `payroll` exists, but is for no app.
+        // The scope `payroll` exists, but no app is allowed to have it.
         let scope = format!("{} payroll", terms.scopes.join(" "));
         let mut request = parameters(app, &app.address("back"), &scope).with("nonce", &nonce);
         request.form.retain(|name, _| has_pkce || !name.starts_with("code_challenge"));
@@ -151,7 +152,8 @@ impl Caller {
 
     fn try_wrong_requests(&self, request: &Request, browser: &SignedIn) -> Result<()> {
         let (app, probe) = (self.app, self.probe().later(ledger::MARGIN_S));
-        // A consent that is dated before its app, by a clock that is behind, is asked for once more.
+        // A node whose clock is behind may date a consent before the registration of the app. The person is then asked
+        // for consent once more.
         let may_ask = app == App::Shop && self.now_s() < self.ledger.registered_s + ledger::MARGIN_S;
         ensure!(
             may_ask || probe.gives_code(&self.query(request), browser),
@@ -183,7 +185,8 @@ impl Caller {
         Ok(())
     }
 
-    /// Sends a request object (RFC 9101), beside parameters that somebody changed on the way.
+    /// Sends a signed request object (RFC 9101) together with a query parameter that was tampered with. Only the signed
+    /// parameters may count, and a flawed request object must get no code.
     pub async fn sign_request(&mut self) -> Result<()> {
         self.turn_to(App::Wiki).await?;
         let Some(browser) = self.browser().await?.filter(|_| self.may_use(App::Wiki)) else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! The two ways in which an errand asks a node: in earnest, or as a probe that changes nothing.
+//! An errand asks a node in one of two ways: with a real request, or with a probe that changes nothing.
 
 use std::cell::Cell;
 use std::error::Error;
@@ -25,7 +25,8 @@ pub(super) struct Caller {
     crypto: Crypto,
 }
 
-/// Finds out what a node would answer, now or later. The changes that the answer depends on are dropped.
+/// A snapshot of a node's state and clock, which tells what the node would answer. Any changes that a request would
+/// make are discarded.
 #[derive(Clone)]
 pub(super) struct Probe {
     view: Arc<View>,
@@ -46,7 +47,7 @@ impl Caller {
         self.compare_why()
     }
 
-    /// Asks for something that the node has to grant.
+    /// Sends a real request to the node, and fails if the node refuses it.
     pub async fn ask<T, E, Q>(&self, question: Q) -> Result<T>
     where
         Q: Question<Answer = Result<T, E>>,
@@ -103,13 +104,13 @@ impl Probe {
         self.now.wall.seconds()
     }
 
-    /// The same node after this time, in which nothing has happened.
+    /// A probe of the same state, with the clock advanced by `after_s` seconds.
     pub fn later(&self, after_s: u64) -> Probe {
         let now = Now { wall: Wall(self.now.wall.0 + after_s * 1000), tick: Tick(self.now.tick.0 + after_s * 1000) };
         Probe { now, ..self.clone() }
     }
 
-    /// A word that comes up only once in a run.
+    /// A random string that is unique within the run.
     pub fn unique(&self) -> String {
         format!("{:016x}", u64::from_le_bytes(*self.crypto.bytes()))
     }
@@ -118,7 +119,7 @@ impl Probe {
         self.ask_with(question, &mut simulated::work)
     }
 
-    /// Asks a question, and plays the servers that the node calls meanwhile.
+    /// Asks a question. `outside` does the work that the node delegates meanwhile, such as calls to other servers.
     pub fn ask_with<Q: Question>(&self, question: Q, outside: &mut dyn FnMut(Work) -> Worked) -> Q::Answer {
         typed::<Q>(self.decide(&question, outside))
     }

@@ -74,7 +74,7 @@ impl Caller {
         ];
         flawed.extend(code.has_pkce.then(|| ("without its verifier", right.without("code_verifier"))));
         flawed.extend((app == App::Bank).then(|| ("for another DPoP key", right.by_key_of_thief(&probe))));
-        // One attempt is made in earnest: it must not use the code up.
+        // One flawed attempt is a real request instead of a probe, to check that it does not use up the code.
         let attempt = flawed[self.below(flawed.len() as u64) as usize].1.sent(&probe);
         probe.grants_none("a code", flawed.into_iter().chain(code.terms.exceeded(right)))?;
         probe.grants_none("a code", right.unproven(&probe, app))?;

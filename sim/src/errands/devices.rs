@@ -56,7 +56,8 @@ impl Caller {
         if self.once_in(3) { self.revoke().await } else { Ok(()) }
     }
 
-    /// Gets tokens for a password, and renews them twice. Sometimes a second holder of the first renewal turns up.
+    /// Gets tokens for a password, and refreshes them twice. Sometimes the first refresh token is then replayed, which
+    /// must fail and must end the latest refresh token too.
     pub async fn password_login(&mut self) -> Result<()> {
         self.turn_to(App::Wiki).await?;
         let Some(browser) = self.sign_in().await?.filter(|browser| browser.factors == 1) else { return Ok(()) };

@@ -27,7 +27,8 @@ pub(super) fn typed(code: &str) -> FactorProof {
 }
 
 impl Probe {
-    /// The ticket that the present password of a person gives, if they have a second factor.
+    /// Signs in with the person's current password, and returns the ticket with which they go on to the second factor.
+    /// `None` if the sign-in fails or needs no second factor.
     pub fn ticket(&self, ledger: &Ledger, who: Who) -> Option<Zeroizing<String>> {
         match self.log_in(who, &ledger.people.get(&who)?.password)? {
             Passed::Half(ticket) => Some(ticket.0),
@@ -41,7 +42,7 @@ impl Probe {
 }
 
 impl Caller {
-    /// Goes on after the first factor. `None` if the person has no unused code at hand.
+    /// Completes a sign-in with an authenticator code or a recovery code. `None` if the person has no unused code.
     pub async fn show_second_factor(&mut self, ticket: Zeroizing<String>) -> Result<Option<LoggedIn>> {
         let (who, probe, held) = (self.who, self.probe(), ticket.clone());
         let secret = self.account().authenticator.clone().context("a second factor is asked for in vain")?;
@@ -86,7 +87,7 @@ impl Caller {
         }))
     }
 
-    /// Takes a recovery code from the person's sheet, and enters it into the ledger.
+    /// Takes one of the person's unused recovery codes, and records it in the ledger.
     pub fn next_recovery_code(&mut self) -> Result<Option<(usize, String)>> {
         let Some(code) = self.account().recovery_codes.pop() else { return Ok(None) };
         let (who, held) = (self.who, code.clone());
@@ -97,7 +98,8 @@ impl Caller {
         Ok(Some((self.hold(credential.needs(Gate::Enabled(who)))?, code)))
     }
 
-    /// Replaces the person's sheet of recovery codes. One of them is never used, and has to stay good.
+    /// Replaces the person's recovery codes. One of the new codes is never used, so that the ledger can check that it
+    /// stays valid.
     fn keep_recovery_codes(&mut self, codes: &Codes) -> Result<()> {
         self.ledger.end(Tie::RecoveryCodes(self.who), "it was replaced or removed");
         self.account().recovery_codes = codes.iter().map(|code| code.to_string()).collect();

@@ -1,4 +1,4 @@
-//! The tokens that an app has of a person: what they say, and the errands that refresh and revoke them.
+//! The tokens that an app holds for a person: checks of their claims, and the errands that refresh and revoke them.
 
 use std::collections::BTreeSet;
 
@@ -14,19 +14,20 @@ const OFFLINE: &str = "offline_access";
 const OFFLINE_S: u64 = 29 * DAY_S;
 /// A refresh token ends after this time without use.
 const IDLE_S: u64 = 15 * DAY_S;
-/// A rotated refresh token may come again for this long, since its answer may have been lost.
+/// A rotated refresh token may be presented again for this long, because the response with its successor may have been
+/// lost.
 const RETRY_S: u64 = 5 * MINUTE_S;
 
-/// What a person gave an app.
+/// The terms of an authorization: the app, the session, and the access that the person granted.
 #[derive(Clone)]
 pub(super) struct Terms {
     pub app: App,
     pub browser: SignedIn,
     pub scopes: Vec<&'static str>,
     pub given_s: u64,
-    /// Whether the app named one of its two resources (RFC 8707).
+    /// True if the app asked for only one of its two resources (RFC 8707).
     pub is_narrow: bool,
-    /// Whether the app asked for one payment (RFC 9396).
+    /// True if the app asked for a payment in `authorization_details` (RFC 9396).
     pub is_payment: bool,
 }
 
@@ -65,7 +66,8 @@ impl Terms {
         self.browser.who == who && self.app == app
     }
 
-    /// Ties a code or a refresh token to the sign-in. With `offline_access` it outlives the session.
+    /// Makes a code or a refresh token end with the session in which it was granted. With `offline_access` the
+    /// credential outlives the session.
     pub fn bind(&self, credential: Credential, expires_s: u64) -> Credential {
         let credential = credential.at(self.browser.who, self.app);
         if self.scopes.contains(&OFFLINE) {
@@ -74,7 +76,7 @@ impl Terms {
         credential.ends_with([Tie::Credential(self.browser.number)]).until(expires_s.min(self.browser.expires_s()))
     }
 
-    /// Copies of a token request that ask for more than the person gave.
+    /// Copies of a token request that ask for more than the person granted, each with a description of the excess.
     pub fn exceeded(&self, request: &Request) -> [(&'static str, Request); 2] {
         let resource = if self.is_narrow { FILES } else { "https://evil.example" };
         [
@@ -83,7 +85,8 @@ impl Terms {
         ]
     }
 
-    /// Demands that claims tell the app what its scopes stand for, as it is now, and nothing else.
+    /// Checks the claims about the person: those of granted scopes must have their current values, and the others must
+    /// be absent.
     fn check_claims(&self, ledger: &Ledger, claims: &Value) -> Result<()> {
         let who = self.browser.who;
         let Some(account) = ledger.people.get(&who) else { return Ok(()) };
@@ -112,7 +115,7 @@ impl Caller {
         Terms { app: self.app, browser, scopes, given_s: self.now_s(), is_narrow: false, is_payment: false }
     }
 
-    /// Checks the answer of the token endpoint, and enters its tokens as those of this code.
+    /// Checks a response of the token endpoint, and records its tokens in the ledger under this code.
     pub fn hold_grant(&mut self, code: usize, terms: Terms, reply: TokenReply) -> Result<Grant> {
         let (who, app) = (self.who, self.app);
         self.check_id_token(&terms, &reply)?;
@@ -211,7 +214,8 @@ impl Caller {
         Ok(())
     }
 
-    /// A grant of the person at the app that can be refreshed, or a new one.
+    /// Picks a grant of the current person and app whose refresh token is still valid. If there is none, redeems a
+    /// code.
     pub async fn grant(&mut self) -> Result<Option<Grant>> {
         let is_good = |grant: &&Grant| {
             grant.terms.are_of(self.who, self.app) && grant.refresh.last().is_some_and(|last| self.is_good(last.0))
@@ -243,7 +247,7 @@ impl Caller {
         self.ledger.shorten(*number, self.now_s() + RETRY_S);
         let Some((number, copy)) = older.last() else { return Ok(()) };
         self.ledger.end(Tie::Credential(*number), "its successor was used");
-        // A copy that lay unused for too long is merely refused.
+        // An old token that has expired is only refused. Its reuse does not end the grant, so that case is skipped.
         if self.once_in(2) && probe.grants(&right.with("refresh_token", copy)) {
             ensure!(self.tokens(&right.with("refresh_token", copy)).await.is_err(), "an old refresh token works");
             self.ledger.end(Tie::Grant(code), "somebody came with an old refresh token");

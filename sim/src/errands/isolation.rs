@@ -1,4 +1,5 @@
-//! The errand at a node that is cut off, and lacks news. It may say that it cannot tell, but never "no".
+//! The errand at a node that is partitioned from its peers. The node may answer that it is unavailable, but must not
+//! reject a user or a client that only its peers know yet.
 
 use symbolon_core::admin::{CreateGiven, Given, new_client};
 use symbolon_core::login::LogIn;
@@ -12,7 +13,8 @@ use super::*;
 const SECRET: &str = "a-secret-that-an-administrator-gave";
 
 impl Caller {
-    /// A person and an app are added at a peer, and come to this node.
+    /// Isolates this node, adds a user and a client at a peer, and sends a request for one of them to this node. After
+    /// the node has rejoined, it must accept both.
     pub async fn cut_off(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
             return Ok(());

@@ -11,7 +11,7 @@ use symbolon_core::oauth::ClientCertificate;
 use super::*;
 use crate::worlds::quick::crypto::{point, sign_as};
 
-/// A key for ES256, in the cheap cryptography of the quick world.
+/// An ES256 key in the fast, simulated cryptography of the quick world.
 #[derive(Clone, Copy)]
 pub(super) struct Key(pub usize);
 
@@ -54,7 +54,7 @@ impl Key {
 }
 
 impl Jwt {
-    /// A statement of this issuer for our server, good for two minutes.
+    /// A JWT assertion from this issuer, with the server under test as its audience. It is valid for two minutes.
     pub fn new(probe: &Probe, issuer: &str, subject: &str) -> Jwt {
         let (now_s, name) = (probe.now_s(), probe.unique());
         let claims =
@@ -73,7 +73,7 @@ impl Jwt {
         format!("{text}.{}", base64url(self.key.sign(text.as_bytes())))
     }
 
-    /// Copies of a statement that no reader may accept, each with its flaw.
+    /// Copies of this assertion that a node must reject, each with a description of its flaw.
     pub fn flawed(&self, probe: &Probe) -> Vec<(&'static str, Jwt)> {
         let (past_s, future_s) = (probe.now_s() - 4 * MINUTE_S, probe.now_s() + HOUR_S);
         vec![
@@ -87,7 +87,7 @@ impl Jwt {
         ]
     }
 
-    /// Copies of a DPoP proof that no reader may accept, each with its flaw.
+    /// Copies of this DPoP proof that a node must reject, each with a description of its flaw.
     pub fn flawed_proofs(&self, probe: &Probe) -> Vec<(&'static str, Jwt)> {
         let mut untyped = self.clone();
         untyped.header["typ"] = json!("JWT");
@@ -124,7 +124,7 @@ pub(super) fn sha256(text: &str) -> String {
     base64url(Sha256::digest(text))
 }
 
-/// A client certificate for a host, as a node has it after the handshake. It ends when this year begins.
+/// A client certificate for a host, as a node sees it after the TLS handshake. It expires on 1 January of `year`.
 pub(super) fn certificate(host: &str, year: i32, is_vouched_for: bool) -> Option<Arc<ClientCertificate>> {
     let mut params = rcgen::CertificateParams::new([host.to_owned()]).expect("the host is ASCII");
     params.not_after = rcgen::date_time_ymd(year, 1, 1);

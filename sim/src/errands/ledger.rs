@@ -12,12 +12,13 @@ use super::sessions::SignedIn;
 use super::*;
 use crate::worlds::ADMINS;
 
-/// Within this time before and after an expiry both answers are right, since the clocks of nodes differ.
+/// Within this time before and after its expiry, a node may either accept or refuse a credential, because the clocks of
+/// nodes differ.
 pub(super) const MARGIN_S: u64 = 5;
-/// A credential that has ended is presented at the next errand, and then at one in so many.
+/// A credential that has ended is presented again in the next errand, and after that once in this many errands.
 const REVISIT: usize = 4;
 
-/// A login name. One is the beginning of another, to catch searches by prefix.
+/// The login name of a person in errands. One name is a prefix of the other, to catch lookups that match by prefix.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Who {
@@ -31,11 +32,11 @@ pub struct Ledger {
     pub(super) people: BTreeMap<Who, Account>,
     /// The secret of each registered app; empty if the app has none.
     pub(super) secrets: BTreeMap<App, String>,
-    /// When an app was last registered.
+    /// The time of the latest registration of any app.
     pub(super) registered_s: u64,
-    /// An app has several rules if administrators set them at the same time.
+    /// The access rules of each app. An app has several rules if administrators set them concurrently.
     pub(super) rules: BTreeMap<App, Vec<Rule>>,
-    /// Every `sub` that an app has heard, with the account that it stands for, and whether it is pairwise.
+    /// Every `sub` that an app has received, with the number of its account, and whether it is pairwise.
     pub(super) subjects: BTreeMap<String, (usize, bool)>,
     pub(super) sessions: Vec<SignedIn>,
     pub(super) codes: Vec<IssuedCode>,
@@ -50,7 +51,7 @@ pub struct Ledger {
 /// A person, from the moment at which they are added until they are deleted.
 #[derive(Clone)]
 pub(super) struct Account {
-    /// Tells this person from others who had the same login name.
+    /// A number that distinguishes this person from earlier ones with the same login name.
     pub number: usize,
     pub sub: Sub,
     pub password: String,
@@ -61,7 +62,7 @@ pub(super) struct Account {
     pub denied: BTreeSet<App>,
     /// The scopes that the person has allowed each app.
     pub consents: BTreeSet<(App, &'static str)>,
-    /// The secret of the authenticator app, and the time until which its codes are used up.
+    /// The secret of the person's authenticator app. Its codes are used up until the time `codes_used_s`.
     pub authenticator: Option<Vec<u8>>,
     pub codes_used_s: u64,
     pub recovery_codes: Vec<String>,
@@ -74,11 +75,11 @@ pub(super) struct Rule {
     pub wants_second_factor: bool,
 }
 
-/// A thing whose end also ends a credential, for good.
+/// Something that a credential depends on. When it ends, the credential is invalid for ever.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Tie {
     Everything,
-    /// Everything that the person has open.
+    /// All sessions of the person, and the codes and tokens that came from them.
     Sessions(Who),
     Account(Who),
     Password(Who),
@@ -87,7 +88,7 @@ pub(super) enum Tie {
     Passkey(Who),
     App(App),
     FormerSecret(App),
-    /// Everything that the app has of the person.
+    /// The app's access to the person's account: all its codes and tokens for that person.
     Access(Who, App),
     /// The code with this number, and all tokens that came from it.
     Grant(usize),
@@ -95,7 +96,8 @@ pub(super) enum Tie {
     Credential(usize),
 }
 
-/// A condition without which a credential does not work, for the time being.
+/// A condition that a credential needs. Unlike with a [`Tie`], the credential works again once the condition holds
+/// again.
 #[derive(Clone, Copy)]
 pub(super) enum Gate {
     Enabled(Who),
@@ -105,7 +107,8 @@ pub(super) enum Gate {
     HelpedByOther(Who),
 }
 
-/// Presents a credential to a node, and tells whether it works. An error means that the answer is wrong in itself.
+/// Presents a credential to a node, and returns whether the node accepts it. An error means that the answer is wrong
+/// whether or not the credential is valid.
 type Present = Box<dyn Fn(&Probe, &Ledger) -> Result<bool> + Send + Sync>;
 
 /// Anything that a caller can present: a password, a cookie, a code, a token, a link.
@@ -115,7 +118,7 @@ pub(super) struct Credential {
     ties: Vec<Tie>,
     gates: Vec<Gate>,
     expires_s: Option<u64>,
-    /// The number of the errand that ended it, and the reason.
+    /// The number of the errand that ended the credential, and the reason.
     ended: Option<(usize, &'static str)>,
 }
 
@@ -151,19 +154,21 @@ impl Credential {
         Credential { expires_s: Some(expires_s), ..self }
     }
 
-    /// The credential ends when the person is signed out everywhere.
+    /// Makes the credential end when the person is signed out everywhere.
     pub fn of(self, who: Who) -> Self {
         self.ends_with([Tie::Everything, Tie::Sessions(who)])
     }
 
-    /// The credential gives the app access to the person.
+    /// Marks the credential as one that gives this app access to the person's account. It ends with that access, and
+    /// works only while the person may use the app.
     pub fn at(self, who: Who, app: App) -> Self {
         self.of(who).ends_with([Tie::App(app), Tie::Access(who, app)]).needs(Gate::MayUse(who, app))
     }
 }
 
 impl Ledger {
-    /// Enters a new credential, and returns its number. It is presented now, and as if just before and after its expiry.
+    /// Records a new credential, and returns its number. Probes check the credential now, and with the clock set to
+    /// just before and just after its expiry.
     pub(super) fn hold(&mut self, probe: &Probe, credential: Credential) -> Result<usize> {
         self.present(probe, &credential)?;
         if let Some(left_s) = credential.expires_s.map(|expires_s| expires_s.saturating_sub(probe.now_s())) {
@@ -188,7 +193,7 @@ impl Ledger {
         *known = Some(known.map_or(expires_s, |known| known.min(expires_s)));
     }
 
-    /// Whether a credential is good for as long as an errand takes.
+    /// Whether a credential is valid now, and does not expire before the errand is over.
     pub(super) fn is_good(&self, number: usize, probe: &Probe) -> bool {
         self.objection(&self.credentials[number], probe.now_s() + 2 * MARGIN_S).is_none()
     }
@@ -226,7 +231,7 @@ impl Ledger {
         ended.or_else(|| credential.gates.iter().find_map(|gate| self.shuts(*gate)))
     }
 
-    /// The reason why a gate is shut now.
+    /// The reason why this condition does not hold now. `None` if it holds.
     pub(super) fn shuts(&self, gate: Gate) -> Option<&'static str> {
         let enabled = |who| self.people.get(&who).filter(|account| !account.is_disabled);
         let is_in = |who, group| enabled(who).is_some_and(|account| account.groups.contains(group));

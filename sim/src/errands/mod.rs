@@ -1,11 +1,13 @@
 //! Errands: the everyday business of people, apps and administrators, one after the other, at nodes that agree.
 //!
-//! During a storm a node may lack news, so checks can demand little of a single answer. Between errands nothing is in
-//! doubt. The [`Ledger`] lists every credential that a caller was given, and what the manual says ends it. Each errand
-//! presents them again: a good one has to work, and an ended one must not. Each new credential is also presented in
-//! the wrong ways that a thief would try.
+//! While faults are injected a node may have stale state, so checks can demand little of a single answer. Between
+//! errands all nodes agree, so every answer is predictable. The [`Ledger`] lists every credential that a caller was
+//! given, and the events that end it according to the manual. Each errand presents the credentials again: a valid one
+//! has to work, and an ended one must not. Each new credential is also presented in the wrong ways that a thief would
+//! try.
 //!
-//! Errands see answers alone. They never read the replicated state, and import no limit of the product.
+//! Errands see only the answers of nodes. They never read the replicated state, and import none of the product's
+//! constants for limits.
 
 mod access;
 mod accounts;

@@ -12,7 +12,7 @@ const PRESENT: u8 = 0x01;
 const VERIFIED: u8 = 0x04;
 const ATTESTED: u8 = 0x40;
 
-/// Everything that goes into the answer to one challenge.
+/// The inputs from which a browser and an authenticator build their response to one WebAuthn challenge.
 #[derive(Clone)]
 struct Ceremony {
     credential: Vec<u8>,
@@ -49,7 +49,7 @@ impl Ceremony {
             client_data: client.into_bytes(),
             attestation_object: if self.flags & ATTESTED == 0 { Vec::new() } else { self.attestation(&data) },
             authenticator_data: data,
-            // DER. Both numbers of a signature of the quick world fill 32 bytes.
+            // The signature is encoded in DER. In the quick world, both of its integers are always 32 bytes long.
             signature: [&[0x30, 68, 2, 32], &signature[..32], &[2, 32], &signature[32..]].concat(),
             user_handle: Vec::new(),
         };

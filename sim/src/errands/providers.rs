@@ -1,4 +1,5 @@
-//! Errands of people whom others vouch for: an upstream OpenID provider, and a directory. Both are played here.
+//! Errands in which people sign in through an upstream OpenID provider or an LDAP directory. This module simulates
+//! both.
 
 use std::collections::BTreeMap;
 
@@ -20,10 +21,11 @@ pub(super) const PROVIDER: &str = "partner";
 pub(super) const DIRECTORY: &str = "directory";
 const CLIENT_ID: &str = "symbolon";
 const DIRECTORY_PASSWORD: &str = "the password in the directory";
-/// The one group of providers that counts here: its members are helpers.
+/// The only group of the upstream provider that is mapped to a local group. Its members become helpers.
 const SUPPORT: &str = "support";
 
-/// What a provider and a browser say when a person comes back.
+/// The data that a node gets when a person returns from the provider: the browser's query and cookie, and the
+/// provider's ID token and userinfo.
 #[derive(Clone)]
 struct Return {
     query: Request,
@@ -90,7 +92,8 @@ impl Return {
 }
 
 impl Probe {
-    /// Goes to the provider and back, for a page that wants a fresh sign-in.
+    /// Signs in at the upstream provider, for a page that needs a fresh sign-in, and returns the identity that the node
+    /// accepts. Also checks that the node rejects flawed responses.
     fn travel(&self, userinfo: Value) -> Result<Vouched> {
         let leave = LeaveFor { upstream: PROVIDER.into(), request: "to=/ui/account".into(), ties: None };
         let left = self.ask_with(leave, &mut |work| provider(work, None))?;
@@ -136,7 +139,9 @@ impl Probe {
 }
 
 impl Caller {
-    /// Somebody comes from the provider who has the name and the address of the person, and claims to administer.
+    /// Somebody signs in through the provider with the person's name and e-mail address, and claims the administrators'
+    /// group. They must get neither the person's account nor that group. In half of the errands, the person links that
+    /// upstream account to their own instead.
     pub async fn sign_in_elsewhere(&mut self) -> Result<()> {
         let (who, account) = (self.who, self.account().clone());
         let mut vouched = self.probe().travel(json!({
@@ -171,7 +176,8 @@ impl Caller {
         Ok(())
     }
 
-    /// The person links an account at the provider to their own. It stands for the password, and for no second factor.
+    /// The person links an account at the provider to their own. Signing in with it replaces the password, but not the
+    /// second factor.
     async fn tie(&mut self, mut vouched: Vouched) -> Result<()> {
         let Some(browser) = self.sign_in().await? else { return Ok(()) };
         let who = self.who;

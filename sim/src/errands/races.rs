@@ -53,7 +53,7 @@ impl Caller {
         }
     }
 
-    /// Each of two rules has to let a person in.
+    /// Two nodes set access rules for one app concurrently. Afterwards a person has to satisfy both rules.
     async fn race_rules(&mut self) -> Result<()> {
         self.ask(Rule { groups: Some(Vec::new()), ..Rule::default() }.set_at(self.app)).await?;
         self.replica.await_agreement().await;
@@ -67,7 +67,7 @@ impl Caller {
         Ok(())
     }
 
-    /// Two recovery codes that are used at two nodes are both gone.
+    /// Two nodes each accept a different recovery code concurrently. Afterwards both codes must be used up.
     async fn race_recovery_codes(&mut self) -> Result<()> {
         let Some(ticket) = self.probe().ticket(&self.ledger, self.who) else { return Ok(()) };
         let Some((here, there)) = self.next_recovery_code()?.zip(self.next_recovery_code()?) else { return Ok(()) };
@@ -80,7 +80,8 @@ impl Caller {
         Ok(())
     }
 
-    /// Of two people who get one login name, one keeps it, with their own password and their own groups.
+    /// Two nodes add a user with the same login name concurrently. One user must keep the name, with their own password
+    /// and their own groups.
     async fn race_namesakes(&mut self) -> Result<()> {
         let name = format!("twin{}", self.ledger.errands);
         let mut administrator = new_user(&name, "there", json!({}));
@@ -97,7 +98,7 @@ impl Caller {
         }
     }
 
-    /// An invitation that sets two passwords opens the account to neither.
+    /// Two nodes set different passwords by one invitation concurrently. Afterwards neither password may work.
     async fn race_invitation(&mut self) -> Result<()> {
         let name = format!("guest{}", self.ledger.errands);
         let mut invited = new_user(&name, "", json!({}));

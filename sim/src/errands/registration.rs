@@ -50,7 +50,8 @@ impl Caller {
         Ok(())
     }
 
-    /// The person uses the app. Returns its access token.
+    /// The person authorizes the self-registered app, which must get only the scope `openid`. Returns the app's access
+    /// token.
     async fn visit_guest(&mut self, guest: &Request) -> Result<Option<String>> {
         let Some(browser) = self.browser().await? else { return Ok(None) };
         let request = parameters(&guest.form["client_id"], BACK, "openid groups payroll");

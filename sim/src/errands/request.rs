@@ -1,4 +1,4 @@
-//! Requests of apps to the OAuth endpoints, as values that an errand can copy and spoil.
+//! Requests of apps to the OAuth endpoints, as values from which an errand can derive flawed copies.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -24,7 +24,7 @@ pub(super) struct Request {
 }
 
 impl Request {
-    /// A request to this path in which the app proves itself as its profile says, with its latest secret.
+    /// A request to this path in which the app authenticates by its registered method, with its latest secret.
     pub fn by(probe: &Probe, ledger: &Ledger, app: App, path: &str) -> Request {
         let id = app.to_string();
         let request = Request {
@@ -74,13 +74,14 @@ impl Request {
         Request { proof, ..self.clone() }
     }
 
-    /// The same request, with a sound DPoP proof by the key of a thief.
+    /// The same request, with a well-formed DPoP proof that is signed by a thief's key.
     pub fn by_key_of_thief(&self, probe: &Probe) -> Request {
         let stolen = |own: &Jwt| Jwt { claims: own.claims.clone(), ..THIEF.proof(probe, "") };
         self.proving(self.proof.as_ref().map(stolen))
     }
 
-    /// Copies in which the app does not prove itself, or its DPoP key, each with its flaw.
+    /// Copies of this request with flawed client authentication or a flawed DPoP proof, each with a description of its
+    /// flaw.
     pub fn unproven(&self, probe: &Probe, app: App) -> Vec<(String, Request)> {
         let mut all = Vec::new();
         if !app.is_public() {

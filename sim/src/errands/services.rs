@@ -17,7 +17,7 @@ fn exchanging(probe: &Probe, ledger: &Ledger, by: App, token: &str) -> Request {
     Request::grant(probe, ledger, by, EXCHANGE).with("subject_token", token).with("subject_token_type", ACCESS_TOKEN)
 }
 
-/// A token that resource servers introspect.
+/// A credential for this token, which counts as accepted if introspection reports the token as active.
 fn introspected(what: String, token: String) -> Credential {
     Credential::new(what, move |probe, ledger| Ok(probe.introspect(ledger, App::Auditor, &token).is_some()))
 }
@@ -48,7 +48,8 @@ impl Caller {
         }
     }
 
-    /// Takes the scope `read`, or the grant, away from the app for a moment.
+    /// Temporarily takes the scope `read` or its grant types away from the app, and checks that the app gets no token
+    /// with that scope meanwhile.
     async fn take_away(&mut self, request: &Request) -> Result<()> {
         let app = self.app;
         let grant = self.grant().await?;

@@ -1,4 +1,4 @@
-//! Errands about sessions: people sign in and out, and their apps hear of it.
+//! Errands about sessions: people sign in and out, and their apps are notified of the logout.
 
 use std::error::Error;
 
@@ -22,11 +22,11 @@ pub(super) struct SignedIn {
     pub number: usize,
     pub who: Who,
     pub cookie: Zeroizing<String>,
-    /// The opened cookie, which pages hand to the questions of the account.
+    /// The session in the decrypted cookie. Requests that manage the account take it as an argument.
     pub session: Session,
     pub since_s: u64,
     pub factors: u8,
-    /// The ID tokens that apps got by this browser.
+    /// The ID tokens that apps got in this browser's session.
     pub id_tokens: Vec<(App, String)>,
 }
 
@@ -89,7 +89,7 @@ impl Caller {
         self.ledger.sessions.iter().rfind(|browser| browser.who == who && self.is_good(browser.number)).cloned()
     }
 
-    /// A browser in which the person is signed in, or signs in now.
+    /// A browser in which the person is signed in. If they have no open session, they sign in first.
     pub async fn browser(&mut self) -> Result<Option<SignedIn>> {
         match self.open_session(self.who) {
             Some(browser) => Ok(Some(browser)),
@@ -97,7 +97,8 @@ impl Caller {
         }
     }
 
-    /// Changes a way to sign in. That takes a recent sign-in, and ends everything that the person has open.
+    /// Changes how the person signs in. The change must require a recent sign-in, and must end all sessions of the
+    /// person.
     pub async fn change_account<T, E, Q>(&mut self, change: impl Fn() -> Q) -> Result<T>
     where
         Q: Question<Answer = Result<T, E>>,
@@ -111,7 +112,7 @@ impl Caller {
         Ok(answer)
     }
 
-    /// The browser that changed the account stays signed in, with another cookie.
+    /// Continues the session of the browser that changed the account, which gets a new cookie.
     pub async fn go_on(&mut self, browser: SignedIn) -> Result<()> {
         let logged_in = self.ask(ContinueSession { session: browser.session }).await?;
         self.hold_session(logged_in, browser.factors, browser.since_s).map(drop)
@@ -148,7 +149,8 @@ impl Caller {
         Ok(())
     }
 
-    /// RP-initiated logout: only an ID token of this very session ends it without a question.
+    /// Tests RP-initiated logout. A session may end without a confirmation page only if the request has an ID token of
+    /// that same session.
     pub async fn sign_out_at_app(&mut self) -> Result<()> {
         self.redeem().await?;
         let Some(browser) = self.open_session(self.who) else { return Ok(()) };

@@ -11,7 +11,7 @@ use symbolon_core::wire::message::{self, Body, Message, Part};
 use symbolon_core::wire::record;
 use symbolon_engine::history::{Cargo, Carried};
 
-/// The identity of something that spreads from node to node.
+/// The id of an item that is replicated from node to node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Spreading {
     Op(Dot),
@@ -41,7 +41,7 @@ pub struct Opener {
 type FrameKeys = (Option<Arc<dyn VerifyingKey>>, Arc<dyn DecapsulationKey>);
 
 impl Opener {
-    /// An opener for these nodes and this form of frames.
+    /// Creates an opener for the frames of these nodes. `form` is the envelope format of the frames.
     pub fn new<'a>(
         form: Arc<dyn Envelope>,
         crypto: &Crypto,

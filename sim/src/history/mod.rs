@@ -1,5 +1,5 @@
-//! Records histories of runs, in names that people can read: what nodes did, which messages carried their changes, and
-//! what the nodes came to hold. This module plays back recordings of real nodes, too.
+//! Records histories of runs, with readable names instead of ids: what nodes did, which messages carried their changes,
+//! and which state the nodes reached. This module also plays back recordings of real nodes.
 
 mod carried;
 pub mod names;

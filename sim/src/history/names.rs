@@ -13,7 +13,7 @@ use super::Place;
 /// The name of something in the plan, such as `client shop`, `token t1` or `key k1 of n2`.
 pub type Subject = String;
 
-/// A description of a cell. It contains an id, which [`Names::translate`] replaces by a name if there is one.
+/// A description of a cell. It contains an id, which [`Glossary::translate`] replaces by a name if there is one.
 pub fn cell(key: &CellId) -> String {
     let id = &key.id;
     match key.collection {

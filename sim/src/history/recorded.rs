@@ -100,7 +100,7 @@ fn check_version(text: &str) -> Result<(), String> {
     }
 }
 
-/// How far the clocks were from that of the first node, a line for each other node.
+/// One line of text for each node but the first, which says how far its clock was from the clock of the first node.
 pub fn clocks(recordings: &[Recording]) -> Vec<String> {
     let Some((first, others)) = recordings.split_first() else { return Vec::new() };
     let line = |other: &Recording| {
@@ -180,7 +180,7 @@ fn digest(what: Option<&What>) -> Option<Option<&str>> {
     }
 }
 
-/// Makes entries of lines.
+/// Turns recorded lines into history entries.
 struct Player<'a> {
     recordings: &'a [Recording],
     recorder: Recorder,

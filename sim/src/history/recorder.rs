@@ -23,7 +23,7 @@ pub struct Recorder {
     ids: Vec<NodeId>,
     /// The step of the plan to which current events are attributed.
     step: Option<Place>,
-    /// The last step that was asked of a node.
+    /// The last step that sent a request or a command to a node.
     asked: Option<Place>,
     patience_ms: u64,
     /// The message that is being delivered.
@@ -113,7 +113,7 @@ impl Recorder {
         self.book.entry(node, Kind::Step { title, fault, asked }, about);
     }
 
-    /// The last step that was asked of a node.
+    /// The last step that sent a request or a command to a node.
     pub fn last_asked(&self) -> Option<Place> {
         self.asked
     }
@@ -178,7 +178,8 @@ impl Recorder {
         }
     }
 
-    /// Records the digest of a node's state, `None` if the node is down. Used for nodes whose views cannot be observed.
+    /// Records the digest of a node's state, for nodes whose views cannot be observed. `Some(None)` means that the node
+    /// is down, and `None` records nothing.
     pub fn holds(&mut self, node: usize, digest: Option<Option<&str>>) {
         if let Some(digest) = digest {
             self.book.holds(node, digest.map(|digest| *blake3::hash(digest.as_bytes()).as_bytes()));
@@ -233,7 +234,7 @@ impl Recorder {
         self.entry(None, Kind::Mended { cut });
     }
 
-    /// Records that the last step that was asked of a node failed, after the caller had waited for it.
+    /// Records that the last request or command to a node failed, after the caller had waited for it.
     pub fn at_last_in_vain(&mut self, why: &str) {
         self.step = self.asked;
         self.in_vain(why);

@@ -17,7 +17,7 @@ const SOON_MS: u64 = 300;
 /// The number of names for the applications' tokens. A later token may take the name of an earlier one.
 const TOKENS: u64 = 24;
 const SESSIONS: u64 = 6;
-/// The least and the greatest number of requests.
+/// The minimum and maximum number of requests that are added to a plan.
 const REQUESTS: (u64, u64) = (380, 420);
 
 /// The plan of a seed, with busy callers.

@@ -8,9 +8,9 @@ use super::{Act, Expect, Link, Plan, PlanError, Span, Step, What};
 
 struct KnownNames<'p> {
     plan: &'p Plan,
-    /// The time of the last step that has one.
+    /// The latest `at` time of the steps so far.
     at: Span,
-    /// Their kinds and names.
+    /// The kind and name of each thing that the steps so far have made.
     things: BTreeSet<(&'static str, Cow<'p, str>)>,
 }
 

@@ -242,7 +242,8 @@ fn people(chance: Chance, nodes: u64) -> Vec<Step> {
     (0..chance.at(1).between(8, 16)).map(one).collect()
 }
 
-/// Changes members of all plain collections, so that a new collection is tested from its first day on.
+/// In a third of all plans, draws steps that put and remove objects of any plain collection. A new collection is
+/// therefore tested without steps of its own.
 fn plain(chance: Chance, nodes: u64) -> Vec<Step> {
     if !chance.permille(333) {
         return Vec::new();
@@ -369,9 +370,9 @@ pub(super) fn groups(chance: Chance, nodes: u64) -> Vec<Vec<String>> {
     groups
 }
 
-/// Clocks with the same large error confirm each other. If they are the majority nobody can notice the error, and the
-/// changes that they stamped win until that time has come. So if two clocks step by nearly the same amount, one of them
-/// steps in the other direction.
+/// Keeps two clocks from jumping by nearly the same large amount, by reversing the direction of one jump. Clocks with
+/// the same error confirm each other. If they are the majority, no node can notice the error, and their changes win
+/// conflicts until the true time reaches their timestamps.
 fn set_apart(steps: &mut [Step]) {
     let mut taken: Vec<i64> = Vec::new();
     for step in steps {

@@ -1,5 +1,5 @@
-//! Draws a plan of errands: weeks in the life of a cluster without a phase of random faults. Between errands minutes or
-//! days pass, and nodes crash.
+//! Draws a plan of errands, which covers weeks of a cluster's operation without a phase of random faults. Between
+//! errands minutes or days pass, and nodes crash.
 
 use super::draw::one_of;
 use super::names::name;
@@ -9,8 +9,8 @@ use crate::errands::{App, Task, Who};
 
 const EVERYDAY: u64 = 17;
 const ERRANDS: u64 = 40;
-/// Nodes have this long to meet after a start or a cut, and may answer 503 until then. A node refuses frames that are
-/// dated before its start, so a peer whose clock is behind has to try again.
+/// Nodes have this long to reach each other after a start or a partition, and may answer 503 until then. A node refuses
+/// frames that are dated before its start, so a peer whose clock is behind has to try again.
 pub const MEET_MS: u64 = 15_000;
 const HOUR_S: u64 = 3600;
 

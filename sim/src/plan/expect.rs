@@ -10,13 +10,13 @@ use super::{On, Span, Vantage};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Expect {
-    /// A heading that begins here.
+    /// The heading of a scene that begins with this expectation.
     pub scene: Option<String>,
     /// How long the expectation may take to hold; if absent, it must hold at once.
     pub within: Option<Span>,
     #[serde(default)]
     pub on: On,
-    /// `true`: the nodes hold the same state.
+    /// If `true`, the nodes must hold the same state.
     pub converged: Option<bool>,
     pub ready: Option<bool>,
     pub client: Option<ClientIs>,
@@ -25,7 +25,7 @@ pub struct Expect {
     pub session: Option<SessionIs>,
 }
 
-/// Whether administrators see it.
+/// Whether administrators see a client or a scope on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Presence {

@@ -7,7 +7,7 @@ use super::{Chance, Span, Step};
 
 const OWNER: &str = "mia";
 const MAKER: &str = "ben";
-/// The administrator's session.
+/// The plan's name for the session of the administrator who makes the links.
 const MAKERS: &str = "b";
 /// The time at which a link is made that nobody uses. Most other links were used by then.
 const UNUSED_MS: u64 = 9_300;

@@ -91,12 +91,12 @@ pub struct Plan {
     pub gossip: Gossip,
     #[serde(default, skip_serializing_if = "is_default")]
     pub tokens: Tokens,
-    /// The port for replica links, on which members keep connections to each other.
+    /// Whether nodes have a port for replica links, and whether they require a secret on it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub link: Link,
     #[serde(default, skip_serializing_if = "is_default")]
     pub weather: Weather,
-    /// Clocks that err, by node.
+    /// The error of each inaccurate clock, by node name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clocks: BTreeMap<String, ClockError>,
     /// The steps and expectations, in the order of the file.
@@ -122,7 +122,7 @@ pub enum Start {
 pub struct Act {
     /// The line of the file, from 1; 0 in a plan that was drawn.
     pub line: usize,
-    /// A heading that begins here.
+    /// The heading of a scene that begins with this act.
     pub scene: Option<String>,
     pub what: What,
 }

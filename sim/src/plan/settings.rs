@@ -10,7 +10,7 @@ use super::Span;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Gossip {
-    /// Time between two rounds of the idle schedule.
+    /// The time between two gossip rounds of an idle node.
     pub interval: Option<Span>,
     /// A peer that is known to hold the same state is still asked this often.
     pub heartbeat: Option<Span>,

@@ -10,7 +10,8 @@ pub fn size(plan: &Plan) -> String {
     format!("{nodes} node{many}{until}")
 }
 
-/// The weather of a plan: one line for network and disks, one for clocks that are wrong, one for nodes that stay cut off, one for the replica link.
+/// Describes the conditions of a plan, with one line each for network and disks, wrong clocks, nodes that stay cut off,
+/// and the replica link.
 pub fn weather(plan: &Plan) -> Vec<String> {
     let mut lines = vec![plan.weather.words()];
     let clocks: Vec<String> =

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Shift, Span};
 
-/// Faults of the network and the speed of disks during the storm. Latencies stay the same after it. Values that are
-/// left out are those of calm weather.
+/// Faults of the network and the speed of disks during the fault phase of a run. Latencies stay the same after that
+/// phase. Values that are left out default to those of a healthy network and disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Weather {

@@ -7,7 +7,7 @@ use toml::ser::ValueSerializer;
 
 use super::{Act, On, Plan, What};
 
-/// The whole file.
+/// The plan as the text of a TOML file.
 pub(super) fn write(plan: &Plan) -> String {
     let mut text = toml::to_string_pretty(plan).expect("a plan is made of strings, numbers and tables");
     for act in &plan.acts {

@@ -1,5 +1,6 @@
-//! A world for any state machine that gets time and events from outside, as in `handle(now, event) -> effects`. Its nodes have clocks and
-//! disks, crash and come back; its network is slow, loses messages, repeats them, and is cut. All of this comes from the plan and its seed.
+//! A simulated world for any state machine that gets time and events from outside, as in
+//! `handle(now, event) -> effects`. Its nodes have clocks and disks, and they crash and restart. Its network delays,
+//! loses and duplicates messages, and can be partitioned. The plan and its seed determine all of this.
 
 mod plan;
 mod run;

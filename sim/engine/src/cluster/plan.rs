@@ -54,7 +54,7 @@ pub struct Weather {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Act<C> {
-    /// The true time.
+    /// The true time at which the act happens.
     pub at: Span,
     /// The name of the node.
     pub on: String,
@@ -119,7 +119,7 @@ impl<C> Script<C> {
         }
     }
 
-    /// The place of a node.
+    /// The index of the node with this name.
     pub(super) fn place(&self, name: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node == name)
     }

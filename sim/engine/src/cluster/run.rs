@@ -18,7 +18,7 @@ const LOOK_MS: u64 = 50;
 /// A node that handles more events than this within one millisecond is in an endless loop.
 const MOST_AT_ONCE: u32 = 10_000;
 
-/// The purposes of random draws.
+/// Labels that keep the random draws for different purposes independent of each other.
 const LINK: u64 = 10;
 const DISK: u64 = 11;
 const CRASH: u64 = 12;

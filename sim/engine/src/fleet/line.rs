@@ -110,7 +110,7 @@ impl Head {
     }
 }
 
-/// The command that runs a seed again, and the build that gives the same run.
+/// The command that runs a seed again. If the build is known, a shell comment after the command names it.
 pub fn replay(world: &impl World, seed: u64) -> String {
     let command = command(world, "replay", &seed.to_string());
     let build = world.build();

@@ -37,7 +37,7 @@ impl Seeds {
         self.first < other.end && other.first < self.end
     }
 
-    /// Several ranges, for people.
+    /// Formats several ranges as a list with commas.
     pub(super) fn words(all: &[Seeds]) -> String {
         all.iter().map(Seeds::to_string).collect::<Vec<_>>().join(", ")
     }

@@ -24,7 +24,7 @@ const TURN: Duration = Duration::from_millis(100);
 /// The number of results per worker that may queue for the main thread.
 const WAITING: usize = 64;
 
-/// The task of a fleet.
+/// The job of a fleet: the world, the seeds to run, and the limits.
 pub struct Order<W> {
     pub world: W,
     pub seeds: Seeds,

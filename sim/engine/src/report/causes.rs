@@ -15,7 +15,7 @@ const MOST_HOPS: usize = 12;
 pub struct Causes {
     /// The causes, as indices into [`History::entries`]. The entry that they caused is not included.
     pub entries: BTreeSet<Place>,
-    /// Places in [`History::messages`].
+    /// The messages among the causes, as indices into [`History::messages`].
     pub messages: BTreeSet<Place>,
 }
 
@@ -170,7 +170,8 @@ impl<'a> Tracer<'a> {
         arrived.iter().rfind(before).copied()
     }
 
-    /// Why a peer did not answer: the message that was lost last, and the cut or the crash that it was lost to.
+    /// Adds the causes of a peer's silence: the last lost message between the two nodes, and the cut or the crash
+    /// because of which it was lost.
     fn silence(&self, place: Place, with: usize, causes: &mut Causes) {
         let Some(node) = self.history.entries[place].node else { return };
         let is_between = |message: &Message| [(node, with), (with, node)].contains(&(message.from, message.to));

@@ -1,5 +1,5 @@
-//! A run as one page that needs no other file and no network: text on one side, and on the other a lane for each node, with
-//! messages as arrows, partitions as walls and states as colours. It draws only what the history says.
+//! Renders a run as one self-contained HTML page. One side has text. The other has a lane for each node, with messages
+//! as arrows, partitions as walls and states as colours. The page draws only what the history says.
 
 use serde_json::{Value, json};
 
@@ -27,7 +27,7 @@ pub struct Page<'a> {
     pub weather: &'a [String],
     /// What happened.
     pub history: &'a History,
-    /// What led to the failure, or what happened on real nodes; empty if a run held.
+    /// The sentences that explain the failure, or that summarise a recording of real nodes. Empty if a run passed.
     pub story: &'a [Sentence],
 }
 

@@ -19,9 +19,9 @@ const MOST_ITEMS: usize = 4;
 pub struct Sentence {
     /// The sentence, with its time in front.
     pub text: String,
-    /// Places in [`History::entries`].
+    /// The entries that the sentence is about, as indices into [`History::entries`].
     pub entries: Vec<Place>,
-    /// Places in [`History::messages`].
+    /// The messages that the sentence is about, as indices into [`History::messages`].
     pub messages: Vec<Place>,
 }
 
@@ -42,12 +42,13 @@ struct Tale<'a> {
     subjects: BTreeSet<Place>,
     /// The node at which the run failed, or the nodes that the failure names.
     nodes: BTreeSet<usize>,
-    /// Added to the weight of the next sentences: more for changes that the failure does not name.
+    /// A penalty that is added to the weight of the next sentences, so that they are left out sooner. It is higher for
+    /// changes that the failure does not name.
     beside: u32,
     told: Vec<Told>,
 }
 
-/// The story of a run that failed. It is empty if the run held.
+/// The story of a run that failed. It is empty if the run passed.
 pub fn story(history: &History) -> Vec<Sentence> {
     let Some(end) = history.entries.iter().rposition(|entry| matches!(entry.kind, Kind::Failed { .. })) else {
         return Vec::new();

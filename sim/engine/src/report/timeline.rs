@@ -12,7 +12,7 @@ use crate::history::{Entry, History, Kind, Place, Weight};
 pub enum Detail {
     /// The same as `Usual`, without refused messages and steps that had no effect.
     Brief,
-    /// Everything but messages, failed gossip rounds and routine.
+    /// Everything except messages, failed gossip rounds and routine events.
     Usual,
     /// Everything that the history holds, with every message.
     All,

@@ -43,7 +43,7 @@ pub fn entry(history: &History, entry: &Entry) -> String {
     }
 }
 
-/// The one or two things that an entry is about; nothing if there are more.
+/// The names of an entry's subjects, as a suffix for its text. Empty unless the entry has one or two subjects.
 fn subjects(history: &History, entry: &Entry) -> String {
     let names = entry.about.iter().filter_map(|place| Some(history.subjects.get(*place)?.as_str()));
     let names: Vec<&str> = names.collect();
@@ -82,7 +82,7 @@ pub fn fate(message: &Message) -> String {
     text
 }
 
-/// A cut between nodes: as a split if it parts all nodes into two sides, else link by link.
+/// Describes a cut: as a split if it partitions all nodes into two sides, otherwise link by link.
 pub fn wall(history: &History, links: &[(usize, usize)]) -> String {
     let links: BTreeSet<(usize, usize)> = links.iter().copied().collect();
     let both = links.iter().all(|(from, to)| links.contains(&(*to, *from)));

@@ -1,4 +1,4 @@
-//! Records facts of the core, as sentences with names instead of ids.
+//! Records the events (`Fact`) that nodes report, as sentences with names instead of ids.
 
 use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Reject;
@@ -10,9 +10,9 @@ use crate::history::{Fate, Kind, Place, Weight};
 /// Reasons for not being ready that every node reports while it starts, and that are therefore no news.
 const BEGINNING: &[&str] = &["starting", "no_signing_key", "no_wrapping_key", "catching_up"];
 
-/// The `way` in [`Kind::Merged`] for changes and node records.
+/// The replication channel (`way` in [`Kind::Merged`]) of changes and node records.
 pub(super) const CHANGES: u8 = 0;
-/// The `way` of a merge for expiring entries, such as revocations.
+/// The replication channel of expiring entries, such as revocations.
 pub(super) const ENTRIES: u8 = 1;
 
 impl Recorder {

@@ -121,7 +121,8 @@ impl Recorder {
         self.book.history.items.push(Item { author, at_ms, step, what, is_record, way, about, spread: Vec::new() });
     }
 
-    /// The title of the current step, or a description if nothing caused the change.
+    /// Describes a change by the title of the current step. If there is no such step, `found` makes a description from
+    /// the name of the subject.
     fn done(&self, found: impl FnOnce(&str) -> String, about: Place) -> String {
         match self.step.and_then(|step| self.book.history.entries.get(step)).map(|entry| &entry.kind) {
             Some(Kind::Step { title, .. }) => title.clone(),

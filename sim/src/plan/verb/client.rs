@@ -1,4 +1,4 @@
-//! Clients: registered, edited, deleted.
+//! Verbs that register, edit and delete clients.
 
 use anyhow::{Context, Result, ensure};
 use hyper::Method;
@@ -141,7 +141,7 @@ impl CreateClient {
         }
     }
 
-    /// The request that registers it.
+    /// The request that registers this client.
     pub fn order(&self) -> Order {
         let mut profile = json!({
             "client_name": self.client_name(),
@@ -190,7 +190,7 @@ impl CreateClients {
     }
 }
 
-/// The endpoint of a client.
+/// The path of a client in the admin API.
 pub(super) fn path(id: &str) -> String {
     format!("/api/admin/clients/{id}")
 }

@@ -33,7 +33,7 @@ pub struct RestoreBackup {
     pub lasts: Option<Span>,
 }
 
-/// The process ends at once, and a file beside its identity is gone. Its database stays.
+/// The process ends at once, and one of the files that say whom the node trusts is lost. The database stays.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LoseFile {
@@ -46,13 +46,13 @@ pub struct LoseFile {
     pub lasts: Option<Span>,
 }
 
-/// A file beside the identity that says whom a node trusts.
+/// A file that says whom a node trusts. It is stored next to the node's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TrustFile {
-    /// It names the cluster key.
+    /// The file that names the cluster key.
     Cluster,
-    /// The pinned peers, and the statements of the cluster key. The database contains them too.
+    /// The file with the pinned peers and the statements that the cluster key signed. The database contains them too.
     Peers,
 }
 

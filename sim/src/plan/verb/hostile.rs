@@ -15,12 +15,12 @@ use crate::worlds::lies::{Claim, spare_incarnation, tell, tell_all};
 
 /// The most peers that one step lies to.
 const MAX_LIED_TO: usize = 16;
-/// More changes than any node makes in a run.
+/// A number that is greater than the number of changes that any node makes in a run.
 const BEYOND: u64 = 100_000;
 
-/// A member sends all others a change that a third node never made. It does so three times: without a signed mark of
-/// the third node, with a mark that the member signed itself, and with a true mark that does not reach as far as the
-/// change.
+/// A member sends all others a change that a third node never made. A change has to be covered by its author's signed
+/// high-water mark. The member tries three times: without a mark, with a mark that it signed itself, and with a genuine
+/// mark for a lower sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ForgeDots {

@@ -31,9 +31,9 @@ pub struct LoseSecret {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LostSecret {
-    /// No secret. The node does not ask for one either, and its process starts anew.
+    /// The node restarts without a link secret, and requires none from its peers.
     Absent,
-    /// One that nobody else has.
+    /// The node has a secret that no other node has.
     Wrong,
 }
 

@@ -63,15 +63,15 @@ pub trait Describe {
         None
     }
 
-    /// What is wrong with the step on these nodes of this plan, apart from its names.
+    /// The reason why the step is invalid on these nodes of this plan, if it is. Names are checked elsewhere.
     fn problem(&self, _plan: &Plan, _on: &On) -> Option<String> {
         None
     }
 }
 
-/// What a step does.
+/// The description of a verb, and the function that carries it out on a node.
 pub struct Action<'a> {
-    /// In words, for people.
+    /// A description of the step for reports.
     pub title: String,
     /// A further subject under which the history files the step, besides those that its title names.
     pub subject: Option<String>,
@@ -137,7 +137,8 @@ pub enum Kind {
     Request,
     /// An operator runs a command on the machine of the node, which may refuse.
     Command,
-    /// Somebody looks after the nodes or lets time pass. Nobody can refuse such a step.
+    /// A step that is neither a fault nor a single request, such as a restart, a backup or a wait. No node can refuse
+    /// it.
     Care,
     Fault,
     /// A fault that requires the keys of a member: a hostile member causes it, or an attacker who stole them.

@@ -62,11 +62,11 @@ pub struct Forge {
     pub what: Forgery,
 }
 
-/// Bytes of an attacker.
+/// The kind of forged bytes that an attacker sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Forgery {
-    /// Random ones.
+    /// Random bytes.
     Noise,
     /// More bytes than a frame may have.
     Oversized,

@@ -1,5 +1,5 @@
-//! Links by which users set their passwords. An administrator makes a link. Whoever has it can open its page, and can
-//! set a password with it once.
+//! Links by which users set their passwords. An administrator makes a link. Anybody who has the link can open its page,
+//! and can set a password with it once.
 
 use anyhow::{Context as _, Result, ensure};
 use data_encoding::BASE32_NOPAD;
@@ -91,7 +91,7 @@ pub struct PasswordLink {
     pub user: String,
 }
 
-/// The page of a link, and the one for the second factor.
+/// The path of the page that a password link opens.
 const PAGE: &str = "/ui/link";
 const SECOND: &str = "/ui/sign-in/second";
 const AUTHENTICATOR: &str = "/ui/account/authenticator";

@@ -1,4 +1,4 @@
-//! Scopes, and the members of all other plain collections: a new collection needs no verb of its own.
+//! Verbs for scopes and for the objects of all other plain collections. A new collection needs no verb of its own.
 
 use hyper::Method;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ use crate::worlds::{Ask, Names};
 pub struct DefineScope {
     #[serde(rename = "define-scope")]
     pub scope: String,
-    /// For the consent page.
+    /// The text that the consent page shows for the scope.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub description: String,
 }
@@ -28,11 +28,11 @@ pub struct RemoveScope {
     pub scope: String,
 }
 
-/// Puts a member of a plain collection, or changes the fields that are named.
+/// Creates an object in a plain collection, or changes the named fields of an existing one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Put {
-    /// Collection and id, as in `scopes/read`.
+    /// The collection and the id of the object, as in `scopes/read`.
     #[serde(rename = "put")]
     pub member: String,
     pub fields: Value,
@@ -41,7 +41,7 @@ pub struct Put {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Remove {
-    /// Collection and id.
+    /// The collection and the id of the object, as in `scopes/read`.
     #[serde(rename = "remove")]
     pub member: String,
 }

@@ -12,8 +12,8 @@ use symbolon_core::oauth::NotifyApps;
 use super::{Action, Describe, Name, Yes, user};
 use crate::worlds::{Ask, Call, Heard, Names, Session};
 
-/// Opens a session on each node of the step. Later steps of operators on such a node act in the last session that an
-/// administrator opened there without a name.
+/// Opens a session on each node of the step. Later operator steps on such a node use the last administrator session
+/// that was opened there without `as`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Login {

@@ -1,4 +1,4 @@
-//! Tokens of clients: issued, introspected, revoked.
+//! Verbs that get, introspect and revoke the tokens of clients.
 
 use serde::{Deserialize, Serialize};
 use symbolon_core::oauth::{self, Introspection, IssueToken};

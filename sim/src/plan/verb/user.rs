@@ -14,7 +14,7 @@ use crate::worlds::{ADMINS, Ask, Call, Names};
 pub struct AddUser {
     #[serde(rename = "add-user")]
     pub user: String,
-    /// A user without a password sets it by an invitation.
+    /// The user's password. A user without one sets it later by an invitation.
     pub password: Option<String>,
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub admin: bool,
@@ -50,7 +50,7 @@ pub struct DeleteUser {
     pub user: String,
 }
 
-/// The endpoint of a user.
+/// The path of a user in the admin API.
 pub(super) fn path(user: &str) -> String {
     format!("/api/admin/users/{}", segment(user))
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 
-/// Only ever `true`.
+/// The value of a verb that takes no argument. A plan must write it as `true`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(into = "bool")]
 pub struct Yes;
