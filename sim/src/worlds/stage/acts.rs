@@ -208,7 +208,7 @@ fn look(stage: &dyn Stage, expect: &Expect, nodes: &[usize]) -> Result<(), Strin
         views.push(view);
     }
     if expect.converged == Some(true)
-        && let Some(at) = views.windows(2).position(|pair| !end::same(stage, &pair[0], &pair[1]))
+        && let Some(at) = views.windows(2).position(|pair| !end::same(&pair[0], &pair[1]))
     {
         return Err(format!("{} and {} differ", names[nodes[at]], names[nodes[at + 1]]));
     }

@@ -168,7 +168,7 @@ pub fn agree(stage: &dyn Stage) -> bool {
     let in_doubt = &stage.run().said.in_doubt;
     nodes.len() == members(stage).count()
         && nodes.iter().all(|(node, view, _)| view.readiness.is_ready() && stage.disk_is_idle(*node))
-        && nodes.windows(2).all(|pair| alike(stage, &pair[0].1, &pair[1].1, in_doubt))
+        && nodes.windows(2).all(|pair| alike(&pair[0].1, &pair[1].1, in_doubt))
 }
 
 /// Describes the result of a run in the names of the plan.
@@ -185,27 +185,26 @@ fn versions(view: &View) -> Vec<(NodeId, u64)> {
 }
 
 /// Whether two views hold the same state.
-pub fn same(stage: &dyn Stage, one: &View, other: &View) -> bool {
-    one.cells.root() == other.cells.root() && same_beside_cells(stage, one, other)
+pub fn same(one: &View, other: &View) -> bool {
+    one.cells.root() == other.cells.root() && same_beside_cells(one, other)
 }
 
 /// Whether two views hold the same state. Cells for which hostile members sent nodes different values may differ: only
 /// another change can repair that.
-fn alike(stage: &dyn Stage, one: &View, other: &View, in_doubt: &BTreeSet<CellId>) -> bool {
+fn alike(one: &View, other: &View, in_doubt: &BTreeSet<CellId>) -> bool {
     let told = |view: &View| {
         let certain = view.cells.iter().filter(|(key, _)| !in_doubt.contains(*key));
         let dots = certain.map(|(key, cell)| (key.clone(), cell.siblings().map(|sibling| sibling.dot).collect()));
         dots.filter(|(_, dots): &(_, Vec<_>)| !dots.is_empty()).collect::<Vec<_>>()
     };
-    same(stage, one, other)
-        || (!in_doubt.is_empty() && same_beside_cells(stage, one, other) && told(one) == told(other))
+    same(one, other) || (!in_doubt.is_empty() && same_beside_cells(one, other) && told(one) == told(other))
 }
 
-fn same_beside_cells(stage: &dyn Stage, one: &View, other: &View) -> bool {
+fn same_beside_cells(one: &View, other: &View) -> bool {
     let wrapping = |view: &View| view.wrapping.keys.iter().map(|key| key.id).collect::<Vec<_>>();
     one.cells.vector() == other.cells.vector()
         && same_entries(one, other)
         && versions(one) == versions(other)
-        && stage.same_keys(one, other)
+        && one.token_keys.keys().eq(other.token_keys.keys())
         && wrapping(one) == wrapping(other)
 }

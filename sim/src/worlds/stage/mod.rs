@@ -84,11 +84,6 @@ pub trait Stage: Nodes {
     fn asked(&self, node: usize) -> u64;
     /// Whether no write of a node is waiting or under way.
     fn disk_is_idle(&self, node: usize) -> bool;
-    /// Whether two views hold the same signing keys.
-    fn same_keys(&self, one: &View, other: &View) -> bool {
-        one.token_keys.keys().eq(other.token_keys.keys())
-    }
-
     fn clear_up(&mut self) {}
     /// Sends a lie to its receiver. It travels as other frames do, but awaits no reply, and the weather does not touch
     /// it.

@@ -97,7 +97,7 @@ impl Storage for MemoryStorage {
         // Pinned peers and statements stay, because real nodes keep them in a file beside the identity too.
         self.0.disk().stored.rows.retain(|(table, _), _| *table == Table::Pinned);
         let mut incarnation = self.0.incarnation();
-        (incarnation.disk_is_another, incarnation.was_robbed) = (true, true);
+        incarnation.disk_is_another = true;
         Ok("nowhere".into())
     }
 

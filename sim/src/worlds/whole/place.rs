@@ -60,7 +60,6 @@ pub(super) struct RunningNode {
     pub lacks_cluster_key: bool,
     /// Whether the node's disk was replaced since its last incarnation.
     pub disk_is_another: bool,
-    pub was_robbed: bool,
 }
 
 impl Place {

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::envelope::Cms;
 use symbolon_core::state::View;
@@ -41,7 +40,7 @@ impl WholeWorld {
 
     fn robbed(&self, node: usize) {
         let mut incarnation = self.places[node].incarnation();
-        (incarnation.disk_is_another, incarnation.was_robbed) = (true, true);
+        incarnation.disk_is_another = true;
         if self.planted == Some(Planted::RewindEntropy) {
             self.places[node].source.rewind();
         }
@@ -396,18 +395,6 @@ impl Stage for WholeWorld {
 
     fn disk_is_idle(&self, node: usize) -> bool {
         self.places[node].disk().is_idle()
-    }
-
-    /// The keys of a node that lost its disk stay valid for as long as its peers remember them, and each peer forgets
-    /// them at a time of its own.
-    fn same_keys(&self, one: &View, other: &View) -> bool {
-        let keeps_its_disk =
-            |id: NodeId| self.places.iter().any(|place| place.keys().node() == id && !place.incarnation().was_robbed);
-        let kept = |view: &View| -> Vec<Arc<str>> {
-            let kept = view.token_keys.values().filter(|key| keeps_its_disk(key.owner));
-            kept.map(|key| key.published.kid.clone()).collect()
-        };
-        one.token_keys.keys().eq(other.token_keys.keys()) && kept(one) == kept(other)
     }
 
     fn clear_up(&mut self) {
