@@ -9,6 +9,7 @@ CARGO ?= cargo
 # `make deps` puts Python packages here, so that nothing of the machine's own Python changes.
 PYTHON_HOME := $(CURDIR)/target/python
 export PATH := $(PYTHON_HOME)/bin:$(PATH)
+PYTHON_SCRIPTS = .ci core/tests node/tests $(shell grep -sl '^\#!/usr/bin/env python' .ci/* packages/*)
 
 # The demo's switches: empty and 0 mean off.
 on = $(filter-out 0,$(1))
@@ -56,6 +57,8 @@ test: lint ## formatting, lints, house rules, every test
 lint: tools ## check formatting and lints; warnings are errors
 	@$(CARGO) fmt --all --check || { echo 'formatting differs; to mend it: make fmt' >&2; exit 1; }
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
+	@if python3 -m ruff --version >/dev/null 2>&1; then python3 -m ruff check --quiet --no-cache --select E4,E7,E9,F $(PYTHON_SCRIPTS); \
+	else echo 'ruff is not here, so the Python scripts are not linted; to get it: make deps'; fi
 	@! $(CARGO) tree -p symbolon-core -e no-dev -i getrandom 2>/dev/null | grep . || { echo 'symbolon-core draws randomness of the operating system: turn the feature off that brings getrandom in' >&2; exit 1; }
 
 .PHONY: fmt

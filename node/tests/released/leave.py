@@ -4,8 +4,25 @@ Run it with the binary of a commit that was released, and add that commit to REL
 
     python3 node/tests/released/leave.py target/release/symbolon $(git rev-parse --short HEAD)
 """
-import base64, hashlib, hmac, html, http.cookiejar, json, os, re, secrets, shutil, socket, struct, subprocess, sys, tempfile, time
-import urllib.error, urllib.parse, urllib.request
+import base64
+import hashlib
+import hmac
+import html
+import http.cookiejar
+import json
+import os
+import re
+import secrets
+import shutil
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.error
+import urllib.parse
+import urllib.request
 
 BIN, COMMIT = os.path.abspath(sys.argv[1]), sys.argv[2]
 OUT = os.path.join(os.path.dirname(os.path.abspath(__file__)), COMMIT)
