@@ -353,7 +353,7 @@ async fn a_page_says_why_somebody_may_not_use_an_app_and_mends_it() {
     }
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
     let page = html(&alice.get("/ui/people/eva/why?app=wiki-1").await.expect(200));
-    let ways = ["href=\"/ui/people/eva/link\"", "is for family", "name=\"join\" value=\"family\""];
+    let ways = ["href=\"/ui/people/eva/link\"", "is only for members of family", "name=\"join\" value=\"family\""];
     assert!(ways.iter().all(|way| page.contains(way)), "all that is in their way stands there: {page}");
     alice.post("/ui/people/bob/groups", &[("join", "Family")]).await.expect(303);
     let page = html(&alice.get("/ui/people/bob/why?app=wiki-1").await.expect(200));
