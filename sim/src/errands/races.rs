@@ -63,6 +63,8 @@ impl Caller {
         });
         self.replica.pose_at_peer(rules[1].set_at(self.app));
         self.ask(rules[0].set_at(self.app)).await?;
+        // Nobody waits for the answer of the peer, so a crash could still take its rule away.
+        self.replica.await_agreement().await;
         self.ledger.rules.insert(self.app, rules.into());
         Ok(())
     }
