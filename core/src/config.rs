@@ -215,6 +215,8 @@ pub struct Without {
     pub collections: BTreeSet<u8>,
     /// Kinds of expiring entries.
     pub entries: BTreeSet<u8>,
+    /// Capabilities.
+    pub capabilities: BTreeSet<u8>,
 }
 
 /// Settings of gossip.

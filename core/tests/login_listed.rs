@@ -169,7 +169,7 @@ fn an_older_node_between_two_others_passes_the_list_on_and_signs_people_in() {
         cluster.boot(1).expect("the disk of another version is sound");
         cluster.run_ms(5_000);
     };
-    becomes(&mut cluster, Without { collections: Default::default(), entries: [EntryKind::LISTED.0].into() });
+    becomes(&mut cluster, Without { entries: [EntryKind::LISTED.0].into(), ..Without::default() });
     let (first, old) = (sign_in(&mut cluster, 0), log_in(&mut cluster, 1));
     cluster.run_ms(10_000);
     let last = sign_in(&mut cluster, 2);

@@ -15,7 +15,7 @@ use crate::common::cluster::{Cluster, shop};
 /// An older build, which lacks everything that was added after clients and scopes.
 fn older() -> Without {
     let collections = TABLE.iter().map(|kind| kind.collection.0).filter(|number| *number >= Profile::COLLECTION.0);
-    Without { collections: collections.collect(), entries: [EntryKind::CUTOFF.0].into() }
+    Without { collections: collections.collect(), entries: [EntryKind::CUTOFF.0].into(), ..Without::default() }
 }
 
 /// Restarts a node as a different build.

@@ -93,6 +93,7 @@ fn signed_record() -> NodeRecord {
         token_keys: vec![published(KeyStage::Active), published(KeyStage::Retiring(Wall(9)))],
         wrapping: vec![WrappingKeyId([7; 16])],
         obeys: Default::default(),
+        capabilities: Default::default(),
         signed: Wall(0),
         raw: [].into(),
         signature: [0; 64],

@@ -145,6 +145,7 @@ impl Replica {
             token_keys,
             wrapping: wrapping.keys.iter().map(|key| key.id).collect(),
             obeys: self.journal.head().obeyed(),
+            capabilities: self.journal.head().capabilities(),
             signed: self.clock.wall(),
             raw: [].into(),
             signature: [0; 64],

@@ -5,6 +5,7 @@
 
 mod access;
 mod app_index;
+mod capability;
 mod cell_id;
 pub(crate) mod claims;
 mod client;
@@ -43,6 +44,7 @@ mod wrapping;
 
 pub use access::{AppDenial, AppRule, Barred, RESTRICTIONS, SecondFactor};
 pub use app_index::AppIndex;
+pub use capability::Capability;
 pub use cell_id::CellId;
 pub use claims::{ClaimTypes, Claims, OwnClaims, TOKEN_CLAIMS};
 pub use client::{Client, MAX_ACCESS_TTL_S};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, KemPublicKey, KeyId, PublicPoint, Signature, subject_key_id};
-use crate::state::{Collection, WrappingKeyId};
+use crate::state::{Capability, Collection, WrappingKeyId};
 use crate::time::Wall;
 
 /// A node's own record, as its author signed it.
@@ -34,6 +34,8 @@ pub struct NodeRecord {
     pub wrapping: Vec<WrappingKeyId>,
     /// The collections of access restrictions that the node's build enforces.
     pub obeys: BTreeSet<Collection>,
+    /// The capabilities of the node's build.
+    pub capabilities: BTreeSet<Capability>,
     /// When the node signed this record; 0 if the record has no such time.
     pub signed: Wall,
     /// The record as its author encoded it: the bytes that the signature covers.

@@ -8,7 +8,7 @@ use crate::codec::{Enc, Step, WireFault, decoded, encoded_in, fields, fixed, lis
 use crate::config::{MAX_ADDRESS_BYTES, MAX_ID_BYTES, MAX_TOKEN_KEYS, MAX_WRAPPING_KEYS};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, Signature, SigningKey, VerifyingKey};
-use crate::state::{Collection, KeyStage, NodeRecord, PublishedKey, WrappingKeyId};
+use crate::state::{Capability, Collection, KeyStage, NodeRecord, PublishedKey, WrappingKeyId};
 use crate::time::Wall;
 
 const TAG: &[u8] = b"symbolon/record/v1\0";
@@ -20,6 +20,8 @@ pub const MAX_RECORD_BYTES: usize = 10 << 10;
 const MAX_READ_KEYS: usize = 64;
 /// The most collections of restrictions in a record: one for each possible number.
 const MAX_RESTRICTIONS: usize = 256;
+/// The most capabilities in a record: one for each possible number.
+const MAX_CAPABILITIES: usize = 256;
 
 /// Signs a record: fills in its bytes and its signature.
 pub fn sign(mut record: NodeRecord, key: &dyn SigningKey, cluster: &[u8; 16]) -> NodeRecord {
@@ -71,6 +73,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
         token_keys,
         wrapping,
         obeys,
+        capabilities,
         signed,
         raw: _,
         signature: _,
@@ -78,7 +81,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
     let dated = signed.0 > 0;
     let (es256, further): (Vec<_>, Vec<_>) =
         token_keys.iter().partition(|key| key.algorithm() == JwsAlgorithm::Es256);
-    let optional = [dated, !further.is_empty(), !link.is_empty(), !obeys.is_empty()];
+    let optional = [dated, !further.is_empty(), !link.is_empty(), !obeys.is_empty(), !capabilities.is_empty()];
     e.map(9 + optional.into_iter().filter(|is_there| *is_there).count() as u64)?;
     e.u8(0)?.bytes(&node.0)?;
     e.u8(1)?.u64(*version)?;
@@ -104,6 +107,10 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
     if !obeys.is_empty() {
         e.u8(12)?.array(obeys.len() as u64)?;
         obeys.iter().try_for_each(|collection| e.u8(collection.0)?.ok())?;
+    }
+    if !capabilities.is_empty() {
+        e.u8(13)?.array(capabilities.len() as u64)?;
+        capabilities.iter().try_for_each(|capability| e.u8(capability.0)?.ok())?;
     }
     Ok(())
 }
@@ -142,7 +149,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
     let (mut node, mut version, mut incarnation, mut gossip_key, mut kem_key) = (None, None, None, None, None);
     let [mut name, mut address, mut link] = [(); 3].map(|()| Arc::<str>::from(""));
     let (mut token_keys, mut further, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
-    let mut obeys = Vec::new();
+    let (mut obeys, mut capabilities) = (Vec::new(), Vec::new());
     fields(d, |key, d| {
         match key {
             0 => node = Some(NodeId(fixed(d)?)),
@@ -158,6 +165,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
             10 => further = list(d, MAX_READ_KEYS, read_further_key)?,
             11 => link = text(d, MAX_ADDRESS_BYTES)?.into(),
             12 => obeys = list(d, MAX_RESTRICTIONS, |d| Ok(Collection(d.u8()?)))?,
+            13 => capabilities = list(d, MAX_CAPABILITIES, |d| Ok(Capability(d.u8()?)))?,
             _ => return Ok(false),
         }
         Ok(true)
@@ -176,6 +184,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         token_keys: token_keys.into_iter().flatten().collect(),
         wrapping,
         obeys: obeys.into_iter().collect(),
+        capabilities: capabilities.into_iter().collect(),
         signed,
         raw: [].into(),
         signature: [0; 64],

@@ -83,6 +83,8 @@ pub fn draw_for(seed: u64, count: usize) -> Plan {
     }
     if guest.at(9).permille(80) {
         plan.older = vec![name(guest.at(10).below(nodes))];
+    } else if guest.at(11).permille(100) {
+        plan.previous_release = vec![name(guest.at(10).below(nodes))];
     }
     if healing > 0 && guest.at(3).permille(500) {
         let leaves_ms = guest.at(4).between(FIRST_MS, STORM_MS);

@@ -81,6 +81,9 @@ pub struct Plan {
     /// Nodes of an older build, which supports no rules about who may use an app, and no lists of sessions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub older: Vec<String>,
+    /// Nodes that run the previous release, 12eaf8d. It enforces access rules but announces no capabilities.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub previous_release: Vec<String>,
     /// Faults may last until this time. All faults end when it has come and all acts are done.
     #[serde(default, skip_serializing_if = "is_default")]
     pub until: Span,
@@ -146,6 +149,7 @@ impl Plan {
             absent: Vec::new(),
             uninvited: Vec::new(),
             older: Vec::new(),
+            previous_release: Vec::new(),
             until: Span::default(),
             heals: Vec::new(),
             gossip: Gossip::default(),
@@ -189,6 +193,11 @@ impl Plan {
 
     pub fn is_older(&self, place: usize) -> bool {
         self.older.contains(&self.nodes[place])
+    }
+
+    /// Whether a node runs this build, and not an earlier one.
+    pub fn is_current(&self, place: usize) -> bool {
+        !self.is_older(place) && !self.previous_release.contains(&self.nodes[place])
     }
 
     /// Whether a step expels a node. Only then is there a cluster key.

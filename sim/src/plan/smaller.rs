@@ -66,6 +66,7 @@ impl symbolon_engine::Plan for Plan {
             |plan| plan.heals.clear(),
             |plan| plan.uninvited.clear(),
             |plan| plan.older.clear(),
+            |plan| plan.previous_release.clear(),
             |plan| plan.gossip = Gossip::default(),
             |plan| plan.tokens = Tokens::default(),
             |plan| {
@@ -78,7 +79,9 @@ impl symbolon_engine::Plan for Plan {
     fn leave(&mut self, node: usize) {
         let name = self.nodes.remove(node);
         self.clocks.remove(&name);
-        for names in [&mut self.heals, &mut self.absent, &mut self.uninvited, &mut self.older] {
+        for names in
+            [&mut self.heals, &mut self.absent, &mut self.uninvited, &mut self.older, &mut self.previous_release]
+        {
             names.retain(|other| *other != name);
         }
         for act in &mut self.acts {

@@ -9,7 +9,7 @@ use symbolon_core::config::{Config, Without};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{Recovered, Row, Table};
-use symbolon_core::state::{EntryKind, RESTRICTIONS, Statement, Word};
+use symbolon_core::state::{Capability, EntryKind, RESTRICTIONS, Statement, Word};
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_core::wire::row;
@@ -27,7 +27,7 @@ pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config 
     let mut config = Config {
         gossip: plan.gossip.config(),
         tokens: plan.tokens.config(),
-        without: if plan.is_older(place) { older() } else { Without::default() },
+        without: missing_features(plan, place),
         ..testkit::config(cluster, &plan.nodes[place], scheme)
     };
     if plan.steps().any(|step| matches!(step.verb, Verb::Errand(_))) {
@@ -36,12 +36,17 @@ pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config 
     config
 }
 
-/// The features that a node of an older build lacks.
-fn older() -> Without {
-    Without {
-        collections: RESTRICTIONS.iter().map(|collection| collection.0).collect(),
-        entries: [EntryKind::LISTED.0].into(),
+/// The features that a node's build lacks.
+fn missing_features(plan: &Plan, place: usize) -> Without {
+    let mut without = Without::default();
+    if !plan.is_current(place) {
+        without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
     }
+    if plan.is_older(place) {
+        without.collections.extend(RESTRICTIONS.iter().map(|collection| collection.0));
+        without.entries.insert(EntryKind::LISTED.0);
+    }
+    without
 }
 
 /// If the plan expels a node, configures all nodes with a cluster key and a signed membership statement for each

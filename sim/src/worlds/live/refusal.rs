@@ -18,6 +18,10 @@ pub fn cannot(plan: &Plan) -> Option<Cannot> {
                 .into(),
         ),
         (!plan.older.is_empty(), "`older`: here all nodes are of this build; run this plan in another world".into()),
+        (
+            !plan.previous_release.is_empty(),
+            "`previous-release`: live nodes all run this build; use a simulated mode".into(),
+        ),
         (!plan.clocks.is_empty(), format!("`clocks`: {REAL_CLOCKS}")),
         (
             !plan.forgiving && plan.gossip.part_cells.is_some(),

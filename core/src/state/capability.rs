@@ -1,0 +1,43 @@
+//! Capabilities: features that only some builds implement. Each node announces its own in its record, so that a
+//! feature can be refused while a member would ignore it.
+
+use std::collections::BTreeSet;
+
+use crate::state::View;
+
+/// A feature that older builds lack. Its number is part of the wire format and never changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Capability(pub u8);
+
+impl Capability {
+    /// The node publishes in its record whether its database is unconfirmed, and respects that mark on its peers.
+    pub const RECOVERY_MARK: Capability = Capability(0);
+
+    /// The node ignores second factors that were enrolled before the user's last reset.
+    pub const FACTOR_RESETS: Capability = Capability(1);
+
+    /// The node redeems authorization codes whose arbiter is the issuing node.
+    pub const ISSUER_ARBITER: Capability = Capability(2);
+
+    /// All capabilities of this build.
+    pub const ALL: &[Capability] = &[Self::RECOVERY_MARK, Self::FACTOR_RESETS, Self::ISSUER_ARBITER];
+}
+
+impl View {
+    /// Whether this node's build has the capability.
+    pub fn supports(&self, capability: Capability) -> bool {
+        !self.config.without.capabilities.contains(&capability.0)
+    }
+
+    /// The capabilities that this node announces.
+    pub fn capabilities(&self) -> BTreeSet<Capability> {
+        Capability::ALL.iter().copied().filter(|capability| self.supports(*capability)).collect()
+    }
+
+    /// The names of the serving members whose records do not announce the capability. A peer whose record has not
+    /// arrived yet is not listed, because none of its tokens is accepted.
+    pub fn members_without(&self, capability: Capability) -> BTreeSet<&str> {
+        let serving = self.token_keys.values().filter_map(|key| self.nodes.get(&key.owner));
+        serving.filter(|record| !record.capabilities.contains(&capability)).map(|record| &*record.name).collect()
+    }
+}
