@@ -16,5 +16,5 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: cargo build --release --locked --bin symbolon-sim
-      - run: .ci/nightly --budget 40m -- target/release/symbolon-sim fuzz
-      - run: .ci/nightly --budget 20m -- target/release/symbolon-sim fuzz --world whole
+      - run: .ci/nightly --budget 30m -- target/release/symbolon-sim fuzz --world core
+      - run: .ci/nightly --budget 30m -- target/release/symbolon-sim fuzz --world turmoil

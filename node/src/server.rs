@@ -26,7 +26,7 @@ use crate::callers::Callers;
 use crate::connection_limits::{ConnectionLimits, ConnectionSlot};
 use crate::dial::Stream;
 use crate::ports::Pending;
-use crate::shutdown::stopped;
+use crate::shutdown::{StopGuard, StopSignal, stopped};
 use crate::task;
 use crate::tls::{ClientChain, ServerTls};
 use crate::write_timeout::WriteTimeout;
@@ -104,6 +104,7 @@ impl<L: Listen> Server<L> {
     /// Serves until `stop` becomes true, then gives open requests up to [`DRAIN`] to finish.
     pub async fn run(self, mut stop: watch::Receiver<bool>) {
         let limits = ConnectionLimits::new(self.max_connections);
+        let connections = StopGuard::new();
         loop {
             let accepted = tokio::select! {
                 biased;
@@ -132,11 +133,12 @@ impl<L: Listen> Server<L> {
                 callers: self.callers.clone(),
                 tls: self.tls.clone(),
                 responder: self.responder.clone(),
-                stop: stop.clone(),
+                stop: connections.signal(),
             };
             inbound.spawn(Box::new(stream), slot);
         }
         drop(self.listener);
+        drop(connections);
         if tokio::time::timeout(DRAIN, limits.empty()).await.is_err() {
             tracing::warn!("some requests did not end in time and were cut off");
         }
@@ -168,7 +170,7 @@ struct Inbound {
     callers: Arc<Callers>,
     tls: Option<Arc<ArcSwap<ServerTls>>>,
     responder: Arc<dyn Respond>,
-    stop: watch::Receiver<bool>,
+    stop: StopSignal,
 }
 
 impl Inbound {
@@ -180,6 +182,7 @@ impl Inbound {
     async fn admit(self, mut stream: Box<dyn Stream>, mut slot: ConnectionSlot) {
         let peer = self.peer;
         let found = tokio::select! {
+            biased;
             found = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.callers.find(&mut stream, peer)) => found,
             () = slot.is_needed() => return,
         };
@@ -192,6 +195,7 @@ impl Inbound {
         }
         let slot = Arc::new(slot);
         tokio::select! {
+            biased;
             () = self.shake_hands(stream, caller, slot.clone()) => {}
             () = slot.is_needed() => tracing::debug!(%caller, "an idle connection was closed for a newcomer"),
         }
@@ -210,7 +214,7 @@ impl Inbound {
         }
     }
 
-    /// Serves the connection until it ends. Once `stop` is true, the current request is the last.
+    /// Serves the connection until it ends. Once the server stops, the current request is the last.
     async fn serve(
         self,
         stream: Box<dyn Stream>,
@@ -218,7 +222,7 @@ impl Inbound {
         chain: Option<ClientChain>,
         slot: Arc<ConnectionSlot>,
     ) {
-        let Inbound { peer, callers, responder, mut stop, .. } = self;
+        let Inbound { peer, callers, responder, stop, .. } = self;
         let stream = WriteTimeout::new(stream, WRITE_TIMEOUT).telling(slot.is_stuck());
         let patience = if callers.keep_connections(peer.ip()) { PROXY_HEAD_TIMEOUT } else { HEAD_TIMEOUT };
         let service = service_fn(move |mut request: Request<Incoming>| {
@@ -246,7 +250,7 @@ impl Inbound {
         let outcome = tokio::select! {
             biased;
             outcome = connection.as_mut() => outcome,
-            () = stopped(&mut stop) => {
+            () = stop.stopped() => {
                 connection.as_mut().graceful_shutdown();
                 connection.await
             }

@@ -33,7 +33,7 @@ pub struct Hunt {
 /// is known to notice the bug. If the bug has a plan of its own, only that plan is run.
 pub fn hunt(member: &CatalogueEntry, first: Option<u64>, most: Duration) -> Hunt {
     let known = match member.shown {
-        Noticed::BySeeds(known) => known,
+        Noticed::BySeeds(known) | Noticed::ByTurmoilSeeds(known) => known,
         Noticed::ByPlan(directed) | Noticed::InWhole(directed) => {
             let (before, plan) = (spent(), directed.plan());
             let failure = noticed(&member.world(), &plan);
@@ -49,7 +49,7 @@ pub fn hunt(member: &CatalogueEntry, first: Option<u64>, most: Duration) -> Hunt
 impl CatalogueEntry {
     /// The world in which the bug can be detected, with the bug planted.
     pub fn world(&self) -> Simulation {
-        let is_whole = matches!(self.shown, Noticed::InWhole(_));
+        let is_whole = matches!(self.shown, Noticed::InWhole(_) | Noticed::ByTurmoilSeeds(_));
         if is_whole { World::Whole } else { World::Quick }.with(Some(self.planted))
     }
 }

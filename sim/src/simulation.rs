@@ -17,8 +17,10 @@ const SHORT: usize = 12;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum World {
     /// Bare replicas on one event heap.
+    #[value(name = "core", alias = "quick")]
     Quick,
     /// The production node on a simulated network.
+    #[value(name = "turmoil", alias = "whole")]
     Whole,
 }
 
@@ -37,6 +39,14 @@ impl World {
     }
 
     /// The name on the command line.
+    pub fn mode(self) -> &'static str {
+        match self {
+            World::Quick => "core",
+            World::Whole => "turmoil",
+        }
+    }
+
+    /// The name in JSON output, which the command line also accepts.
     pub fn name(self) -> &'static str {
         match self {
             World::Quick => "quick",
@@ -69,7 +79,7 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn arguments(&self) -> Vec<String> {
-        let world = ["--world", self.world.name()];
+        let world = ["--world", self.world.mode()];
         let bug = self.planted.map(|planted| ["--bug", planted.name()]);
         world.into_iter().chain(bug.into_iter().flatten()).map(str::to_owned).collect()
     }

@@ -253,9 +253,9 @@ fn an_interrupted_fleet_prints_its_totals() {
 }
 
 #[test]
-fn a_seed_has_one_trace_in_two_processes() {
+fn a_seed_has_one_trace_however_it_is_run() {
     let text = said(0, &["determinism", "--seeds", "0..3"]);
-    assert_eq!(text, "3 seeds, each in two processes: the same traces\n");
+    assert_eq!(text, "3 seeds, each alone, after other seeds and on 2 threads: the same traces\n");
 }
 
 #[test]

@@ -126,7 +126,7 @@ fn a_world_says_what_it_cannot_do_before_it_runs() {
     let room = Room::new();
     let traffic =
         "[[step]]\ndo = { create-client = \"c\" }\n[[step]]\ndo = { traffic = \"1s\", clients = [\"c\"] }\n";
-    misasked(&room.run(traffic, &QUICK), "p.toml:5: `traffic` is not done in the quick world");
+    misasked(&room.run(traffic, &QUICK), "p.toml:5: `traffic` is not supported in core mode");
     let live = ["--world", "live", "--ports", "auto"];
     let steps = "[[step]]\ndo = { step-clock = \"+1h\" }\n";
     misasked(&room.run(steps, &live), "p.toml:3: `step-clock` cannot be done in the live world");

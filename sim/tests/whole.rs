@@ -136,6 +136,34 @@ fn another_process_gives_the_same_traces() {
     assert_eq!(tell(), tell());
 }
 
+const CRASHES: &str = r#"
+story = "Nodes with many open connections crash and shut down."
+nodes = 3
+weather = { latency = { min = "1ms", max = "30ms" } }
+step = [
+    { at = "1s", on = "n1", do = { create-client = "a" } },
+    { at = "1s", on = "n1", do = { create-client = "b" } },
+    { at = "1s", on = "n2", do = { create-client = "c" } },
+    { at = "1s", on = "n2", do = { create-client = "d" } },
+    { at = "2s", on = "n1", do = { kill = true, for = "100ms" } },
+    { at = "2500ms", on = "n2", do = { stop = true, for = "100ms" } },
+]
+"#;
+
+#[test]
+fn crashes_and_shutdowns_give_one_trace_whatever_ran_before() {
+    let plan = Plan::parse("crashes", CRASHES).unwrap_or_else(|error| panic!("{error}"));
+    let traces = (0..4).map(|tasks| {
+        // Tokio numbers tasks from one counter for the whole process.
+        let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
+        (0..tasks).for_each(|_| drop(runtime.spawn(async {})));
+        let outcome = run(&plan);
+        assert_eq!(outcome.verdict.failure, None);
+        hex(&outcome)
+    });
+    assert_eq!(traces.collect::<std::collections::BTreeSet<_>>().len(), 1);
+}
+
 #[test]
 fn drawn_plans_hold() {
     for seed in 0..3 {

@@ -21,7 +21,7 @@ pub(super) fn routes() -> Routes {
 async fn download(State(app): State<Arc<App>>) -> Response {
     let office = app.office.clone();
     let read = move || authority_in(&office?.of_authority()?);
-    match tokio::task::spawn_blocking(read).await.ok().flatten() {
+    match app.blocking_pool.compute(read).await.flatten() {
         Some(certificate) => {
             let headers = [
                 (CONTENT_TYPE, "application/x-pem-file"),

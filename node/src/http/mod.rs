@@ -73,7 +73,7 @@ use crate::handle::Handle;
 use crate::link::Links;
 use crate::mail::Mailer;
 use crate::members::Members;
-use crate::ports::{Clock, Kerberos, Pending, Pods, Ports, Storage};
+use crate::ports::{BlockingPool, Clock, Kerberos, Pending, Pods, Ports, Storage};
 use crate::server;
 use crate::telemetry::{Meters, Route};
 use crate::tls::ServerTls;
@@ -95,6 +95,7 @@ struct App {
     clock: Arc<dyn Clock>,
     meters: Arc<Meters>,
     storage: Arc<dyn Storage>,
+    blocking_pool: Arc<dyn BlockingPool>,
     kerberos: Option<Arc<dyn Kerberos>>,
     pods: Option<Arc<dyn Pods>>,
     kem_info: limit::Limiter<IpAddr>,
@@ -181,6 +182,7 @@ impl Responder {
             reminders: forgot::Reminders::default(),
             meters,
             storage: ports.storage,
+            blocking_pool: ports.blocking_pool,
             kerberos: ports.kerberos,
             pods: ports.pods,
             kem_info: limit::Limiter::new(gossip::KEM_INFO_BURST),

@@ -189,7 +189,7 @@ impl App {
     pub(super) async fn lines(&self, past: Past) -> Result<Vec<Value>, String> {
         self.handle.noted().await;
         let storage = self.storage.clone();
-        let read = tokio::task::spawn_blocking(move || storage.past(&past)).await.map_err(|e| e.to_string());
+        let read = self.blocking_pool.compute(move || storage.past(&past)).await.ok_or_else(|| "panic".to_owned());
         let lines = read.and_then(|lines| lines.map_err(|problem| problem.to_string()));
         let rendered = |(id, at_ms, line): (i64, i64, Vec<u8>)| {
             let mut line = serde_json::from_slice(&line).unwrap_or(Value::Null);

@@ -215,6 +215,20 @@ pub trait Entropy: Send + Sync {
 pub trait BlockingPool: Send + Sync {
     /// Runs a job; `None` if too many are waiting, and this one was not begun.
     fn work(&self, work: Work) -> Pending<Option<Worked>>;
+
+    /// Starts a job that may block, such as a database query, without waiting for its end.
+    fn run(&self, job: Box<dyn FnOnce() + Send>) {
+        tokio::task::spawn_blocking(job);
+    }
+}
+
+impl dyn BlockingPool {
+    /// Runs a job that may block, and returns its result; `None` if it panicked.
+    pub(crate) async fn compute<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        let (sender, result) = tokio::sync::oneshot::channel();
+        self.run(Box::new(move || drop(sender.send(job()))));
+        result.await.ok()
+    }
 }
 
 pub trait Directory: Send + Sync {

@@ -1,6 +1,6 @@
 """Leaves what the tests beside this file open years later: the directory of a node with something of everything in it, and the names that callers know.
 
-Run it with the binary of a commit that was released, and add that commit to RELEASES in main.rs:
+Run it with the binary of a commit that was released, and add that commit to RELEASES in mod.rs:
 
     python3 node/tests/released/leave.py target/release/symbolon $(git rev-parse --short HEAD)
 """

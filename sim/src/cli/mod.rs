@@ -48,7 +48,7 @@ enum Verb {
     Shrink(In<Shrink>),
     /// Runs plans without conflicting changes in both simulated worlds, and compares the final states.
     Compare(compare::Compare),
-    /// Runs each seed in two processes, and checks that exactly the same happens in both.
+    /// Checks that each seed gives the same run alone, after other seeds and on several threads.
     Determinism(In<Determinism>),
     /// Prints a hash of everything that happened in the run of each seed.
     #[command(hide = true)]
@@ -75,8 +75,8 @@ enum Verb {
 struct In<A: Args> {
     #[command(flatten)]
     what: A,
-    /// The simulated world in which it runs.
-    #[arg(long, value_enum, default_value = "quick")]
+    /// The simulation mode.
+    #[arg(long, value_enum, default_value = "core")]
     world: World,
     /// Plants this known bug; `mutants --list` names them all.
     #[arg(long = "bug", alias = "planted", value_name = "NAME")]

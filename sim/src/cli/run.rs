@@ -44,8 +44,10 @@ pub struct RunOptions {
 #[derive(Clone, Copy, ValueEnum)]
 enum WorldChoice {
     /// Replicas without sockets and disks, in simulated time: a run takes milliseconds.
+    #[value(name = "core", alias = "quick")]
     Quick,
     /// The production node on a simulated network: a run takes seconds.
+    #[value(name = "turmoil", alias = "whole")]
     Whole,
     /// Real processes on this machine, which talk over loopback.
     Live,
@@ -76,7 +78,7 @@ pub(super) fn run(arguments: &RunOptions) -> Result<Ended> {
 /// Runs the plan in a simulated world, and then prints each act with its simulated time.
 fn simulated(arguments: &RunOptions, file: &str, plan: &Plan, world: simulation::World) -> Result<Ended> {
     let screen = Screen::new(arguments.json);
-    screen.story(file, plan.nodes.len(), world.name(), &plan.story);
+    screen.story(file, plan.nodes.len(), world.mode(), &plan.story);
     screen.line("");
     let begin = Instant::now();
     let mut verdict = match world {

@@ -23,6 +23,8 @@ pub enum Noticed {
     /// Random seeds detect the bug. This seed did when the catalogue entry was written, so a short search begins with
     /// it.
     BySeeds(u64),
+    /// Random seeds detect the bug in turmoil mode only. A short search begins with this seed.
+    ByTurmoilSeeds(u64),
     /// A plan that was written for the bug. The history that shows the bug is so rare that only one in thousands of
     /// seeds meets it.
     ByPlan(&'static Directed),
@@ -60,7 +62,7 @@ impl CatalogueEntry {
     /// The plan that was written for the bug. Most bugs have none, because random seeds find them.
     pub fn directed(&self) -> Option<&'static Directed> {
         match self.shown {
-            Noticed::BySeeds(_) => None,
+            Noticed::BySeeds(_) | Noticed::ByTurmoilSeeds(_) => None,
             Noticed::ByPlan(directed) | Noticed::InWhole(directed) => Some(directed),
         }
     }

@@ -56,7 +56,7 @@ fn undone(plan: &Plan, world: &str, does: impl Fn(&Verb) -> bool) -> Option<Cann
     plan.acts.iter().find_map(|act| match &act.what {
         What::Step(step) if !does(&step.verb) => Some(Cannot {
             line: act.line,
-            problem: format!("`{}` is not done in the {world} world", step.verb.key()),
+            problem: format!("`{}` is not supported in {world} mode", step.verb.key()),
         }),
         What::Step(_) | What::Expect(_) => None,
     })

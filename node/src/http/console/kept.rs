@@ -103,8 +103,9 @@ async fn keep<T: Index>(app: Weak<App>) {
 
 /// Builds a new index while the old one stays in use. Returns when the next rebuild is due.
 async fn make<T: Index>(app: &Weak<App>) -> u64 {
-    let Some((view, now)) = app.upgrade().map(|app| (app.handle.view().clone(), app.clock.now())) else { return 0 };
-    let made = tokio::task::spawn_blocking(move || T::of(&view, now.wall)).await.ok();
+    let parts = |app: Arc<App>| (app.handle.view().clone(), app.clock.now(), app.blocking_pool.clone());
+    let Some((view, now, pool)) = app.upgrade().map(parts) else { return 0 };
+    let made = pool.compute(move || T::of(&view, now.wall)).await;
     let Some(app) = app.upgrade() else { return 0 };
     let kept = T::place(&app);
     *kept.held() = made;

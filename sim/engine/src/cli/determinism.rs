@@ -1,24 +1,31 @@
-//! The command `determinism`: checks that a seed runs exactly the same in another process. The processes that it starts run the hidden commands
-//! `traces` and `steps` of this file.
+//! The command `determinism`: checks that a seed's run depends on nothing but the seed. The processes that it starts
+//! run the hidden commands `traces` and `steps` of this file.
 
 use std::io::Write;
+use std::num::NonZero;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc;
+use std::thread;
 
 use anyhow::{Context, Result};
 use clap::Args;
 
 use super::{Ended, Misasked};
-use crate::fleet::{Pair, Seeds, quietly, run_one};
+use crate::fleet::{Program, Seeds, quietly, run_one};
 use crate::report::out;
 use crate::world::{How, World};
 
-/// The seeds to run twice, and the builds that run them.
+/// The seeds to compare, and the builds that run them.
 #[derive(Args)]
 pub struct Determinism {
     /// The seeds from A to B, without B, written as `A..B`.
     #[arg(long, default_value = "0..20")]
     seeds: Seeds,
-    /// Compares with the same seeds in this other build of the program, instead of running this build twice.
+    /// The number of threads in the multi-threaded run.
+    #[arg(long, default_value = "2", conflicts_with = "against")]
+    jobs: NonZero<usize>,
+    /// Compares with the same seeds in another build of the program, such as a debug build.
     #[arg(long, value_name = "BINARY")]
     against: Option<PathBuf>,
 }
@@ -28,42 +35,71 @@ pub struct Determinism {
 pub struct Traces {
     #[arg(long)]
     seeds: Seeds,
+    #[arg(long, default_value = "1")]
+    jobs: NonZero<usize>,
+    #[arg(long)]
+    descending: bool,
 }
 
 /// The seed of the hidden command `steps`.
 #[derive(Args)]
 pub struct Steps {
     seed: u64,
+    /// Runs these seeds first, in the same process.
+    #[arg(long)]
+    after: Option<Seeds>,
 }
 
 impl Determinism {
-    /// Runs the seeds in two processes, both in this world.
+    /// Compares the traces of the seeds in this world.
     pub fn run(&self, world: &impl World) -> Result<Ended> {
-        let one = std::env::current_exe().context("the path of this program")?;
-        let other = self.against.clone().unwrap_or_else(|| one.clone());
-        let pair = Pair { one, other, arguments: world.arguments() };
-        let (differing, tale) = pair.compare(self.seeds).map_err(Misasked)?;
-        let mut out = out();
-        let Some(first) = differing.first() else {
-            writeln!(out, "{} seeds, each in two processes: the same traces", self.seeds.count())?;
-            return Ok(Ended::Well);
+        let path = std::env::current_exe().context("the path of this program")?;
+        let program = Program { path, arguments: world.arguments() };
+        let (differences, ways) = match self.against.clone() {
+            Some(path) => {
+                let other = Program { path, arguments: world.arguments() };
+                (program.compare_with(&other, self.seeds).map(Vec::from_iter), "in two processes".to_owned())
+            }
+            None => {
+                let ways = format!("alone, after other seeds and on {} threads", self.jobs);
+                (program.compare_with_itself(self.seeds, self.jobs), ways)
+            }
         };
-        let seeds: Vec<String> = differing.iter().map(u64::to_string).collect();
-        writeln!(out, "not the same in two processes: seeds {}", seeds.join(", "))?;
-        let rare =
-            "  its steps were the same when they were compared, so the difference does not appear in every run";
-        writeln!(out, "seed {first}:\n{}", tale.as_deref().unwrap_or(rare))?;
+        let (differences, mut out) = (differences.map_err(Misasked)?, out());
+        if differences.is_empty() {
+            writeln!(out, "{} seeds, each {ways}: the same traces", self.seeds.count())?;
+            return Ok(Ended::Well);
+        }
+        for difference in differences {
+            let seeds: Vec<String> = difference.seeds.iter().map(u64::to_string).collect();
+            writeln!(out, "not the same {}: seeds {}", difference.between, seeds.join(", "))?;
+            if let Some((seed, step)) = seeds.first().zip(difference.first_step) {
+                writeln!(out, "seed {seed}:\n{step}")?;
+            }
+        }
         Ok(Ended::Badly)
     }
 }
 
 impl Traces {
-    /// Prints the hash of each run.
+    /// Prints the hash of each run, in the order in which the runs end.
     pub fn run(&self, world: &impl World) -> Result<Ended> {
-        let mut out = out();
-        for seed in self.seeds.first..self.seeds.end {
-            writeln!(out, "{seed} {}", hex(&quietly(|| run_one(world, seed)).verdict.trace))?;
-        }
+        let next = AtomicU64::new(0);
+        let take = || {
+            let index = Some(next.fetch_add(1, Ordering::Relaxed)).filter(|index| *index < self.seeds.count())?;
+            Some(if self.descending { self.seeds.end - 1 - index } else { self.seeds.first + index })
+        };
+        quietly(|| {
+            thread::scope(|scope| {
+                let (sender, traces) = mpsc::channel();
+                for sender in vec![sender; self.jobs.get()] {
+                    let trace = move |seed| sender.send((seed, run_one(world, seed).verdict.trace));
+                    scope.spawn(move || std::iter::from_fn(take).try_for_each(trace));
+                }
+                let mut out = out();
+                traces.into_iter().try_for_each(|(seed, trace)| writeln!(out, "{seed} {}", hex(&trace)))
+            })
+        })?;
         Ok(Ended::Well)
     }
 }
@@ -71,6 +107,9 @@ impl Traces {
 impl Steps {
     /// Prints every step of the run.
     pub fn run(&self, world: &impl World) -> Result<Ended> {
+        for seed in self.after.iter().flat_map(|seeds| seeds.first..seeds.end) {
+            quietly(|| run_one(world, seed));
+        }
         let mut out = out();
         for step in quietly(|| world.run(&world.draw(self.seed), How::Stepwise)).steps {
             writeln!(out, "{}  {}", &hex(&step.hash)[..16], step.what)?;

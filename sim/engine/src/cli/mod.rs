@@ -88,7 +88,7 @@ enum Verb {
     Explain(Explain),
     /// Finds the smallest plan that fails in the same way as a seed or a plan.
     Shrink(Shrink),
-    /// Runs each seed in two processes, and checks that exactly the same happens in both.
+    /// Checks that each seed gives the same run alone, after other seeds and on several threads.
     Determinism(Determinism),
     /// Prints a hash of everything that happened in the run of each seed.
     #[command(hide = true)]

@@ -12,7 +12,7 @@ mod spread;
 mod summary;
 mod work;
 
-pub(crate) use determinism::Pair;
+pub(crate) use determinism::Program;
 pub(crate) use interrupt::{INTERRUPTED, Interrupt};
 pub(crate) use keep::Kept;
 pub use line::command;

@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use symbolon_core::time::Wall;
 use tokio::sync::mpsc;
-use turmoil::net::TcpStream;
 
 use super::clock::true_ms;
 use super::network::PORT;
+use super::socket::Socket;
 use crate::worlds::client::api::Api;
 use crate::worlds::client::http::{Http, Open, Opening, speak};
 use crate::worlds::simulated::EPOCH_MS;
@@ -55,6 +55,6 @@ struct To(Arc<str>);
 impl Open for To {
     fn open(&self) -> Opening {
         let node = self.0.clone();
-        Box::pin(async move { speak(TcpStream::connect((&*node, PORT)).await?).await })
+        Box::pin(async move { speak(Socket::connect((&*node, PORT)).await?).await })
     }
 }

@@ -126,6 +126,10 @@ impl BlockingPool for AtOnce {
         }
         Box::pin(std::future::ready(Some(simulated::work(work))))
     }
+
+    fn run(&self, job: Box<dyn FnOnce() + Send>) {
+        job();
+    }
 }
 
 /// Records everything that the node reports to observers.

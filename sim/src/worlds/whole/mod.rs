@@ -18,6 +18,7 @@ mod record;
 mod run;
 mod sessions;
 mod signing;
+mod socket;
 mod stage;
 mod weather;
 mod world;
@@ -30,5 +31,5 @@ use crate::plan::{Plan, Verb};
 
 /// The first thing in a plan that this world cannot do, if there is any.
 pub fn cannot(plan: &Plan) -> Option<Cannot> {
-    super::undone(plan, "whole", |verb| !matches!(verb, Verb::Traffic(_) | Verb::Errand(_)))
+    super::undone(plan, "turmoil", |verb| !matches!(verb, Verb::Traffic(_) | Verb::Errand(_)))
 }

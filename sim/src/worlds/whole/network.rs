@@ -11,11 +11,12 @@ use symbolon_node::net::HttpNet;
 use symbolon_node::ports::{Net, NetFault, Outgoing, Payload, Pending};
 use symbolon_node::server::Listen;
 use symbolon_node::tls;
-use turmoil::net::{TcpListener, TcpStream};
+use turmoil::net::TcpListener;
 
 use super::clock::true_ms;
 use super::place::Place;
 use super::record::Seen;
+use super::socket::Socket;
 use super::weather::{ExchangeFate, NetworkFaults, bytes_of};
 use crate::checks::Way;
 
@@ -27,7 +28,7 @@ pub(super) struct SimDial;
 impl Dial for SimDial {
     fn dial(&self, host: String, port: u16) -> Pending<io::Result<Box<dyn Stream>>> {
         Box::pin(async move {
-            let stream = TcpStream::connect((host.as_str(), port)).await?;
+            let stream = Socket::connect((host.as_str(), port)).await?;
             Ok(Box::new(stream) as Box<dyn Stream>)
         })
     }
@@ -46,10 +47,10 @@ impl SimListener {
 }
 
 impl Listen for SimListener {
-    type Stream = TcpStream;
+    type Stream = Socket;
 
-    async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
-        self.0.accept().await
+    async fn accept(&self) -> io::Result<(Socket, SocketAddr)> {
+        Socket::accept(&self.0).await
     }
 }
 

@@ -17,11 +17,12 @@ use symbolon_node::handle::Handle;
 use symbolon_node::link::{Session, Sessions, is_member};
 use symbolon_node::ports::Pending;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
-use turmoil::net::{TcpListener, TcpStream};
+use turmoil::net::TcpListener;
 
 use super::clock::true_ms;
 use super::place::Place;
 use super::record::Seen;
+use super::socket::Socket;
 use crate::checks::Way;
 
 /// The port on which members accept simulated TLS sessions for replica links.
@@ -54,7 +55,7 @@ struct RegisterState {
 
 /// The caller's end of an established session, with the caller's exporter value.
 struct Called {
-    stream: TcpStream,
+    stream: Socket,
     exporter: [u8; 32],
     is_relayed: bool,
 }
@@ -79,7 +80,7 @@ impl Register {
 
     /// Opens a session to the node at the address `place`. It fails unless that node shows the public key `called`.
     async fn open(&self, caller: &Place, called: &PublicPoint, place: &str) -> io::Result<Called> {
-        let mut stream = TcpStream::connect(place).await?;
+        let mut stream = Socket::connect(place).await?;
         let to = self.nodes.iter().position(|node| address(node) == place).unwrap_or(caller.index);
         let (number, exporter, is_relayed) = self.begin(caller.keys().gossip_key(), (caller.index, to));
         stream.write_u64(number).await?;
@@ -122,7 +123,7 @@ impl Sessions for NodeSessions {
     fn accept(&self) -> Pending<io::Result<(Box<dyn Stream>, IpAddr)>> {
         let listener = self.listener.clone();
         Box::pin(async move {
-            let (stream, from) = listener.accept().await?;
+            let (stream, from) = Socket::accept(&listener).await?;
             Ok((Box::new(stream) as Box<dyn Stream>, from.ip()))
         })
     }
@@ -156,7 +157,7 @@ impl Sessions for NodeSessions {
 }
 
 /// Routes a session through an attacker, who relays its bytes in both directions. Returns the caller's stream.
-fn through_somebody(far: TcpStream, caller: Arc<Place>, place: &str) -> DuplexStream {
+fn through_somebody(far: Socket, caller: Arc<Place>, place: &str) -> DuplexStream {
     let (near, end) = tokio::io::duplex(RELAY_BYTES);
     let to = caller.register.nodes.iter().position(|node| address(node) == place);
     let asked_ms = true_ms();
@@ -169,7 +170,7 @@ fn through_somebody(far: TcpStream, caller: Arc<Place>, place: &str) -> DuplexSt
 
 /// Relays the two frames of the link handshake, and then all further bytes. Calls `tell` if any bytes follow the
 /// handshake, which means that the relayed link was accepted.
-async fn pass_on(mut caller: DuplexStream, mut called: TcpStream, tell: impl FnOnce()) -> io::Result<()> {
+async fn pass_on(mut caller: DuplexStream, mut called: Socket, tell: impl FnOnce()) -> io::Result<()> {
     let mut frame = [0; FRAME_BYTES];
     caller.read_exact(&mut frame).await?;
     called.write_all(&frame).await?;

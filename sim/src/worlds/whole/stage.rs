@@ -10,7 +10,7 @@ use symbolon_core::time::Now;
 use super::desk::DESK;
 use super::record::Seen;
 use super::world::WholeWorld;
-use super::{disk, sessions};
+use super::{disk, sessions, socket};
 use crate::checks::{Moment, Observation};
 use crate::history::Recorder;
 use crate::plan::verb::{LostSecret, TrustFile};
@@ -96,7 +96,7 @@ impl Nodes for WholeWorld {
         if !place.incarnation().runs {
             return;
         }
-        self.sim.crash(place.name());
+        socket::close_in_order(|| self.sim.crash(place.name()));
         disk::crash(&place, self.at_ms);
         let mut incarnation = place.incarnation();
         (incarnation.runs, incarnation.handle) = (false, None);
@@ -125,7 +125,7 @@ impl Nodes for WholeWorld {
         (incarnation.gave_up, incarnation.stopper) = (None, None);
         drop(incarnation);
         place.clock().right(None);
-        self.sim.bounce(place.name());
+        socket::close_in_order(|| self.sim.bounce(place.name()));
     }
 
     /// Freezes a node, as far as others can see: messages from and to it are held, and nothing becomes durable. Its own

@@ -1,0 +1,71 @@
+//! Checks that code which runs under turmoil avoids the known sources of nondeterminism.
+
+use crate::source::{self, Source};
+use crate::{Finding, lines, uphold};
+
+/// The code that runs on simulated hosts.
+const SIMULATED: &[&str] = &["node/src/", "sim/src/worlds/", "sim/src/errands/", "sim/src/checks/"];
+/// Parts of it that only run in real processes: commands, and the production side of ports.
+const NOT_SIMULATED: &[&str] = &[
+    "node/src/cli/",
+    "node/src/clock.rs",
+    "node/src/blocking_pool.rs",
+    "node/src/directory/",
+    "node/src/first_start/",
+    "node/src/ports/mod.rs",
+    "node/src/recording.rs",
+    "node/src/store/",
+    "sim/src/worlds/live/",
+];
+/// Forbidden words, each with its replacement.
+const FORBIDDEN: &[(&str, &str)] = &[
+    ("spawn_blocking", "`BlockingPool::run`, which a simulation runs on its own thread"),
+    ("HashMap", "a `BTreeMap`, whose order is the same in every process"),
+    ("HashSet", "a `BTreeSet`, whose order is the same in every process"),
+    ("RandomState", "a hash whose key comes from the node's entropy"),
+    ("TcpStream::connect", "the `Dial` port in the node, and `Socket::connect` in the simulator"),
+];
+/// The files that may open connections.
+const DIALING: &[&str] = &[
+    "node/src/dial.rs",
+    "node/src/fetch.rs",
+    "node/src/link/session.rs",
+    "node/src/mail/smtp.rs",
+    "sim/src/worlds/whole/socket.rs",
+];
+
+fn nondeterminism(sources: &[Source]) -> Vec<Finding> {
+    let is_in = |source: &Source, paths: &[&str]| paths.iter().any(|path| source.path.starts_with(path));
+    let simulated =
+        sources.iter().filter(|file| file.is_rust() && is_in(file, SIMULATED) && !is_in(file, NOT_SIMULATED));
+    let mut findings = Vec::new();
+    for source in simulated {
+        for (word, right) in
+            FORBIDDEN.iter().filter(|(word, _)| !word.ends_with("connect") || !is_in(source, DIALING))
+        {
+            for line in source::lines_with_word(&source.code, word) {
+                findings.push(Finding::new(&source.path, line, format!("simulated code uses `{word}`"), *right));
+            }
+        }
+        for (at, call) in source.code.match_indices("select! {") {
+            if !source.code[at + call.len()..].trim_start().starts_with("biased;") {
+                let (line, wrong) =
+                    (source::line_of(&source.code, at), "`select!` polls its branches in random order");
+                findings.push(Finding::new(&source.path, line, wrong, "`biased;` as its first line"));
+            }
+        }
+    }
+    findings
+}
+
+#[test]
+fn simulated_code_has_no_source_of_nondeterminism() {
+    uphold("determinism::simulated_code_has_no_source_of_nondeterminism", &nondeterminism(source::project()));
+}
+
+#[test]
+fn threads_and_unbiased_select_are_found_in_simulated_code_only() {
+    let text = "spawn_blocking(f);\nselect! {\n biased;\n}\ntokio::select! {\n a = b => {}\n}\n// HashMap\n";
+    assert_eq!(lines(&nondeterminism(&[Source::new("node/src/http/x.rs", text)])), [1, 5]);
+    assert_eq!(nondeterminism(&[Source::new("node/src/cli/x.rs", text)]), []);
+}
