@@ -63,6 +63,8 @@ pub const MAX_VOIDED: u32 = 1024;
 /// The most authorization codes that apps may redeem for one person within a day; the next one signs the person out
 /// everywhere.
 pub const MAX_REDEEMED: u32 = 16_384;
+/// The minimum length of a client secret.
+pub const MIN_CLIENT_SECRET_BYTES: usize = 20;
 /// The most pending user codes (RFC 8628) that a node remembers. Beyond this limit no further device can ask for one.
 pub const MAX_USER_CODES: usize = 65_536;
 /// Members that can be invited.

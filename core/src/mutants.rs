@@ -102,6 +102,7 @@ pub enum Mutant {
     VisitedAppUntold,
     AppRuleUnread,
     AppDenialUnread,
+    IntrospectorRuleUnread,
     // The replica link.
     ExporterUnbound,
     LinkIdsUnread,
@@ -111,8 +112,18 @@ pub enum Mutant {
     // Links by which people get in, and second factors.
     LinkWithoutCutoffs,
     LinkMakerUnjudged,
+    LinkOutlivesMakerCutoff,
+    LinkOutlivesRole,
+    LinkOutlivesAddress,
+    MailedLinkOpensAdministrator,
+    LinkSessionServed,
+    NewAddressStaysVerified,
     NewPasswordEndsNothing,
     SecondFactorUnasked,
+    // Concurrent changes to one account.
+    LaterPasswordWins,
+    LaterAddressWins,
+    FactorOutlivesReset,
     // Groups of people.
     GroupsToldToAll,
     GroupsUnfiltered,

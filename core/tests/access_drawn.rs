@@ -60,8 +60,8 @@ impl Drawn {
             self.set(&AppDenial::id(sub, "web"), is_denied.then_some(&denial));
         }
         let (app, codes) = (self.once_in(3), self.once_in(4));
-        self.set("eva", app.then_some(&Authenticator { sub: EVA, secret: [1; 20], added: NOW }));
-        self.set("eva", codes.then_some(&RecoveryCodes { sub: EVA, hashes: Vec::new() }));
+        self.set("eva", app.then_some(&Authenticator { sub: EVA, secret: [1; 20], added: NOW, resets: None }));
+        self.set("eva", codes.then_some(&RecoveryCodes { sub: EVA, hashes: Vec::new(), resets: None }));
         let disabled = if self.once_in(8) { status::denied() } else { status::reinstated() };
         let users: Collection = status::USERS;
         self.flow.world.put_value(users, "eva", disabled);

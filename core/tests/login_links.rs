@@ -2,7 +2,9 @@
 
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
-use symbolon_core::admin::{AddUser, DeleteUser, EditGroup, Password, SetDisabled, SetMembership};
+use symbolon_core::admin::{
+    AddUser, DeleteUser, EditGroup, EditUser, EndSessions, Password, SetDisabled, SetMembership,
+};
 use symbolon_core::ask::{Actor, Context, Known, Outcome, Question, Refusal, Unavailable, at_once};
 use symbolon_core::login::*;
 use symbolon_core::time::{Now, Wall};
@@ -128,7 +130,11 @@ fn who_has_a_second_factor_shows_it_before_anything_is_set() {
     // The password alone is no second factor, nor is the session of somebody else.
     let ticket = read(&mut cluster, 1, &link).expect("a good link").ticket.expect("she has an app");
     let proof = FactorProof::Code(code(&cluster).into());
-    let shown = cluster.ask(1, ShowSecondFactor { ticket: ticket.0, proof }).expect("the right code").session;
+    let LoggedIn { session: shown, cookie } =
+        cluster.ask(1, ShowSecondFactor { ticket: ticket.0, proof }).expect("the right code");
+    assert!(!is_open(&cluster, 1, &cookie), "the link signs her in without being used up");
+    assert_eq!(cluster.ask(1, OpenLinkSession(OpenSession { cookie })), Ok(shown.clone()));
+    assert_eq!(cluster.ask(1, StopSecondFactor { session: shown.clone() }), Err(AccountFault::SignInAgain));
     let bens = Session { user: "ben".into(), ..shown.clone() };
     let weak = Session { amr: vec!["pwd".into()], ..shown.clone() };
     for other in [bens, weak] {
@@ -144,7 +150,11 @@ fn who_has_a_second_factor_shows_it_before_anything_is_set() {
     let ticket = read(&mut cluster, 0, &link).expect("a good link").ticket.expect("she has an app");
     let proof = FactorProof::Code(code(&cluster).into());
     let shown = cluster.ask(0, ShowSecondFactor { ticket: ticket.0, proof }).expect("the right code").session;
-    set_after(&mut cluster, 0, &link, "a third long password", Some(&shown)).expect("she showed everything");
+    let session =
+        set_after(&mut cluster, 0, &link, "a third long password", Some(&shown)).expect("she showed everything");
+    let complete = cluster.ask(0, ContinueSession { session }).expect("it seals");
+    assert!(is_open(&cluster, 0, &complete.cookie));
+    assert_eq!(complete.session.amr, ["pwd", "otp", "mfa"]);
     assert_eq!(read(&mut cluster, 0, &link).err(), Some(LinkFault::Void));
     assert!(matches!(log_in(&mut cluster, 0, "a third long password"), Ok(Passed::Half(_))));
 }
@@ -160,11 +170,16 @@ fn a_link_is_void_once_its_maker_may_make_none_or_its_owner_is_another() {
         assert_eq!(read(&mut cluster, place, &bens).err(), Some(LinkFault::Void), "its maker is disabled");
     }
     cluster.ask(0, disable("ben", false)).expect("he is there");
+    assert_eq!(read(&mut cluster, 0, &bens).err(), Some(LinkFault::Void), "enabling its creator revives nothing");
+    let bens = make(&mut cluster, 0, LinkPurpose::Reset, "ben").expect("he administers");
+    cluster.run_ms(60_000);
     assert!(read(&mut cluster, 0, &bens).is_ok());
     let leaves = SetMembership { user: "ben".into(), group: "admins".into(), belongs: false };
     cluster.ask(0, leaves).expect("he is there");
     assert_eq!(set(&mut cluster, 0, &bens, GOOD), Err(LinkFault::Void), "he is no administrator any more");
     assert!(make(&mut cluster, 0, LinkPurpose::Reset, "ben").is_err());
+    cluster.ask(0, SetMembership { user: "ben".into(), group: "admins".into(), belongs: true }).expect("he exists");
+    assert_eq!(read(&mut cluster, 0, &bens).err(), Some(LinkFault::Void), "restoring his role revives nothing");
 
     let link = make(&mut cluster, 0, LinkPurpose::Reset, "alice").expect("she administers");
     cluster.ask(0, disable("eva", true)).expect("she is there");
@@ -285,7 +300,7 @@ fn use_link(cluster: &mut Cluster, user: &str, mailed_to: Option<&str>) {
 #[test]
 fn an_address_is_confirmed_by_whoever_uses_a_link_that_was_mailed_there() {
     let mut cluster = two_nodes();
-    for user in ["ida", "max", "tom"] {
+    for user in ["ida", "max"] {
         add(&mut cluster, user, None, json!({ "email": format!("{user}@example.org") }), &[]);
     }
     add(&mut cluster, "twin", None, json!({ "email": "ida@example.org" }), &[]);
@@ -301,8 +316,6 @@ fn an_address_is_confirmed_by_whoever_uses_a_link_that_was_mailed_there() {
     assert_eq!(opens(&cluster, "ida@example.org").as_deref(), Some("ida"));
     use_link(&mut cluster, "max", None);
     assert_eq!(opens(&cluster, "max@example.org"), None, "a link that was handed over proves nothing");
-    use_link(&mut cluster, "tom", Some("former@example.org"));
-    assert_eq!(opens(&cluster, "tom@example.org"), None, "another address was mailed to");
     use_link(&mut cluster, "twin", Some("ida@example.org"));
     assert_eq!(opens(&cluster, "ida@example.org").as_deref(), Some("ida"), "she goes on to sign in with it");
 }
@@ -355,4 +368,77 @@ fn helpers_let_in_those_who_have_no_power_themselves() {
     cluster.ask(0, join).expect("both exist");
     cluster.run_ms(120_000);
     assert!(read(&mut cluster, 1, &link).is_err(), "the link of a helper opens an administrator's account");
+}
+
+fn edit_eva(cluster: &mut Cluster, place: usize, profile: Value) {
+    cluster.ask(place, EditUser { name: "eva".into(), profile, password: None }).expect("she exists");
+}
+
+fn mail_to_eva(cluster: &mut Cluster, address: &str) -> Zeroizing<String> {
+    let like = MakeLink { user: "eva".into(), purpose: LinkPurpose::Invitation, maker: Actor::Operator };
+    value(&cluster.ask(0, MakeMailedLink { like, address: address.into() }).expect("she exists").expect("a key"))
+}
+
+#[test]
+fn mailed_link_is_invalid_once_the_address_has_changed() {
+    let mut cluster = two_nodes();
+    edit_eva(&mut cluster, 0, json!({ "email": "typo@example.org", "email_verified": true }));
+    let forgotten = cluster.ask(0, ForgotPassword { typed: "eva".into() }).expect("her address is verified");
+    let mailed = [mail_to_eva(&mut cluster, "typo@example.org"), value(&forgotten.link)];
+    let handed_over = make(&mut cluster, 0, LinkPurpose::Invitation, "").expect("she has no password");
+    edit_eva(&mut cluster, 0, json!({ "nickname": "Evi" }));
+    assert!(mailed.iter().all(|link| read(&mut cluster, 1, link).is_ok()));
+
+    for address in ["eva@example.org", "typo@example.org"] {
+        edit_eva(&mut cluster, 0, json!({ "email": address, "email_verified": true }));
+        cluster.run_ms(1_000);
+        for link in &mailed {
+            assert_eq!(set(&mut cluster, 1, link, GOOD), Err(LinkFault::Void), "after a change to {address}");
+        }
+    }
+    assert!(read(&mut cluster, 1, &handed_over).is_ok());
+    let [current, other] = ["typo@example.org", "other@example.org"].map(|to| mail_to_eva(&mut cluster, to));
+    assert!(read(&mut cluster, 1, &current).is_ok());
+    assert_eq!(read(&mut cluster, 1, &other).err(), Some(LinkFault::Void));
+}
+
+#[test]
+fn mailed_link_does_not_open_an_administrators_account() {
+    let mut cluster = two_nodes();
+    edit_eva(&mut cluster, 0, json!({ "email": "eva@example.org" }));
+    let mailed = mail_to_eva(&mut cluster, "eva@example.org");
+    let handed_over = make(&mut cluster, 0, LinkPurpose::Invitation, "").expect("she has no password");
+    cluster.ask(0, SetMembership { user: "eva".into(), group: "admins".into(), belongs: true }).expect("she exists");
+    assert_eq!(set(&mut cluster, 0, &mailed, GOOD), Err(LinkFault::Void));
+    assert!(set(&mut cluster, 0, &handed_over, GOOD).is_ok());
+}
+
+#[test]
+fn link_is_invalid_if_its_creator_was_signed_out_on_the_other_side_of_a_partition() {
+    let mut cluster = two_nodes();
+    cluster.split(0, 1, true);
+    cluster.ask(1, EndSessions { user: "ben".into() }).expect("a valid name");
+    cluster.run_ms(1_000);
+    let link = make(&mut cluster, 0, LinkPurpose::Reset, "ben").expect("this node has not learned of it");
+    cluster.split(0, 1, false);
+    cluster.run_ms(10_000);
+    for place in [0, 1] {
+        assert_eq!(read(&mut cluster, place, &link).err(), Some(LinkFault::Void));
+    }
+}
+
+#[test]
+fn new_address_or_phone_number_is_unverified_unless_the_request_verifies_it() {
+    let mut cluster = two_nodes();
+    let mut flags = |profile| {
+        edit_eva(&mut cluster, 0, profile);
+        let profile = cluster.nodes[0].view.user("eva").expect("she exists").profile;
+        (profile.email_verified, profile.phone_number_verified)
+    };
+    let verified = json!({ "email": "eva@example.org", "email_verified": true, "phone_number": "1", "phone_number_verified": true });
+    assert_eq!(flags(verified), (Some(true), Some(true)));
+    assert_eq!(flags(json!({ "email": " eva@example.org", "nickname": "Evi" })), (Some(true), Some(true)));
+    assert_eq!(flags(json!({ "email": "new@example.org", "email_verified": true })), (Some(true), Some(true)));
+    assert_eq!(flags(json!({ "email": "typo@example.org" })), (None, Some(true)));
+    assert_eq!(flags(json!({ "phone_number": "2" })), (None, None));
 }

@@ -28,6 +28,7 @@ mod gossip_rounds;
 mod keys_signing;
 mod link_handshake;
 mod login_browser;
+mod login_conflicts;
 mod login_directory;
 mod login_factors;
 mod login_links;

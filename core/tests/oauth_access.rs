@@ -2,7 +2,7 @@
 //! it already has.
 
 use symbolon_core::ask::Outcome;
-use symbolon_core::oauth::{Authorization, IssueToken, Issued, TokenReply};
+use symbolon_core::oauth::{Authorization, Introspection, IssueToken, Issued, TokenReply};
 use symbolon_core::state::{
     AppDenial, AppRule, Authenticator, Barred, Client, ClientAuthMethod, ExchangeRule, SecondFactor,
 };
@@ -62,7 +62,7 @@ fn an_app_that_takes_a_second_factor_is_open_to_those_who_have_one() {
     let Authorization::Barred(turned) = flow.authorize(&flow.query(""), true) else { panic!("she has none") };
     assert_eq!(turned.why, Barred::NoSecondFactor);
     assert_eq!(flow.back(&flow.query("&prompt=none"), true)[0].1, "interaction_required");
-    flow.world.put("eva", &Authenticator { sub: EVA, secret: [1; 20], added: NOW });
+    flow.world.put("eva", &Authenticator { sub: EVA, secret: [1; 20], added: NOW, resets: None });
     assert!(matches!(flow.authorize(&turned.request, true), Authorization::Back(_)), "she goes on");
 }
 
@@ -96,4 +96,32 @@ fn nobody_gets_into_an_app_by_way_of_another_one() {
     assert_eq!(exchange(&flow, &first).expect_err("she may not use the payroll"), "invalid_target");
     assert_eq!(flow.world.introspected(&second)["active"], false);
     assert_eq!(flow.world.introspected(&first)["active"], true, "the app itself is open to her");
+}
+
+#[test]
+fn token_of_another_app_does_not_pass_the_rule_of_its_audience() {
+    let mut flow = Flow::new();
+    let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
+    flow.world.register("web", Client { audience: vec!["payroll".into()], ..web });
+    flow.world.register("payroll", client(ClientAuthMethod::SecretBasic, &["read"]));
+    let is_active = |flow: &Flow, token: &str| match flow
+        .world
+        .introspect(Some(&basic("payroll", SECRET)), &format!("token={token}"))
+    {
+        Verdict::Done(answer) | Verdict::Missing(_, Ok(answer)) => answer != Introspection::Inactive,
+        refused => panic!("{refused:?}"),
+    };
+    let code = flow.code();
+    let before = flow.redeem(&code, "").expect("she may use both apps");
+    assert_eq!(claims(&before.access_token)["aud"], "payroll");
+    assert!(is_active(&flow, &before.access_token));
+
+    flow.world.put(&AppDenial::id(EVA, "payroll"), &denial());
+    assert!(!is_active(&flow, &before.access_token));
+    flow.userinfo(&before).expect("she may still use the first app");
+    let code = flow.code();
+    let after = flow.redeem(&code, "").expect("she may still use the first app");
+    assert_eq!(claims(&after.access_token)["aud"], ISSUER);
+    let code = flow.code();
+    assert_eq!(flow.redeem(&code, "&resource=payroll").err(), Some("invalid_target"));
 }

@@ -443,7 +443,10 @@ fn a_second_factor_is_asked_for_whichever_way_somebody_comes() {
     let who = vouched("1", json!({ "preferred_username": "ada" }));
     let session = play.log_in(&who).expect("a new user").session;
     assert_eq!(session.amr, ["fed"]);
-    play.world.put("ada", &Authenticator { sub: session.sub, secret: [1; AUTHENTICATOR_SECRET_BYTES], added: NOW });
+    play.world.put(
+        "ada",
+        &Authenticator { sub: session.sub, secret: [1; AUTHENTICATOR_SECRET_BYTES], added: NOW, resets: None },
+    );
     assert!(matches!(play.decide(&LogInFromUpstream(who), "").0, Ok(Passed::Half(_))));
 }
 

@@ -263,7 +263,9 @@ async fn links_and_new_administrators_take_a_fresh_sign_in_and_nothing_typed_is_
     assert!(again.contains("value=\"bob@example.org\"") && again.contains("Nothing is saved yet"), "{again}");
     assert!(!first.contains("Nothing is saved yet"), "{first}");
     alice.post("/ui/people/bob/edit", &form[..1]).await.expect(303);
-    assert_eq!(user(&world, "bob").await["email"], "bob@example.org");
+    alice.post("/ui/people/bob/edit", &[("name", "Bob Ross")]).await.expect(303);
+    let bob = user(&world, "bob").await;
+    assert_eq!((&bob["email"], &bob["name"]), (&json!(null), &json!("Bob Ross")));
 }
 
 #[tokio::test]

@@ -33,6 +33,7 @@ mod first_start;
 mod foreign_jwt;
 mod forgot_password;
 mod gossip;
+mod guards;
 mod hostile;
 mod hosts;
 mod http;

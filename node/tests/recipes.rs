@@ -152,6 +152,8 @@ fn values_are_quoted_as_their_syntax_wants_them() {
         (Syntax::Ini, "path = contains(groups[*], '", "it's", r"it\'s"),
         (Syntax::Env, "NAME=", "Home Office", "Home Office"),
         (Syntax::Env, "NAME=", "a #b $c", "'a #b $c'"),
+        (Syntax::Env, "NAME=", "it's $(a) `b`", r#""it's \$(a) \`b\`""#),
+        (Syntax::Env, "NAME={\"a\": \"", "$(a) `b`", r"\u0024(a) \u0060b\u0060"),
         (Syntax::Ruby, "name: \"", "a #{b} \"c\"", r#"a \#{b} \"c\""#),
         (Syntax::Html, "<b>", "<i>&", "&lt;i&gt;&amp;"),
         (Syntax::Text, "name: ", "a\"'b", "a\"'b"),

@@ -26,7 +26,7 @@ use crate::state::{
 const FORMER_SECRET_TTL: Duration = Duration::from_secs(3600);
 /// The allowed length in bytes of a client secret that an administrator chooses. Only a plain hash of it is stored, so
 /// a shorter one could be guessed from a copy of the database.
-const GIVEN_SECRET_BYTES: std::ops::RangeInclusive<usize> = 20..=128;
+const GIVEN_SECRET_BYTES: std::ops::RangeInclusive<usize> = crate::config::MIN_CLIENT_SECRET_BYTES..=128;
 /// URLs that pages link to. They may have a fragment. The other URLs of a client are called by nodes, and may not.
 const LINKS: [&str; 4] = ["client_uri", "logo_uri", "policy_uri", "tos_uri"];
 

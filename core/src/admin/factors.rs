@@ -3,7 +3,7 @@
 use crate::ask::{Change, Context, Decided, Decision, Refusal};
 
 /// Removes a user's authenticator app, passkeys and recovery codes, and ends all their sessions and tokens. Their
-/// password is enough then.
+/// password is enough then. Factors that another node writes concurrently are invalid too.
 #[derive(Debug)]
 pub struct ResetFactors {
     /// The login name.
@@ -21,10 +21,11 @@ impl Decision for ResetFactors {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided {
-        if on.state.user(&self.name).is_none() {
-            return Err(Refusal::not_found("user", self.name.as_str()).into());
-        }
+        let user = on.state.user(&self.name).ok_or_else(|| Refusal::not_found("user", self.name.as_str()))?;
         let mut changes: Vec<Change> = on.state.factor_cells(&self.name).into_iter().map(Change::Remove).collect();
+        if let Some(resets) = on.state.after_reset(&self.name, user.sub) {
+            changes.push(Change::put(self.name.as_str(), &resets)?);
+        }
         changes.extend(Change::end_all_of(&self.name, on.state));
         Ok(((), changes))
     }

@@ -11,7 +11,8 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
-    Credential, Group, Member, Membership, Origin, Profile, Sub, UpstreamIdentity, View, name, status,
+    Credential, FactorResets, Group, Member, Membership, Origin, Profile, Sub, Subject, UpstreamIdentity, View, name,
+    status,
 };
 use crate::time::Wall;
 
@@ -113,9 +114,12 @@ impl Decision for EditUser {
         if profile != *user.profile {
             profile.sub = Some(user.sub);
         }
-        let mut changes: Vec<Change> = Change::edit(on.state, &self.name, &profile)?.into_iter().collect();
+        let mut changes: Vec<Change> = Change::edit_profile(on.state, &self.name, &profile)?.into_iter().collect();
+        if withdraws_address(user.profile, &profile) {
+            changes.push(Change::cut_off(Subject::Mailbox(&self.name)));
+        }
         if let Some(password) = hash {
-            let credential = Credential::new(password, on.now.wall, user.sub);
+            let credential = Credential::replacement(password, on.now.wall, user.sub);
             changes.push(Change::put(self.name.as_str(), &credential)?);
             changes.extend(Change::end_all_of(&self.name, on.state));
         }
@@ -178,6 +182,7 @@ impl Decision for DeleteUser {
             Change::remove::<Profile>(&self.name),
             Change::remove::<Sub>(&self.name),
             Change::remove::<Credential>(&self.name),
+            Change::remove::<FactorResets>(&self.name),
         ]);
         changes.extend(Change::end_all_of(&self.name, on.state));
         if user.is_disabled {
@@ -220,13 +225,26 @@ pub fn take_up(state: &View, now: Wall) -> Vec<Change> {
 }
 
 /// A profile after some of its fields were changed. An e-mail address is checked when it is set, and never afterwards:
-/// addresses that are already stored stay.
+/// addresses that are already stored stay. A new address or phone number is unverified, unless `fields` sets the flag.
 fn changed(former: &Profile, fields: &Json) -> Result<Profile, Invalid> {
     let mut profile = Profile { sub: former.sub, ..patched("user", former, fields)? };
     if profile.email != former.email {
         profile.email = profile.email.as_deref().map(name::email_address).transpose()?;
     }
+    let inherits = |flag: &str| fields.get(flag).is_none() && !mutants::on(Mutant::NewAddressStaysVerified);
+    if profile.email != former.email && inherits("email_verified") {
+        profile.email_verified = None;
+    }
+    if profile.phone_number != former.phone_number && inherits("phone_number_verified") {
+        profile.phone_number_verified = None;
+    }
     Ok(profile)
+}
+
+/// Whether an edit replaces the email address, removes it or withdraws its verification.
+fn withdraws_address(former: &Profile, profile: &Profile) -> bool {
+    let is_demoted = profile.email_verified != former.email_verified && profile.email_verified != Some(true);
+    former.email.is_some() && (profile.email != former.email || is_demoted)
 }
 
 fn person(name: &str, profile: Profile, sub: Sub, hash: Option<String>, now: Wall) -> Result<Vec<Change>, Refusal> {

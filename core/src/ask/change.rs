@@ -7,8 +7,8 @@ use crate::crdt::NodeId;
 use crate::crypto::Secret32;
 use crate::fault::Invalid;
 use crate::state::{
-    CellId, Collection, Consent, EntryId, EntryValue, GrantId, Member, PinnedPeer, Statement, Subject, Value, View,
-    Word, status,
+    CellId, Collection, Consent, EntryId, EntryValue, GrantId, Member, PinnedPeer, Profile, Statement, Subject,
+    Value, View, Word, status,
 };
 use crate::time::Wall;
 
@@ -94,6 +94,19 @@ impl Change {
         let former = state.value(T::COLLECTION, id).ok_or_else(|| Refusal::not_found(T::NAME, id))?;
         let edited = Value::edit(value, former)?;
         Ok((edited != *former).then(|| Change::Put(CellId::of::<T>(id), edited)))
+    }
+
+    /// Changes a user's profile. `None` if nothing is different.
+    ///
+    /// # Errors
+    /// As [`Change::edit`].
+    pub fn edit_profile(state: &View, user: &str, profile: &Profile) -> Result<Option<Change>, Refusal> {
+        // The latest stored value may equal `profile` while a concurrent one makes the address unverified. Writing that
+        // value again replaces both.
+        let differs = state.user(user).is_some_and(|known| known.profile != profile);
+        let stored = state.value(Profile::COLLECTION, user).filter(|_| differs);
+        let again = || Some(Change::Put(CellId::of::<Profile>(user), stored?.clone()));
+        Ok(Change::edit(state, user, profile)?.or_else(again))
     }
 
     /// Removes a member of a collection.

@@ -247,6 +247,14 @@ impl Known {
         })
     }
 
+    /// Whether a password was found to be wrong, by comparing it with a hash or by the directory.
+    pub fn has_wrong_password(&self) -> bool {
+        let is_wrong = |worked: &Worked| {
+            matches!(worked, Worked::Verified { matches: false, .. } | Worked::Attested(Attested::Nobody))
+        };
+        self.worked.iter().any(is_wrong)
+    }
+
     /// The answer of the directory, if it was asked.
     pub fn attested(&self) -> Option<&Attested> {
         self.worked.iter().find_map(|worked| match worked {

@@ -175,7 +175,7 @@ impl Session {
     fn permit(&self, on: &Context<'_>) -> Result<(), AccountFault> {
         let is_open = session::flaw(on.state, self, on.now.wall).is_none()
             && on.state.user(&self.user).is_some_and(|user| user.sub == self.sub && !user.is_disabled);
-        let may = is_open && self.may_change(on.state, on.now.wall);
+        let may = is_open && !self.is_only_for_link() && self.may_change(on.state, on.now.wall);
         if may { Ok(()) } else { Err(AccountFault::SignInAgain) }
     }
 
@@ -211,7 +211,7 @@ impl Decision for ChangePassword {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
-        set_password(on, &self.session, &self.password, None)
+        set_password(on, &self.session, &self.password)
     }
 }
 
@@ -220,7 +220,6 @@ pub(super) fn set_password(
     on: &Context<'_>,
     session: &Session,
     password: &Zeroizing<String>,
-    by_link: Option<bool>,
 ) -> Decided<(), AccountFault> {
     session.permit(on)?;
     if on.state.credential(&session.user).is_some_and(Credential::is_in_directory) {
@@ -233,7 +232,7 @@ pub(super) fn set_password(
         return Err(Invalid::new("password", right).into());
     }
     let hash = on.known.hashed().ok_or_else(|| Stop::Work(Work::HashPassword { password: password.clone() }))?;
-    let credential = Credential { by_link, ..Credential::new(hash.to_owned(), on.now.wall, session.sub) };
+    let credential = Credential::replacement(hash.to_owned(), on.now.wall, session.sub);
     let put = Change::put(session.user.as_str(), &credential)?;
     Ok(((), session.and_end_all(on, vec![put])))
 }
@@ -292,7 +291,7 @@ impl Decision for NewAuthenticator {
         let secret = set_up.ok_or(LoginFault::TooLate)?.secret;
         let code: String = self.code.chars().filter(char::is_ascii_digit).collect();
         let used = use_code(on, user, *sub, &secret, &code).ok_or(LoginFault::WrongCode)?;
-        let app = Authenticator { sub: *sub, secret, added: on.now.wall };
+        let app = Authenticator { sub: *sub, secret, added: on.now.wall, resets: on.state.known_resets(user, *sub) };
         let put = Change::put(user.as_str(), &app)?;
         let mut changes = self.session.and_end_all(on, vec![put, used]);
         let has_codes = on.state.recovery_codes(user).is_some_and(|codes| !codes.is_empty());
@@ -306,7 +305,7 @@ fn new_codes(on: &Context<'_>, session: &Session, changes: &mut Vec<Change>) -> 
     let random = || BASE32_NOPAD.encode(&*on.crypto.bytes::<RECOVERY_CODE_BYTES>()).to_ascii_lowercase();
     let codes: Codes = std::iter::repeat_with(|| Zeroizing::new(random())).take(RECOVERY_CODES).collect();
     let hashes = codes.iter().map(|code| RecoveryCodes::hash(session.sub, code).into()).collect();
-    let kept = RecoveryCodes { sub: session.sub, hashes };
+    let kept = RecoveryCodes { sub: session.sub, hashes, resets: on.state.known_resets(&session.user, session.sub) };
     changes.push(Change::put(session.user.as_str(), &kept)?);
     let in_fours = |code: &Zeroizing<String>| {
         let fours: Vec<&str> = (0..code.len()).step_by(4).map(|at| &code[at..at + 4]).collect();
@@ -416,6 +415,7 @@ impl Decision for AddPasskey {
             name: name.to_owned(),
             added: on.now.wall,
             is_synced: made.is_synced,
+            resets: on.state.known_resets(user, *sub),
         };
         let mut changes = self.session.and_end_all(on, vec![answered]);
         for cell in passkey.cells() {

@@ -2,12 +2,15 @@
 //! accepts it, and nothing is stored. It replaces the password alone, and no second factor. Every change that is made through it writes a cutoff of
 //! the user, which voids this link and all others that they had.
 
+mod dependencies;
+
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
+use self::dependencies::Dependencies;
 use super::account::{AccountFault, AddPasskey, NewPasskey, set_password};
 use super::password::LoginFault;
 use super::sealed::{self, UnsealFault};
@@ -65,6 +68,9 @@ struct Letter {
     /// The only address to which the link was mailed; `None` if somebody hands it over.
     #[n(6)]
     mailed_to: Option<String>,
+    /// `None` in links from older builds.
+    #[n(7)]
+    dependencies: Option<Dependencies>,
 }
 
 /// Who made a link.
@@ -143,7 +149,8 @@ pub struct Opened {
     pub purpose: LinkPurpose,
     /// When it ends.
     pub expires: Wall,
-    /// The ticket for the second factor, if the user has to present that factor first. Afterwards there is a session.
+    /// The ticket for the second factor, if the user has to present that factor first. It leads to a session that
+    /// [is only for the link](Session::is_only_for_link).
     pub ticket: Option<Ticket>,
 }
 
@@ -231,7 +238,9 @@ impl Letter {
         let known = on.state.cutoffs(&subjects[..2 - usize::from(mutants::on(Mutant::LinkWithoutCutoffs))]);
         let known = [0, 1].map(|place| known.0.get(place).map(Names::to_bytes).unwrap_or_default().into());
         let (user, mailed_to) = (user.to_owned(), mailed_to.map(str::to_owned));
-        let letter = Letter { user, sub, purpose, made: on.now.wall, maker, known, mailed_to };
+        let mut letter =
+            Letter { user, sub, purpose, made: on.now.wall, maker, known, mailed_to, dependencies: None };
+        letter.dependencies = Some(Dependencies::of(on.state, &letter));
         let (value, issuer) = (sealed::hide_value(on, LABEL, &letter)?, &on.state.config.issuer);
         let address = format!("{}/ui/link/{}", issuer.trim_end_matches('/'), *value);
         Some(Link { address: address.into(), expires: letter.expires() })
@@ -244,8 +253,8 @@ impl Letter {
     /// A session id that is derived from the link, so it is the same in each step. The challenge for a passkey is bound
     /// to it.
     fn sid(&self) -> [u8; 16] {
-        // Nodes of older builds do not read the address, and have to find the same id.
-        let read_by_all = Letter { mailed_to: None, ..self.clone() };
+        // Nodes of older builds do not read these fields, and have to find the same id.
+        let read_by_all = Letter { mailed_to: None, dependencies: None, ..self.clone() };
         let hash = Sha256::digest(codec::bytes_of(&read_by_all));
         std::array::from_fn(|at| hash[at])
     }
@@ -275,6 +284,7 @@ impl Letter {
         if !is_still(view, &letter.user, letter.sub) {
             return Err(Stop::Missing(view.newer(Thing::User(letter.user)), LinkFault::Void));
         }
+        letter.check_mailbox(view)?;
         letter.judge_maker(on)?;
         Ok(letter)
     }
@@ -285,9 +295,12 @@ impl Letter {
             Maker::Operator => Ok(()),
             Maker::Forgotten if may_help_themselves(on.state, &self.user) => Ok(()),
             Maker::Forgotten => Err(LinkFault::Void.into()),
+            Maker::Person { .. } if mutants::on(Mutant::LinkMakerUnjudged) => Ok(()),
+            Maker::Person { .. } if self.is_maker_cut_off(on.state) => Err(LinkFault::Void.into()),
             Maker::Person { user, sub }
-                if is_still(on.state, user, *sub) && on.state.may_let_in(user, &self.user)
-                    || mutants::on(Mutant::LinkMakerUnjudged) =>
+                if is_still(on.state, user, *sub)
+                    && on.state.may_let_in(user, &self.user)
+                    && self.maker_kept_role(on.state, user) =>
             {
                 Ok(())
             }
@@ -304,26 +317,35 @@ impl Letter {
     /// would open neither account.
     fn confirm_address(&self, on: &Context<'_>) -> Option<Change> {
         let (mailed_to, user) = (self.mailed_to.as_deref()?, on.state.user(&self.user)?);
-        let is_still_theirs = user.profile.email.as_deref() == Some(mailed_to);
-        if !is_still_theirs || on.state.find_by_address(mailed_to).is_some() {
+        if on.state.find_by_address(mailed_to).is_some() {
             return None;
         }
         let profile = Profile { email_verified: Some(true), sub: Some(user.sub), ..user.profile.clone() };
-        Change::edit(on.state, &self.user, &profile).ok()?
+        Change::edit_profile(on.state, &self.user, &profile).ok()?
     }
 
     /// Signs the user in for the change that the link is for. As after a password, a second factor comes first if the user has one.
     fn admit(&self, on: &Context<'_>, shown: Option<&Session>) -> Result<Result<Session, Ticket>, Stop<LinkFault>> {
         let is_theirs = |session: &&Session| session.user == self.user && session.sub == self.sub;
-        let passed = second::admit(on, &self.user, self.sub, amr::PASSWORD);
+        let passed = second::admit(on, &self.user, self.sub, amr::LINK);
         match passed.map_err(|_| LinkFault::NotReady)? {
-            Passed::In(logged_in) => Ok(Ok(Session { sid: self.sid(), known: self.known(), ..logged_in.session })),
+            Passed::In(logged_in) => {
+                Ok(Ok(unrestricted(Session { sid: self.sid(), known: self.known(), ..logged_in.session })))
+            }
             Passed::Half(ticket) => {
                 let shown = shown.filter(is_theirs).filter(|session| session.may_change(on.state, on.now.wall));
-                Ok(shown.cloned().ok_or(ticket))
+                Ok(shown.cloned().map(unrestricted).ok_or(ticket))
             }
         }
     }
+}
+
+/// The session in which a link is used. The link counts as the password that it sets.
+fn unrestricted(mut session: Session) -> Session {
+    for method in session.amr.iter_mut().filter(|method| *method == amr::LINK) {
+        *method = amr::PASSWORD.to_owned();
+    }
+    session
 }
 
 /// Whether this login name still belongs to this person, and they are not disabled.
@@ -418,7 +440,7 @@ impl Question for ForgotPassword {
             let name = view.find_user(&self.typed)?;
             let user = view.user(&name).filter(|user| !user.is_disabled && may_help_themselves(view, &name))?;
             let email = user.profile.verified_address()?.to_owned();
-            let link = Letter::write(on, &name, user.sub, LinkPurpose::Reset, Maker::Forgotten, None)?;
+            let link = Letter::write(on, &name, user.sub, LinkPurpose::Reset, Maker::Forgotten, Some(&email))?;
             Some(Forgotten { user: name.to_string(), email, link })
         };
         Outcome::answer(forgotten())
@@ -451,7 +473,7 @@ impl Decision for UseLink {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Session, LinkFault> {
-        let set = |session: &Session| set_password(on, session, &self.password, Some(true));
+        let set = |session: &Session| set_password(on, session, &self.password);
         let ((session, ()), changes) = by_link(on, &ANY, &self.link, &self.user, self.session.as_ref(), set)?;
         Ok((session, changes))
     }

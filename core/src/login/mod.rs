@@ -35,6 +35,6 @@ pub use password::{LogIn, LoggedIn, LoginFault};
 pub use second::{
     Awaited, FactorProof, Passed, ReadTicket, ShowSecondFactor, TRUST_TTL_MS, Ticket, TrustBrowser, admit,
 };
-pub use session::{OpenSession, Session, SessionFault};
-pub use typed::name_in_trail;
+pub use session::{OpenLinkSession, OpenSession, Session, SessionFault};
+pub use typed::{client_in_trail, name_in_trail};
 pub use upstream::{LogInFromUpstream, MAX_ACCOUNTS, TieUpstream, UpstreamFault, Vouched};

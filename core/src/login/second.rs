@@ -184,12 +184,12 @@ impl Halfway {
     fn spend(&self, on: &Context<'_>, typed: &str) -> Option<Change> {
         let typed = characters(typed);
         if is_app_code(&typed) {
-            return use_code(on, &self.user, self.sub, &on.state.authenticator(&self.user)?.secret, &typed);
+            return use_code(on, &self.user, self.sub, on.state.totp_secret(&self.user)?, &typed);
         }
         let mut left = on.state.recovery_codes(&self.user)?;
         let is_good = left.remove(&RecoveryCodes::hash(self.sub, &typed.to_ascii_lowercase()));
         let hashes = left.into_iter().map(Into::into).collect();
-        let rest = RecoveryCodes { sub: self.sub, hashes };
+        let rest = RecoveryCodes { sub: self.sub, hashes, resets: on.state.known_resets(&self.user, self.sub) };
         is_good.then(|| Change::put(self.user.as_str(), &rest).ok()).flatten()
     }
 }

@@ -33,6 +33,8 @@ pub mod amr {
     pub const SOFTWARE_KEY: &str = "swk";
     /// An upstream provider vouches for the person. No value for this is registered.
     pub const UPSTREAM: &str = "fed";
+    /// An invitation or reset link. A session that began with one serves only that link's page, so apps never see this value.
+    pub const LINK: &str = "link";
     /// More than one factor.
     pub const SEVERAL: &str = "mfa";
 }
@@ -91,6 +93,11 @@ pub struct OpenSession {
     /// The cookie's value.
     pub cookie: Zeroizing<String>,
 }
+
+/// Like [`OpenSession`], but for the page of an invitation or reset link. It also accepts a session that
+/// [is only for a link](Session::is_only_for_link).
+#[derive(Debug)]
+pub struct OpenLinkSession(pub OpenSession);
 
 /// Why a cookie opens no session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -153,13 +160,42 @@ pub(super) fn cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<St
     Some(Zeroizing::new(URL_SAFE_NO_PAD.encode(out))).filter(|cookie| cookie.len() <= MAX_COOKIE_CHARS)
 }
 
+impl Session {
+    /// Whether the session began with a link and a second factor. It proves that factor to the link's page, and is
+    /// valid for nothing else: otherwise a link would sign its user in repeatedly without being used up.
+    pub fn is_only_for_link(&self) -> bool {
+        self.amr.iter().any(|method| method == amr::LINK)
+    }
+}
+
 impl Question for OpenSession {
     type Answer = Result<Session, SessionFault>;
 
     const NAME: &'static str = "session";
 
-    /// If the cluster has no such wrapping key, the cookie is refused at once, so that garbage causes no question to peers.
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
+        self.open(on).map(|opened| match opened {
+            Ok(session) if session.is_only_for_link() && !mutants::on(Mutant::LinkSessionServed) => {
+                Err(SessionFault::Void("this session is only valid for setting a password with a link"))
+            }
+            opened => opened,
+        })
+    }
+}
+
+impl Question for OpenLinkSession {
+    type Answer = Result<Session, SessionFault>;
+
+    const NAME: &'static str = OpenSession::NAME;
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
+        self.0.open(on)
+    }
+}
+
+impl OpenSession {
+    /// If the cluster has no such wrapping key, the cookie is refused at once, so that garbage causes no question to peers.
+    fn open(&self, on: &Context<'_>) -> Outcome<Result<Session, SessionFault>> {
         let void = |why| Outcome::answer(Err(SessionFault::Void(why)));
         if !on.state.is_caught_up && !mutants::on(Mutant::AnswersBehind) {
             return Outcome::answer(Err(SessionFault::NotYet));

@@ -1,10 +1,15 @@
 //! Browsers in which somebody has signed in before. Wrong passwords from them are counted apart, so an attacker who guesses passwords elsewhere does
-//! not lock the owner out.
+//! not lock the owner out. Each cookie is worth a set of guesses, so it is invalid once the user's sessions were revoked or their
+//! credentials have changed.
 
+use minicbor::{Decode, Encode};
+use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
 use super::sealed::{self, SealedKind};
 use crate::ask::{Context, Outcome, Question};
+use crate::codec;
+use crate::state::{KnownCutoffs, Subject, View};
 
 /// Makes the cookie by which a browser is recognised later.
 pub struct RememberBrowser {
@@ -20,6 +25,28 @@ pub struct IsKnownBrowser {
     pub user: String,
 }
 
+/// The content of the cookie.
+#[derive(Encode, Decode)]
+struct KnownBrowser {
+    /// The result of [`account_digest`]. The cookie outlives cutoffs, so they alone would not keep it invalid.
+    #[n(0)]
+    #[cbor(with = "minicbor::bytes")]
+    account: [u8; 32],
+    /// The cutoffs that were known: of everybody, and of the user.
+    #[n(1)]
+    known: String,
+}
+
+/// A hash of a user's `sub`, passwords and authenticator app. `None` if there is no such user.
+fn account_digest(view: &View, user: &str) -> Option<[u8; 32]> {
+    let mut hash = Sha256::new_with_prefix(view.user(user)?.sub.0);
+    hash.update(view.authenticator(user).map(|app| app.secret).unwrap_or_default());
+    for credential in view.passwords(user) {
+        hash.update(&credential.password);
+    }
+    Some(hash.finalize().into())
+}
+
 impl Question for RememberBrowser {
     /// The cookie; `None` while there is no wrapping key.
     type Answer = Option<String>;
@@ -27,7 +54,9 @@ impl Question for RememberBrowser {
     const NAME: &'static str = "remember_browser";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        Outcome::answer(sealed::hide(on, SealedKind::Browser, self.user.as_bytes()))
+        let known = on.state.cutoffs(&[Subject::Everybody, Subject::User(&self.user)]).to_text();
+        let browser = account_digest(on.state, &self.user).map(|account| KnownBrowser { account, known });
+        Outcome::answer(browser.and_then(|browser| sealed::hide(on, SealedKind::Browser, &codec::bytes_of(&browser))))
     }
 }
 
@@ -37,7 +66,12 @@ impl Question for IsKnownBrowser {
     const NAME: &'static str = "is_known_browser";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
-        let shown = sealed::show(on, SealedKind::Browser, &self.cookie);
-        Outcome::answer(shown.is_ok_and(|user| *user == self.user.as_bytes()))
+        let shown = sealed::show(on, SealedKind::Browser, &self.cookie).ok();
+        let browser = shown.and_then(|bytes| codec::value_of::<KnownBrowser>(&bytes).ok());
+        Outcome::answer(browser.is_some_and(|KnownBrowser { account, known }| {
+            let known = KnownCutoffs::parse(&known).unwrap_or_default();
+            account_digest(on.state, &self.user) == Some(account)
+                && !on.state.voids(&[Subject::Everybody, Subject::User(&self.user)], &known)
+        }))
     }
 }

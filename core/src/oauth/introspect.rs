@@ -140,6 +140,13 @@ impl Introspect {
         let unknown = |wanted| Ok(Outcome::Missing(wanted, Ok(Introspection::Inactive)));
         match verify(on.state, token, on.now.wall, &self.proof) {
             Ok(VerifiedToken { claims, .. }) if is_for(&caller, &claims) => match person(on, &claims) {
+                // The token may have been issued to another app, whose access rule is not the caller's.
+                Ok(Some(person))
+                    if on.state.may_use(&person.name, &caller.id).is_err()
+                        && !mutants::on(Mutant::IntrospectorRuleUnread) =>
+                {
+                    unknown(on.state.newer_use(&person.name, &caller.id))
+                }
                 Ok(person) => {
                     let username = person.map(|person| person.name);
                     told(Introspection::Active(Box::new(ActiveToken::of(claims, username))))

@@ -210,7 +210,7 @@ impl SealedKind {
             SealedKind::Progress => b"symbolon authorization progress v1",
             SealedKind::Pushed => b"symbolon pushed request v1",
             SealedKind::Person => b"symbolon person of a token v2",
-            SealedKind::Browser => b"symbolon known browser v1",
+            SealedKind::Browser => b"symbolon known browser v2",
             SealedKind::Login => b"symbolon renewal of a log-in v1",
             SealedKind::Nonce => b"symbolon nonce v1",
             SealedKind::Journey => b"symbolon journey to another provider v1",

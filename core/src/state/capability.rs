@@ -13,14 +13,11 @@ impl Capability {
     /// The node publishes in its record whether its database is unconfirmed, and respects that mark on its peers.
     pub const RECOVERY_MARK: Capability = Capability(0);
 
-    /// The node ignores second factors that were enrolled before the user's last reset.
-    pub const FACTOR_RESETS: Capability = Capability(1);
-
     /// The node redeems authorization codes whose arbiter is the issuing node.
     pub const ISSUER_ARBITER: Capability = Capability(2);
 
     /// All capabilities of this build.
-    pub const ALL: &[Capability] = &[Self::RECOVERY_MARK, Self::FACTOR_RESETS, Self::ISSUER_ARBITER];
+    pub const ALL: &[Capability] = &[Self::RECOVERY_MARK, Self::ISSUER_ARBITER];
 }
 
 impl View {

@@ -7,7 +7,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::View;
 use super::entry::{EntryId, EntryKind, Names};
-use crate::crdt::ReplicaId;
+use crate::crdt::{Hlc, ReplicaId};
+use crate::time::Wall;
 
 /// Whose things a cutoff ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,6 +17,8 @@ pub enum Subject<'a> {
     Everybody,
     /// The sessions and tokens of a user, by login name.
     User(&'a str),
+    /// The links that were mailed to a user, by login name.
+    Mailbox(&'a str),
     /// The grants and tokens of a client, by id.
     Client(&'a str),
     /// The grants and tokens that one client holds for one user.
@@ -35,6 +38,7 @@ impl Subject<'_> {
             Subject::User(name) => (1, name, ""),
             Subject::Client(id) => (2, id, ""),
             Subject::Access { user, client } => (3, user, client),
+            Subject::Mailbox(name) => (4, name, ""),
         };
         let mut hash = blake3::Hasher::new();
         hash.update(&[tag]).update(name.as_bytes());
@@ -89,6 +93,13 @@ impl View {
             let names = self.names(*subject);
             names.is_some_and(|names| known.0.get(place).is_none_or(|known| !known.0.covers(&names.0)))
         })
+    }
+
+    /// Returns true if a cutoff of these subjects was written after `issued`, according to the clock of its author. This is the fallback
+    /// for values from older builds, which do not record the cutoffs that were known.
+    pub fn has_cutoff_after(&self, subjects: &[Subject<'_>], issued: Wall) -> bool {
+        let mut all = subjects.iter().filter_map(|subject| self.names(*subject));
+        all.any(|names| names.0.iter().any(|(_, number)| Hlc(number).wall() > issued))
     }
 
     /// Adds the last cutoff that this node wrote for a user to `known`. So a user who ended all their other sessions

@@ -11,7 +11,8 @@ use minicbor::{Decode, Encode};
 use sha2::{Digest, Sha256};
 
 use super::text::check_text;
-use super::{CellId, Collection, Member, Sub, View};
+use super::{CellId, Collection, Member, ResetCounts, Sub, Value, View};
+use crate::crdt::{Sibling, latest};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -43,6 +44,9 @@ pub struct Authenticator {
     /// When it was set up.
     #[n(2)]
     pub added: Wall,
+    /// The resets of the user's factors that were known when this was written. Older builds omit it.
+    #[n(3)]
+    pub resets: Option<ResetCounts>,
 }
 
 /// A passkey (Web Authentication). It is stored in two equal cells. The one under the login name is for lists. The one under the
@@ -74,6 +78,9 @@ pub struct Passkey {
     #[n(6)]
     #[cbor(default)]
     pub is_synced: bool,
+    /// The resets of the user's factors that were known when this was written. Older builds omit it.
+    #[n(7)]
+    pub resets: Option<ResetCounts>,
 }
 
 /// The unused recovery codes of a person. The id of the cell is the login name. While the cell exists, a password alone is not enough to
@@ -87,6 +94,9 @@ pub struct RecoveryCodes {
     /// The hashes of the recovery codes. A code has 80 random bits, so nobody finds it from its hash.
     #[n(1)]
     pub hashes: Vec<ByteArray<16>>,
+    /// The resets of the user's factors that were known when this was written. Older builds omit it.
+    #[n(2)]
+    pub resets: Option<ResetCounts>,
 }
 
 /// Encodes a public key as its bytes. The length identifies the algorithm, because keys of different algorithms have
@@ -177,15 +187,36 @@ impl Member for RecoveryCodes {
 impl View {
     /// The authenticator app of a user.
     pub fn authenticator(&self, user: &str) -> Option<&Authenticator> {
-        let sub = self.user(user)?.sub;
-        self.get::<Authenticator>(user).filter(|app| app.sub == sub)
+        latest(self.authenticators(user), self.latest_stamp())?.value.read()
+    }
+
+    /// The secret against which a user's TOTP codes are checked. `None` if different authenticator apps were set up concurrently: one of
+    /// them may be an attacker's, so neither is accepted.
+    pub fn totp_secret(&self, user: &str) -> Option<&[u8; AUTHENTICATOR_SECRET_BYTES]> {
+        let last = self.authenticator(user)?;
+        let mut all = self.authenticators(user).filter_map(|sibling| sibling.value.read::<Authenticator>());
+        // Between two values from older builds the latest wins, as it does on those builds.
+        let conflicts =
+            |app: &Authenticator| app.secret != last.secret && (app.resets.is_some() || last.resets.is_some());
+        (!all.any(conflicts)).then_some(&last.secret)
+    }
+
+    fn authenticators<'a>(&'a self, user: &str) -> impl Iterator<Item = Sibling<&'a Value>> {
+        let sub = self.user(user).map(|user| user.sub).filter(|_| self.knows(Authenticator::COLLECTION));
+        let is_valid = move |app: &Authenticator| {
+            Some(app.sub) == sub && self.follows_resets(user, app.sub, app.resets.as_ref())
+        };
+        let all = self.cell(Authenticator::COLLECTION, user).into_iter().flat_map(|cell| cell.siblings());
+        all.filter(move |sibling| sibling.value.read().is_some_and(is_valid))
     }
 
     /// The passkeys of a user, in the order in which they were added.
     pub fn passkeys(&self, user: &str) -> Vec<&Passkey> {
         let Some(sub) = self.user(user).map(|user| user.sub) else { return Vec::new() };
         let own = self.passkey_ids(user).filter_map(|id| self.get::<Passkey>(id));
-        let mut own: Vec<&Passkey> = own.filter(|passkey| passkey.sub == sub).collect();
+        let is_valid =
+            |passkey: &&Passkey| passkey.sub == sub && self.follows_resets(user, sub, passkey.resets.as_ref());
+        let mut own: Vec<&Passkey> = own.filter(is_valid).collect();
         own.sort_by_key(|passkey| passkey.added);
         own
     }
@@ -195,7 +226,8 @@ impl View {
         let owner = &self.get::<Passkey>(&Passkey::finder(credential))?.owner;
         let listed = self.get::<Passkey>(&Passkey::id(owner, credential))?;
         let sub = self.user(owner)?.sub;
-        (listed.sub == sub && listed.owner == *owner && listed.credential == credential).then_some(listed)
+        let is_valid = listed.sub == sub && self.follows_resets(owner, sub, listed.resets.as_ref());
+        (is_valid && listed.owner == *owner && listed.credential == credential).then_some(listed)
     }
 
     /// The hashes of a user's unused recovery codes, or `None` if they never had any. Among concurrent values, only the codes that are in
@@ -206,6 +238,7 @@ impl View {
         let known = self.cell(RecoveryCodes::COLLECTION, user)?.siblings();
         let known =
             known.filter_map(|sibling| sibling.value.read::<RecoveryCodes>()).filter(|codes| codes.sub == sub);
+        let known = known.filter(|codes| self.follows_resets(user, sub, codes.resets.as_ref()));
         let hashes = known.map(|codes| codes.hashes.iter().map(|hash| **hash).collect());
         hashes.reduce(|one: BTreeSet<[u8; 16]>, other| one.intersection(&other).copied().collect())
     }

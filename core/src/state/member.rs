@@ -10,6 +10,7 @@ use schemars::generate::SchemaSettings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::FactorResets;
 use super::access::{AppDenial, AppRule};
 use super::client::Client;
 use super::client_auth::{ClientSecret, SharedSecrets};
@@ -42,6 +43,7 @@ pub const TABLE: &[Kind] = &[
     held::<Authenticator>(),
     held::<Passkey>(),
     held::<RecoveryCodes>(),
+    held::<FactorResets>(),
     held::<Membership>(),
     held::<Group>(),
     held::<Origin>(),

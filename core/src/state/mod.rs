@@ -15,6 +15,7 @@ mod cutoff;
 mod entry;
 mod exchange;
 mod factor;
+mod factor_resets;
 mod found;
 mod grant;
 mod group;
@@ -56,6 +57,7 @@ pub use exchange::ExchangeRule;
 pub use factor::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, MAX_PASSKEYS, MAX_RECOVERY_CODES, Passkey, RecoveryCodes,
 };
+pub use factor_resets::{FactorResets, ResetCounts};
 pub use found::Aliases;
 pub use grant::{GrantId, REDEMPTION_BYTES};
 pub use group::{Group, Membership};

@@ -8,7 +8,7 @@ use super::{
     CellId, Claims, Collection, ConflictRule, Credential, Group, Member, Membership, OwnClaims, Profile,
     PublishedKey, Sub, Value, View, WrappingKeyId, WrappingKeyMeta, status,
 };
-use crate::crdt::{Cell, NodeId, Sibling, earliest, latest};
+use crate::crdt::{Cell, Dot, NodeId, Sibling, earliest, latest};
 use crate::crypto::{JwsAlgorithm, JwsVerifier};
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
@@ -91,7 +91,7 @@ impl View {
         latest(self.all_of_person::<T>(sub, id), self.latest_stamp())?.value.read()
     }
 
-    fn all_of_person<T: Member>(&self, sub: Sub, id: &str) -> impl Iterator<Item = Sibling<&Value>> {
+    pub(super) fn all_of_person<T: Member>(&self, sub: Sub, id: &str) -> impl Iterator<Item = Sibling<&Value>> {
         let siblings = self.cell(T::COLLECTION, id).into_iter().flat_map(Cell::siblings);
         let is_theirs =
             move |value: &Value| value.read::<T>().is_some_and(|value| value.person().is_none_or(|of| of == sub));
@@ -103,15 +103,15 @@ impl View {
         self.of_user(user, user)
     }
 
-    /// All passwords that are needed to sign in, normally one. There are several if a password was set with a sign-in link on one side of a
-    /// partition, while another one was set on the other side. One of the two people may be a thief, so neither can sign in until there is
-    /// a new password.
+    /// All passwords that are needed to sign in, normally one. There are several if a password was replaced while another node set a
+    /// different one. One of the two writers may be an attacker, so neither password is sufficient until there is a new one.
     pub fn passwords(&self, user: &str) -> Vec<&Credential> {
         let Some(last) = self.credential(user) else { return Vec::new() };
         let Some(sub) = self.get::<Sub>(user) else { return Vec::new() };
         let all = self.all_of_person::<Credential>(*sub, user).filter_map(|sibling| sibling.value.read());
-        let all: Vec<&Credential> = all.collect();
-        if all.iter().any(|one| one.by_link == Some(true)) { all } else { vec![last] }
+        let all: Vec<&Credential> = all.filter(|one: &&Credential| !one.is_in_directory()).collect();
+        let is_contested = all.iter().any(|one| one.by_link == Some(true));
+        if is_contested && !mutants::on(Mutant::LaterPasswordWins) { all } else { vec![last] }
     }
 
     /// All members of a collection that are not denied, in the order of their ids, from `after` (exclusive) on.
@@ -152,13 +152,34 @@ impl View {
     /// A user by login name. A user exists if they have both a profile and a subject identifier. If two people got the name at the same
     /// time, and the profile belongs to the other one, it counts as empty.
     pub fn user(&self, name: &str) -> Option<User<'_>> {
-        let (someones, sub) = (self.get::<Profile>(name)?, *self.get::<Sub>(name)?);
-        let profile = match someones.sub {
-            Some(other) if other != sub => self.of_person::<Profile>(sub, name).unwrap_or(&UNKNOWN),
-            Some(_) | None => someones,
-        };
+        let sub = *self.get::<Sub>(name)?;
+        let profile = self.profile(name, sub)?;
         let is_disabled = self.is_denied(status::USERS, name) && !mutants::on(Mutant::DisabledUserServed);
         Some(User { sub, profile, is_disabled })
+    }
+
+    /// The latest profile of a user. If concurrent profiles disagree about the email address or its verification, the
+    /// address is unverified: the latest profile may only repeat an address that another node has replaced.
+    fn profile(&self, name: &str, sub: Sub) -> Option<&Profile> {
+        let cell = self.cell(Profile::COLLECTION, name).filter(|_| self.knows(Profile::COLLECTION))?;
+        let mut value = latest(cell.siblings(), self.latest_stamp())?.value;
+        if value.read::<Profile>()?.sub.is_some_and(|other| other != sub) {
+            match latest(self.all_of_person::<Profile>(sub, name), self.latest_stamp()) {
+                Some(own) => value = own.value,
+                None => return Some(&UNKNOWN),
+            }
+        }
+        let profile = value.read::<Profile>()?;
+        let contradicts =
+            |other: &Profile| other.email != profile.email || other.verified_address() != profile.verified_address();
+        let is_contested = profile.email.is_some()
+            && cell.siblings().nth(1).is_some()
+            && self.all_of_person::<Profile>(sub, name).filter_map(|sibling| sibling.value.read()).any(contradicts);
+        if is_contested && !mutants::on(Mutant::LaterAddressWins) {
+            return value
+                .read_restricted(|profile: &Profile| Profile { email_verified: Some(false), ..profile.clone() });
+        }
+        Some(profile)
     }
 
     /// The groups that a user belongs to and that exist, in order.
@@ -196,6 +217,12 @@ impl View {
     /// administrators, since they could otherwise become administrators.
     pub fn may_let_in(&self, maker: &str, person: &str) -> bool {
         self.is_admin(maker) || (self.is_helper(maker) && !self.is_admin(person) && !self.is_helper(person))
+    }
+
+    /// The writes that added a user to a group and are still in effect. Leaving and rejoining the group gives others.
+    pub fn membership_writes(&self, user: &str, group: &str) -> impl Iterator<Item = Dot> + use<'_> {
+        let cell = self.cell(Membership::COLLECTION, &Membership::id(user, group));
+        cell.into_iter().flat_map(Cell::siblings).map(|sibling| sibling.dot)
     }
 
     /// The claims of a user beyond their profile: first their own, then those of their groups.

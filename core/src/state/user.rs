@@ -145,7 +145,8 @@ pub struct Credential {
     /// Whose it is.
     #[n(2)]
     pub sub: Option<Sub>,
-    /// Whether the password was set with a sign-in link. If another password was set concurrently, neither of them is enough to sign in.
+    /// Whether the password was set for an existing user, by a link or in any other way. If another password was set concurrently, neither
+    /// of them is enough to sign in. Older builds enforce this too, but set the flag only for links.
     #[n(3)]
     pub by_link: Option<bool>,
 }
@@ -160,7 +161,12 @@ impl Credential {
         Credential::new(format!("{}{subject}", Credential::IN_DIRECTORY), since, sub)
     }
 
-    /// A person's new password, by its hash.
+    /// A new password for an existing user, by its hash.
+    pub fn replacement(password: String, changed: Wall, sub: Sub) -> Credential {
+        Credential { by_link: Some(true), ..Credential::new(password, changed, sub) }
+    }
+
+    /// The password of a new user, by its hash.
     pub fn new(password: String, changed: Wall, sub: Sub) -> Credential {
         Credential { password, changed, sub: Some(sub), by_link: None }
     }

@@ -19,6 +19,12 @@ pub struct Value {
     read: OnceLock<Option<Arc<dyn Any + Send + Sync>>>,
 }
 
+/// A decoded value, and the variant of it that [`Value::read_restricted`] derives.
+struct Decoded<T> {
+    value: T,
+    restricted: OnceLock<Box<T>>,
+}
+
 impl Value {
     /// Encodes a value.
     ///
@@ -58,9 +64,20 @@ impl Value {
 
     /// The decoded value; `None` if this build cannot read it, or if it is beyond its bounds.
     pub fn read<T: Member>(&self) -> Option<&T> {
+        Some(&self.decoded::<T>()?.value)
+    }
+
+    /// The decoded value after `restrict` has removed what a concurrent value contradicts. The result is cached, so
+    /// all callers must pass the same function for one type.
+    pub(super) fn read_restricted<T: Member>(&self, restrict: fn(&T) -> T) -> Option<&T> {
+        let Decoded { value, restricted } = self.decoded::<T>()?;
+        Some(restricted.get_or_init(|| Box::new(restrict(value))))
+    }
+
+    fn decoded<T: Member>(&self) -> Option<&Decoded<T>> {
         let read = self.read.get_or_init(|| {
             let value: T = codec::value_of(&self.raw).ok()?;
-            value.check().is_ok().then(|| Arc::new(value) as _)
+            value.check().is_ok().then(|| Arc::new(Decoded { value, restricted: OnceLock::new() }) as _)
         });
         read.as_ref()?.downcast_ref()
     }

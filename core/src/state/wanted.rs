@@ -2,8 +2,8 @@
 
 use super::{
     AppDenial, AppRule, Authenticator, Client, ClientSecret, Collection, Consent, Credential, EntryId, ExchangeRule,
-    Member as _, Membership, Passkey, Profile, RecoveryCodes, SharedSecrets, Sub, UpstreamIdentity, View,
-    WrappingKeyId, status,
+    FactorResets, Member as _, Membership, Passkey, Profile, RecoveryCodes, SharedSecrets, Sub, UpstreamIdentity,
+    View, WrappingKeyId, status,
 };
 use crate::crdt::Hlc;
 
@@ -64,6 +64,7 @@ impl Thing {
                 status::USERS,
                 Authenticator::COLLECTION,
                 RecoveryCodes::COLLECTION,
+                FactorResets::COLLECTION,
             ],
             Thing::Passkey(_) => &[Passkey::COLLECTION],
             Thing::Consent(_) => &[Consent::COLLECTION],

@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::StatusCode;
-use hyper::header::{HeaderMap, HeaderValue, SET_COOKIE};
+use hyper::header::HeaderMap;
 use qrcode::QrCode;
 use qrcode::render::svg;
 use serde::Deserialize;
@@ -37,7 +37,8 @@ use super::pages::{Pages, Site};
 use super::people::{MAX_BYTES, first_step, go, go_on, leave, not_now, render};
 use super::read::{self, Json, soon};
 use super::routing::{Routes, get, post};
-use super::session::{SameOrigin, Signed, open, session_cookie, session_id};
+use super::session::{SameOrigin, Signed, open, session_id};
+use super::sign_in::Cookies;
 use super::{ApiError, App};
 use crate::password::MAX_PASSWORD_BYTES;
 use crate::texts::{Texts, Words};
@@ -182,8 +183,8 @@ impl Person {
         }
     }
 
-    /// Changes how the person signs in. That ends all their sessions, so this browser gets a new one with the answer.
-    async fn change<Q, T>(&self, question: Q) -> Result<(T, HeaderValue), ApiError>
+    /// Changes how the person signs in. That ends all their sessions, so this browser gets new cookies with the answer.
+    async fn change<Q, T>(&self, question: Q) -> Result<(T, Cookies), ApiError>
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
@@ -196,7 +197,9 @@ impl Person {
         let next = self.app.ask(actor, ContinueSession { session: self.session.clone() }, None).await?.0?;
         self.app.list_session(&next.session, self.place);
         let left_s = next.session.expires.seconds().saturating_sub(self.app.now().seconds());
-        Ok((answer, session_cookie(&self.app, &next.cookie, left_s)))
+        let mut cookies = Cookies::of_session(&self.app, &next.cookie, left_s);
+        cookies.remember_browser(&self.app, &self.session.user).await?;
+        Ok((answer, cookies))
     }
 
     /// Makes a change, and shows the account again with what was done.
@@ -336,8 +339,8 @@ fn sign_in_again(app: &Pages) -> Response {
     go(&format!("{}/ui/sign-in?to=/ui/account", app.site().root))
 }
 
-fn with(mut response: Response, cookie: HeaderValue) -> Response {
-    response.headers_mut().append(SET_COOKIE, cookie);
+fn with(mut response: Response, cookies: Cookies) -> Response {
+    cookies.set(response.headers_mut());
     response
 }
 

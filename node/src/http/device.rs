@@ -17,7 +17,7 @@ use symbolon_core::oauth::{
 };
 
 use super::consent::{place_of, words_of};
-use super::limit::Limiter;
+use super::limit::{LimitKey, Limiter};
 use super::pages::{Pages, Site};
 use super::people::{after_form, again, letter_of, not_now, render, sign_in_for};
 use super::routing::{Routes, get, post};
@@ -54,13 +54,13 @@ pub(super) struct Devices {
     guesses_from_address: Limiter<IpAddr>,
 }
 
-impl Default for Devices {
-    fn default() -> Devices {
+impl Devices {
+    pub(super) fn new(key: LimitKey) -> Devices {
         Devices {
-            requests: Limiter::new(REQUESTS),
-            polls: Limiter::new(POLLS),
-            guesses: Limiter::new(GUESSES),
-            guesses_from_address: Limiter::new(GUESSES_FROM_ADDRESS),
+            requests: Limiter::new(REQUESTS, key),
+            polls: Limiter::new(POLLS, key),
+            guesses: Limiter::new(GUESSES, key),
+            guesses_from_address: Limiter::new(GUESSES_FROM_ADDRESS, key),
         }
     }
 }
@@ -181,18 +181,26 @@ async fn find(
     typed: &str,
 ) -> Result<Result<WaitingDevice, DeviceFault>, ApiError> {
     let (now, nodes) = (app.clock.now().tick, app.handle.view().nodes.len().max(1) as u64);
-    let (user, network) = (session.user.clone(), network(address));
+    // Behind a proxy that the configuration does not name, all users seem to have one address.
+    let (user, network) = (session.user.clone(), app.callers.are_known().then(|| network(address)));
     let (refill_ms, address_refill_ms) = (GUESS_REFILL_MS * nodes, GUESS_FROM_ADDRESS_REFILL_MS * nodes);
     let Devices { guesses, guesses_from_address, .. } = &app.devices;
-    let is_calm = guesses_from_address.allows(network, address_refill_ms, now);
-    if !is_calm || !guesses.allows(user.clone(), refill_ms, now) {
-        return Err(ApiError::new(429, "too_many_guesses", "too many codes were wrong: wait some minutes"));
+    let too_many = || Err(ApiError::new(429, "too_many_guesses", "too many codes were wrong: wait some minutes"));
+    // The user is charged first, so that one user cannot use up the tokens of a shared address.
+    if !guesses.allows(user.clone(), refill_ms, now) {
+        return too_many();
+    }
+    if network.is_some_and(|network| !guesses_from_address.allows(network, address_refill_ms, now)) {
+        guesses.give_back(&user, refill_ms);
+        return too_many();
     }
     let question = FindDevice { typed: typed.to_owned() };
     let (found, _) = app.ask(Actor::User(user.clone()), question, None).await?;
     if found.is_ok() {
         guesses.give_back(&user, refill_ms);
-        guesses_from_address.give_back(&network, address_refill_ms);
+        if let Some(network) = &network {
+            guesses_from_address.give_back(network, address_refill_ms);
+        }
     }
     Ok(found)
 }

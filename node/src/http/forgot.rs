@@ -11,7 +11,7 @@ use hyper::StatusCode;
 use symbolon_core::ask::{Actor, Question};
 use symbolon_core::login::{ForgotPassword, Forgotten};
 
-use super::limit::Limiter;
+use super::limit::{LimitKey, Limiter};
 use super::mails::{About, Recipient};
 use super::pages::{Pages, Site};
 use super::people::{after_form, again, go, or_account, render};
@@ -43,9 +43,9 @@ pub(super) struct Reminders {
     from_address: Limiter<IpAddr>,
 }
 
-impl Default for Reminders {
-    fn default() -> Reminders {
-        Reminders { to_user: Limiter::new(MAILS), from_address: Limiter::new(ASKED_FROM_ADDRESS) }
+impl Reminders {
+    pub(super) fn new(key: LimitKey) -> Reminders {
+        Reminders { to_user: Limiter::new(MAILS, key), from_address: Limiter::new(ASKED_FROM_ADDRESS, key) }
     }
 }
 

@@ -12,7 +12,7 @@ use serde_json::json;
 use symbolon_core::ask::Question;
 use symbolon_core::login::{
     AccountFault, AddPasskeyByLink, ContinueSession, LinkFault, LinkPurpose, MIN_PASSWORD_CHARS, NewPasskeyByLink,
-    Opened, ReadLink, Session, UseLink,
+    OpenLinkSession, OpenSession, Opened, ReadLink, Session, UseLink,
 };
 use zeroize::Zeroizing;
 
@@ -22,7 +22,7 @@ use super::pages::{Pages, Site};
 use super::people::{again, go, in_a_moment, not_now, render, stop};
 use super::read::{self, Json, Named, soon};
 use super::routing::{Routes, get, post};
-use super::session::{SameOrigin, open};
+use super::session::{SameOrigin, cookie_of};
 use super::sign_in::{SignInStep, Visitor};
 use super::{ApiError, second_step};
 use crate::password::MAX_PASSWORD_BYTES;
@@ -90,7 +90,11 @@ impl<'a> Holder<'a> {
         let Some(link) = link else {
             return Err(stop(app, StatusCode::BAD_REQUEST, app.text.link.missing(), app.text.link.missing_lead()));
         };
-        let session = open(app, visitor.headers, visitor.address.to_string()).await.ok();
+        let session = match cookie_of(app, visitor.headers) {
+            Some(cookie) => app.ask(visitor.actor(), OpenLinkSession(OpenSession { cookie }), None).await.ok(),
+            None => None,
+        };
+        let session = session.and_then(|(opened, _)| opened.ok());
         let question = ReadLink { link: link.clone(), session: session.clone() };
         match app.ask(visitor.actor(), question, None).await {
             Ok((Ok(Opened { ticket: Some(ticket), .. }), _)) => {

@@ -1,16 +1,20 @@
 //! Mails to people, with the texts and the branding of the pages. Names that people typed are escaped, as on a page.
 
 use askama::Template;
-use symbolon_core::login::{Link, LinkPurpose, MakeLink, MakeMailedLink};
+use symbolon_core::login::{Link, LinkPurpose, LoginFault, MakeLink, MakeMailedLink};
 use symbolon_core::state::Profile;
 use symbolon_core::time::Wall;
 
-use super::App;
 use super::account::moment;
 use super::pages::Site;
+use super::{ApiError, App};
 use crate::mail_message::{Message, is_address};
 use crate::texts::Words;
 
+/// The most links that help desk members can have mailed to one user in a burst.
+pub(super) const LINKS_BURST: u64 = 10;
+/// The time until one more link is allowed. It is multiplied by the number of nodes, since each counts separately.
+const LINK_REFILL_MS: u64 = 5 * 60 * 1000;
 /// Characters of a name that a mail repeats.
 const MAX_NAME_CHARS: usize = 100;
 /// The colour of the button, unless the operator has one: `--accent` in `symbolon.css`, which shows on white and on black.
@@ -73,19 +77,32 @@ impl App {
         (!view.is_admin(user) && self.mailer.is_there()).then(|| email.clone())
     }
 
-    /// Mails a separate link, modelled on `like`, to its user, and returns the address. Nobody else sees the mailed
-    /// link, so using it verifies the address.
-    pub(super) async fn mail_link(&self, like: MakeLink) -> Option<String> {
+    /// Mails a separate link, modelled on `like`, to its user at this address. Nobody else sees the mailed link, so
+    /// using it verifies the address.
+    pub(super) async fn mail_link(&self, like: MakeLink, email: &str) -> Result<(), ApiError> {
         let (user, purpose) = (like.user.clone(), like.purpose);
-        let email = self.address_for_links(&user)?;
-        let (actor, question) = (like.maker.clone(), MakeMailedLink { like, address: email.clone() });
-        let link: Link = self.ask(actor, question, None).await.ok()?.0.ok()??;
+        let (actor, question) = (like.maker.clone(), MakeMailedLink { like, address: email.to_owned() });
+        let link: Link = self.ask(actor, question, None).await?.0?.ok_or(LoginFault::NotReady)?;
         let about = match purpose {
             LinkPurpose::Invitation => About::Invitation((&link).into()),
             LinkPurpose::Reset => About::Reset((&link).into()),
         };
-        let reader = Recipient { user, email: email.clone() };
-        self.mailer.post(self.compose(reader, "", &about)).then_some(email)
+        if self.mailer.post(self.compose(Recipient { user, email: email.to_owned() }, "", &about)) {
+            return Ok(());
+        }
+        let why = "the mail queue of this node is full, so the link was not sent: try again later";
+        Err(ApiError::new(503, "unavailable", why).retry())
+    }
+
+    /// Like [`App::mail_link`], for a help desk member. The number of mails to one user is limited, so that a mailbox
+    /// that defers them cannot fill the queue.
+    pub(super) async fn mail_link_of_helper(&self, like: MakeLink, email: &str) -> Result<(), ApiError> {
+        let (user, refill_ms) = (like.user.clone(), LINK_REFILL_MS * self.nodes());
+        if !self.mailed_links.allows(user.clone(), refill_ms, self.clock.now().tick) {
+            let why = "too many links were mailed to this user: wait a few minutes, or ask an administrator";
+            return Err(ApiError::new(429, "too_many_requests", why));
+        }
+        self.mail_link(like, email).await.inspect_err(|_| self.mailed_links.give_back(&user, refill_ms))
     }
 
     /// Writes a mail in the language of its reader's profile, or else in one that the requesting browser accepts.

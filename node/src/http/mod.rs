@@ -14,6 +14,7 @@ mod error;
 mod forgot;
 mod front;
 mod gossip;
+mod guesses;
 mod join;
 mod kerberos;
 mod limit;
@@ -61,6 +62,7 @@ use hyper::header::{DATE, HOST, HeaderValue};
 use hyper::{Request, Version};
 use symbolon_core::ask::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::crypto::{Crypto, SigningKey};
+use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 use tokio::sync::watch;
 
@@ -100,9 +102,11 @@ struct App {
     kem_info: limit::Limiter<IpAddr>,
     registrations: limit::Limiter<IpAddr>,
     joining: limit::Limiter<IpAddr>,
-    guesses: sign_in::Guesses,
+    guesses: Arc<guesses::Guesses>,
     mailer: Mailer,
     reminders: forgot::Reminders,
+    /// Limits the links that help desk members have mailed to one user.
+    mailed_links: limit::Limiter<String>,
     callers: Arc<Callers>,
     devices: device::Devices,
     proofs: operator::Proofs,
@@ -173,24 +177,26 @@ impl Responder {
     ) -> Responder {
         let Front { meters, branding, callers, tls, office, issuer_place, stop } = front;
         let config = handle.view().config.clone();
+        let key = limit::LimitKey(*ports.crypto.bytes());
         let app = Arc::new(App {
             crypto: ports.crypto,
             signer,
             clock: ports.clock,
             mailer: Mailer::new(ports.mail, meters.clone()),
-            reminders: forgot::Reminders::default(),
+            reminders: forgot::Reminders::new(key),
+            mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),
             meters,
             storage: ports.storage,
             kerberos: ports.kerberos,
             pods: ports.pods,
-            kem_info: limit::Limiter::new(gossip::KEM_INFO_BURST),
-            registrations: limit::Limiter::new(register::BURST),
-            joining: limit::Limiter::new(join::BURST),
-            guesses: sign_in::Guesses::default(),
+            kem_info: limit::Limiter::new(gossip::KEM_INFO_BURST, key),
+            registrations: limit::Limiter::new(register::BURST, key),
+            joining: limit::Limiter::new(join::BURST, key),
+            guesses: Arc::new(guesses::Guesses::new(key)),
             callers,
-            devices: device::Devices::default(),
+            devices: device::Devices::new(key),
             proofs: operator::Proofs::default(),
-            refusals: trail::RefusalLimits::default(),
+            refusals: trail::RefusalLimits::new(key),
             uploads: uploads::Uploads::default(),
             signing_queue: signing_queue::SigningQueue::of_this_machine(),
             counts: ops::Counts::default(),
@@ -205,7 +211,7 @@ impl Responder {
             watch: console::Watch::new(stop),
             searches: console::Searches::default(),
             uses: console::Uses::default(),
-            foreign_forms: limit::Limiter::new(origin::LINES),
+            foreign_forms: limit::Limiter::new(origin::LINES, key),
             handle,
         });
         Responder { router: complete(routes(&app), &app), app }
@@ -352,6 +358,20 @@ impl App {
         Q: Question<Answer = Result<T, E>>,
         E: std::fmt::Display,
     {
+        self.ask_noting_as(actor, question, |_, subject| subject.to_owned()).await
+    }
+
+    /// Like [`App::ask_noting`]. `redact` converts the question's subject into the form that the audit trail records.
+    async fn ask_noting_as<Q, T, E>(
+        &self,
+        actor: Actor,
+        question: Q,
+        redact: fn(&View, &str) -> String,
+    ) -> Result<Result<T, E>, Unavailable>
+    where
+        Q: Question<Answer = Result<T, E>>,
+        E: std::fmt::Display,
+    {
         let answer = ask::at_once(&question, &self.handle.view(), self.clock.now(), &self.crypto);
         let (answer, subject) = match answer {
             Some(Ok(answer)) => return Ok(Ok(answer)),
@@ -364,7 +384,7 @@ impl App {
         if let Err(error) = &answer
             && Q::is_worth_a_line(&answer)
         {
-            self.note_refusal(&actor, Q::NAME, subject, &error.to_string());
+            self.note_refusal(&actor, Q::NAME, redact(&self.handle.view(), &subject), &error.to_string());
         }
         Ok(answer)
     }

@@ -17,6 +17,7 @@ use hyper::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use symbolon_core::ask::{Actor, Question};
+use symbolon_core::login::client_in_trail;
 use symbolon_core::oauth::{
     self, BadProof, BearerError, ClientCertificate, Form, Introspect, IntrospectSigned, IssueToken, KeyProof,
     MAX_FORM_BYTES, OAuthError, Presentation, PushRequest, Revoke, UnsignedJwt, UserInfo, UserInfoReply,
@@ -240,7 +241,7 @@ where
     let presentation = Presentation::new(authorization(&head.headers)?, form);
     let presentation = presentation.with_certificate(certificate(&head.extensions));
     let question = question(presentation.with_proof(key_proof(&head.headers)?));
-    match app.ask_noting(Actor::Anonymous(peer.ip().to_string()), question).await {
+    match app.ask_noting_as(Actor::Anonymous(peer.ip().to_string()), question, client_in_trail).await {
         Ok(answer) => answer,
         Err(unavailable) => Err(OAuthError::temporarily_unavailable(&unavailable.to_string())),
     }

@@ -125,7 +125,7 @@ async fn take_code(
             .await
         {
             Ok(Ok(SignInStep::In(session, mut cookies))) => {
-                if form.get("trust").is_some() {
+                if form.get("trust").is_some() && !session.is_only_for_link() {
                     cookies.trust(&app, &session.user).await?;
                 }
                 signed_in(&app, query, session, cookies).await

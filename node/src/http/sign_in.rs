@@ -14,23 +14,14 @@ use symbolon_core::login::{
 };
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
 use symbolon_core::state::Barred;
-use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
-use super::limit::Limiter;
+use super::guesses::Attempt;
 use super::read::soon;
 use super::session::{cookie, session_cookie};
 use super::{ApiError, App};
-use crate::callers::network;
 use crate::telemetry::{self, SignInMethod};
 
-/// Wrong passwords and codes for one account in one burst.
-const GUESSES: u64 = 10;
-/// The time until one more guess is allowed. It is multiplied by the number of nodes, since each counts separately.
-const GUESS_REFILL_MS: u64 = 5 * 60 * 1000;
-/// Wrong guesses in one burst from one network address for all accounts, if the addresses of callers are known.
-const GUESSES_FROM_ADDRESS: u64 = 50;
-const GUESS_FROM_ADDRESS_REFILL_MS: u64 = 10_000;
 /// The cookie of a browser that signed somebody in before, and how long it stays.
 const BROWSER: &str = "symbolon_browser";
 const BROWSER_MAX_AGE_S: u64 = 365 * 24 * 3600;
@@ -44,29 +35,6 @@ const TRUSTED: &str = "symbolon_trusted";
 /// The query of the sign-in page after the first setup, for which that page says that the setup worked. `/ui/`
 /// redirects without its query, so no bookmark of the overview brings the message back.
 pub(super) const AFTER_SETUP: &str = "to=/ui/?done=setup";
-
-/// Counts wrong passwords and codes.
-pub(super) struct Guesses {
-    /// Wrong guesses by login name and browser. All browsers in which the user never signed in count as one.
-    at_user: Limiter<(String, String)>,
-    /// Wrong guesses by network address, for browsers in which the user never signed in.
-    from_address: Limiter<IpAddr>,
-}
-
-impl Default for Guesses {
-    fn default() -> Guesses {
-        Guesses { at_user: Limiter::new(GUESSES), from_address: Limiter::new(GUESSES_FROM_ADDRESS) }
-    }
-}
-
-impl App {
-    /// When every browser may guess again for this user at this node, if too many guesses were wrong.
-    pub(super) fn next_guess_at(&self, user: &str) -> Option<Wall> {
-        let now = self.clock.now();
-        let next = self.guesses.at_user.next_of(&user.to_lowercase(), GUESS_REFILL_MS * self.nodes(), now.tick)?;
-        Some(Wall(now.wall.0 + (next.0 - now.tick.0)))
-    }
-}
 
 /// A request of somebody who signs in.
 #[derive(Clone, Copy)]
@@ -231,38 +199,17 @@ impl Visitor<'_> {
     async fn guess<Q, T>(self, user: &str, question: Q, concern: Option<WriteConcern>) -> SignInResult<T>
     where
         Q: Question<Answer = Result<T, LoginFault>>,
+        T: Send + 'static,
     {
         let app = self.app;
         let known = self.known_browser(user).await?;
-        // Known browsers are not counted by their address, so that others who guess at the same address do not lock their users out.
-        let network = (known.is_none() && app.callers.are_known()).then(|| network(self.address));
-        // A directory ignores the case of names, so all spellings count as one.
-        let guesser = (user.to_lowercase(), known.unwrap_or_default());
-        let (now, nodes) = (app.clock.now().tick, app.nodes());
-        let (refill_ms, address_refill_ms) = (GUESS_REFILL_MS * nodes, GUESS_FROM_ADDRESS_REFILL_MS * nodes);
-        let Guesses { at_user, from_address } = &app.guesses;
-        let is_calm = network.is_none_or(|network| from_address.allows(network, address_refill_ms, now));
-        if !is_calm || !at_user.allows(guesser.clone(), refill_ms, now) {
+        let Some(reservation) = app.reserve_guess(user, known, self.address) else {
             let why = "too many wrong passwords or codes for this user, or from this address: wait some minutes, or use \
                        another browser that signed them in before";
             app.note_refusal(&self.actor(), Q::NAME, name_in_trail(&app.handle.view(), user), why);
             return Err(ApiError::new(429, "too_many_guesses", why));
-        }
-        let (answer, _) = app.ask(self.actor(), question, concern).await?;
-        // Some answers do not mean that the guess was wrong, and then it is not counted. An error of `ask` above leaves it counted, since it may
-        // follow a wrong guess.
-        let is_no_guess = match &answer {
-            Ok(_) => true,
-            Err(LoginFault::NotReady | LoginFault::TooLate | LoginFault::DirectorySilent) => true,
-            Err(LoginFault::MustChange | LoginFault::Ended) => true,
-            Err(LoginFault::BadCredentials | LoginFault::WrongCode | LoginFault::Passkey(_)) => false,
         };
-        if is_no_guess {
-            at_user.give_back(&guesser, refill_ms);
-            if let Some(network) = &network {
-                from_address.give_back(network, address_refill_ms);
-            }
-        }
+        let (answer, _) = app.ask(self.actor(), Attempt(question, reservation), concern).await?;
         if let Err(fault) = &answer {
             let view = app.handle.view();
             let name = name_in_trail(&view, user);
@@ -293,23 +240,18 @@ impl Visitor<'_> {
                 app.ask(self.actor(), question, None).await?.0?
             }
         };
-        let user = session.user.clone();
-        app.note_sign_in(&self.actor(), how, &session);
-        app.list_session(&session, app.place_of(self.address, self.headers));
-        let is_link = [UseLink::NAME, AddPasskeyByLink::NAME].contains(&how);
-        let way = if is_link { SignInMethod::Link } else { app.way_of(&session) };
-        app.meters.sign_in(way, telemetry::OK);
         let left_s = session.expires.seconds().saturating_sub(app.now().seconds());
-        let mut cookies = Cookies(vec![session_cookie(app, &cookie, left_s)]);
-        match self.known_browser(&user).await? {
-            // A new link resets the count of wrong guesses in this browser. No other way to sign in does: at an unattended computer, another provider
-            // may let somebody in without a question, and they could go on guessing.
-            Some(known) if is_link => app.guesses.at_user.forget(&(user.to_lowercase(), known)),
-            Some(_) => {}
-            None => {
-                let browser = app.ask(self.actor(), RememberBrowser { user }, None).await?.0;
-                let browser = browser.map(|value| app.set_cookie(BROWSER, &value, "Lax", BROWSER_MAX_AGE_S));
-                cookies.0.extend(browser);
+        let mut cookies = Cookies::of_session(app, &cookie, left_s);
+        // After a link and a second factor, the sign-in is complete only when the link is used.
+        if !session.is_only_for_link() {
+            app.note_sign_in(&self.actor(), how, &session);
+            app.list_session(&session, app.place_of(self.address, self.headers));
+            let is_link = [UseLink::NAME, AddPasskeyByLink::NAME].contains(&how);
+            let way = if is_link { SignInMethod::Link } else { app.way_of(&session) };
+            app.meters.sign_in(way, telemetry::OK);
+            // A valid cookie is not replaced, because a new one would reset its count of wrong guesses.
+            if self.known_browser(&session.user).await?.is_none() {
+                cookies.remember_browser(app, &session.user).await?;
             }
         }
         if self.own_cookie(TICKET).is_some() {
@@ -332,6 +274,18 @@ fn cause<T>(answer: &SignInResult<T>) -> Option<&'static str> {
 pub(super) struct Cookies(Vec<HeaderValue>);
 
 impl Cookies {
+    pub(super) fn of_session(app: &App, cookie: &str, max_age_s: u64) -> Cookies {
+        Cookies(vec![session_cookie(app, cookie, max_age_s)])
+    }
+
+    /// Adds the cookie of a known browser, whose wrong guesses are counted separately.
+    pub(super) async fn remember_browser(&mut self, app: &App, user: &str) -> Result<(), ApiError> {
+        let question = RememberBrowser { user: user.to_owned() };
+        let browser = app.ask(Actor::User(user.to_owned()), question, None).await?.0;
+        self.0.extend(browser.map(|value| app.set_cookie(BROWSER, &value, "Lax", BROWSER_MAX_AGE_S)));
+        Ok(())
+    }
+
     /// Adds the cookie of a trusted browser, in which no second factor is asked for.
     pub(super) async fn trust(&mut self, app: &App, user: &str) -> Result<(), ApiError> {
         let question = TrustBrowser { user: user.to_owned() };

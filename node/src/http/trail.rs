@@ -8,13 +8,13 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use symbolon_core::ask::{Actor, Question, Receipt, Unavailable};
-use symbolon_core::login::Session;
+use symbolon_core::login::{Session, client_in_trail};
 use symbolon_core::oauth::{Authorization, Authorize};
 use symbolon_core::time::Tick;
 use symbolon_core::wire::audit::AuditEntry;
 
 use super::admin::Admin;
-use super::limit::Limiter;
+use super::limit::{LimitKey, Limiter};
 use super::read::Params;
 use super::routing::{Routes, get};
 use super::trails::{self, TrailRequest};
@@ -52,10 +52,10 @@ struct Bucket {
     state: Mutex<(u64, u64)>,
 }
 
-impl Default for RefusalLimits {
-    fn default() -> RefusalLimits {
+impl RefusalLimits {
+    pub(super) fn new(key: LimitKey) -> RefusalLimits {
         let [answers, requests] = [REFUSALS, REQUESTS].map(|size| Bucket { size, ..Bucket::default() });
-        RefusalLimits { answers, requests, lack_groups: Limiter::new(1) }
+        RefusalLimits { answers, requests, lack_groups: Limiter::new(1, key) }
     }
 }
 
@@ -135,6 +135,12 @@ impl App {
         if let Some(why) = answered.0.refusal()
             && let Some(left_out) = self.refusals.requests.admit(self.clock.now().tick)
         {
+            let (sent, client) = (&client, client_in_trail(&self.handle.view(), &client));
+            let why = match why.split_once(": ").filter(|_| client != *sent) {
+                // The details of this refusal repeat the unknown ID.
+                Some((problem, _)) => format!("{problem}: {client:?}"),
+                None => why,
+            };
             tracing::warn!(client, why, left_out, "an authorization request was refused");
             self.write_refusal(left_out, &actor, Authorize::NAME, client, &why);
         }

@@ -94,6 +94,8 @@ impl Syntax {
         match self {
             Syntax::Html => html(value),
             Syntax::Sh => marked(&['\\', '"', '$', '`']),
+            // Recipes open double quotes in a variable only for a JSON string, in which `\$` would be invalid.
+            Syntax::Env => json().replace('$', r"\u0024").replace('`', r"\u0060"),
             Syntax::Php => marked(&['\\', '"', '$']),
             Syntax::Ruby => marked(&['\\', '"', '#']),
             Syntax::Hcl => json().replace("${", "$${").replace("%{", "%%{"),
@@ -116,6 +118,7 @@ impl Syntax {
             // Inner spaces need no quotes in env and INI files, and some parsers would keep the quotes.
             Syntax::Env | Syntax::Ini if !value.contains(['#', ';', '"', '\'', '`', '\\', '$']) => value.to_owned(),
             Syntax::Env if !value.contains('\'') => format!("'{value}'"),
+            Syntax::Env => format!("\"{}\"", Syntax::Sh.in_double(value)),
             Syntax::Ini if !value.contains('`') => format!("`{value}`"),
             _ => quoted(),
         }

@@ -353,7 +353,7 @@ texts! {
     app_settings: AppSettings {
         title(app), connected(app), new_secret(app), lead, again_lead, once, once_lead, no_secret(link), or_as_variables,
         or_as_compose, or_as_flags, or_as_file,
-        notes, role(group, about), needs(claim), private_authority(link), loopback(issuer, link), own_recipe(command), not_told, try_it, try_lead,
+        notes, role(group, about), needs(claim), private_authority(link), loopback(issuer, link), own_recipe(command), not_told, rule_kept, try_it, try_lead,
         open(app), did_it_work, not_you(app, link)
     }
     app_trial: AppTrial {

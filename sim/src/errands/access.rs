@@ -34,6 +34,7 @@ impl Caller {
         let belongs = self.account().groups.insert(group);
         if !belongs {
             self.account().groups.remove(group);
+            self.ledger.end(Tie::Membership(self.who, group), "its creator lost their role since");
         }
         self.ask(SetMembership { user: self.name(), group: group.into(), belongs }).await
     }

@@ -84,6 +84,7 @@ pub(super) enum Tie {
     Account(Who),
     Password(Who),
     Address(Who),
+    Membership(Who, &'static str),
     RecoveryCodes(Who),
     Passkey(Who),
     App(App),

@@ -6,6 +6,7 @@ use symbolon_core::login::{
 };
 
 use super::*;
+use crate::worlds::ADMINS;
 
 pub(super) fn set_by(link: &str, user: impl ToString, session: Option<Session>, password: &str) -> UseLink {
     UseLink { link: link.to_owned().into(), user: user.to_string(), session, password: password.to_owned().into() }
@@ -15,14 +16,22 @@ pub(super) fn value_of(link: &Link) -> String {
     link.address.rsplit('/').next().unwrap_or_default().to_owned()
 }
 
+impl Ledger {
+    /// What ends the links that this user creates now: the revocation of their sessions, and the loss of their role.
+    pub(super) fn ties_of_creator(&self, creator: Who) -> Vec<Tie> {
+        let is_admin = self.people.get(&creator).is_some_and(|account| account.groups.contains(ADMINS));
+        vec![Tie::Sessions(creator), Tie::Membership(creator, if is_admin { ADMINS } else { HELPERS })]
+    }
+}
+
 impl Caller {
     /// The operator or the other person makes a link, or the person says that they forgot their password.
     pub async fn make_link(&mut self) -> Result<()> {
         let (who, probe, account) = (self.who, self.probe(), self.account().clone());
         let make = |purpose, maker| probe.ask(MakeLink { user: who.to_string(), purpose, maker }).ok().flatten();
         ensure!(make(LinkPurpose::Invitation, Actor::Operator).is_none(), "{who} has a password, and is invited");
-        let (link, gate, tie) = match self.below(4) {
-            0 => (make(LinkPurpose::Reset, Actor::Operator), Gate::Enabled(who), None),
+        let (link, gate, ties) = match self.below(4) {
+            0 => (make(LinkPurpose::Reset, Actor::Operator), Gate::Enabled(who), Vec::new()),
             1 => {
                 let mailed = probe.ask(ForgotPassword { typed: self.name() });
                 if !account.is_email_verified {
@@ -30,11 +39,11 @@ impl Caller {
                     return Ok(());
                 }
                 ensure!(mailed.iter().all(|mailed| mailed.email == account.email), "a link goes to a wrong address");
-                (mailed.map(|mailed| mailed.link), Gate::NoAdministrator(who), None)
+                (mailed.map(|mailed| mailed.link), Gate::NoAdministrator(who), vec![Tie::Address(who)])
             }
             _ => {
                 let link = make(LinkPurpose::Reset, Actor::User(who.other().to_string()));
-                (link, Gate::HelpedByOther(who), Some(Tie::Account(who.other())))
+                (link, Gate::HelpedByOther(who), self.ledger.ties_of_creator(who.other()))
             }
         };
         if let Some(why) = self.ledger.shuts(Gate::Enabled(who)).or(self.ledger.shuts(gate)) {
@@ -46,7 +55,7 @@ impl Caller {
         let credential = Credential::new(format!("a password link of {who}"), move |probe, _| {
             Ok(probe.ask(ReadLink { link: held.clone().into(), session: None }).is_ok())
         });
-        let number = self.hold(credential.of(who).ends_with(tie).needs(gate).until(probe.now_s() + DAY_S))?;
+        let number = self.hold(credential.of(who).ends_with(ties).needs(gate).until(probe.now_s() + DAY_S))?;
         self.ledger.links.push((number, who, link));
         Ok(())
     }

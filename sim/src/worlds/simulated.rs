@@ -9,7 +9,7 @@ use symbolon_core::config::{Config, Without};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{Recovered, Row, Table};
-use symbolon_core::state::{Capability, EntryKind, RESTRICTIONS, Statement, Word};
+use symbolon_core::state::{Capability, EntryKind, FactorResets, Member, RESTRICTIONS, Statement, Word};
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_core::wire::row;
@@ -41,6 +41,7 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
     let mut without = Without::default();
     if !plan.is_current(place) {
         without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
+        without.collections.insert(FactorResets::COLLECTION.0);
     }
     if plan.is_older(place) {
         without.collections.extend(RESTRICTIONS.iter().map(|collection| collection.0));

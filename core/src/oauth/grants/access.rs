@@ -1,6 +1,7 @@
 //! How all grants make access tokens (RFC 9068): scopes, audience, lifetime, and the cutoffs that this node knows. Each grant decides by itself who
 //! gets one.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use base64::Engine;
@@ -99,13 +100,28 @@ pub(super) fn issue(
         Owner::Person { resources, .. } if !resources.is_empty() => resources,
         Owner::Person { .. } | Owner::Service { .. } | Owner::Client => allowed(on.state, caller.client),
     };
-    let (aud, expires_in) = (audience(allowed, form)?, ttl_s(on.state, caller.client));
+    let allowed = match owner {
+        Owner::Person { person, .. } => without_barred_apps(on.state, &person.name, allowed),
+        Owner::Service { .. } | Owner::Client => Cow::Borrowed(allowed),
+    };
+    let (aud, expires_in) = (audience(&*allowed, form)?, ttl_s(on.state, caller.client));
     let details = match owner {
         Owner::Person { details: granted, .. } => details::narrowed(caller.client, form, granted)?,
         Owner::Client => details::own(caller.client, form).map_err(details::refused)?,
         Owner::Service { .. } => Vec::new(),
     };
     issue_within(request, owner, Extent { scope, aud, expires_in, act: None, origin: None, details })
+}
+
+/// An audience without the client IDs of apps that the user may not use, since such an app may verify tokens offline.
+/// If nothing remains, the audience is the issuer.
+fn without_barred_apps<'a>(view: &'a View, user: &str, audience: &'a [String]) -> Cow<'a, [String]> {
+    let is_barred = |name: &String| view.get::<Client>(name).is_some() && view.may_use(user, name).is_err();
+    if !audience.iter().any(is_barred) {
+        return Cow::Borrowed(audience);
+    }
+    let rest: Vec<String> = audience.iter().filter(|name| !is_barred(name)).cloned().collect();
+    if rest.is_empty() { Cow::Borrowed(std::slice::from_ref(&view.config.issuer)) } else { Cow::Owned(rest) }
 }
 
 /// An access token for the calling client, to be signed, within these limits.

@@ -237,9 +237,18 @@ pub(in crate::http) async fn link_for(
     let subject = question().subject();
     let (link, _) = change(app, admin, question(), &Wait::default()).await?;
     let link = link.ok_or(LoginFault::NotReady)?;
-    app.note(&actor, MakeLink::NAME, subject);
     let is_helper = matches!(&actor, Actor::User(maker) if !app.handle.view().is_admin(maker));
-    let mailed_to = if by_mail || is_helper { app.mail_link(question()).await } else { None };
+    let mailed_to = match app.address_for_links(user) {
+        Some(email) if is_helper => {
+            let sent = app.mail_link_of_helper(question(), &email).await;
+            sent.inspect_err(|error| app.note_refusal(&actor, MakeLink::NAME, subject.clone(), &error.message))?;
+            Some(email)
+        }
+        // An administrator sees the link in any case, and can hand it over if the mail is not sent.
+        Some(email) if by_mail => app.mail_link(question(), &email).await.ok().map(|()| email),
+        Some(_) | None => None,
+    };
+    app.note(&actor, MakeLink::NAME, subject);
     let address = Some(link.address).filter(|_| !is_helper || mailed_to.is_none());
     Ok(MadeLink { address, expires: link.expires, mailed_to })
 }

@@ -21,6 +21,8 @@ use crate::http::routing::{Routes, get};
 const MARK: &str = "\u{feff}";
 /// Spreadsheets treat a cell as a formula if it starts with one of these characters, including the full-width forms.
 const FORMULA: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋', '－', '＠'];
+/// The characters at which spreadsheets may start a new cell or row.
+const SEPARATORS: [char; 5] = [',', ';', '\t', '\r', '\n'];
 
 /// In these languages spreadsheets have commas between cells. In others they have semicolons, since numbers have commas.
 const WITH_COMMA: [&str; 7] = ["en", "he", "hi", "ja", "ko", "th", "zh"];
@@ -135,8 +137,33 @@ impl Export {
     }
 }
 
-/// Encodes a text as one CSV cell (RFC 4180). User input never becomes a formula.
+/// Encodes a text as one CSV cell (RFC 4180). User input never becomes a formula, even if the spreadsheet expects
+/// another separator: it then ignores the quotes, and starts a new cell inside the text.
 fn cell(text: &str) -> String {
-    let mark = if text.starts_with(FORMULA) { "'" } else { "" };
-    format!("\"{mark}{}\"", text.replace('"', "\"\""))
+    let (mut escaped, mut may_start_cell) = (String::new(), true);
+    for char in text.chars() {
+        if may_start_cell && FORMULA.contains(&char) {
+            escaped.push('\'');
+        }
+        escaped.push(char);
+        may_start_cell = SEPARATORS.contains(&char) || may_start_cell && matches!(char, ' ' | '"');
+    }
+    format!("\"{}\"", escaped.replace('"', "\"\""))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn formula_signs_are_escaped_wherever_a_cell_may_start() {
+        for (text, expected) in [
+            ("=1+1", r#""'=1+1""#),
+            ("x;=1+1;", r#""x;'=1+1;""#),
+            ("x, @a", r#""x, '@a""#),
+            ("x;\"-1", r#""x;""'-1""#),
+            ("x\n+1", "\"x\n'+1\""),
+            ("a-b = c@d; e", r#""a-b = c@d; e""#),
+        ] {
+            assert_eq!(super::cell(text), expected);
+        }
+    }
 }

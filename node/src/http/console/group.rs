@@ -175,6 +175,9 @@ async fn change_people(console: Console, Named(name): Named, request: Request) -
     if is_there && name == console.view().config.admin_group {
         return Ok(go(&console.app.site().at(&question_of(&user, belongs))));
     }
+    if belongs {
+        console.must_be_fresh_to_add_to(&name)?;
+    }
     let question = SetMembership { user, group: name.clone(), belongs };
     match console.change(question, &Wait::default()).await {
         Ok(((), receipt)) => Ok(console.done(&page_of_group(&name), "saved", &receipt)),

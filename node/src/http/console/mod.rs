@@ -167,12 +167,18 @@ impl Reader {
 
 impl Console {
     /// Redirects to the sign-in unless the reader signed in recently with all factors. This is required for secrets,
-    /// links for others, and new administrators.
+    /// links for others, email addresses, resetting factors, and new administrators and help desk members.
     pub(super) fn must_be_fresh(&self) -> Result<(), Response> {
         match self.session.may_empower(&self.view(), self.app.now()) {
             true => Ok(()),
             false => Err(sign_in_for(&self.app, &self.address)),
         }
+    }
+
+    /// Requires a fresh sign-in before a user is added to a group that grants a role.
+    fn must_be_fresh_to_add_to(&self, group: &str) -> Result<(), Response> {
+        let config = self.view().config.clone();
+        if group == config.admin_group || group == config.helper_group { self.must_be_fresh() } else { Ok(()) }
     }
 
     /// Makes a change as the administrators' routes do, for administrators alone, and waits a moment for the nodes in reach. The error's message is

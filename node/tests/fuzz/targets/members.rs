@@ -45,6 +45,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<SharedSecrets>,
     same::<AppRule>,
     same::<AppDenial>,
+    same::<FactorResets>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -87,6 +88,7 @@ pub fn members() -> Vec<Vec<u8>> {
         name: "phone".into(),
         added: created,
         is_synced: true,
+        resets: None,
     };
     let consent = Consent {
         scopes: ["read".to_owned()].into(),
@@ -106,9 +108,9 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&Profile { email: Some("eva@example.org".into()), claims, ..Profile::default() }),
         of(&sub),
         of(&Credential { password: "hash".into(), changed: created, sub: None, by_link: None }),
-        of(&Authenticator { sub, secret: [5; AUTHENTICATOR_SECRET_BYTES], added: created }),
+        of(&Authenticator { sub, secret: [5; AUTHENTICATOR_SECRET_BYTES], added: created, resets: None }),
         of(&passkey),
-        of(&RecoveryCodes { sub, hashes: vec![[3; 16].into()] }),
+        of(&RecoveryCodes { sub, hashes: vec![[3; 16].into()], resets: None }),
         of(&Membership::default()),
         of(&Group { description: Some("All".into()), ..Group::default() }),
         of(&Origin {}),
@@ -129,6 +131,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&SharedSecrets { texts: vec!["secret".into()] }),
         of(&AppRule { groups: crew.clone(), second_factor: Some(SecondFactor::Required), former_groups: crew }),
         of(&AppDenial { user: "eva".into(), by: "user ada".into() }),
+        of(&FactorResets { sub, resets: Default::default() }),
     ];
     values.into_iter().zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }

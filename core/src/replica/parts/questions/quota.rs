@@ -1,29 +1,70 @@
 //! Quotas for entries that every node stores, so that no single client fills the memory of all nodes. Each node counts for itself.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::keys::MAX_ACCESS_TTL;
 use crate::state::EntryId;
 use crate::time::Tick;
 
-/// The most owners that are counted at one time; beyond this limit the counts are reset.
+/// The most owners that have a count of their own. Further owners share counts, so no count is ever lost.
 const MAX_OWNERS: usize = 65_536;
+/// A full table is searched for finished periods at most this often.
+const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// For each owner, the number of entries, and the start of the period in which they are counted.
+/// The number of entries, and the start of the period in which they are counted.
+type Count = (u32, Tick);
+
+/// The counts of all owners.
 #[derive(Default)]
-pub struct Quotas(BTreeMap<EntryId, (u32, Tick)>);
+pub struct Quotas {
+    own: BTreeMap<EntryId, Count>,
+    /// The counts of owners for which `own` had no room, by the first two bytes of their ids, which are hashes.
+    shared: BTreeMap<[u8; 2], Count>,
+    pruned: Option<Tick>,
+}
 
 impl Quotas {
     /// Counts one more entry against an owner's quota; false if it is beyond the quota.
     pub fn affords(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
-        if self.0.len() >= MAX_OWNERS && !self.0.contains_key(&owner) {
-            self.0.clear();
+        if self.own.len() >= MAX_OWNERS && self.pruned.is_none_or(|pruned| now.since(pruned) >= PRUNE_INTERVAL) {
+            self.own.retain(|_, (_, since)| now.since(*since) < MAX_ACCESS_TTL);
+            self.pruned = Some(now);
         }
-        let (count, since) = self.0.entry(owner).or_insert((0, now));
+        let prefix = [owner.id[0], owner.id[1]];
+        let (count, since) = if self.own.len() < MAX_OWNERS || self.own.contains_key(&owner) {
+            self.own.entry(owner).or_insert_with(|| self.shared.get(&prefix).copied().unwrap_or((0, now)))
+        } else {
+            self.shared.entry(prefix).or_insert((0, now))
+        };
         if now.since(*since) >= MAX_ACCESS_TTL {
             (*count, *since) = (0, now);
         }
         *count = count.saturating_add(1);
         *count <= quota
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn owner(number: usize) -> EntryId {
+        EntryId::token((number as u128).to_le_bytes())
+    }
+
+    #[test]
+    fn full_table_keeps_existing_counts_and_still_limits_new_owners() {
+        let (mut quotas, now) = (Quotas::default(), Tick(0));
+        for number in 0..MAX_OWNERS {
+            assert!(quotas.affords(owner(number), 1, now));
+        }
+        let late = owner(MAX_OWNERS + 7);
+        assert!(quotas.affords(late, 1, now));
+        assert!(!quotas.affords(late, 1, now));
+        assert!(!quotas.affords(owner(0), 1, now));
+
+        assert!(quotas.affords(late, 1, now.after(MAX_ACCESS_TTL)));
+        assert_eq!(quotas.own.len(), 1);
     }
 }

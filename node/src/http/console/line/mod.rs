@@ -275,7 +275,7 @@ impl Teller<'_> {
     /// Renders a person from their login name. A line that names nobody is about its actor.
     fn person(&self, deed: &Deed<'_>, name: &str) -> Words<'static> {
         let name = if name.is_empty() { deed.actor.strip_prefix("user ").unwrap_or_default() } else { name };
-        match name.strip_prefix("users/").unwrap_or(name) {
+        match name.strip_prefix("users/").or_else(|| name.strip_prefix("factor_resets/")).unwrap_or(name) {
             "" => self.text.trail.somebody().into_owned(),
             // The audit trail does not store an unknown name as it was typed.
             name if name.starts_with("nobody #") => self.text.trail.unknown(&name["nobody #".len()..]).into_owned(),
@@ -417,6 +417,7 @@ fn action_of<'a>(action: &'a str, collection: &str) -> &'a str {
         ("removed", "clients") => "delete_client",
         ("changed", "users") => "edit_user",
         ("removed", "users") => "delete_user",
+        ("changed", "factor_resets") => "reset_factors",
         ("changed", "groups") => "edit_group",
         ("removed", "groups") => "delete_group",
         _ => action,

@@ -34,6 +34,8 @@ struct PersonForm {
     texts: [String; FIELDS.len()],
     /// Whether the person's e-mail address is verified.
     is_confirmed: bool,
+    /// Whether the box was already ticked for the stored address. It does not verify a different address then.
+    is_prefilled: bool,
 }
 
 impl PersonForm {
@@ -43,22 +45,19 @@ impl PersonForm {
         PersonForm {
             texts: texts.map(|text| text.clone().unwrap_or_default()),
             is_confirmed: profile.email_verified == Some(true),
+            is_prefilled: profile.email_verified == Some(true),
         }
     }
 
     fn read(form: &FormFields) -> PersonForm {
         let texts = FIELDS.map(|field| form.get(field).unwrap_or_default().trim().to_owned());
-        PersonForm { texts, is_confirmed: form.get("email_verified").is_some() }
+        let verified = form.get("email_verified");
+        PersonForm { texts, is_confirmed: verified.is_some(), is_prefilled: verified == Some("prefilled") }
     }
 
     fn get(&self, field: &str) -> &str {
         let found = FIELDS.iter().zip(&self.texts).find(|(name, _)| **name == field);
         found.map_or("", |(_, text)| text)
-    }
-
-    /// Whether the edit lets an e-mail address receive password resets that could not before.
-    fn opens_an_address(&self, before: &PersonForm) -> bool {
-        self.is_confirmed && self.changes_address(before)
     }
 
     fn changes_address(&self, before: &PersonForm) -> bool {
@@ -72,7 +71,7 @@ impl PersonForm {
             .map(|(name, text)| ((*name).to_owned(), json!(Some(text).filter(|text| !text.is_empty()))))
             .collect();
         if self.changes_address(before) {
-            let is_confirmed = self.is_confirmed && !self.get("email").is_empty();
+            let is_confirmed = self.is_confirmed && !self.is_prefilled && !self.get("email").is_empty();
             fields.insert("email_verified".to_owned(), json!(is_confirmed.then_some(true)));
         }
         Value::Object(fields)
@@ -103,7 +102,7 @@ fn page<'a>(
     EditPage { frame, name: called(view, name), page: below(name), typed, is_unsaved: false, problem }
 }
 
-/// Saves the profile. A verified address allows password resets, so setting one requires a fresh sign-in, as links do.
+/// Saves the profile. Links are mailed to the address, so changing it requires a fresh sign-in, as links do.
 pub(super) async fn save(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
     let body = read::body(request.into_body(), MAX_BYTES).await;
     let body = body.map_err(|unread| ApiError::from(unread).into_response())?;
@@ -111,7 +110,7 @@ pub(super) async fn save(console: Console, Named(name): Named, request: Request)
     let typed = PersonForm::read(&form);
     let before =
         console.view().user(&name).map(|person| PersonForm::of(person.profile)).ok_or_else(|| nobody(&name))?;
-    if typed.opens_an_address(&before) {
+    if typed.changes_address(&before) {
         fresh_with(&console, &format!("{}/edit", below(&name)), &body)?;
     }
     let question = EditUser { name: name.clone(), profile: typed.profile(&before), password: None };

@@ -43,11 +43,13 @@ impl Act {
         ACTS.iter().find(|(known, _)| *known == name).map(|(_, act)| *act)
     }
 
-    /// Making somebody an administrator requires a fresh sign-in.
-    fn judge(self, console: &Console) -> Result<(), Response> {
+    /// Requires a fresh sign-in for actions that grant or restore a role, or weaken how a user signs in.
+    fn judge(self, console: &Console, user: &str) -> Result<(), Response> {
+        let view = console.view();
         match self {
-            Act::MakeAdministrator => console.must_be_fresh(),
-            Act::Disable | Act::Enable | Act::Delete | Act::EndSessions | Act::ResetFactors | Act::Dismiss => Ok(()),
+            Act::MakeAdministrator | Act::ResetFactors => console.must_be_fresh(),
+            Act::Enable if view.is_admin(user) || view.is_helper(user) => console.must_be_fresh(),
+            Act::Disable | Act::Enable | Act::Delete | Act::EndSessions | Act::Dismiss => Ok(()),
         }
     }
 
@@ -118,7 +120,7 @@ fn page(console: &Console, user: &str, act: Act, problem: String) -> Result<impl
 
 pub(super) async fn ask(console: Console, Named((name, act)): Named<(String, String)>) -> Result<Response, Response> {
     let Some(act) = Act::read(&act) else { return Err(nobody(&name)) };
-    act.judge(&console)?;
+    act.judge(&console, &name)?;
     Ok(render(&page(&console, &name, act, String::new())?))
 }
 
@@ -128,7 +130,7 @@ pub(super) async fn carry_out(
     request: Request,
 ) -> Result<Response, Response> {
     let Some(act) = Act::read(&act) else { return Err(nobody(&name)) };
-    act.judge(&console)?;
+    act.judge(&console, &name)?;
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let (wait, user) = (Wait::chosen(form.get("wait")).or_soon(), name.clone());
     let administers = |belongs| {

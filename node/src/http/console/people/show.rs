@@ -147,6 +147,9 @@ pub(super) async fn change_groups(
     if group == console.view().config.admin_group {
         return Ok(go(&console.app.site().at(&question_of(&name, belongs))));
     }
+    if belongs {
+        console.must_be_fresh_to_add_to(group)?;
+    }
     let question = SetMembership { user: name.clone(), group: group.to_owned(), belongs };
     match console.change(question, &Wait::default()).await {
         Ok(((), receipt)) => Ok(console.done(&page_of(&name), "saved", &receipt)),

@@ -1,0 +1,81 @@
+//! Resets of a user's factors. A reset removes the factors that its node has, but another node may write one
+//! concurrently. So each factor records the resets that were known when it was written, and is ignored wherever a
+//! further reset is known.
+
+use minicbor::bytes::ByteVec;
+use minicbor::{Decode, Encode};
+
+use super::{Collection, Member, Names, Sub, View};
+use crate::crdt::ReplicaId;
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+
+/// All resets of one user's factors. The id of the cell is the login name. Concurrent values are joined.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct FactorResets {
+    /// The user.
+    #[n(0)]
+    pub sub: Sub,
+    /// The resets.
+    #[n(1)]
+    pub resets: ResetCounts,
+}
+
+/// The number of resets that each replica has made, in the encoding of [`Names`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[cbor(transparent)]
+pub struct ResetCounts(#[n(0)] ByteVec);
+
+impl ResetCounts {
+    fn of(names: &Names) -> ResetCounts {
+        ResetCounts(names.to_bytes().into())
+    }
+
+    fn names(&self) -> Names {
+        Names::from_bytes(&self.0).unwrap_or_default()
+    }
+}
+
+impl Member for FactorResets {
+    const COLLECTION: Collection = Collection(28);
+    const NAME: &'static str = "factor_resets";
+
+    fn check(&self) -> Result<(), Invalid> {
+        Ok(())
+    }
+
+    fn person(&self) -> Option<Sub> {
+        Some(self.sub)
+    }
+}
+
+impl View {
+    /// The resets that a factor records if it is written now. `None` if this build does not track resets.
+    pub fn known_resets(&self, user: &str, sub: Sub) -> Option<ResetCounts> {
+        self.knows(FactorResets::COLLECTION).then(|| ResetCounts::of(&self.resets(user, sub)))
+    }
+
+    /// The user's resets after one more on this node. `None` if this build does not track resets.
+    pub fn after_reset(&self, user: &str, sub: Sub) -> Option<FactorResets> {
+        let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
+        let mut names = self.known_resets(user, sub)?.names();
+        names.0.raise(own, names.0.get(own).saturating_add(1));
+        Some(FactorResets { sub, resets: ResetCounts::of(&names) })
+    }
+
+    /// Whether a factor was written with knowledge of all resets. A factor from an older build records none, and stays
+    /// valid until it is removed: ignoring it would let the password alone sign the user in.
+    pub(super) fn follows_resets(&self, user: &str, sub: Sub, known: Option<&ResetCounts>) -> bool {
+        let is_checked = self.knows(FactorResets::COLLECTION) && !mutants::on(Mutant::FactorOutlivesReset);
+        known.filter(|_| is_checked).is_none_or(|known| known.names().0.covers(&self.resets(user, sub).0))
+    }
+
+    fn resets(&self, user: &str, sub: Sub) -> Names {
+        let mut names = Names::default();
+        for one in self.all_of_person::<FactorResets>(sub, user).filter_map(|one| one.value.read::<FactorResets>()) {
+            names.0.join(&one.resets.names().0);
+        }
+        names
+    }
+}

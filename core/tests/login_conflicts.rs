@@ -1,0 +1,213 @@
+//! Conflicting changes to one account on two sides of a partition. The attacker's change is always the later one, and
+//! must not win.
+
+use std::sync::Arc;
+
+use data_encoding::BASE32_NOPAD;
+use serde_json::{Value, json};
+use symbolon_core::admin::{AddUser, EditUser, EndSessions, Password, ResetFactors};
+use symbolon_core::ask::{Context, Known, Outcome, Question};
+use symbolon_core::config::{CUTOFF_TTL, Config, Without};
+use symbolon_core::crdt::ExpiringMap;
+use symbolon_core::login::*;
+use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
+use symbolon_core::state::{FactorResets, Member, View};
+
+use crate::common::cluster::Cluster;
+use crate::software_key::SoftwareKey;
+
+const LEAKED: &str = "the leaked password";
+const OLD_ADDRESS: &str = "lost@example.org";
+
+fn plain(password: &str) -> Option<Password> {
+    Some(Password::Plain(password.to_owned().into()))
+}
+
+fn cluster() -> Cluster {
+    let mut cluster = Cluster::of(2);
+    let profile = json!({ "email": OLD_ADDRESS, "email_verified": true });
+    let eva = AddUser { name: "eva".into(), profile, groups: Default::default(), password: plain(LEAKED) };
+    cluster.ask(0, eva).expect("she is new");
+    cluster.run_ms(2_000);
+    cluster
+}
+
+/// Runs `first` and then `later` while the two nodes are partitioned, and lets them merge.
+fn partitioned<T>(
+    cluster: &mut Cluster,
+    first: impl FnOnce(&mut Cluster),
+    later: impl FnOnce(&mut Cluster) -> T,
+) -> T {
+    cluster.split(0, 1, true);
+    first(cluster);
+    cluster.run_ms(1_000);
+    let result = later(cluster);
+    cluster.split(0, 1, false);
+    cluster.run_ms(20_000);
+    cluster.assert_converged();
+    result
+}
+
+fn edit(cluster: &mut Cluster, place: usize, profile: Value, password: Option<Password>) {
+    cluster.ask(place, EditUser { name: "eva".into(), profile, password }).expect("she exists");
+}
+
+fn reset(cluster: &mut Cluster) {
+    cluster.ask(0, ResetFactors { name: "eva".into() }).expect("she exists");
+}
+
+fn log_in(cluster: &mut Cluster, place: usize, password: &str) -> Option<Passed> {
+    cluster.ask(place, LogIn { username: "eva".into(), password: password.to_owned().into() }).ok()
+}
+
+/// Signs in with the password, and with this code if a second factor is required.
+fn sign_in(cluster: &mut Cluster, place: usize, code: &str) -> Option<Session> {
+    match log_in(cluster, place, LEAKED)? {
+        Passed::In(logged_in) => Some(logged_in.session),
+        Passed::Half(Ticket(ticket)) => {
+            let proof = FactorProof::Code(code.to_owned().into());
+            Some(cluster.ask(place, ShowSecondFactor { ticket, proof }).ok()?.session)
+        }
+    }
+}
+
+/// Sets up an authenticator app, and returns its secret and the new recovery codes.
+fn enrol(cluster: &mut Cluster, place: usize, code: &str) -> (Vec<u8>, Codes) {
+    let session = sign_in(cluster, place, code).expect("valid credentials");
+    let started = cluster.ask(place, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
+    let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
+    let code = totp::code(&secret, cluster.now(place).wall);
+    let codes = cluster.ask(place, NewAuthenticator { session, hidden: started.hidden, code }).expect("a valid code");
+    cluster.run_ms(31_000);
+    (secret, codes)
+}
+
+fn accepts_app(cluster: &mut Cluster, place: usize, secret: &[u8]) -> bool {
+    let code = totp::code(secret, cluster.now(place).wall);
+    sign_in(cluster, place, &code).is_some_and(|session| session.amr.len() > 1)
+}
+
+#[test]
+fn neither_of_two_concurrent_passwords_works_until_a_new_one_is_set() {
+    let mut cluster = cluster();
+    let [safe, stolen, new] = ["set by the administrator", "set with the leaked one", "set after the merge"];
+    let change = |cluster: &mut Cluster| {
+        let session = sign_in(cluster, 1, "").expect("this side still has the leaked password");
+        cluster.ask(1, ChangePassword { session, password: stolen.to_owned().into() }).expect("a fresh session");
+    };
+    partitioned(&mut cluster, |cluster| edit(cluster, 0, json!({}), plain(safe)), change);
+    for place in [0, 1] {
+        assert!([LEAKED, safe, stolen].iter().all(|password| log_in(&mut cluster, place, password).is_none()));
+    }
+    edit(&mut cluster, 0, json!({}), plain(new));
+    assert!(log_in(&mut cluster, 1, new).is_some());
+}
+
+#[test]
+fn address_that_returns_with_a_concurrent_edit_is_unverified_until_it_is_verified_again() {
+    let is_verified = |cluster: &mut Cluster| {
+        let by_address = cluster.nodes[0].view.find_user(OLD_ADDRESS).is_some();
+        assert_eq!(cluster.ask(0, ForgotPassword { typed: "eva".into() }).is_some(), by_address);
+        by_address
+    };
+    for (next, verifies) in [(json!({ "locale": "de" }), false), (json!({ "email_verified": true }), true)] {
+        let mut cluster = cluster();
+        let corrected = json!({ "email": "eva@example.org", "email_verified": true });
+        let nickname = |cluster: &mut Cluster| edit(cluster, 1, json!({ "nickname": "Evi" }), None);
+        partitioned(&mut cluster, |cluster| edit(cluster, 0, corrected, None), nickname);
+        assert_eq!(cluster.nodes[1].view.user("eva").expect("she exists").profile.email_verified, Some(false));
+        assert!(!is_verified(&mut cluster));
+        edit(&mut cluster, 0, next, None);
+        assert_eq!(is_verified(&mut cluster), verifies);
+    }
+}
+
+#[test]
+fn concurrent_edits_of_other_fields_leave_the_address_verified() {
+    let mut cluster = cluster();
+    let nickname = |cluster: &mut Cluster| edit(cluster, 1, json!({ "nickname": "Evi" }), None);
+    partitioned(&mut cluster, |cluster| edit(cluster, 0, json!({ "locale": "de" }), None), nickname);
+    assert!(cluster.nodes[0].view.find_user(OLD_ADDRESS).is_some());
+}
+
+#[test]
+fn reset_invalidates_factors_that_were_written_concurrently() {
+    let mut cluster = cluster();
+    let (_, codes) = enrol(&mut cluster, 0, "");
+    let mut key = SoftwareKey::new(7, "issuer.example");
+    partitioned(&mut cluster, reset, |cluster| {
+        enrol(cluster, 1, &codes[0]);
+        let session = sign_in(cluster, 1, &codes[1]).expect("this side still has the codes");
+        let answer = key.create(&cluster.ask(1, NewPasskey { session: session.clone() }).expect("a fresh session"));
+        cluster.ask(1, AddPasskey { session, name: String::new(), answer }).expect("a valid answer");
+    });
+    for place in [0, 1] {
+        let view = &cluster.nodes[place].view;
+        assert!(!view.has_second_factor("eva") && view.passkeys("eva").is_empty());
+        let browser = || "a browser".to_owned().into();
+        let answer = key.get(&cluster.ask(place, AskForPasskey { browser: browser() }).expect("a challenge"));
+        assert!(cluster.ask(place, LogInWithPasskey { browser: browser(), answer }).is_err());
+    }
+}
+
+#[test]
+fn factors_enrolled_after_a_reset_beat_those_that_did_not_know_of_it() {
+    let mut cluster = cluster();
+    let (_, old_codes) = enrol(&mut cluster, 0, "");
+    let mut own = Default::default();
+    let recover = |cluster: &mut Cluster| {
+        reset(cluster);
+        own = enrol(cluster, 0, "");
+    };
+    let (stolen, _) = partitioned(&mut cluster, recover, |cluster| enrol(cluster, 1, &old_codes[0]));
+    assert!(!accepts_app(&mut cluster, 1, &stolen) && sign_in(&mut cluster, 1, &old_codes[1]).is_none());
+    assert!(accepts_app(&mut cluster, 1, &own.0) && sign_in(&mut cluster, 1, &own.1[0]).is_some());
+}
+
+#[test]
+fn neither_of_two_concurrent_authenticator_apps_works() {
+    let mut cluster = cluster();
+    let (_, codes) = enrol(&mut cluster, 0, "");
+    let mut own = Vec::new();
+    let (stolen, _) = partitioned(
+        &mut cluster,
+        |cluster| own = enrol(cluster, 0, &codes[0]).0,
+        |cluster| enrol(cluster, 1, &codes[1]),
+    );
+    assert!(!accepts_app(&mut cluster, 0, &own) && !accepts_app(&mut cluster, 0, &stolen));
+    let (new, _) = enrol(&mut cluster, 0, &codes[2]);
+    assert!(accepts_app(&mut cluster, 1, &new));
+}
+
+#[test]
+fn factor_enrolled_on_an_older_build_after_a_reset_is_required_everywhere() {
+    let mut cluster = cluster();
+    cluster.kill(1);
+    let without = Without { collections: [FactorResets::COLLECTION.0].into(), ..Without::default() };
+    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
+    cluster.boot(1).expect("an intact disk");
+    reset(&mut cluster);
+    cluster.run_ms(5_000);
+    let (secret, _) = enrol(&mut cluster, 1, "");
+    assert!(sign_in(&mut cluster, 0, "").is_none() && accepts_app(&mut cluster, 0, &secret));
+}
+
+#[test]
+fn known_browser_cookie_ends_with_a_cutoff_and_stays_invalid_after_a_new_password() {
+    let mut cluster = cluster();
+    let remember = |cluster: &mut Cluster| {
+        let cookie = cluster.ask(0, RememberBrowser { user: "eva".into() }).expect("a wrapping key");
+        move |user: &str| IsKnownBrowser { cookie: cookie.clone().into(), user: user.into() }
+    };
+    let first = remember(&mut cluster);
+    assert!(cluster.ask(1, first("eva")) && !cluster.ask(1, first("alice")));
+    cluster.ask(0, EndSessions { user: "eva".into() }).expect("a valid name");
+    let second = remember(&mut cluster);
+    assert!(!cluster.ask(0, first("eva")) && cluster.ask(0, second("eva")));
+
+    edit(&mut cluster, 0, json!({}), plain("a new password"));
+    let (node, now) = (&cluster.nodes[0], cluster.now(0));
+    let without_cutoffs = View { entries: ExpiringMap::new(now.wall.after(CUTOFF_TTL)), ..View::clone(&node.view) };
+    let on = Context { state: &without_cutoffs, known: &Known::default(), now, crypto: &node.crypto };
+    assert!(matches!(second("eva").decide(&on), Outcome::Done { answer: false, .. }));
+}

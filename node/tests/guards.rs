@@ -1,0 +1,227 @@
+//! Guards of the HTTP layer: rate limits, fresh sign-ins, who sees a link, and what reaches the audit log.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use serde_json::{Value, json};
+use symbolon_core::ask::{Work, Worked};
+use symbolon_node::mail::MAX_WAITING;
+use symbolon_node::mail_message::Message;
+use symbolon_node::ports::{BlockingPool, Mail, Pending, Ports, Unsent};
+
+use crate::common::ahead::Ahead;
+use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::{Gate, World, directory};
+use crate::factors::turn_on;
+
+const OPTIONS: [(&str, &str); 3] = [
+    ("SYMBOLON_HTTP__PLAIN", "true"),
+    ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
+    ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
+];
+
+/// A node with the administrator alice, who is signed in through the API, and the help desk member bob.
+async fn world(change: impl FnOnce(&mut Ports)) -> World {
+    let world = World::begin_on(directory(), &OPTIONS, Gate::default(), change).await;
+    world.ready().await;
+    world.login("alice", "alice123").await.expect(200);
+    world
+}
+
+async fn browser<'a>(world: &'a World, user: &str) -> Browser<'a> {
+    let mut browser = Browser::new(world);
+    browser.password(user).await.expect(200);
+    browser
+}
+
+async fn add_user(world: &World, name: &str) {
+    let user = json!({ "username": name, "email": format!("{name}@example.org"), "email_verified": true });
+    world.json("POST", "/api/admin/users", Some(user)).await.expect(201);
+}
+
+async fn get(world: &World, path: &str) -> Value {
+    world.json("GET", path, None).await.expect(200).json()
+}
+
+/// A pool that refuses all work while its flag is set.
+struct Overloaded(Arc<dyn BlockingPool>, Arc<AtomicBool>);
+
+impl BlockingPool for Overloaded {
+    fn work(&self, work: Work) -> Pending<Option<Worked>> {
+        if self.1.load(Ordering::SeqCst) { Box::pin(async { None }) } else { self.0.work(work) }
+    }
+}
+
+/// A mail server that never responds, so every mail stays in the queue.
+struct StalledMail;
+
+impl Mail for StalledMail {
+    fn is_there(&self) -> bool {
+        true
+    }
+
+    fn send(&self, _: Arc<Message>) -> Pending<Result<String, Unsent>> {
+        Box::pin(std::future::pending())
+    }
+}
+
+#[tokio::test]
+async fn sign_ins_refused_before_the_password_check_count_nothing() {
+    let is_overloaded = Arc::new(AtomicBool::new(false));
+    let flag = is_overloaded.clone();
+    let world = world(|ports| ports.blocking_pool = Arc::new(Overloaded(ports.blocking_pool.clone(), flag))).await;
+    is_overloaded.store(true, Ordering::SeqCst);
+    for _ in 0..20 {
+        world.login("bob", "wrong").await.expect(503);
+    }
+    is_overloaded.store(false, Ordering::SeqCst);
+    for _ in 0..10 {
+        world.login("bob", "wrong").await.error(401, "bad_credentials");
+    }
+    world.login("bob", "alice123").await.error(429, "too_many_guesses");
+}
+
+#[tokio::test]
+async fn only_the_browser_that_changed_the_password_stays_known() {
+    let world = world(|_| ()).await;
+    let (mut own, mut other) = (browser(&world, "bob").await, browser(&world, "bob").await);
+    own.post("/ui/account/password", &[("new", "a long new password")]).await.expect(303);
+    for _ in 0..10 {
+        world.login("bob", "wrong").await.expect(401);
+    }
+    let credentials = json!({ "username": "bob", "password": "a long new password" });
+    other.json("/api/auth/login", credentials.clone()).await.error(429, "too_many_guesses");
+    own.json("/api/auth/login", credentials).await.expect(200);
+}
+
+#[tokio::test]
+async fn wrong_device_codes_of_one_user_do_not_lock_out_another() {
+    for direct in ["false", "true"] {
+        let world = World::of(directory(), &[&OPTIONS[..], &[("SYMBOLON_HTTP__DIRECT", direct)]].concat()).await;
+        world.login("alice", "alice123").await.expect(200);
+        let grant = "urn:ietf:params:oauth:grant-type:device_code";
+        let tv = json!({ "client_id": "tv", "client_name": "TV", "token_endpoint_auth_method": "none", "grant_types": [grant] });
+        world.json("POST", "/api/admin/clients", Some(tv)).await.expect(201);
+        let begun = world.form("/device_authorization", None, "client_id=tv").await.expect(200).json();
+        let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
+        for _ in 0..55 {
+            bob.post("/ui/device/confirm", &[("user_code", "BBBB-BBBB")]).await.expect(400);
+        }
+        let code = begun["user_code"].as_str().expect("a user code");
+        alice.post("/ui/device/confirm", &[("user_code", code)]).await.expect(200);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn console_requires_a_fresh_sign_in_for_factors_roles_and_addresses() {
+    let clock = Arc::new(Ahead::default());
+    let world = world(|ports| ports.clock = clock.clone()).await;
+    for name in ["eva", "tom"] {
+        add_user(&world, name).await;
+    }
+    turn_on(&mut browser(&world, "bob").await).await;
+    world.json("PUT", "/api/admin/users/bob/disabled", None).await.expect(204);
+    let mut alice = browser(&world, "alice").await;
+    clock.1.store(16, Ordering::SeqCst);
+    let forms = [
+        ("/ui/people/bob/factors", ("wait", "")),
+        ("/ui/people/bob/enable", ("wait", "")),
+        ("/ui/people/eva/groups", ("join", "Staff")),
+        ("/ui/groups/staff/people", ("add", "tom")),
+        ("/ui/people/eva/edit", ("email", "other@example.org")),
+    ];
+    for is_fresh in [false, true] {
+        for (path, field) in forms {
+            let before = get(&world, "/api/admin/users").await;
+            let answer = alice.post(path, &[field]).await.expect(303);
+            assert_eq!(answer.header("location").starts_with("/ui/sign-in"), !is_fresh, "{path}");
+            assert_eq!(get(&world, "/api/admin/users").await != before, is_fresh, "{path}");
+        }
+        alice.password("alice").await.expect(200);
+    }
+}
+
+#[tokio::test]
+async fn prefilled_checkbox_does_not_verify_a_new_address() {
+    let world = world(|_| ()).await;
+    add_user(&world, "eva").await;
+    let mut alice = browser(&world, "alice").await;
+    let steps =
+        [("eva@example.org", json!(true)), ("new@example.org", json!(null)), ("new@example.org", json!(true))];
+    for (email, verified) in steps {
+        let ticked = value(&html(&alice.get("/ui/people/eva/edit").await), "email_verified");
+        alice.post("/ui/people/eva/edit", &[("email", email), ("email_verified", &ticked)]).await.expect(303);
+        assert_eq!(get(&world, "/api/admin/users/eva").await["email_verified"], verified, "{email}");
+    }
+}
+
+#[tokio::test]
+async fn help_desk_never_sees_a_link_that_should_be_mailed() {
+    let world = world(|ports| ports.mail = Arc::new(StalledMail)).await;
+    for name in ["eva", "tom"] {
+        add_user(&world, name).await;
+    }
+    let mut bob = browser(&world, "bob").await;
+    for _ in 0..10 {
+        assert!(bob.json("/api/admin/users/tom/reset", json!({})).await.expect(201).json()["link"].is_null());
+    }
+    bob.json("/api/admin/users/tom/reset", json!({})).await.error(429, "too_many_requests");
+    for _ in 10..MAX_WAITING {
+        world.json("POST", "/api/admin/users/tom/reset", None).await.expect(201);
+    }
+    bob.json("/api/admin/users/eva/reset", json!({})).await.error(503, "unavailable");
+    assert!(!html(&bob.post("/ui/people/eva/link", &[]).await.expect(503)).contains("/ui/link/"));
+    let shown = world.json("POST", "/api/admin/users/eva/reset", None).await.expect(201).json();
+    assert!(shown["link"].is_string() && shown["mailed_to"].is_null(), "{shown}");
+}
+
+#[tokio::test]
+async fn link_with_a_second_factor_signs_in_only_when_it_is_used() {
+    let world = world(|_| ()).await;
+    let (_, codes) = turn_on(&mut browser(&world, "bob").await).await;
+    let made = world.json("POST", "/api/admin/users/bob/reset", None).await.expect(201).json();
+    let mut bob = Browser::new(&world);
+    bob.get(made["link"].as_str().and_then(|link| link.strip_prefix(ISSUER)).expect("a link")).await.expect(303);
+    bob.get("/ui/link").await.expect(303);
+    bob.post("/ui/sign-in/second", &[("request", "to=/ui/account"), ("code", &codes[0]), ("trust", "on")])
+        .await
+        .expect(200);
+    assert_eq!(bob.cookies.keys().collect::<Vec<_>>(), ["symbolon_link", "symbolon_session"]);
+    bob.get("/api/auth/session").await.expect(401);
+    bob.get("/ui/link").await.expect(200);
+    bob.post("/ui/link", &[("new", "a long new password")]).await.expect(303);
+    bob.get("/api/auth/session").await.expect(200);
+}
+
+#[tokio::test]
+async fn secret_sent_as_client_id_does_not_reach_the_audit_log() {
+    let world = world(|_| ()).await;
+    let (id, secret) = world.client("client_secret_post").await;
+    for (id, secret) in [(&*secret, &*id), (&*id, "wrong")] {
+        let form = format!("grant_type=client_credentials&token=x&client_id={id}&client_secret={secret}");
+        for path in ["/token", "/introspect", "/revoke"] {
+            world.form(path, None, &form).await.error(401, "invalid_client");
+        }
+    }
+    world.get(&format!("/authorize?client_id={secret}&response_type=code")).await.expect(400);
+    let log = get(&world, "/api/admin/audit").await;
+    assert!(!log.to_string().contains(&secret), "{log}");
+    let refused = log["lines"].as_array().expect("lines").iter().filter(|line| line["refused"].is_string());
+    let subjects: Vec<&str> = refused.filter_map(|line| line["subject"].as_str()).collect();
+    let fingerprint = subjects[0];
+    assert!(fingerprint.starts_with('#'), "{subjects:?}");
+    assert_eq!(subjects, [fingerprint, &id, &id, &id, fingerprint, fingerprint, fingerprint]);
+}
+
+#[tokio::test]
+async fn app_that_is_connected_again_keeps_the_rule_of_the_deleted_one() {
+    let world = world(|_| ()).await;
+    let mut alice = browser(&world, "alice").await;
+    for (typed, group) in [("staff", "staff"), ("", "staff"), ("admins", "admins")] {
+        let form = [("name", "Shop"), ("redirect_uris", "https://shop.example/back"), ("for", typed)];
+        let page = html(&alice.post("/ui/apps/new", &form).await.expect(200));
+        assert_eq!(page.contains("Its access rule still applies"), typed.is_empty());
+        assert_eq!(get(&world, "/api/admin/clients/shop").await["for"], json!([group]));
+        alice.post("/ui/apps/shop/delete", &[("sure", "shop")]).await.expect(303);
+    }
+}
