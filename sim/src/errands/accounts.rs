@@ -85,7 +85,7 @@ impl Caller {
 
     /// Records the person's e-mail address in the ledger as a login name. If the address is not verified, checks
     /// instead that nobody can sign in with it.
-    fn hold_address(&mut self) -> Result<()> {
+    pub fn hold_address(&mut self) -> Result<()> {
         let (who, Account { email, is_email_verified, password, .. }) = (self.who, self.account().clone());
         if !is_email_verified {
             ensure!(self.probe().log_in(email, &password).is_none(), "{who} signs in by an unverified address");

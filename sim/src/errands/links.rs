@@ -2,7 +2,7 @@
 
 use symbolon_core::ask::Actor;
 use symbolon_core::login::{
-    ForgotPassword, Link, LinkPurpose, MakeLink, NewPasskeyByLink, ReadLink, Session, UseLink,
+    ForgotPassword, Link, LinkPurpose, MakeLink, NewPasskeyByLink, OpenSession, ReadLink, Session, UseLink,
 };
 
 use super::*;
@@ -80,6 +80,8 @@ impl Caller {
             let read = self.ask(ReadLink { link: link.clone().into(), session: None }).await?;
             let ticket = read.ticket.context("a link asks for no second factor")?;
             let Some(logged_in) = self.show_second_factor(ticket.0).await? else { return Ok(()) };
+            let opens = self.probe().ask(OpenSession { cookie: logged_in.cookie }).is_ok();
+            ensure!(!opens, "a link and a second factor open a session, and the link is not used up");
             session = Some(logged_in.session);
         }
         self.ask(set_by(&link, who, session, &password)).await?;

@@ -10,6 +10,7 @@
 //! constants for limits.
 
 mod access;
+mod account_conflicts;
 mod accounts;
 mod apps;
 mod authorization;
@@ -22,6 +23,7 @@ mod isolation;
 mod keys;
 mod ledger;
 mod links;
+mod mailed_links;
 mod passkeys;
 mod providers;
 mod races;
@@ -93,6 +95,9 @@ tasks! {
     Passkey passkey 2 "PERSON adds, uses or removes a passkey",
     MakeLink make_link 2 "make a link by which PERSON sets a password",
     UseLink use_link 1 "PERSON sets a password by a link",
+    MailLink mail_link 2 "mail a link to PERSON",
+    RestoreLinkCreator restore_link_creator 1 "the creator of a link for PERSON loses their access and regains it",
+    AccountConflict account_conflict 2 "two nodes change the account of PERSON concurrently",
     Membership membership 4 "PERSON joins or leaves a group",
     DeleteGroup delete_group 1 "delete a group, and create it anew",
     Restrict restrict 2 "say for whom APP is",

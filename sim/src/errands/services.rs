@@ -76,6 +76,8 @@ impl Caller {
         }
         let (first, held) = (claims_of(&token), token.clone());
         let expires_s = first["exp"].as_u64().context("a token has no expiry")?;
+        let is_active = probe.introspect(&self.ledger, App::Orders, &token).is_some();
+        ensure!(!is_active || self.may_use(App::Orders), "a service that {who} may not use finds their token active");
         let way = Credential::new(format!("the exchange of a token of {who} at {app}"), move |probe, ledger| {
             Ok(probe.grants(&exchanging(probe, ledger, App::Orders, &held)))
         });

@@ -195,6 +195,36 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("link-maker-unjudged", Core(LinkMakerUnjudged), ByPlan(plan!("reset-by-mail")))
         .does("A link goes on to open when whoever made it is no administrator any more.")
         .breaks("promise: a link is worth what its maker is"),
+    bug("link-outlives-maker-cutoff", Core(LinkOutlivesMakerCutoff), BySeeds(5))
+        .does("A link works again when its creator is re-enabled, and survives the revocation of their sessions.")
+        .breaks("promise: re-enabling a user revives nothing"),
+    bug("link-outlives-role", Core(LinkOutlivesRole), BySeeds(5))
+        .does("A link works again when its creator regains their role.")
+        .breaks("promise: a link ends with its creator's role"),
+    bug("link-outlives-address", Core(LinkOutlivesAddress), BySeeds(5))
+        .does("A mailed link still works after the address was changed.")
+        .breaks("promise: a mailed link ends with its address"),
+    bug("mailed-link-opens-admin", Core(MailedLinkOpensAdministrator), BySeeds(5))
+        .does("A mailed link still works after its user has become an administrator.")
+        .breaks("promise: no mail opens an administrator's account"),
+    bug("link-session-served", Core(LinkSessionServed), BySeeds(5))
+        .does("A link and a second factor open a full session without using up the link.")
+        .breaks("promise: a link works once"),
+    bug("new-address-stays-verified", Core(NewAddressStaysVerified), BySeeds(5))
+        .does("A changed email address inherits the verification of the former one.")
+        .breaks("promise: reset links go only to a verified address"),
+    bug("later-password-wins", Core(LaterPasswordWins), BySeeds(5))
+        .does("Of two concurrent passwords, the later one works.")
+        .breaks("promise: the safer value wins"),
+    bug("later-address-wins", Core(LaterAddressWins), BySeeds(5))
+        .does("A concurrent edit of a profile brings back a replaced address as verified.")
+        .breaks("promise: the safer value wins"),
+    bug("factor-outlives-reset", Core(FactorOutlivesReset), BySeeds(5))
+        .does("A factor that is written concurrently with a reset stays valid.")
+        .breaks("promise: the safer value wins"),
+    bug("introspector-rule-unread", Core(IntrospectorRuleUnread), BySeeds(5))
+        .does("An app finds a token active although its user may not use that app.")
+        .breaks("promise: introspection accepts no token of a denied user"),
     bug("new-password-ends-nothing", Core(NewPasswordEndsNothing), BySeeds(31))
         .does("Whatever a person had open stays open when they set another password, the link for it included.")
         .breaks("promise: a link that set a password sets none again"),

@@ -1,0 +1,73 @@
+//! Errands in which two nodes change one account concurrently: its password, its email address or its factors. The
+//! safer value must win, whichever change has the later timestamp.
+
+use symbolon_core::admin::{EditUser, ResetFactors};
+use symbolon_core::login::{ForgotPassword, ShowSecondFactor};
+
+use super::accounts::new_password;
+use super::ledger::Account;
+use super::*;
+
+impl Caller {
+    pub async fn account_conflict(&mut self) -> Result<()> {
+        if !self.replica.has_peer() || self.account().is_disabled {
+            return Ok(());
+        }
+        self.replica.await_agreement().await;
+        match self.below(3) {
+            0 => self.conflicting_passwords().await,
+            1 => self.conflicting_addresses().await,
+            _ => self.reset_against_recovery_code().await,
+        }
+    }
+
+    /// Neither of two concurrent passwords may work. A third one resolves the conflict.
+    async fn conflicting_passwords(&mut self) -> Result<()> {
+        let (who, passwords) = (self.who, [self.probe().unique(), self.probe().unique()]);
+        self.replica.pose_at_peer(new_password(self.name(), &passwords[1]));
+        self.ask(new_password(self.name(), &passwords[0])).await?;
+        self.replica.await_agreement().await;
+        let works = passwords.iter().any(|password| self.probe().log_in(who, password).is_some());
+        ensure!(!works, "two passwords of {who} were set concurrently, and one of them works");
+        self.set_password().await
+    }
+
+    /// One node corrects the address while another one edits a different field. The former address must not stay verified.
+    async fn conflicting_addresses(&mut self) -> Result<()> {
+        let (who, Account { email, password, .. }) = (self.who, self.account().clone());
+        let edit = |profile| EditUser { name: who.to_string(), profile, password: None };
+        let corrected = json!({ "email": format!("{}@example.org", self.probe().unique()), "email_verified": true });
+        let mut edits = [edit(corrected), edit(json!({ "nickname": self.probe().unique() }))];
+        edits.rotate_left(self.below(2) as usize);
+        let [here, there] = edits;
+        self.replica.pose_at_peer(there);
+        self.ask(here).await?;
+        self.replica.await_agreement().await;
+        let probe = self.probe();
+        let is_mailed = probe.ask(ForgotPassword { typed: self.name() }).is_some_and(|link| link.email == email);
+        ensure!(
+            !is_mailed && probe.log_in(&email, &password).is_none(),
+            "a concurrent edit brings back the former address of {who} as verified"
+        );
+        self.change_address().await
+    }
+
+    /// One node resets the factors while another one accepts a recovery code. The remaining codes must not survive.
+    async fn reset_against_recovery_code(&mut self) -> Result<()> {
+        if self.account().authenticator.is_none() {
+            self.add_authenticator().await?;
+            self.replica.await_agreement().await;
+        }
+        let Some(ticket) = self.probe().ticket(&self.ledger, self.who) else { return Ok(()) };
+        let Some((_, code)) = self.next_recovery_code()? else { return Ok(()) };
+        self.replica.pose_at_peer(ShowSecondFactor { ticket, proof: factors::typed(&code) });
+        self.ask(ResetFactors { name: self.name() }).await?;
+        self.replica.await_agreement().await;
+        let account = self.account();
+        (account.authenticator, account.passkey, account.recovery_codes) = (None, None, Vec::new());
+        for tie in [Tie::Sessions(self.who), Tie::Passkey(self.who), Tie::RecoveryCodes(self.who)] {
+            self.ledger.end(tie, "the factors of the user were reset");
+        }
+        self.look().await
+    }
+}

@@ -1,0 +1,100 @@
+//! Errands about links that outlive what they depend on: the address to which they were mailed, and the account or
+//! role of their creator.
+
+use symbolon_core::admin::{EditUser, EndSessions, SetDisabled, SetMembership};
+use symbolon_core::ask::Actor;
+use symbolon_core::login::{Link, LinkPurpose, MakeLink, MakeMailedLink, ReadLink};
+
+use super::accounts::new_user;
+use super::links::value_of;
+use super::*;
+use crate::worlds::ADMINS;
+
+/// A link for this user, which also ends with their sessions and after a day.
+fn credential(what: &str, who: Who, link: &Link, now_s: u64) -> Credential {
+    let value = value_of(link);
+    let credential = Credential::new(format!("{what} for {who}"), move |probe, _| {
+        Ok(probe.ask(ReadLink { link: value.clone().into(), session: None }).is_ok())
+    });
+    credential.of(who).until(now_s + DAY_S)
+}
+
+impl Caller {
+    /// Mails a link to the user. Sometimes their address is corrected or they become an administrator afterwards.
+    pub async fn mail_link(&mut self) -> Result<()> {
+        let (who, account) = (self.who, self.account().clone());
+        if account.is_disabled || !account.is_email_verified {
+            return Ok(());
+        }
+        let like = MakeLink { user: self.name(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
+        let link = self.probe().ask(MakeMailedLink { like, address: account.email.clone() })?;
+        let mailed = credential("a mailed link", who, &link.context("no link is created")?, self.now_s());
+        self.hold(mailed.ends_with([Tie::Address(who)]).needs(Gate::NoAdministrator(who)))?;
+        match self.below(4) {
+            0 => self.mistype_address().await,
+            1 => {
+                self.mistype_address().await?;
+                self.verify_address(account.email).await
+            }
+            2 if self.account().groups.insert(ADMINS) => {
+                self.ask(SetMembership { user: self.name(), group: ADMINS.into(), belongs: true }).await?;
+                self.look().await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Changes the address without mentioning its verification.
+    async fn mistype_address(&mut self) -> Result<()> {
+        let email = format!("{}@example.org", self.probe().unique());
+        self.ask(EditUser { name: self.name(), profile: json!({ "email": email }), password: None }).await?;
+        self.ledger.end(Tie::Address(self.who), "the address was changed since");
+        self.account().email = email;
+        self.account().is_email_verified = false;
+        self.hold_address()?;
+        // The ledger expects an explicit flag in tokens.
+        self.ask(EditUser { name: self.name(), profile: json!({ "email_verified": false }), password: None }).await
+    }
+
+    async fn verify_address(&mut self, email: String) -> Result<()> {
+        let profile = json!({ "email": email, "email_verified": true });
+        self.ask(EditUser { name: self.name(), profile, password: None }).await?;
+        self.account().email = email;
+        self.account().is_email_verified = true;
+        self.hold_address()
+    }
+
+    /// An administrator creates a link for the user, loses their access, and gets it back. The link must stay invalid.
+    pub async fn restore_link_creator(&mut self) -> Result<()> {
+        if self.account().is_disabled {
+            return Ok(());
+        }
+        let name = format!("creator{}", self.ledger.errands);
+        let mut creator = new_user(&name, &self.probe().unique(), json!({}));
+        creator.groups.insert(ADMINS.into());
+        self.ask(creator).await?;
+        let make = MakeLink { user: self.name(), purpose: LinkPurpose::Reset, maker: Actor::User(name.clone()) };
+        let link = self.probe().ask(make)?.context("no link is created")?;
+        let number = self.hold(credential("an administrator's link", self.who, &link, self.now_s()))?;
+        let why = match self.below(3) {
+            0 => {
+                for disabled in [true, false] {
+                    self.ask(SetDisabled { name: name.clone(), disabled }).await?;
+                }
+                "its creator was disabled in between"
+            }
+            1 => {
+                for belongs in [false, true] {
+                    self.ask(SetMembership { user: name.clone(), group: ADMINS.into(), belongs }).await?;
+                }
+                "its creator lost their role in between"
+            }
+            _ => {
+                self.ask(EndSessions { user: name }).await?;
+                "its creator was signed out everywhere"
+            }
+        };
+        self.ledger.end(Tie::Credential(number), why);
+        Ok(())
+    }
+}
