@@ -108,3 +108,24 @@ tests:
       - alertname: SymbolonInvitationUsedTwice
         eval_time: 5m
         exp_alerts: []
+
+  - name: an unconfirmed database alerts after a minute, until it is confirmed
+    interval: 15s
+    input_series:
+      - series: 'symbolon_alarm{job="symbolon", instance="n1", alarm="unconfirmed"}'
+        values: '1x8 stale'
+    alert_rule_test:
+      - alertname: SymbolonUnconfirmed
+        eval_time: 30s
+        exp_alerts: []
+      - alertname: SymbolonUnconfirmed
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: symbolon, instance: n1, severity: critical, alarm: unconfirmed}
+            exp_annotations:
+              summary: "the database of n1 was lost or restored, and no peer has confirmed it"
+              description: "Start a peer with an intact database. If none is left, use `symbolon restore` or `symbolon node accept-database`."
+              runbook: docs/MONITORING.md#a-node-is-not-ready
+      - alertname: SymbolonUnconfirmed
+        eval_time: 5m
+        exp_alerts: []

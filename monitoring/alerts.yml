@@ -23,6 +23,16 @@ groups:
           description: "/readyz of the node says why, in a sentence for each reason."
           runbook: docs/MONITORING.md#a-node-is-not-ready
 
+      - alert: SymbolonUnconfirmed
+        expr: symbolon_alarm{alarm="unconfirmed"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "the database of {{ $labels.instance }} was lost or restored, and no peer has confirmed it"
+          description: "Start a peer with an intact database. If none is left, use `symbolon restore` or `symbolon node accept-database`."
+          runbook: docs/MONITORING.md#a-node-is-not-ready
+
       - alert: SymbolonDiskRefuses
         expr: increase(symbolon_persist_errors_total[5m]) > 0
         labels:

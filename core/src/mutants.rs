@@ -30,6 +30,12 @@ pub enum Mutant {
     LostKeyMissed,
     OutStaysReady,
     ExpulsionForgotten,
+    // Recovery.
+    UsersFileReimported,
+    LostDatabaseUnmarked,
+    RestoredDatabaseUnmarked,
+    MarkedPeerConfirms,
+    AcceptKeepsKeys,
     // Deltas.
     VectorCommitsEarly,
     PartsAsTheyCome,

@@ -75,10 +75,11 @@ pub fn rows(disk: &Disk) -> impl Iterator<Item = Row> + '_ {
     disk.iter().map(|((table, key), value)| Row { table: *table, key: key.clone(), value: Some(value.clone()) })
 }
 
-/// The rows that are left when a disk is lost: the pinned peers, which real nodes also keep in a file beside the identity.
+/// The rows that are left when a disk is lost: the pinned peers and the import record, which real nodes keep in files
+/// beside the identity.
 pub fn after_loss(disk: &Disk) -> Disk {
-    let pinned = disk.iter().filter(|((table, _), _)| *table == Table::Pinned);
-    pinned.map(|(key, value)| (key.clone(), value.clone())).collect()
+    let kept = disk.iter().filter(|((table, _), _)| matches!(table, Table::Pinned | Table::Imports));
+    kept.map(|(key, value)| (key.clone(), value.clone())).collect()
 }
 
 /// A disk on which these peers are pinned, and nothing else is stored.

@@ -191,6 +191,7 @@ fn records_that_are_not_taken_do_not_stand_before_the_others() {
         kinds: view.entry_kinds(),
         marks: &marks,
         alarmed: false,
+        awaits_confirmation: false,
         now: Tick(0),
     };
     let mut offered = BTreeSet::new();

@@ -86,6 +86,7 @@ mod replica_mutants;
 mod replica_older;
 mod replica_own_name;
 mod replica_reach;
+mod replica_recovery;
 mod replica_restored;
 mod replica_wire;
 

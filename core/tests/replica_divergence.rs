@@ -35,6 +35,7 @@ fn hear(peer: &mut Peer, view: &View, message: Message) -> bool {
         kinds: view.entry_kinds(),
         marks: &marks,
         alarmed: false,
+        awaits_confirmation: false,
         now: Tick(0),
     };
     let incoming = Incoming { incarnation: Incarnation(3), own: OWN, message, now: Tick(0) };

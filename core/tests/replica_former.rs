@@ -16,6 +16,7 @@ fn as_former(disk: &Disk) -> Disk {
         let (mut key, mut value) = (key.clone(), value.clone());
         match table {
             Table::Secrets => {}
+            Table::Imports => return None,
             Table::Expiring => {
                 let (kind, id, expiry, _) = row::read_entry(&key, &value).expect("it was written just now");
                 let kind = kind.0.checked_sub(1).filter(|kind| *kind < 2)?;

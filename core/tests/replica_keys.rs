@@ -100,7 +100,9 @@ fn the_ring_is_shared_and_bounded() {
 fn cold_start(count: usize) -> Cluster {
     let mut cluster = Cluster::of(count);
     (0..count).for_each(|place| cluster.kill(place));
-    (0..count).for_each(|place| cluster.lose_disk(place));
+    for node in &mut cluster.nodes {
+        node.disk.retain(|(table, _), _| *table == symbolon_core::replica::Table::Pinned);
+    }
     for place in 0..count {
         cluster.nodes[place].disk_blocked = true; // No node gossips before all have booted.
         cluster.boot(place).expect("it knows its peers, and nothing else");

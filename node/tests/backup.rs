@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use rustix::process::{Pid, Signal, geteuid, kill_process};
-use symbolon_node::backup::Seal;
+use symbolon_node::backup::{ArchiveWriter, FORMAT, Manifest, Seal};
 use symbolon_node::crypto::production;
 use tempfile::TempDir;
 
@@ -191,6 +191,7 @@ fn a_nightly_backup_takes_the_database_back() {
         "backup.json",
         "identity.peers",
         "identity.cluster",
+        "identity.imports",
         "users.file",
         "symbolon.toml",
         "symbolon.db",
@@ -256,6 +257,92 @@ fn a_backup_that_is_not_as_it_was_written_changes_nothing() {
 
     succeeds(&["init", &home.at("n2"), "--listen", "127.0.0.1:0"]);
     home.refuses("whole.tar", "n2", &["--force"], "belongs to another node");
+}
+
+#[test]
+fn restore_refuses_another_nodes_backup_whatever_files_it_names() {
+    let home = Home::new();
+    drop(home.serve("n1"));
+    succeeds(&["init", &home.at("n2"), "--listen", &free_address().to_string()]);
+    let config = home.at("n2/symbolon.toml");
+    fs::rename(home.at("n2/identity.key"), home.at("n2/other.key")).expect("init wrote it");
+    let text = fs::read_to_string(&config).expect("init wrote it").replace("identity.key", "other.key");
+    fs::write(&config, text).expect("our file");
+    drop(home.serve("n2"));
+    succeeds(&["--config", &config, "backup", &home.at("n2.tar"), "--key-file", &home.at("key")]);
+    home.refuses("n2.tar", "n1", &["--force"], "belongs to another node");
+
+    // Without a configuration, the database still shows whose directory it is.
+    fs::remove_file(home.config()).expect("init wrote it");
+    let output = home.restore("n2.tar", "n1", &["--force"]);
+    assert!(!output.status.success() && said(&output).contains("symbolon.db belongs to another node"));
+    assert!(!Path::new(&home.at("n1/other.key")).exists());
+}
+
+#[test]
+fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
+    let home = Home::new();
+    drop(home.serve("n1"));
+    let path = Path::new;
+    let keys = symbolon_node::identity::load(path(&home.at("n1/identity.key")), None, &production()).expect("keys");
+    let manifest = Manifest {
+        format: FORMAT,
+        build: "0.1.0".into(),
+        made_ms: 0,
+        node: keys.node().to_string(),
+        name: "n1".into(),
+        peers: 0,
+        configuration: home.config().into(),
+        sealed: None,
+    };
+    let pack = |name: &str, files: &[(&str, &str)]| {
+        let file = fs::File::create(home.at(name)).expect("our directory");
+        let mut writer = ArchiveWriter::begin(file, &manifest, None).expect("our file");
+        files.iter().for_each(|(name, file)| writer.add(name, path(&home.at(file))).expect("our file"));
+        writer.end(&keys, 0).expect("our file");
+    };
+    pack("own.tar", &[("identity.key", "n1/identity.key"), ("symbolon.toml", "n1/symbolon.toml")]);
+    home.refuses("own.tar", "new", &["--force"], "is not sealed");
+
+    let text = fs::read_to_string(home.config()).expect("init wrote it");
+    fs::write(home.at("far.toml"), text.replace("identity.key", &home.at("n1/identity.key"))).expect("our directory");
+    pack("far.tar", &[("symbolon.toml", "far.toml")]);
+    home.refuses("far.tar", "new", &["--force"], "was made without the identity");
+
+    // Files outside the directory are listed, and written only if the operator has named the directory.
+    fs::write(home.config(), text.replace("users.toml", "../users.toml")).expect("our file");
+    pack("outside.tar", &[("users.file", "n1/users.toml")]);
+    let unnamed = symbolon(&["restore", &home.at("outside.tar"), "--force"]);
+    assert!(said(&unnamed).contains("name it after the backup file"), "{}", said(&unnamed));
+    assert!(!Path::new(&home.at("users.toml")).exists());
+    home.refuses("outside.tar", "n1", &[], "n1/../users.toml");
+}
+
+#[test]
+fn oversized_tar_name_is_refused_without_reading_it() {
+    let home = Home::new();
+    let mut header = tar::Header::new_gnu();
+    header.set_entry_type(tar::EntryType::GNULongName);
+    header.set_size(7 << 30);
+    header.set_cksum();
+    repack(&home.at("huge.tar"), &[("backup.json".into(), b"{}".to_vec())]);
+    let mut bytes = fs::read(home.at("huge.tar")).expect("our file");
+    bytes.truncate(1024);
+    bytes.extend(header.as_bytes());
+    fs::write(home.at("huge.tar"), bytes).expect("our file");
+    home.refuses("huge.tar", "new", &[], "an oversized or unsupported one");
+}
+
+#[test]
+fn backup_stages_its_plain_snapshot_in_the_data_directory() {
+    let home = Home::new();
+    drop(home.serve("n1"));
+    // A directory under the former name of the snapshot would make the backup fail if it were still used.
+    fs::create_dir(home.at("n1.tar.database")).expect("our directory");
+    let snapshot = home.at("n1/data/symbolon.db.snapshot");
+    fs::write(&snapshot, "left by a crash").expect("our directory");
+    succeeds(&["--config", &home.config(), "backup", &home.at("n1.tar"), "--key-file", &home.at("key")]);
+    assert!(!Path::new(&snapshot).exists());
 }
 
 #[test]

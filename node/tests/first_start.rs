@@ -286,6 +286,7 @@ async fn who_is_interrupted_goes_on() {
     let home = place.home();
     let back = |done: &str, names: &[&str]| {
         std::fs::remove_dir_all(home.join("data")).ok();
+        std::fs::remove_file(home.join("identity.imports")).ok();
         std::fs::create_dir_all(home.join(done)).expect("our directory");
         for name in names {
             std::fs::rename(home.join(name), home.join(done).join(name)).expect("the node has it");

@@ -55,6 +55,7 @@ mod pods;
 mod public_address;
 mod recipes;
 mod recording;
+mod recovery;
 mod released;
 mod reload;
 mod saved_files;

@@ -331,7 +331,7 @@ fn a_second_node_takes_ca_and_users_of_the_first() {
     assert_ne!(read(&format!("{first}/identity.key")), read(&format!("{second}/identity.key")));
 }
 
-/// Damages the database of a stopped node; it starts all the same, empty, and the damaged file is kept.
+/// Damages the database of a stopped node; it starts empty and unconfirmed, and the damaged file is kept.
 async fn comes_back_empty_after(damage: impl FnOnce(&std::path::Path)) {
     let plain = [("SYMBOLON_HTTP__PLAIN", "true")];
     let world = World::plain().await;
@@ -344,14 +344,19 @@ async fn comes_back_empty_after(damage: impl FnOnce(&std::path::Path)) {
     let dir = world.stop().await;
     damage(&database);
 
-    let world = World::of(dir, &plain).await;
-    world.login("alice", "alice123").await.expect(200);
-    let scopes = world.json("GET", "/api/admin/scopes", None).await.expect(200).json();
-    assert_eq!(scopes, json!({ "scopes": [] }), "nothing of the damaged data is believed");
-    let files = std::fs::read_dir(&world.settings.data_dir).expect("our directory");
+    let settings = crate::common::settings(dir.path(), &plain);
+    let ports = symbolon_node::node::production(&settings).expect("ports");
+    let node = symbolon_node::node::Node::start(&settings, ports).await.expect("it starts");
+    node.handle.report().await.expect("the replica runs");
+    assert!(node.handle.reasons().iter().any(|(name, _)| *name == "unconfirmed"));
+    let view = node.handle.view().clone();
+    assert_eq!(view.all::<symbolon_core::state::Scope>("").count(), 0, "nothing of the damaged data is believed");
+    assert!(view.user("alice").is_none(), "the users file is not imported again");
+    let files = std::fs::read_dir(&settings.data_dir).expect("our directory");
     let names: Vec<_> = files.map(|file| file.expect("a file").file_name().into_string().expect("text")).collect();
     assert!(names.iter().any(|name| name.starts_with("symbolon.db.unsound-")), "{names:?}");
-    world.stop().await;
+    node.stop();
+    node.ended().await.expect("it stops");
 }
 
 #[tokio::test]

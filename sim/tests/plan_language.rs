@@ -112,6 +112,8 @@ const VERBS: &[&str] = &[
     "lose-file = \"cluster\", restored = true",
     "backup = \"b\"",
     "restore-backup = \"b\"",
+    "restore = \"b\"",
+    "accept-database = true",
     "slow-disk = \"400ms\"",
     "fail-disk = true",
     "tear-disk = true",

@@ -157,7 +157,8 @@ pub fn open_invitations(state: &View, now: Wall) -> Vec<(NodeId, Wall)> {
     let open = state.entries.range(all).filter(|(id, _)| state.roster.guest(id.id).is_none());
     let made = open.filter_map(|(id, _)| {
         let said = Statement::from_bytes(state.entries.get(id)?.bytes())?;
-        Some((said.author(key)?, said.made.after(INVITATION_TTL)))
+        let is_ended = state.last_acceptance().is_some_and(|accepted| said.made <= accepted);
+        (!is_ended).then_some((said.author(key)?, said.made.after(INVITATION_TTL)))
     });
     made.filter(|(_, until)| *until > now).collect()
 }
@@ -191,17 +192,18 @@ impl Join {
     }
 
     /// Whether an invitation is valid: a member made it within the last hour, and after the cluster key last expelled a
-    /// node, since that node may have made invitations in advance.
+    /// node, since that node may have made invitations in advance. Accepting an unconfirmed database ends invitations too.
     fn is_open(made: &EntryValue, name: [u8; 16], on: &Context<'_>) -> bool {
         let (state, now) = (on.state, on.now.wall);
         let roster: &Roster = &state.roster;
         let Some(key) = roster.key() else { return false };
+        let accepted = state.last_acceptance().unwrap_or_default();
         Statement::from_bytes(made.bytes()).is_some_and(|said| {
             let is_invitation = said.word == Word::Invites && said.subject == name && said.is_signed(on.crypto, key);
             let is_by_member = said.author(key).is_some_and(|author| roster.is_member(author));
             let is_over = state.has_expired(said.made.after(INVITATION_TTL), now);
             let is_early = said.made > now.after(state.config.gossip.max_clock_drift);
-            let is_since = said.made > roster.last_expulsion().max(roster.since());
+            let is_since = said.made > roster.last_expulsion().max(roster.since()).max(accepted);
             is_invitation && is_by_member && is_since && !is_over && !is_early
         })
     }

@@ -11,6 +11,7 @@ mod keys;
 mod members;
 mod nodes;
 mod plain;
+mod recovery;
 mod register;
 mod sessions;
 mod users;
@@ -26,8 +27,10 @@ pub use members::{
 };
 pub use nodes::{PeerInfo, PinPeer, Terms};
 pub use plain::{PutPlain, RemovePlain};
+pub use recovery::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};
 pub use register::{Manage, ManageRegistration, REGISTRATION_SCOPE, Register};
 pub use sessions::{EndEverything, EndListedSession, EndSession, EndSessions};
+pub(crate) use users::import_users;
 pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, take_up};
 
 use serde::Serialize;

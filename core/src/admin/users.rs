@@ -7,6 +7,7 @@ use zeroize::Zeroizing;
 
 use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop, Work};
+use crate::config::StaticUser;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
@@ -190,10 +191,15 @@ impl Decision for DeleteUser {
 /// The changes that add users of the configuration whom this cluster has never had. Users who were changed or deleted since then stay so. All nodes
 /// give such a user the same subject identifier.
 pub fn take_up(state: &View, now: Wall) -> Vec<Change> {
+    import_users(state, state.config.users.iter(), now)
+}
+
+/// Like [`take_up`], for a selection of the users file.
+pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a StaticUser>, now: Wall) -> Vec<Change> {
     let mut changes = Vec::new();
     let mut groups = BTreeSet::new();
     let is_new = |name: &str| state.get::<Origin>(name).is_none();
-    for user in state.config.users.iter().filter(|user| is_new(&user.name)) {
+    for user in users.filter(|user| is_new(&user.name)) {
         let mut put = || -> Result<Vec<Change>, Refusal> {
             check_name("user", &user.name)?;
             let mut changes = vec![Change::put(user.name.as_str(), &Origin {})?];

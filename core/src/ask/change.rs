@@ -47,6 +47,8 @@ pub enum Change {
     AddWrappingKey(Secret32),
     /// Put a new wrapping key in place of all others: whatever was sealed before cannot be opened any more.
     ReplaceWrappingKeys,
+    /// Clear this node's `unconfirmed` mark, and revoke everything whose revocation its database may lack.
+    AcceptDatabase,
     /// Pin this peer, and exchange frames with it from now on.
     Pin(Arc<PinnedPeer>),
     /// Sign a statement about a member of the cluster in this node's name, with the invitation through which the member came.
@@ -70,6 +72,7 @@ impl Change {
             | Change::CutOff(_)
             | Change::AddWrappingKey(_)
             | Change::ReplaceWrappingKeys
+            | Change::AcceptDatabase
             | Change::Pin(_)
             | Change::Say(..)
             | Change::Tell(_)
@@ -140,6 +143,7 @@ impl std::fmt::Debug for Change {
             Change::CutOff(entry) => write!(f, "CutOff({entry:?})"),
             Change::AddWrappingKey(_) => f.write_str("AddWrappingKey"),
             Change::ReplaceWrappingKeys => f.write_str("ReplaceWrappingKeys"),
+            Change::AcceptDatabase => f.write_str("AcceptDatabase"),
             Change::Pin(peer) => write!(f, "Pin({})", peer.node),
             Change::Say(word, node, _) => write!(f, "Say({word:?}, {node})"),
             Change::Tell(statement) => write!(f, "Tell({:?}, {})", statement.word, statement.subject()),

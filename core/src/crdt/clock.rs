@@ -16,6 +16,9 @@ const WALL_MAX_MS: u64 = u64::MAX >> COUNTER_BITS;
 pub struct Hlc(pub u64);
 
 impl Hlc {
+    /// The timestamp of bootstrap data. No clock issues it, so such a value loses against every concurrent write.
+    pub const LOWEST: Hlc = Hlc(0);
+
     /// The first timestamp of a millisecond. Saturates beyond 48 bits.
     pub fn at(wall: Wall) -> Hlc {
         Hlc(wall.0.min(WALL_MAX_MS) << COUNTER_BITS)

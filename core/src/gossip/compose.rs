@@ -35,6 +35,8 @@ pub struct Local<'a> {
     pub marks: &'a OrdMap<ReplicaId, Mark>,
     /// True while there is a divergence alarm. No full sync is sent then.
     pub alarmed: bool,
+    /// True while this node waits for a peer to confirm its state.
+    pub awaits_confirmation: bool,
     /// Now.
     pub now: Tick,
 }

@@ -58,6 +58,8 @@ pub struct Peer {
     pub(super) unanswered: u32,
     /// True if the peer has held the same expiring entries as this replica at some time since this incarnation of ours began.
     pub(super) has_agreed: bool,
+    /// When this replica last had all the data of the peer, at a time when the peer's database was not marked as unconfirmed.
+    pub(super) confirmed_at: Option<Tick>,
     /// Counters.
     pub stats: PeerStats,
 }
@@ -137,6 +139,7 @@ impl Peer {
             reach: Reach::since(now),
             unanswered: 0,
             has_agreed: false,
+            confirmed_at: None,
         }
     }
 
@@ -177,6 +180,13 @@ impl Peer {
     /// hold them.
     pub fn forget_agreement(&mut self) {
         self.has_agreed = false;
+        self.confirmed_at = None;
+    }
+
+    /// Returns true if this replica had all the data of the peer at or after `since`, while the peer was not marked as
+    /// unconfirmed.
+    pub fn has_confirmed(&self, since: Tick) -> bool {
+        self.confirmed_at.is_some_and(|at| at >= since)
     }
 
     /// Returns true if more of the peer's frames wait for their replies than an honest peer would send.

@@ -40,6 +40,10 @@ pub struct Heard {
 /// The sender's digests. They are compared with our state after the sender's data has been merged.
 #[derive(Default)]
 pub struct Comparison {
+    /// The digest of the sender's records.
+    records: Digest,
+    /// True if the message carried part of a delta. `root` then describes the state from which that delta was cut.
+    has_part: bool,
     /// The sender's root digest, and the vector that it belongs to.
     root: Option<(VersionVector, Digest)>,
     /// The sender's digests by bucket, if it sent them.
@@ -104,6 +108,8 @@ impl Peer {
             self.unstage(); // The sender has abandoned the staged delta.
         }
         let after = Comparison {
+            records: message.record_digest,
+            has_part: ahead,
             root,
             buckets: message.buckets,
             expiring: message.expiring,
@@ -119,7 +125,17 @@ impl Peer {
     pub fn compare(&mut self, local: &Local<'_>, comparison: &Comparison) -> bool {
         let view = local.view;
         self.known.records_differ = self.known.record_digest.is_some_and(|theirs| theirs != local.record_digest);
-        self.compare_expiring(local, comparison);
+        let has_entries = self.compare_expiring(local, comparison);
+        // Equal record digests prove that the peer's record in our view is the one it had when it sent this message.
+        let has_records = comparison.records == local.record_digest;
+        let has_cells = comparison.root.as_ref().is_some_and(|(vector, _)| view.cells.vector().covers(vector));
+        let is_unmarked = view.mark_of(self.node).is_none() || mutants::on(Mutant::MarkedPeerConfirms);
+        if has_entries && has_records && has_cells && is_unmarked {
+            match comparison.has_part {
+                true => self.urgent |= local.awaits_confirmation,
+                false => self.confirmed_at = Some(local.now),
+            }
+        }
         if let Some((vector, root)) = &comparison.root
             && vector == view.cells.vector()
         {
@@ -135,8 +151,9 @@ impl Peer {
     }
 
     /// Compares the digests of the expiring entries. If they differ, and no entries on their way explain it, both sides send one
-    /// digest for each epoch, and then the entries of the epochs that differ.
-    fn compare_expiring(&mut self, local: &Local<'_>, comparison: &Comparison) {
+    /// digest for each epoch, and then the entries of the epochs that differ. Returns true if this node has all of
+    /// the peer's entries.
+    fn compare_expiring(&mut self, local: &Local<'_>, comparison: &Comparison) -> bool {
         let entries = &local.view.entries;
         let common = local.kinds & comparison.kinds;
         let is_common = |kind: u8| common & EntryKind(kind).bit() != 0;
@@ -145,6 +162,7 @@ impl Peer {
         if common != comparison.kinds && comparison.epochs.is_none() {
             self.known.compare_epochs = false; // The peer knows more kinds than this node, so only the peer can compare.
             self.has_agreed |= comparison.brought_nothing;
+            return comparison.brought_nothing;
         } else if pair.0 == pair.1 {
             self.has_agreed = true;
             self.known.arrivals = entries.arrivals_end();
@@ -161,6 +179,7 @@ impl Peer {
             self.known.compare_epochs =
                 self.known.arrivals >= entries.arrivals_end() && self.known.reconciled != Some(pair);
         }
+        pair.0 == pair.1 || self.known.reconciled == Some(pair)
     }
 
     /// Decides whether another round with this peer must follow at once. It must if something changed here during this round, or if

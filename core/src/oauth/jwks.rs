@@ -19,13 +19,13 @@ pub fn jwks(view: &View, now: Wall) -> Value {
 }
 
 /// Whether the key set may be served. Caches keep it, so a node that is still starting waits for its own keys of those algorithms beside ES256 that
-/// clients need at once.
+/// clients need at once. An unconfirmed database may contain keys that were withdrawn.
 pub fn jwks_is_complete(view: &View) -> bool {
     let is_own =
         |key: &TokenKey, algorithm| key.owner == view.identity.node && key.published.algorithm() == algorithm;
     let has_own = |algorithm| view.token_keys.values().any(|key| is_own(key, algorithm));
     let mut further = JwsAlgorithm::FURTHER.into_iter().filter(|algorithm| view.config.waits_for_key(*algorithm));
-    !view.token_keys.is_empty() && (view.readiness.is_ready() || further.all(has_own))
+    !view.token_keys.is_empty() && !view.is_recovering() && (view.readiness.is_ready() || further.all(has_own))
 }
 
 /// For how long a resource server may cache the JWK Set: a rotated key waits this long before it signs.

@@ -55,7 +55,7 @@ impl Replica {
         question: Box<dyn AnyQuestion>,
         concern: Option<WriteConcern>,
     ) {
-        match self.admit() {
+        match self.admit(&actor) {
             Ok(()) => {
                 self.decide(call, OpenQuestion { actor, question, concern, known: Known::default(), delays: 0 })
             }
@@ -63,8 +63,14 @@ impl Replica {
         }
     }
 
-    /// Whether there is room for one more question.
-    fn admit(&self) -> Result<(), Unavailable> {
+    /// Whether there is room for one more question. An unconfirmed database cannot authorize anyone, so only the operator
+    /// is admitted then.
+    fn admit(&self, actor: &Actor) -> Result<(), Unavailable> {
+        if self.is_recovering() && *actor != Actor::Operator {
+            return Err(Unavailable::Down(
+                "this node's database was lost or restored, and is not confirmed yet".into(),
+            ));
+        }
         let full = self.journal.is_full() || self.questions.is_full();
         if full { Err(Unavailable::Busy) } else { Ok(()) }
     }
@@ -249,6 +255,10 @@ impl Replica {
                 self.replace_wrapping_keys();
                 basis.cells = true;
                 basis.record = true;
+            }
+            Change::AcceptDatabase => {
+                self.accept_database(self.clock.wall());
+                (basis.cells, basis.entries, basis.record) = (true, true, true);
             }
             Change::Pin(peer) => {
                 self.gossip.meet(peer.node, &peer.address, self.clock.tick());

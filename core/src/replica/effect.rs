@@ -104,10 +104,12 @@ pub enum Table {
     Meta,
     /// The audit trail, which no boot reads.
     Audit,
+    /// The import record. It is not a table of the database: its only row is a file beside the identity.
+    Imports,
 }
 
 impl Table {
-    /// All tables that hold the state of a replica.
+    /// All tables of the database that hold the state of a replica.
     pub const ALL: [Table; 7] =
         [Table::Cells, Table::Marks, Table::Records, Table::Expiring, Table::Pinned, Table::Secrets, Table::Meta];
 
@@ -122,6 +124,7 @@ impl Table {
             Table::Secrets => "secrets",
             Table::Meta => "meta",
             Table::Audit => "audit",
+            Table::Imports => "imports",
         }
     }
 }

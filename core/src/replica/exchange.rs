@@ -162,6 +162,9 @@ impl Replica {
         self.take_arrivals(from, heard.arrivals);
         if let Some(complete) = complete.flatten() {
             self.take_delta(from, complete)?;
+            if self.recovery.awaited_since().is_some() {
+                self.record_imports();
+            }
         }
         Ok(heard.after)
     }
@@ -245,6 +248,10 @@ impl Replica {
         } else if !diverged {
             self.gossip.stats.alarms.remove(&node);
         }
+        let awaited = self.gossip.peers.get(&node).zip(self.recovery.awaited_since());
+        if self.supports_recovery() && awaited.is_some_and(|(peer, since)| peer.has_confirmed(since)) {
+            self.upkeep.schedule(self.clock.tick());
+        }
         self.answer_satisfied();
     }
 
@@ -300,6 +307,7 @@ impl Replica {
             kinds: view.entry_kinds(),
             marks: &marks,
             alarmed: !self.gossip.stats.alarms.is_empty(),
+            awaits_confirmation: self.recovery.awaited_since().is_some(),
             now: self.clock.tick(),
             view: &view,
         };

@@ -8,6 +8,7 @@ use super::recording;
 use crate::ask::Actor;
 use crate::crdt::{Incarnation, NodeId};
 use crate::fault::Reject;
+use crate::state::Unconfirmed;
 use crate::time::Wall;
 
 /// Something that happened and is worth reporting. Recordings keep it without the people and things that it concerned.
@@ -156,6 +157,18 @@ pub enum Fact {
         /// Whether there is no peer that could send what changed since the backup. Then all sessions and grants have
         /// ended.
         is_alone: bool,
+    },
+    /// The replica started with a database that is marked as unconfirmed.
+    Unconfirmed {
+        /// Why it is marked.
+        cause: Unconfirmed,
+        /// True if the node has no peer that could confirm it.
+        is_alone: bool,
+    },
+    /// Synchronizing with an unmarked peer cleared this node's `unconfirmed` mark.
+    Confirmed {
+        /// That peer.
+        by: NodeId,
     },
     /// Somebody else signed something in this node's name while this process ran: they have its identity.
     Impersonated {

@@ -7,20 +7,17 @@ use std::time::Duration;
 use imbl::OrdMap;
 
 use super::boot::fresh_incarnation;
-use super::parts::{Clock, Frames, Held, Journal, Members, Questions, Rewrite, Signing, Upkeep, Wrapping};
+use super::parts::{Clock, Frames, Held, Journal, Members, Questions, Recovery, Rewrite, Signing, Upkeep, Wrapping};
 use super::recovered::Loaded;
 use super::{Effects, Fact, IdentityKeys, Replica};
-use crate::admin::take_up;
-use crate::ask::Actor;
-use crate::config::{CUTOFF_TTL, Config, MAX_INCARNATIONS, OPEN_INCARNATIONS, RECORD_RENEWAL};
+use crate::config::{Config, MAX_INCARNATIONS, OPEN_INCARNATIONS, RECORD_RENEWAL};
 use crate::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::envelope::Envelope;
 use crate::gossip::{Gossip, Peer};
 use crate::mutants::{self, Mutant};
-use crate::state::{Aliases, Identity, NodeRecord, PinnedPeer, Readiness, Subject, View, WrappingKeys};
+use crate::state::{Aliases, Identity, NodeRecord, PinnedPeer, Readiness, Unconfirmed, View, WrappingKeys};
 use crate::time::{Now, Wall};
-use crate::wire::audit::AuditEntry;
 use crate::wire::record;
 
 /// The interval between two runs of maintenance: keys, purges and other slow duties.
@@ -59,15 +56,17 @@ impl Replica {
         (envelope, crypto): (Arc<dyn Envelope>, Crypto),
         config: Arc<Config>,
         keys: IdentityKeys,
-        Loaded { cells, marks, records, former, pinned, entries, statements, secrets, meta }: Loaded,
+        loaded: Loaded,
         seed: [u8; 32],
         now: Now,
     ) -> Replica {
+        let recovery = Recovery::at_boot(&loaded, keys.node(), &config, now.tick);
+        let Loaded { cells, marks, records, former, pinned, entries, statements, secrets, meta, .. } = loaded;
         let known = records.get(&keys.node()).map_or(Incarnation(0), |own| own.incarnation);
         let incarnation = fresh_incarnation(meta.incarnation.max(known), now.wall, &crypto);
         let gossip = acquainted(seed, &config, &pinned, &records, now);
         let identity = Identity { node: keys.node(), name: config.name.as_str().into(), incarnation };
-        let is_caught_up = gossip.peers.is_empty();
+        let is_caught_up = gossip.peers.is_empty() && !recovery.mark().is_some_and(Unconfirmed::blocks_serving);
         let empty = empty_view(config.clone(), identity, now);
         let aliases = Aliases::of(&cells);
         let head = View { cells, aliases, nodes: records, former, pinned, entries, is_caught_up, ..empty };
@@ -82,6 +81,7 @@ impl Replica {
             wrapping: Wrapping::default(),
             questions: Questions::default(),
             members: Members::new(incarnation, statements),
+            recovery,
             upkeep: Upkeep::new(now.tick),
             crypto,
             keys,
@@ -98,30 +98,12 @@ impl Replica {
         self.journal.hold(Held::Note(Fact::Booted { incarnation, cells: self.journal.head().cells.len() }));
         self.journal.touch_meta();
         self.mint_first_wrapping_key();
-        self.take_up_users();
         self.take_up_statements();
-        if let Some(made) = put_back {
-            self.begin_from_backup(made);
-        }
+        self.begin_recovery(put_back);
+        self.review_users_file();
         self.journal.rewrite_record(0);
         self.upkeep.schedule(self.clock.tick());
         self.settle()
-    }
-
-    /// Handles the first boot after the store was restored from a backup that was made at `made`. Peers send back what changed since. A
-    /// node without peers no longer knows whom it disabled, signed out or refused since then, so it ends all sessions and grants.
-    fn begin_from_backup(&mut self, made: Wall) {
-        let is_alone = self.journal.head().pinned.is_empty();
-        if is_alone {
-            // The clock of a new machine may still be wrong. The cutoff must be kept long enough in any case.
-            let latest = self.clock.last().wall().max(made).max(self.clock.wall());
-            self.cut_off(Subject::Everybody.entry(), latest.after(CUTOFF_TTL));
-        }
-        let actor = Actor::Operator.to_string();
-        let line =
-            AuditEntry { actor, action: "restore_backup".into(), written_ms: Some(made.0), ..AuditEntry::default() };
-        self.journal.trail(&line, self.clock.wall());
-        self.journal.hold(Held::Note(Fact::PutBack { made, is_alone }));
     }
 
     /// Signs a new version of this node's record.
@@ -146,6 +128,7 @@ impl Replica {
             wrapping: wrapping.keys.iter().map(|key| key.id).collect(),
             obeys: self.journal.head().obeyed(),
             capabilities: self.journal.head().capabilities(),
+            unconfirmed: self.recovery.mark(),
             signed: self.clock.wall(),
             raw: [].into(),
             signature: [0; 64],
@@ -181,7 +164,7 @@ impl Replica {
             self.begin_roster();
             self.take_up_statements();
         }
-        self.take_up_users();
+        self.review_users_file();
         self.journal.touch_keys(); // The allowlist decides whose keys count.
         if moved {
             self.journal.rewrite_record(0);
@@ -200,6 +183,7 @@ impl Replica {
         if self.journal.has_failed() || self.clock.is_doubtful() {
             return;
         }
+        self.advance_recovery();
         self.catch_up();
         self.close_incarnations();
         if self.clock.tick().since(self.journal.durable().read.tick) >= READING {
@@ -243,28 +227,24 @@ impl Replica {
         view.readiness.is_ready() && self.wrapping.rests() && has_all_keys
     }
 
-    /// Adds the users of the users file to the cluster, each only once. A node that may have forgotten that this was done waits until it
-    /// has caught up.
-    pub(super) fn take_up_users(&mut self) {
-        if !self.journal.head().is_caught_up || self.journal.has_failed() || self.clock.is_doubtful() {
-            return;
-        }
-        for change in take_up(self.journal.head(), self.clock.wall()) {
-            self.change(change, &mut Default::default());
-        }
-    }
-
-    /// A node has caught up when a peer has held the same data at some time since the node started, or when no peer can
-    /// be reached.
+    /// A node has caught up when an unmarked peer has held the same data at some time since the node started, or when no
+    /// peer that can be reached has more to offer. A node with users to import also waits for that import.
     fn catch_up(&mut self) {
-        if self.journal.head().is_caught_up || self.journal.number() == 0 {
+        if self.journal.head().is_caught_up || self.journal.number() == 0 || self.is_recovering() {
             return;
         }
+        let is_supported = self.supports_recovery();
+        let is_marked = |peer: &Peer| is_supported && self.journal.durable().mark_of(peer.node).is_some();
         let agrees = |peer: &Peer| peer.has_agreed() && !peer.is_ahead(self.journal.durable());
+        let is_source = |peer: &Peer| match self.recovery.awaited_since() {
+            Some(_) if is_supported => false,
+            _ => (agrees(peer) && !is_marked(peer)) || peer.has_confirmed(self.clock.woke()),
+        };
+        let is_exhausted = |peer: &Peer| !peer.is_reachable() || (is_marked(peer) && agrees(peer));
         let peers = || self.gossip.peers.values();
-        if peers().any(agrees) || !peers().any(Peer::is_reachable) {
+        if peers().any(is_source) || peers().all(is_exhausted) {
             self.journal.catch_up(self.clock.now());
-            self.take_up_users();
+            self.advance_recovery();
             self.judge_readiness();
         }
     }

@@ -11,6 +11,7 @@ mod exchange;
 mod fact;
 mod frames;
 mod identity;
+mod imports;
 mod incarnation;
 mod keys;
 mod last_word;
@@ -22,6 +23,7 @@ mod reach;
 mod readiness;
 pub mod recording;
 mod recovered;
+mod recovery;
 mod release;
 mod roster;
 mod stats;
@@ -45,7 +47,7 @@ use crate::crypto::Crypto;
 use crate::gossip::Gossip;
 use crate::state::View;
 use crate::time::{Now, Tick};
-use parts::{Clock, Frames, Journal, Members, Questions, Signing, Upkeep, Wrapping};
+use parts::{Clock, Frames, Journal, Members, Questions, Recovery, Signing, Upkeep, Wrapping};
 
 /// The pure state machine. It consists of parts that own their fields: see `parts`.
 pub struct Replica {
@@ -64,6 +66,8 @@ pub struct Replica {
     /// What callers wait for.
     questions: Questions,
     members: Members,
+    /// The `unconfirmed` mark, and the import of the users file.
+    recovery: Recovery,
     /// The schedule of maintenance.
     upkeep: Upkeep,
     /// The effects of this event so far.

@@ -11,6 +11,10 @@ use crate::mutants::{self, Mutant};
 use crate::state::{Readiness, Subject};
 use crate::time::{Now, Wall};
 
+/// The description of the `unconfirmed` reason and alarm, with the remedy.
+const UNCONFIRMED: &str = "this node's database was lost, damaged or restored and may lack revocations: start a peer with an intact database, \
+                           or restore a backup with `symbolon restore`, or accept the current data with `symbolon node accept-database`";
+
 /// All possible obstacles to serving. Each field is true if that obstacle exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Against {
@@ -20,6 +24,7 @@ pub(super) struct Against {
     signing_key: bool,
     wrapping_key: bool,
     behind_peers: bool,
+    unconfirmed: bool,
     out: bool,
     shut_out: bool,
     other_secret: bool,
@@ -35,6 +40,7 @@ impl Against {
         let all = [
             (self.store, "store", format!("the store takes no more writes: {failure}")),
             (self.starting, "starting", "the first write is under way".into()),
+            (self.unconfirmed, "unconfirmed", UNCONFIRMED.into()),
             (self.clock.jumped, "clock_jumped", beyond("the wall clock moved against the monotonic clock")),
             (
                 self.clock.outvoted,
@@ -58,11 +64,15 @@ impl Against {
         all.into_iter().filter(|(holds, _, _)| *holds).map(|(_, name, words)| (name, words)).collect()
     }
 
-    /// Problems that need a person at once, although the node continues to serve.
+    /// Problems that need a person at once, even if the node continues to serve.
     fn alarms(self) -> Vec<(&'static str, String)> {
         let copied = "somebody else signs in this node's name, so its identity was copied: put it out with `symbolon cluster expel --compromised`";
         let doubled = "two members joined through one invitation: if you know only one of them, put the other out";
-        let all = [(self.impersonated, "impersonated", copied), (self.doubled, "invitation_used_twice", doubled)];
+        let all = [
+            (self.impersonated, "impersonated", copied),
+            (self.doubled, "invitation_used_twice", doubled),
+            (self.unconfirmed, "unconfirmed", UNCONFIRMED),
+        ];
         all.into_iter().filter(|(holds, _, _)| *holds).map(|(_, name, words)| (name, words.to_owned())).collect()
     }
 
@@ -123,7 +133,8 @@ impl Replica {
             clock: self.clock.doubts(),
             signing_key: self.lacks_signing_key(),
             wrapping_key: self.journal.durable().wrapping.sealing().is_none(),
-            behind_peers: !self.journal.head().is_caught_up,
+            behind_peers: !self.journal.head().is_caught_up && !self.is_recovering(),
+            unconfirmed: self.is_recovering(),
             out: self.is_out() && !mutants::on(Mutant::OutStaysReady),
             shut_out: self.is_shut_out(),
             other_secret: self.has_other_secret(),

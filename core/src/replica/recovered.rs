@@ -14,6 +14,7 @@ use crate::crdt::{
 use crate::crypto::{Crypto, Signature};
 use crate::state::{CellId, EntryId, EntryKind, EntryValue, NodeRecord, PinnedPeer, Value};
 use crate::time::Wall;
+use crate::wire::imports::ImportRecord;
 use crate::wire::mark::Mark;
 use crate::wire::row::{self, Meta};
 use crate::wire::{WireFault, former};
@@ -34,6 +35,8 @@ pub struct Recovered {
     statements: Vec<Vec<u8>>,
     secrets: BTreeMap<Vec<u8>, Vec<u8>>,
     meta: Option<Meta>,
+    imports: Option<ImportRecord>,
+    has_damaged_copy: bool,
     /// Why the first bad row cannot be read.
     problem: Option<BootError>,
 }
@@ -49,6 +52,11 @@ pub(super) struct Loaded {
     pub statements: Vec<Vec<u8>>,
     pub secrets: BTreeMap<Vec<u8>, Vec<u8>>,
     pub meta: Meta,
+    pub imports: Option<ImportRecord>,
+    /// True if no replica has written to this database yet.
+    pub is_new: bool,
+    /// True if a damaged database of this node was moved aside at some time.
+    pub has_damaged_copy: bool,
 }
 
 /// A decoded row. Rows are decoded independently, so several threads can share the work.
@@ -67,6 +75,7 @@ enum RowContent {
     Entry((EntryKind, [u8; 16], Wall, EntryValue)),
     Secret(Vec<u8>, Vec<u8>),
     Meta(Meta),
+    Imports(ImportRecord),
     Nothing,
 }
 
@@ -108,9 +117,9 @@ impl Row {
     }
 }
 
-/// Returns true if the rows of this table begin with a version. Private keys and lines of the audit trail do not.
+/// Returns true if the rows of this table begin with a version. Private keys, lines of the audit trail and the import record do not.
 fn has_version(table: Table) -> bool {
-    !matches!(table, Table::Secrets | Table::Audit)
+    !matches!(table, Table::Secrets | Table::Audit | Table::Imports)
 }
 
 impl Content {
@@ -143,6 +152,7 @@ impl RowContent {
             Table::Expiring => RowContent::Entry(row::read_entry(&key, &value)?),
             Table::Secrets => RowContent::Secret(key, value),
             Table::Audit => RowContent::Nothing,
+            Table::Imports => RowContent::Imports(ImportRecord::from_bytes(&value)?),
             Table::Meta => RowContent::Meta(row::read_meta(&value)?),
         })
     }
@@ -175,11 +185,22 @@ impl Recovered {
                 self.secrets.insert(key, value);
             }
             Ok(RowContent::Meta(meta)) => self.meta = Some(meta),
+            Ok(RowContent::Imports(record)) => self.imports = Some(record),
             Ok(RowContent::Nothing) => {}
             Err(problem) => {
                 self.problem.get_or_insert(problem);
             }
         }
+    }
+
+    /// Notes that a damaged database was moved aside. An empty database is then a lost one, even without an import record.
+    pub fn note_damaged_copy(&mut self) {
+        self.has_damaged_copy = true;
+    }
+
+    /// Returns true if the database was restored from a backup, and no replica has written to it since.
+    pub fn is_restored(&self) -> bool {
+        self.meta.as_ref().is_some_and(|meta| meta.put_back.is_some())
     }
 
     /// Builds the state, and checks it against its own digest. `kinds` are the kinds of expiring entries that this build
@@ -204,8 +225,21 @@ impl Recovered {
         for (kind, id, expiry, value) in self.entries {
             entries.insert(expiry, EntryId::arrived(kind, id, &value, kinds & kind.bit() != 0), value);
         }
-        let Recovered { marks, records, former, pinned, statements, secrets, .. } = self;
-        Ok(Loaded { cells, marks, records, former, pinned, entries, statements, secrets, meta })
+        let Recovered { marks, records, former, pinned, statements, secrets, imports, has_damaged_copy, .. } = self;
+        Ok(Loaded {
+            cells,
+            marks,
+            records,
+            former,
+            pinned,
+            entries,
+            statements,
+            secrets,
+            meta,
+            imports,
+            is_new,
+            has_damaged_copy,
+        })
     }
 }
 
@@ -306,7 +340,7 @@ impl Audit {
             RowContent::Mark(replica, seq, _) => self.vector.raise(replica, seq),
             RowContent::Meta(meta) => self.named = Some((meta.digest, meta.floor.into_iter().collect())),
             RowContent::Record(..) | RowContent::Statement(_) | RowContent::Pinned(_) => {}
-            RowContent::Entry(_) | RowContent::Secret(..) | RowContent::Nothing => {}
+            RowContent::Entry(_) | RowContent::Secret(..) | RowContent::Imports(_) | RowContent::Nothing => {}
         }
         Ok(())
     }

@@ -59,7 +59,7 @@ impl Replica {
     }
 
     /// Removes the id of a wrapping key from the replicated state.
-    fn retire(&mut self, id: WrappingKeyId) {
+    pub(super) fn retire(&mut self, id: WrappingKeyId) {
         self.remove(CellId::of::<WrappingKeyMeta>(id.to_string()));
         self.note(Fact::WrappingKey { id: id.to_string(), how: "retired" });
     }

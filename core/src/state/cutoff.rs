@@ -14,6 +14,8 @@ use crate::crdt::ReplicaId;
 pub enum Subject<'a> {
     /// Those of everybody.
     Everybody,
+    /// The node invitations that were open when an operator accepted an unconfirmed database.
+    Acceptance,
     /// The sessions and tokens of a user, by login name.
     User(&'a str),
     /// The grants and tokens of a client, by id.
@@ -35,6 +37,7 @@ impl Subject<'_> {
             Subject::User(name) => (1, name, ""),
             Subject::Client(id) => (2, id, ""),
             Subject::Access { user, client } => (3, user, client),
+            Subject::Acceptance => (16, "", ""),
         };
         let mut hash = blake3::Hasher::new();
         hash.update(&[tag]).update(name.as_bytes());

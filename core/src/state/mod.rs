@@ -25,6 +25,7 @@ pub mod name;
 mod node;
 mod people_index;
 mod read;
+mod recovery;
 mod replay_cache;
 mod roster;
 mod rotation;
@@ -65,6 +66,7 @@ pub use member::{Collection, ConflictRule, Kind, Member, Plain, PlainKind, TABLE
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
 pub use people_index::PeopleIndex;
 pub use read::{TokenKey, User};
+pub use recovery::Unconfirmed;
 pub use replay_cache::{ReplayCache, Seen};
 pub use roster::{Roster, Statement, Word};
 pub use rotation::{Rotation, TAG_BYTES};

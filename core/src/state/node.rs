@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, KemPublicKey, KeyId, PublicPoint, Signature, subject_key_id};
-use crate::state::{Capability, Collection, WrappingKeyId};
+use crate::state::{Capability, Collection, Unconfirmed, WrappingKeyId};
 use crate::time::Wall;
 
 /// A node's own record, as its author signed it.
@@ -36,6 +36,8 @@ pub struct NodeRecord {
     pub obeys: BTreeSet<Collection>,
     /// The capabilities of the node's build.
     pub capabilities: BTreeSet<Capability>,
+    /// Set while the node's database is unconfirmed.
+    pub unconfirmed: Option<Unconfirmed>,
     /// When the node signed this record; 0 if the record has no such time.
     pub signed: Wall,
     /// The record as its author encoded it: the bytes that the signature covers.

@@ -8,7 +8,7 @@ use super::{
     CellId, Claims, Collection, ConflictRule, Credential, Group, Member, Membership, OwnClaims, Profile,
     PublishedKey, Sub, Value, View, WrappingKeyId, WrappingKeyMeta, status,
 };
-use crate::crdt::{Cell, NodeId, Sibling, earliest, latest};
+use crate::crdt::{Cell, Hlc, NodeId, Sibling, earliest, latest};
 use crate::crypto::{JwsAlgorithm, JwsVerifier};
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
@@ -60,9 +60,11 @@ impl View {
         Some(latest(self.cell(collection, id)?.siblings(), self.latest_stamp())?.value)
     }
 
-    /// When a cell was written last.
+    /// When a cell was written last. Imported values have no time of their own, so the time of the import is returned.
     pub fn written(&self, collection: Collection, id: &str) -> Option<Wall> {
-        Some(latest(self.cell(collection, id)?.siblings(), self.latest_stamp())?.hlc.wall())
+        let stamp = |collection| Some(latest(self.cell(collection, id)?.siblings(), self.latest_stamp())?.hlc);
+        let own = stamp(collection)?;
+        Some(if own == Hlc::LOWEST { stamp(super::Origin::COLLECTION)? } else { own }.wall())
     }
 
     /// A member of a collection, unless it is denied. A member that this build cannot read is none.
@@ -92,10 +94,15 @@ impl View {
     }
 
     fn all_of_person<T: Member>(&self, sub: Sub, id: &str) -> impl Iterator<Item = Sibling<&Value>> {
-        let siblings = self.cell(T::COLLECTION, id).into_iter().flat_map(Cell::siblings);
+        let cell = self.cell(T::COLLECTION, id);
         let is_theirs =
             move |value: &Value| value.read::<T>().is_some_and(|value| value.person().is_none_or(|of| of == sub));
-        siblings.filter(move |sibling| is_theirs(sibling.value) || mutants::on(Mutant::OtherPasswordOpens))
+        let theirs = move || {
+            let siblings = cell.into_iter().flat_map(Cell::siblings);
+            siblings.filter(move |sibling| is_theirs(sibling.value) || mutants::on(Mutant::OtherPasswordOpens))
+        };
+        // A value from the users file never conflicts with another value: it is ignored.
+        theirs().filter(move |sibling| sibling.hlc != Hlc::LOWEST || theirs().all(|other| other.hlc == Hlc::LOWEST))
     }
 
     /// How a user proves who they are.

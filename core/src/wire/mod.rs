@@ -7,6 +7,7 @@
 pub mod audit;
 mod cell;
 pub mod former;
+pub mod imports;
 pub mod mark;
 pub mod message;
 pub mod packet;

@@ -8,7 +8,7 @@ use crate::codec::{Enc, Step, WireFault, decoded, encoded_in, fields, fixed, lis
 use crate::config::{MAX_ADDRESS_BYTES, MAX_ID_BYTES, MAX_TOKEN_KEYS, MAX_WRAPPING_KEYS};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, Signature, SigningKey, VerifyingKey};
-use crate::state::{Capability, Collection, KeyStage, NodeRecord, PublishedKey, WrappingKeyId};
+use crate::state::{Capability, Collection, KeyStage, NodeRecord, PublishedKey, Unconfirmed, WrappingKeyId};
 use crate::time::Wall;
 
 const TAG: &[u8] = b"symbolon/record/v1\0";
@@ -74,6 +74,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
         wrapping,
         obeys,
         capabilities,
+        unconfirmed,
         signed,
         raw: _,
         signature: _,
@@ -81,7 +82,14 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
     let dated = signed.0 > 0;
     let (es256, further): (Vec<_>, Vec<_>) =
         token_keys.iter().partition(|key| key.algorithm() == JwsAlgorithm::Es256);
-    let optional = [dated, !further.is_empty(), !link.is_empty(), !obeys.is_empty(), !capabilities.is_empty()];
+    let optional = [
+        dated,
+        !further.is_empty(),
+        !link.is_empty(),
+        !obeys.is_empty(),
+        !capabilities.is_empty(),
+        unconfirmed.is_some(),
+    ];
     e.map(9 + optional.into_iter().filter(|is_there| *is_there).count() as u64)?;
     e.u8(0)?.bytes(&node.0)?;
     e.u8(1)?.u64(*version)?;
@@ -112,7 +120,26 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
         e.u8(13)?.array(capabilities.len() as u64)?;
         capabilities.iter().try_for_each(|capability| e.u8(capability.0)?.ok())?;
     }
+    if let Some(mark) = unconfirmed {
+        e.u8(14)?.u8(mark_number(*mark))?;
+    }
     Ok(())
+}
+
+/// The number that stands for a mark in records. It never changes.
+fn mark_number(mark: Unconfirmed) -> u8 {
+    match mark {
+        Unconfirmed::Lost => 0,
+        Unconfirmed::Restored => 1,
+        Unconfirmed::Joining => 2,
+    }
+}
+
+/// Reads a mark. One that only a newer build knows counts as a lost database, so that the check fails closed.
+fn read_mark(d: &mut Decoder<'_>) -> Result<Unconfirmed, WireFault> {
+    let number = d.u8()?;
+    let known = [Unconfirmed::Restored, Unconfirmed::Joining].into_iter().find(|mark| mark_number(*mark) == number);
+    Ok(known.unwrap_or(Unconfirmed::Lost))
 }
 
 fn write_es256_key(e: &mut Enc<'_>, key: &PublishedKey) -> Step {
@@ -149,7 +176,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
     let (mut node, mut version, mut incarnation, mut gossip_key, mut kem_key) = (None, None, None, None, None);
     let [mut name, mut address, mut link] = [(); 3].map(|()| Arc::<str>::from(""));
     let (mut token_keys, mut further, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
-    let (mut obeys, mut capabilities) = (Vec::new(), Vec::new());
+    let (mut obeys, mut capabilities, mut unconfirmed) = (Vec::new(), Vec::new(), None);
     fields(d, |key, d| {
         match key {
             0 => node = Some(NodeId(fixed(d)?)),
@@ -166,6 +193,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
             11 => link = text(d, MAX_ADDRESS_BYTES)?.into(),
             12 => obeys = list(d, MAX_RESTRICTIONS, |d| Ok(Collection(d.u8()?)))?,
             13 => capabilities = list(d, MAX_CAPABILITIES, |d| Ok(Capability(d.u8()?)))?,
+            14 => unconfirmed = Some(read_mark(d)?),
             _ => return Ok(false),
         }
         Ok(true)
@@ -185,6 +213,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         wrapping,
         obeys: obeys.into_iter().collect(),
         capabilities: capabilities.into_iter().collect(),
+        unconfirmed,
         signed,
         raw: [].into(),
         signature: [0; 64],

@@ -1,7 +1,7 @@
 //! The backup file format: a tar archive with the manifest, the files, their hashes, and a signature over the hashes.
 
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{self, Read, Seek, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
@@ -23,6 +23,10 @@ const SIGNATURE: &str = "SHA256SUMS.signature";
 const CONTEXT: &[u8] = b"symbolon backup v1\n";
 /// The largest archive member that is read into memory, in bytes.
 const MAX_TEXT_BYTES: u64 = 16 << 20;
+/// The longest name of a member, in bytes.
+const MAX_NAME_BYTES: u64 = 4096;
+/// The most tar headers in an archive.
+const MAX_HEADERS: usize = 4096;
 
 /// Writes a backup.
 pub struct ArchiveWriter<'a, W: Write> {
@@ -153,7 +157,7 @@ impl Backup {
         let io = |source| BackupError::Io { path: path.to_owned(), source };
         let damaged = |what: &str| BackupError::Damaged { path: path.to_owned(), what: what.to_owned() };
         let strange = || BackupError::Strange(path.to_owned());
-        let mut archive = tar::Archive::new(File::open(path).map_err(io)?);
+        let mut archive = open(path)?;
         let (mut sums, mut members, mut manifest) = (String::new(), Vec::new(), None);
         for entry in archive.entries().map_err(io)? {
             // A file that does not begin with a manifest is no backup. An error after the manifest means that the backup is damaged.
@@ -203,15 +207,24 @@ impl Backup {
             io::ErrorKind::InvalidData if seal.is_some() => BackupError::WrongKey(self.path.clone()),
             _ => BackupError::Io { path: self.path.clone(), source },
         };
-        let mut archive = tar::Archive::new(File::open(&self.path).map_err(io)?);
+        let mut archive = open(&self.path)?;
         for entry in archive.entries_with_seek().map_err(io)? {
-            let mut entry = entry.map_err(io)?;
+            let entry = entry.map_err(io)?;
             if entry.path().map_err(io)? != Path::new(name) {
                 continue;
             }
+            let mut content = Hashing { content: entry, hash: Sha256::new(), length: 0 };
             match seal {
-                Some(seal) => seal.open(name, &mut entry, out).map_err(io)?,
-                None => drop(io::copy(&mut entry, out).map_err(io)?),
+                Some(seal) => seal.open(name, &mut content, out).map_err(io)?,
+                None => drop(io::copy(&mut content, out).map_err(io)?),
+            }
+            // The file may have been replaced since its signature was verified.
+            let signed = line(&content.hash.finalize(), name);
+            if !self.sums.split_inclusive('\n').any(|line| line == signed) {
+                return Err(BackupError::Damaged {
+                    path: self.path.clone(),
+                    what: "it changed while it was read".into(),
+                });
             }
             return Ok(true);
         }
@@ -226,6 +239,28 @@ impl Backup {
         let mut bytes = zeroize::Zeroizing::new(Vec::new());
         Ok(self.extract(name, seal, &mut *bytes)?.then_some(bytes))
     }
+}
+
+/// Opens an archive, after checking that it contains only regular files with short names. The `tar` crate reads an
+/// extension header into memory whatever its size.
+fn open(path: &Path) -> Result<tar::Archive<File>, BackupError> {
+    let io = |source| BackupError::Io { path: path.to_owned(), source };
+    let mut file = File::open(path).map_err(io)?;
+    let mut archive = tar::Archive::new(&file);
+    // A header that cannot be read is left to the caller, who stops at the same place.
+    for (index, entry) in archive.entries_with_seek().map_err(io)?.raw(true).map_while(Result::ok).enumerate() {
+        let kind = entry.header().entry_type();
+        let is_expected = kind.is_file() || (kind.is_gnu_longname() && entry.size() <= MAX_NAME_BYTES);
+        if !is_expected && index == 0 {
+            return Err(BackupError::Strange(path.to_owned()));
+        }
+        if !is_expected || index >= MAX_HEADERS {
+            let what = "it has too many tar headers, or an oversized or unsupported one".into();
+            return Err(BackupError::Damaged { path: path.to_owned(), what });
+        }
+    }
+    file.rewind().map_err(io)?;
+    Ok(tar::Archive::new(file))
 }
 
 fn member(entry: &tar::Entry<'_, impl Read>) -> io::Result<ArchiveEntry> {

@@ -37,6 +37,7 @@ pub fn parts(place: &Path, settings: &Settings) -> Vec<NodeFile> {
         part(IDENTITY, settings.identity_file.clone(), true),
         part("identity.peers", settings.peers_file(), false),
         part("identity.cluster", settings.cluster_file(), false),
+        part("identity.imports", settings.imports_file(), false),
         part("identity.hosts", settings.hosts_file(), false),
     ];
     let base = place.parent().unwrap_or(Path::new(""));

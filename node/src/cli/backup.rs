@@ -24,6 +24,9 @@ use crate::{crypto, identity, password, store};
 
 /// The suffix of a backup until it is complete.
 const UNFINISHED: &str = "unfinished";
+/// The name of the unencrypted snapshot. It stays in the data directory, so that a crash leaves no password hashes
+/// where backups are kept. The next backup replaces a leftover.
+const SNAPSHOT: &str = "symbolon.db.snapshot";
 
 #[derive(clap::Args)]
 pub(super) struct BackupArgs {
@@ -58,7 +61,7 @@ pub(super) fn run(args: &BackupArgs, reach: &live::Reach) -> Result<(), Failure>
     let secret = key.as_ref().zip(sealed.as_ref()).map(|(key, derivation)| key.derived(derivation));
     let seal = secret.transpose().map_err(failed)?.map(|secret| Seal::new(crypto.clone(), secret));
 
-    let work = Work::begin(&args.file)?;
+    let work = Work::begin(&args.file, &settings.data_dir)?;
     let (made, auditor) = (SystemClock::default().now().wall, Auditor::new(crypto, keys.clone()));
     let peers =
         store::copy(&settings.database(), &work.database, &auditor).map_err(|problem| work.explained(problem))?;
@@ -113,17 +116,21 @@ fn passphrase(args: &BackupArgs) -> Result<ProtectionKey, Failure> {
 struct Work {
     file: PathBuf,
     database: PathBuf,
-    _lock: File,
+    /// Locks on the unfinished file and on the data directory.
+    _locks: [File; 2],
 }
 
 impl Work {
-    fn begin(target: &Path) -> Result<Work, Failure> {
+    fn begin(target: &Path, data_dir: &Path) -> Result<Work, Failure> {
         let beside = |end: &str| {
             PathBuf::from(
                 [target.as_os_str(), ".".as_ref(), end.as_ref()].into_iter().collect::<std::ffi::OsString>(),
             )
         };
-        let (file, database) = (beside(UNFINISHED), beside("database"));
+        let (file, database) = (beside(UNFINISHED), data_dir.join(SNAPSHOT));
+        // Concurrent backups of one node take turns, because they share the name of the snapshot.
+        let directory = File::open(data_dir).and_then(|directory| directory.lock().map(|()| directory));
+        let directory = directory.map_err(|problem| Failure::Failed(format!("{}: {problem}", data_dir.display())))?;
         let told = |problem: io::Error| Failure::Failed(format!("{}: {problem}", file.display()));
         let lock =
             OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(&file).map_err(told)?;
@@ -134,8 +141,10 @@ impl Work {
             }
             Err(fs::TryLockError::Error(problem)) => return Err(told(problem)),
         }
+        // An interrupted backup of an older build left its snapshot beside the target.
+        fs::remove_file(beside("database")).unwrap_or_default();
         remove_at_signals([file.clone(), database.clone()]).map_err(told)?;
-        Ok(Work { file, database, _lock: lock })
+        Ok(Work { file, database, _locks: [lock, directory] })
     }
 
     /// The failure because of this problem, with a hint if the disk is full.
@@ -143,7 +152,7 @@ impl Work {
         let words = problem.to_string();
         let is_full = ["disk is full", "No space left"].iter().any(|sign| words.contains(sign));
         let hint = if is_full {
-            "\nNothing was kept. Meanwhile a backup takes twice the room that the database has"
+            "\nNothing was kept. A backup needs as much free space as the database takes, both in the data directory and at the target"
         } else {
             ""
         };

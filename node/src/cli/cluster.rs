@@ -178,12 +178,21 @@ impl Bootstrap {
     async fn wait_until_equal(&self, client: &Client, members: &[BootstrapNode]) -> Result<Duration, String> {
         let begin = Instant::now();
         loop {
-            let mut digests = Vec::new();
+            let (mut digests, mut unconfirmed) = (Vec::new(), 0);
             for member in members {
-                digests.push(member.stats(client).await?["digest"].clone());
+                let stats = member.stats(client).await?;
+                digests.push(stats["digest"].clone());
+                unconfirmed += usize::from(stats["unconfirmed"] == true);
             }
-            if digests.windows(2).all(|pair| pair[0] == pair[1]) && !digests[0].is_null() {
+            let are_equal = digests.windows(2).all(|pair| pair[0] == pair[1]) && !digests[0].is_null();
+            if are_equal && unconfirmed == 0 {
                 return Ok(begin.elapsed());
+            }
+            if are_equal && unconfirmed == members.len() {
+                return Err("all of these nodes were created with `init --like`, so none has imported its users: repeat this \
+                            command with the original node included, or start a new cluster by running `symbolon node \
+                            accept-database` on one of them"
+                    .to_owned());
             }
             if begin.elapsed() > Duration::from_secs(self.timeout_s) {
                 return Err(format!(

@@ -11,7 +11,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::IdentityKeys;
-use symbolon_core::state::{Statement, Word};
+use symbolon_core::state::{Roster, Statement, Word};
+use symbolon_core::wire::imports::ImportRecord;
 use zeroize::Zeroizing;
 
 use super::{Failure, print};
@@ -113,6 +114,11 @@ pub(super) fn run(args: &InitArgs) -> Result<(), Failure> {
             format!("User admin has the password {password} (shown this once; users.toml holds its hash).\n").into()
         }
     };
+    if args.like.is_some() {
+        let record = ImportRecord { node: keys.node(), is_joining: true, users: Default::default() };
+        let path = settings.imports_file();
+        write_new(&path, &record.to_bytes(), 0o600).map_err(failed(&path))?;
+    }
     if let Some(invitation) = &args.join {
         write("identity.invitation", &format!("{}\n", invitation.trim()), 0o600)?;
     }
@@ -153,7 +159,10 @@ fn belonging(
     };
     let member = identity::load(&settings.identity_file, settings.identity_key.as_ref(), crypto);
     let member = member.map_err(|e| failed(e.to_string()))?;
-    cluster.statements.push(Statement::sign(member.signer(), &cluster.key, (Word::In, keys.node()), None, now));
+    // A running node treats a statement in its name that is newer than its start as proof of a stolen identity. So this
+    // one carries the earliest time at which statements count.
+    let made = Roster::of(cluster.key, &cluster.statements, crypto).since();
+    cluster.statements.push(Statement::sign(member.signer(), &cluster.key, (Word::In, keys.node()), None, made));
     Ok((Some(cluster), Zeroizing::default()))
 }
 
@@ -205,7 +214,10 @@ impl ClusterBasics {
         let users =
             fs::read_to_string(&file).map_err(|e| Failure::Usage(format!("--like: {}: {e}", file.display())))?;
         Ok(ClusterBasics {
-            whose: format!("Its users are those of {}.", dir.display()),
+            whose: format!(
+                "Its users are those of {}. They can sign in after `symbolon cluster bootstrap` has joined the nodes.",
+                dir.display()
+            ),
             note: if settings.issuer == settings.address { lone_issuer(&settings.issuer) } else { String::new() },
             cluster: settings.cluster_name,
             issuer: Some(settings.issuer),

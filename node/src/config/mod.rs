@@ -317,6 +317,11 @@ impl Settings {
         self.identity_file.with_extension("peers")
     }
 
+    /// The import record, beside the identity.
+    pub fn imports_file(&self) -> PathBuf {
+        self.identity_file.with_extension(IMPORTS_EXTENSION)
+    }
+
     /// The file that records which cluster this node belongs to, beside the identity.
     pub fn cluster_file(&self) -> PathBuf {
         self.identity_file.with_extension("cluster")
@@ -357,3 +362,6 @@ impl Settings {
         }
     }
 }
+
+/// The extension of the import record, whose name is otherwise that of the identity file.
+pub const IMPORTS_EXTENSION: &str = "imports";

@@ -19,7 +19,7 @@ use symbolon_core::state::{NodeRecord, View};
 
 use super::routing::{Routes, get, post};
 use super::uploads::busy;
-use super::{ApiError, App, read, session};
+use super::{ApiError, App, admin, read, session};
 use crate::callers::network;
 use crate::handle::Unanswered;
 use crate::net::{FRAME_HEADER, FRAME_TYPE};
@@ -104,10 +104,8 @@ async fn stats(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let peer = peer.ip().to_string();
-    let is_admin = match session::open(&app, &headers, peer).await {
-        Ok(session) => app.handle.view().is_admin(&session.user),
-        Err(_) => false,
-    };
+    let is_admin = admin::bootstrap_session(&app, &headers).is_some()
+        || session::open(&app, &headers, peer).await.is_ok_and(|session| app.handle.view().is_admin(&session.user));
     let stats = app.handle.report().await.ok_or(Unavailable::Busy)?;
     let view = app.handle.view();
     let mut body = json!({
@@ -118,6 +116,7 @@ async fn stats(
         "kem_enrolled": view.nodes.contains_key(&view.identity.node),
         "gossip_signing_enrolled": view.nodes.contains_key(&view.identity.node),
         "digest": stats.digest,
+        "unconfirmed": view.unconfirmed().is_some(),
     });
     if is_admin {
         // A string, because the incarnation may be too large for a JSON parser's numbers.

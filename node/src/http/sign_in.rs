@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use hyper::HeaderMap;
 use hyper::header::{HeaderValue, SET_COOKIE};
+use symbolon_core::admin::DuringBootstrap;
 use symbolon_core::ask::{Actor, Question, WriteConcern};
 use symbolon_core::login::session::amr;
 use symbolon_core::login::webauthn::Answer;
@@ -138,7 +139,10 @@ impl Visitor<'_> {
         // However a name is typed, wrong guesses count for the one user whom it means.
         let user = self.app.handle.view().meant_user(username);
         let question = LogIn { username: username.to_owned(), password };
-        let answer = self.guess(&user, question, None).await;
+        let answer = match self.wants {
+            SessionKind::Program => self.guess(&user, DuringBootstrap(question), None).await,
+            SessionKind::Browser | SessionKind::Staying => self.guess(&user, question, None).await,
+        };
         if let Some(cause) = cause(&answer) {
             self.app.meters.sign_in(self.app.way_of_password(&user), cause);
         }

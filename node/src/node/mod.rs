@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use symbolon_core::admin::Review;
 use symbolon_core::config::Config;
 use symbolon_core::replica::{BootError, Doubt, Effects, IdentityKeys, Replica};
 use symbolon_core::state::Roster;
@@ -477,11 +478,15 @@ async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incar
     let (sender, reports) = mpsc::unbounded_channel();
     let (store, recovered) = ports.storage.open(sender)?;
     let keys = IdentityKeys::from_bytes(&ports.crypto, keys.0.as_slice()).expect("these bytes came from keys");
-    let (seed, now) = (ports.entropy.seed(), ports.clock.now());
+    let (seed, now, is_restored) = (ports.entropy.seed(), ports.clock.now(), recovered.is_restored());
     match Replica::boot(config.clone(), ports.crypto.clone(), keys, recovered, seed, now) {
         Ok((replica, first)) => {
             ports.observer.booted(&replica.view());
             tell_of_admin_group(&replica.view());
+            if is_restored && replica.view().pinned.is_empty() {
+                let Review { administrators, providers } = Review::of(&replica.view());
+                tracing::warn!(?administrators, ?providers, "review these: changes made after the backup are lost");
+            }
             Ok(Incarnation { replica, first, store, reports })
         }
         Err(error) => {

@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use rusqlite::{Connection, OpenFlags, OptionalExtension};
+use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::{Auditor, Row, Table};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
@@ -79,6 +80,18 @@ impl Stopped {
     /// A node has the database open.
     pub fn take(path: &Path) -> Result<Stopped, StoreError> {
         Ok(Stopped { path: path.to_owned(), _lock: lock(path)? })
+    }
+
+    /// The node that last wrote to the database; `None` if the database is missing or unreadable.
+    pub fn owner(&self) -> Option<NodeId> {
+        let connection = connect(&self.path).ok()?;
+        let values = |table: Table| -> rusqlite::Result<Vec<Vec<u8>>> {
+            let mut statement = connection.prepare(&format!("SELECT value FROM {}", table.name()))?;
+            statement.query_map([], |row| row.get(0))?.collect()
+        };
+        let meta = row::read_meta(values(Table::Meta).ok()?.first()?).ok()?;
+        let mut records = values(Table::Records).ok()?.into_iter().filter_map(|value| row::read_record(&value).ok());
+        records.find(|record| record.incarnation == meta.incarnation).map(|record| record.node)
     }
 
     /// Replaces the database by a copy that was made at this time. The swap is atomic, so the path never holds a

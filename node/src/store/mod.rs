@@ -3,6 +3,7 @@
 
 mod backup;
 mod former;
+mod imports;
 mod pins;
 mod sqlite;
 mod trail;
@@ -12,5 +13,5 @@ mod writer;
 
 pub use backup::{Stopped, check, copy};
 pub use former::keep;
-pub use pins::write as write_peers;
+pub use pins::{has_peers, write as write_peers};
 pub use sqlite::SqliteStorage;

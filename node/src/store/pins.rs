@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use rusqlite::Connection;
 use symbolon_core::config::MAX_PEERS;
 use symbolon_core::replica::{Row, Table};
+use symbolon_core::wire::row;
 
 const HEADER: &str = "symbolon-peers-v1";
 /// The longest file that is read, in bytes. A line holds a peer, or a signed statement about a member.
@@ -39,6 +40,13 @@ pub(super) fn restore(path: &Path, connection: &Connection) -> io::Result<()> {
             .map_err(io::Error::other)?;
     }
     Ok(())
+}
+
+/// Returns true if the peers file exists and names at least one peer.
+pub fn has_peers(path: &Path) -> bool {
+    let text = fs::read_to_string(path).unwrap_or_default();
+    let mut keys = text.lines().filter_map(|line| STANDARD_NO_PAD.decode(line.split_once(' ')?.0).ok());
+    keys.any(|key| !row::is_statement_key(&key))
 }
 
 /// Rewrites the missing peers file. A write error does not keep the node from starting, since the database has the

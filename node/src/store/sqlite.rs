@@ -14,13 +14,16 @@ use tokio::sync::mpsc;
 
 use super::trail_index::TrailIndex;
 use super::writer::StoreWriter;
-use super::{former, pins, trail};
+use super::{former, imports, pins, trail};
 use crate::ports::{Clock, DiskSpace, Past, Report, Storage, Store, StoreError};
 
 /// The version of the tables, stored in `user_version`.
 const SCHEMA_VERSION: u32 = 1;
 /// The page cache of each connection, in KiB.
 const CACHE_KIB: i32 = 1024;
+
+/// Follows the name of a damaged database that was moved aside, and precedes the time.
+const UNSOUND: &str = ".unsound-";
 
 /// An SQLite database file.
 pub struct SqliteStorage {
@@ -32,9 +35,17 @@ pub struct SqliteStorage {
 
 impl SqliteStorage {
     /// A database at `path`, created when it is first opened. The file `peers` keeps a copy of the pinned peers, in
-    /// case the database is lost.
+    /// case the database is lost. The import record is stored beside that file.
     pub fn new(path: PathBuf, peers: PathBuf, clock: Arc<dyn Clock>) -> SqliteStorage {
         SqliteStorage { path, peers, clock, trail_index: Mutex::default() }
+    }
+
+    /// Returns true if a damaged database was moved aside in this directory.
+    fn has_damaged_copy(&self) -> bool {
+        let Some((directory, name)) = self.path.parent().zip(self.path.file_name()) else { return false };
+        let prefix = format!("{}{UNSOUND}", name.to_string_lossy());
+        let mut files = fs::read_dir(directory).into_iter().flatten().flatten();
+        files.any(|file| file.file_name().to_string_lossy().starts_with(&prefix))
     }
 
     fn trail_index(&self) -> MutexGuard<'_, TrailIndex> {
@@ -45,6 +56,7 @@ impl SqliteStorage {
 impl Storage for SqliteStorage {
     fn open(&self, reports: mpsc::UnboundedSender<Report>) -> Result<(Box<dyn Store>, Recovered), StoreError> {
         let lock = lock(&self.path)?;
+        let import_record = imports::read(&imports::beside(&self.peers))?;
         create_private(&self.path)?;
         let mut connection = connect(&self.path)?;
         if former::is_former(&connection).map_err(|source| classify(&self.path, source))? {
@@ -58,7 +70,11 @@ impl Storage for SqliteStorage {
             Ok(source) => classify(&self.path, source),
             Err(source) => StoreError::Io { path: self.peers.clone(), source },
         })?;
-        let (connection, recovered) = load(connection).map_err(|source| classify(&self.path, source))?;
+        let (connection, mut recovered) = load(connection).map_err(|source| classify(&self.path, source))?;
+        import_record.into_iter().for_each(|row| recovered.take(Content::of(row)));
+        if self.has_damaged_copy() {
+            recovered.note_damaged_copy();
+        }
         let writer = StoreWriter::start(connection, self.path.clone(), self.peers.clone(), lock, reports)
             .map_err(|source| StoreError::Io { path: self.path.clone(), source })?;
         Ok((Box::new(writer), recovered))
@@ -69,7 +85,7 @@ impl Storage for SqliteStorage {
         let seconds = self.clock.now().wall.seconds();
         let aside = |suffix: &str| -> PathBuf {
             let mut name = self.path.clone().into_os_string();
-            name.push(format!(".unsound-{seconds}{suffix}"));
+            name.push(format!("{UNSOUND}{seconds}{suffix}"));
             name.into()
         };
         for suffix in ["-wal", "-shm", ""] {

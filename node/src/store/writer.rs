@@ -11,7 +11,7 @@ use symbolon_core::replica::{Auditor, Row, Table, WriteId};
 use tokio::sync::{mpsc, oneshot};
 
 use super::sqlite::{classify, connect, each_row};
-use super::{pins, trail};
+use super::{imports, pins, trail};
 use crate::ports::{Pending, Report, Store, StoreError};
 
 /// A transaction with this many rows takes no further batches.
@@ -170,9 +170,14 @@ fn commit(
     notes: &[Row],
 ) -> rusqlite::Result<()> {
     let transaction = connection.unchecked_transaction()?;
+    let mut import_record = None;
     for Row { table, key, value } in group.iter().flat_map(|(_, batch)| batch).chain(notes) {
         if *table == Table::Audit {
             trail::add(&transaction, key, value.as_deref().unwrap_or_default())?;
+            continue;
+        }
+        if *table == Table::Imports {
+            import_record = value.as_deref();
             continue;
         }
         match value {
@@ -181,6 +186,10 @@ fn commit(
         };
     }
     transaction.commit()?;
+    // The record follows the transaction: after a crash between the two, the next start derives it from the database.
+    if let Some(record) = import_record {
+        imports::write(&imports::beside(peers), record);
+    }
     let pinned = group.iter().flat_map(|(_, batch)| batch).any(|row| row.table == Table::Pinned);
     if pinned && let Err(problem) = pins::keep(peers, connection) {
         tracing::warn!(%problem, path = %peers.display(), "the copy of the pinned peers could not be written");
@@ -198,6 +207,7 @@ pub(super) fn put(table: Table) -> &'static str {
         Table::Secrets => "INSERT OR REPLACE INTO secrets (key, value) VALUES (?1, ?2)",
         Table::Meta => "INSERT OR REPLACE INTO meta (key, value) VALUES (?1, ?2)",
         Table::Audit => unreachable!("lines of the audit trail are added by `trail`"),
+        Table::Imports => unreachable!("the import record is a file"),
     }
 }
 
@@ -211,5 +221,6 @@ fn delete(table: Table) -> &'static str {
         Table::Secrets => "DELETE FROM secrets WHERE key = ?1",
         Table::Meta => "DELETE FROM meta WHERE key = ?1",
         Table::Audit => unreachable!("lines of the audit trail are removed by `trail`"),
+        Table::Imports => unreachable!("the import record is a file"),
     }
 }

@@ -7,6 +7,7 @@ use symbolon_core::admin::{EndEverything, EndSession, EndSessions};
 use symbolon_core::ask::Question;
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
+use symbolon_core::state::Unconfirmed;
 use symbolon_core::time::Wall;
 use tokio::time::Instant;
 use tracing::{debug, error, info, warn};
@@ -118,6 +119,8 @@ impl Facts {
                 warn!(%from, ops, why, "{words}");
             }
             Fact::PutBack { made, is_alone } => begun_from_backup(*made, *is_alone),
+            Fact::Unconfirmed { cause, is_alone } => log_unconfirmed(*cause, *is_alone),
+            Fact::Confirmed { by } => info!(peer = %by, "a peer has confirmed this node's database"),
             Fact::Impersonated { from, what } => {
                 self.impersonations.increment(1);
                 let right = "put this node out: symbolon cluster expel NAME --compromised";
@@ -150,8 +153,24 @@ fn begun_from_backup(made: Wall, is_alone: bool) {
             since,
             "restored from a backup, and no other node knows what changed since: that is lost, and everybody signs in anew"
         ),
-        false => info!(since, "restored from a backup: the peers give back what changed since"),
+        false => info!(since, "restored from a backup: waiting for a peer with an intact database"),
     }
+}
+
+fn log_unconfirmed(cause: Unconfirmed, is_alone: bool) {
+    let remedy = match (cause, is_alone) {
+        (Unconfirmed::Joining, _) => {
+            let remedy = "introduce it with `symbolon cluster bootstrap`, or start a new cluster with `symbolon node accept-database`";
+            return warn!(remedy, "this node has no users until it has synchronized with its cluster");
+        }
+        (_, true) => {
+            "stop the node and run `symbolon restore`, or continue with the current data by running `symbolon node accept-database`"
+        }
+        (_, false) => {
+            "start a peer with an intact database; if there is none, run `symbolon node accept-database` on the node with the best data"
+        }
+    };
+    error!(?cause, remedy, "this node does not serve until its database is confirmed");
 }
 
 /// The reason why an exchange failed.

@@ -21,6 +21,8 @@ impl Solo {
         let (home, listen, like) = (at(dir.path(), "solo"), free_address().to_string(), at(dir.path(), "node"));
         let made = symbolon(&["init", &home, "--listen", &listen, "--like", &like]);
         assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+        // Without its import record, the node starts a cluster of its own instead of waiting to join one.
+        std::fs::remove_file(dir.path().join("solo/identity.imports")).expect("init wrote it");
         let mut solo = Solo { dir, process: None };
         let config = solo.config();
         let text = std::fs::read_to_string(&config).expect("init wrote it");

@@ -46,6 +46,8 @@ impl Trio {
             assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
             origins.push(format!("https://{listen}"));
         }
+        // The template is never served, so the first node imports the users in its place.
+        std::fs::remove_file(dir.path().join("n1/identity.imports")).expect("init wrote it");
         let mut trio = Trio { dir, nodes: [None, None, None] };
         (0..3).for_each(|node| trio.serve(node));
         let ca = at(trio.dir.path(), "node/tls/ca.pem");

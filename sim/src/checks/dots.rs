@@ -19,12 +19,12 @@ pub(super) struct Dots {
 
 impl Dots {
     /// A new op has a later timestamp than all ops of the same cell that its author had seen. Ops with timestamps
-    /// beyond the allowed clock drift do not count.
+    /// beyond the allowed clock drift do not count. Imports from the users file carry the lowest timestamp.
     fn own_is_latest(&self, moment: Moment<'_>, cell: &Cell<Value>) -> Result<()> {
         let node = moment.node;
         let is_new =
             |op: &&Op<Value>| self.nodes.get(&node) == Some(&op.dot.replica.node) && !self.ops.contains_key(&op.dot);
-        let Some(own) = cell.ops().iter().find(is_new) else { return Ok(()) };
+        let Some(own) = cell.ops().iter().find(is_new).filter(|own| !is_import(own)) else { return Ok(()) };
         let latest = own.hlc.wall().after(moment.plan.gossip.config().max_clock_drift);
         let is_later = |op: &&Op<Value>| op.dot != own.dot && op.hlc >= own.hlc && op.hlc.wall() <= latest;
         let later = cell.ops().iter().find(is_later);
@@ -33,6 +33,10 @@ impl Dots {
             bail!("{} follows {}, but its timestamp {own_at} is not later than {seen_at}", own.dot, seen.dot)
         })
     }
+}
+
+fn is_import(op: &Op<Value>) -> bool {
+    op.hlc == Hlc::LOWEST && op.value.is_some()
 }
 
 impl Check for Dots {

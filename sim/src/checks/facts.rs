@@ -21,9 +21,7 @@ impl Check for Facts {
             Fact::Diverged { .. } => planned(|verb| matches!(verb, Verb::Equivocate(_))),
             Fact::StoreFailed { .. } => planned(|verb| matches!(verb, Verb::FailDisk(_) | Verb::Clone(_))),
             Fact::Superseded { stops, .. } => !stops || planned(|verb| matches!(verb, Verb::Clone(_))),
-            Fact::Restored { .. } => planned(|verb| {
-                matches!(verb, Verb::RestoreBackup(_) | Verb::LoseDisk(_) | Verb::TearDisk(_)) || verb.is_hostile()
-            }),
+            Fact::Restored { .. } => planned(|verb| verb.loses_data() || verb.is_hostile()),
             Fact::Impersonated { .. } => planned(Verb::is_hostile),
             Fact::Rejected { reason: Reject::Oversized, .. } => planned(|verb| matches!(verb, Verb::Forge(_))),
             // An attacker that impersonates a member makes peers believe that the member holds more than it does. Their

@@ -8,10 +8,11 @@ use super::Observation;
 pub struct Kinds(u32);
 
 impl Kinds {
-    pub(super) const COUNT: usize = 22;
+    pub(super) const COUNT: usize = u32::BITS as usize;
     pub const NONE: Kinds = Kinds(0);
     pub const BOOTED: Kinds = Kinds(1);
     pub const ENDED: Kinds = Kinds(1 << 1);
+    pub const RECOVERY: Kinds = Kinds(1 << 31);
     pub const WROTE: Kinds = Kinds(1 << 2);
     pub const LANDED: Kinds = Kinds(1 << 3);
     pub const PUBLISHED: Kinds = Kinds(1 << 4);
@@ -38,6 +39,7 @@ impl Kinds {
         match observation {
             Observation::Booted { .. } => Kinds::BOOTED,
             Observation::Ended => Kinds::ENDED,
+            Observation::Recovery(_) => Kinds::RECOVERY,
             Observation::Wrote(_) => Kinds::WROTE,
             Observation::Landed(_) => Kinds::LANDED,
             Observation::Published { .. } => Kinds::PUBLISHED,

@@ -27,6 +27,7 @@ mod outsiders;
 mod peace;
 mod promises;
 mod quiet;
+mod recovery;
 mod refreshes;
 mod removals;
 mod resets;
@@ -54,7 +55,7 @@ pub use convergence::same_entries;
 pub use end::{Calm, End, FinalState};
 pub use kinds::Kinds;
 pub use log::{Log, Logged};
-pub use observation::{Continuity, Entrusted, Lie, Minted, Moment, Observation, Shows, Way};
+pub use observation::{Continuity, Entrusted, Lie, Minted, Moment, Observation, RecoveryStep, Shows, Way};
 pub use symbolon_engine::Failure;
 
 /// One invariant. Each method fails with a description of what is wrong.
@@ -122,6 +123,7 @@ impl Checks {
             ("vector", Box::new(vector::Vector::default())),
             ("digests", Box::new(digests::Digests::default())),
             ("revocation", Box::new(revocation::Revocation::default())),
+            ("recovery", Box::new(recovery::Recovery::default())),
             ("tokens", Box::new(tokens::TokenValidity::default())),
             ("verdicts", Box::new(verdicts::Verdicts)),
             ("denials", Box::new(denials::Denials)),

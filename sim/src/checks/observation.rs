@@ -34,6 +34,8 @@ pub enum Observation<'a> {
         disk: Continuity,
     },
     Ended,
+    /// The operator replaces the node's database, or asks the node to accept it.
+    Recovery(RecoveryStep),
     /// A node starts to write this batch to its disk.
     Wrote(Batch<'a>),
     /// A batch is durable.
@@ -124,6 +126,17 @@ pub enum Continuity {
     Kept,
     /// The node's disk is an older copy, or empty.
     Broken,
+}
+
+/// What an operator does to the database of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RecoveryStep {
+    /// Replaces it with an older copy, in a way that the node cannot detect.
+    Copied,
+    /// Replaces it with `symbolon restore`.
+    Restored,
+    /// Starts `symbolon node accept-database`, which may still fail.
+    Accepting,
 }
 
 /// A token that was issued.

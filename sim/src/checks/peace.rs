@@ -43,7 +43,7 @@ pub(super) fn is_peaceful(plan: &Plan) -> bool {
     let disturbs = |verb: &Verb| match verb {
         Verb::EndEverything(_) | Verb::Expel(_) => true,
         Verb::AcceptClock(_) | Verb::StepClock(_) | Verb::FreezeClock(_) => true,
-        Verb::LoseDisk(_) | Verb::RestoreBackup(_) | Verb::TearDisk(_) => true,
+        Verb::LoseDisk(_) | Verb::RestoreBackup(_) | Verb::Restore(_) | Verb::TearDisk(_) => true,
         hostile => hostile.is_hostile(),
     };
     // If some nodes never heal, an operator has to confirm the clocks of the others, which ends all sessions and tokens.

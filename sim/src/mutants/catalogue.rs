@@ -36,6 +36,21 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("incarnation-kept", Core(IncarnationKept), BySeeds(1))
         .does("A node that boots keeps the incarnation that is on its disk.")
         .breaks("model: incarnation kept over a boot"),
+    bug("users-file-reimported", Core(UsersFileReimported), BySeeds(0))
+        .does("A node that lost its database imports the users file again when it reaches no peer.")
+        .breaks("promise: the users file undoes no deletion or password change"),
+    bug("lost-database-unmarked", Core(LostDatabaseUnmarked), BySeeds(0))
+        .does("A node treats a lost or damaged database as a new one, and serves with it.")
+        .breaks("promise: a lost database is unconfirmed"),
+    bug("restored-database-unmarked", Core(RestoredDatabaseUnmarked), BySeeds(0))
+        .does("A restored node serves the state of its backup while its peers are down.")
+        .breaks("promise: a restored database is unconfirmed"),
+    bug("marked-peer-confirms", Core(MarkedPeerConfirms), BySeeds(0))
+        .does("Two nodes with unconfirmed databases confirm each other.")
+        .breaks("promise: only an unmarked peer confirms a database"),
+    bug("accept-keeps-keys", Core(AcceptKeepsKeys), BySeeds(0))
+        .does("Accepting a database leaves its signing keys and wrapping keys valid.")
+        .breaks("promise: a restore revives no withdrawn key"),
     bug("former-incarnation-acknowledges", Core(FormerIncarnationAcknowledges), BySeeds(2))
         .does("Acknowledgements of a former incarnation of a peer count for the present one.")
         .breaks(

@@ -59,6 +59,7 @@ pub fn draw_for(seed: u64, count: usize) -> Plan {
     steps.extend(lies(root.at(LIAR), nodes));
     steps.extend(players::devices(root.at(DEVICES), nodes));
     steps.extend(invited::invited(root.at(INVITED), nodes));
+    steps.extend(super::recovery::disasters(seed, nodes));
     set_apart(&mut steps);
     let healing = if root.at(CORE).permille(120) { nodes - 1 } else { 0 };
     let guest = root.at(GUEST);

@@ -18,6 +18,7 @@ mod names;
 mod orderly;
 mod players;
 mod read;
+mod recovery;
 mod settings;
 mod smaller;
 mod step;

@@ -43,6 +43,10 @@ pub trait Nodes {
     /// Ends the process at once, and replaces its disk by this copy, or by an empty one. Returns false if there is no
     /// such copy.
     fn exchange_disk(&mut self, node: usize, copy: Option<&str>) -> bool;
+    /// Marks the database of a stopped node as restored from a backup.
+    fn mark_restored(&mut self, _node: usize) {}
+    /// The operator accepts the unconfirmed database of a running node.
+    fn accept_database(&mut self, _node: usize) {}
     /// Kills the node's process, and removes one of the trust files beside its identity. If `is_lost` is false, the
     /// file is put back instead.
     fn lose_file(&mut self, _node: usize, _file: TrustFile, _is_lost: bool) {}

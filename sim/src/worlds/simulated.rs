@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use symbolon_core::ask::{Work, Worked};
-use symbolon_core::config::{Config, Without};
+use symbolon_core::config::{Config, StaticUser, Without};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{Recovered, Row, Table};
@@ -22,6 +22,11 @@ use crate::plan::{Chance, ClockError, Plan, Verb};
 /// faults are injected, so that some clocks are stepped across them.
 pub const EPOCH_MS: u64 = 1_800_000_015_000;
 
+/// A second user of the users file, who can be deleted. The file contains them only if a step revokes their access.
+pub const FILE_USER: &str = "file-user";
+/// The password of [`FILE_USER`] in the users file.
+pub const FILE_PASSWORD: &str = "first password";
+
 /// The configuration with which a node of the plan starts, in this cluster and under a URL with this scheme.
 pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config {
     let mut config = Config {
@@ -33,7 +38,20 @@ pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config 
     if plan.steps().any(|step| matches!(step.verb, Verb::Errand(_))) {
         errands::configure(&mut config);
     }
+    if plan.steps().any(|step| revokes_file_user(&step.verb)) {
+        let (name, password_hash) = (FILE_USER.into(), FILE_PASSWORD.into());
+        config.users.push(StaticUser { name, password_hash, groups: Default::default(), protected: false });
+    }
     config
+}
+
+fn revokes_file_user(verb: &Verb) -> bool {
+    match verb {
+        Verb::DeleteUser(delete) => delete.user == FILE_USER,
+        Verb::DisableUser(disable) => disable.user == FILE_USER,
+        Verb::SetPassword(set) => set.user == FILE_USER,
+        _ => false,
+    }
 }
 
 /// The features that a node's build lacks.
@@ -173,13 +191,23 @@ impl Stored {
         self.copies.insert(name.to_owned(), self.rows.clone());
     }
 
-    /// The rows on the disk after it is replaced by a copy, or by an empty one. Pinned peers survive, because real
-    /// nodes keep them in a file beside the identity too. `None` if there is no such copy.
+    /// The rows on the disk after it is replaced by a copy, or by an empty one. Pinned peers and the import record
+    /// survive, because real nodes keep them in files beside the identity. `None` if there is no such copy.
     pub fn exchanged(&self, copy: Option<&str>) -> Option<Disk> {
         let copy = copy.map(|name| self.copies.get(name).ok_or(())).transpose().ok()?;
         let mut rows = testkit::after_loss(&self.rows);
-        rows.extend(copy.cloned().unwrap_or_default());
+        rows.extend(copy.cloned().unwrap_or_default().into_iter().filter(|((table, _), _)| *table != Table::Imports));
         Some(rows)
+    }
+
+    /// Marks the database as `symbolon restore` does. The time of its last change stands for the time of the backup.
+    pub fn mark_restored(&mut self) {
+        let meta = testkit::rows(&self.rows).find(|row| row.table == Table::Meta);
+        let marked = meta.and_then(|meta| {
+            let made = row::read_meta(meta.value.as_deref()?).ok()?.clock.wall();
+            meta.put_back(made).ok()
+        });
+        self.apply(marked.into_iter().collect());
     }
 
     /// Cuts one row in half.

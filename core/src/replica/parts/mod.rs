@@ -6,6 +6,7 @@ mod frames;
 mod journal;
 mod members;
 mod questions;
+mod recovery;
 mod signing;
 mod upkeep;
 mod wrapping;
@@ -17,6 +18,7 @@ pub use journal::{
 };
 pub use members::Members;
 pub use questions::{Pull, PullResult, Questions};
+pub use recovery::{Recovery, RestoredKeys};
 pub use signing::{Signing, Stepped};
 pub use upkeep::Upkeep;
 pub use wrapping::{Fetch, Wrapping, sealing};

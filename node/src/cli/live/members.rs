@@ -41,6 +41,9 @@ pub(in crate::cli) enum NodeCommand {
     Changed(Since),
     /// Sign all members in anew, with the cluster key: then nobody rests on another node, and each may leave.
     Renew(WaitArgs),
+    /// Accept this node's lost or restored database as the truth, if no peer can confirm it. Signs out all users, and revokes all grants, links,
+    /// invitations and keys in the whole cluster.
+    AcceptDatabase(WaitArgs),
 }
 
 /// Who goes, and what else.
@@ -100,6 +103,7 @@ impl NodeCommand {
                 }
             }
             NodeCommand::Changed(since) => since.read(node, &[]).await?.show(node),
+            NodeCommand::AcceptDatabase(wait) => super::recovery::accept_database(node, &wait).await,
             NodeCommand::Leave => leave(node).await,
             NodeCommand::Expel(expulsion) => expel(node, expulsion).await,
             NodeCommand::Renew(wait) => {

@@ -14,6 +14,7 @@ pub(super) mod members;
 mod plain;
 mod reach;
 mod recipes;
+mod recovery;
 mod saved;
 mod settings;
 mod show;

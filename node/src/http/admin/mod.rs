@@ -9,11 +9,13 @@ mod mail;
 mod members;
 mod nodes;
 mod plain;
+mod recovery;
 mod sessions;
 mod users;
 
 pub(super) use access::rule_of;
 pub(super) use nodes::Peer;
+pub(super) use recovery::bootstrap_session;
 pub(super) use users::{MadeLink, link_for};
 
 use std::sync::Arc;
@@ -46,6 +48,7 @@ pub(super) fn routes() -> Routes {
         .merge(groups::routes())
         .merge(keys::routes())
         .merge(nodes::routes())
+        .merge(recovery::routes())
         .merge(members::routes())
         .merge(sessions::routes())
         .merge(mail::routes())

@@ -15,6 +15,7 @@ use symbolon_core::admission;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::{ml_kem_from_spki_der, p256_from_spki_der};
 
+use super::recovery::Introducer;
 use super::{Admin, done};
 use crate::certificate::SignedCertificateRequest;
 use crate::http::read::{Json, Params, Wait};
@@ -125,7 +126,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
 
 async fn seed(
     State(app): State<Arc<App>>,
-    admin: Admin,
+    Introducer(admin): Introducer,
     Params(wait): Params<Wait>,
     Json(peer): Json<Peer>,
 ) -> Result<Response, ApiError> {

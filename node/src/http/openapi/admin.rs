@@ -254,6 +254,7 @@ fn nodes() -> Vec<Operation> {
         .by(Admin)
         .gives(200, json!({ "cluster_key": maybe(&json!("")), "members": [member.clone()], "left": [member.clone()], "put_out": [member] })),
         founding(),
+        accept_database(),
         post("/api/admin/members/invite", "Invites one node, within an hour.")
             .by(Admin)
             .waits()
@@ -295,4 +296,15 @@ fn founding() -> Operation {
     .json(json!({ "statement": "" }), json!({ "statement": "" }))
     .fails(&[400, 409])
     .says(&[204])
+}
+
+fn accept_database() -> Operation {
+    post(
+        "/api/admin/database/accept",
+        "Accepts this node's unconfirmed database as the truth, and revokes all sessions, grants, links and keys.",
+    )
+    .by(Admin)
+    .waits()
+    .fails(&[400])
+    .gives(200, json!({ "administrators": [""], "providers": [""] }))
 }

@@ -12,7 +12,7 @@ pub(super) fn monitoring() -> Vec<Operation> {
     let ready = json!({ "ready": true, "reasons": [&reason], "alarms": [&reason], "version": "" });
     let stats = json!({
         "node_id": "", "crdt_generation": 1, "counts": { "*": 1 }, "peers": { "configured": 2, "discovered": 2 },
-        "kem_enrolled": true, "gossip_signing_enrolled": true, "digest": "", "*": null,
+        "kem_enrolled": true, "gossip_signing_enrolled": true, "digest": "", "unconfirmed": false, "*": null,
     });
     vec![
         get("/livez", "Answers for as long as the process runs.").gives(200, json!({ "alive": true })),

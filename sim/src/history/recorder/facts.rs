@@ -67,6 +67,8 @@ impl Recorder {
                 plain(format!("{from} shows it {changes} of its own that its disk lost"))
             }
             Fact::PutBack { .. } => plain("begins from a backup".into()),
+            Fact::Unconfirmed { .. } => return, // The reasons for not being ready show it.
+            Fact::Confirmed { by } => plain(format!("{} confirms its database", self.named(*by))),
             Fact::InvitedTwice { one, other } => {
                 alarm(format!("{} and {} joined through one invitation", self.named(*one), self.named(*other)))
             }

@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Action, Describe, Yes, lasting};
+use crate::checks::RecoveryStep;
 use crate::plan::Span;
+use crate::worlds::stage::recovery;
 
 /// The process ends at once, and its database is gone; its identity stays.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,7 +129,10 @@ impl Describe for RestoreBackup {
         Action::new(format!("restore the disk from {}{}", self.backup, lasting(self.lasts)))
             .needs("backup", &self.backup)
             .acts(move |nodes, node| match nodes.exchange_disk(node, Some(&self.backup)) {
-                true => nodes.after(self.lasts, move |nodes| nodes.start(node)),
+                true => {
+                    recovery::observe(nodes, node, RecoveryStep::Copied);
+                    nodes.after(self.lasts, move |nodes| nodes.start(node));
+                }
                 false => nodes.refuse("there is no such backup"),
             })
     }

@@ -19,6 +19,7 @@ mod network;
 mod password_link;
 mod plain;
 mod process;
+mod recovery;
 mod session;
 mod token;
 mod traffic;
@@ -44,6 +45,7 @@ pub use network::*;
 pub use password_link::*;
 pub use plain::*;
 pub use process::*;
+pub use recovery::*;
 pub use session::*;
 pub use token::*;
 pub use traffic::*;
@@ -262,6 +264,8 @@ verbs! {
     "lose-file" LoseFile Fault,
     "backup" Backup Care,
     "restore-backup" RestoreBackup Fault,
+    "restore" Restore Fault,
+    "accept-database" AcceptDatabase Command,
     "slow-disk" SlowDisk Fault,
     "fail-disk" FailDisk Fault,
     "tear-disk" TearDisk Fault,

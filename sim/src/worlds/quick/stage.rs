@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use symbolon_core::admin::AcceptDatabase;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::oauth::{Proof, verify};
 use symbolon_core::replica::Event;
@@ -15,6 +16,7 @@ use crate::checks::{Minted, Observation};
 use crate::history::{Kind, MOST, Recorder};
 use crate::plan::verb::TrustFile;
 use crate::plan::{Chance, Plan, Span, Start};
+use crate::worlds::Heard;
 use crate::worlds::calls::{Questions, Requests};
 use crate::worlds::lies::{Member, Sealed};
 use crate::worlds::nodes::{FaultEnd, Nodes};
@@ -92,6 +94,17 @@ impl Nodes for QuickWorld<'_> {
         self.crash(node);
         self.replace_disk(node, rows);
         true
+    }
+
+    fn mark_restored(&mut self, node: usize) {
+        self.nodes[node].disk.stored.mark_restored();
+    }
+
+    fn accept_database(&mut self, node: usize) {
+        let number = self.run.name_call();
+        acts::asked(self, number);
+        let accept = |asker: super::Asker| async move { asker.ask(AcceptDatabase).await.map(|_| Heard::Done) };
+        self.begin(node, number, Box::new(move |asker| Box::pin(accept(asker))));
     }
 
     fn lose_file(&mut self, node: usize, file: TrustFile, is_lost: bool) {

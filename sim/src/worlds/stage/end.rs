@@ -153,7 +153,7 @@ fn conclude(
 }
 
 /// The indices of the members that must agree at the end: those that the plan heals, and that ran at least once.
-fn members(stage: &dyn Stage) -> impl Iterator<Item = usize> {
+pub(super) fn members(stage: &dyn Stage) -> impl Iterator<Item = usize> {
     let plan = stage.plan();
     (0..plan.nodes.len()).filter(move |node| plan.heals(*node) && plan.invites(*node) && stage.incarnation(*node) > 0)
 }

@@ -4,6 +4,7 @@
 pub mod acts;
 pub mod answers;
 pub mod end;
+pub mod recovery;
 pub mod steps;
 pub mod told;
 

@@ -86,6 +86,7 @@ pub fn heal(stage: &mut dyn Stage) {
             heal_one(stage, node);
         }
     }
+    super::recovery::watch(stage);
 }
 
 fn heal_one(stage: &mut dyn Stage, node: usize) {

@@ -5,7 +5,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use symbolon_core::replica::{Auditor, Recovered, Row, Table, WriteId};
+use symbolon_core::replica::{Auditor, Recovered, Row, WriteId};
+use symbolon_core::testkit;
 use symbolon_node::ports::{Past, Pending, Report, Storage, Store, StoreError};
 use tokio::sync::{Notify, mpsc};
 
@@ -94,8 +95,8 @@ impl Storage for MemoryStorage {
     }
 
     fn set_aside(&self) -> Result<String, StoreError> {
-        // Pinned peers and statements stay, because real nodes keep them in a file beside the identity too.
-        self.0.disk().stored.rows.retain(|(table, _), _| *table == Table::Pinned);
+        let kept = testkit::after_loss(&self.0.disk().stored.rows);
+        self.0.disk().stored.rows = kept;
         let mut incarnation = self.0.incarnation();
         incarnation.disk_is_another = true;
         Ok("nowhere".into())

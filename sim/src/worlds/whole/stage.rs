@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use symbolon_core::admin::AcceptDatabase;
+use symbolon_core::ask::Actor;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::envelope::Cms;
 use symbolon_core::state::View;
@@ -162,6 +164,20 @@ impl Nodes for WholeWorld {
         drop(disk);
         self.robbed(node);
         true
+    }
+
+    fn mark_restored(&mut self, node: usize) {
+        self.places[node].disk().stored.mark_restored();
+    }
+
+    fn accept_database(&mut self, node: usize) {
+        let Some(handle) = self.places[node].incarnation().handle.clone() else { return };
+        let number = self.run.name_call();
+        acts::asked(self, number);
+        self.send(node, number, |_| async move {
+            handle.ask(Actor::Operator, AcceptDatabase, None).await?.0?;
+            Ok(Heard::Done)
+        });
     }
 
     fn lose_file(&mut self, node: usize, file: TrustFile, is_lost: bool) {

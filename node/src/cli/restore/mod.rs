@@ -1,6 +1,8 @@
 //! `symbolon restore`: restores a node to its state when `symbolon backup` wrote the file. Nothing is changed before
 //! everything was read and validated.
 
+mod trust;
+
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufRead, IsTerminal, Write, stdin};
@@ -26,7 +28,7 @@ const KEPT: &str = "before-restore";
 /// The suffix of a restored file until it is moved to its final path.
 const NEXT: &str = "restored";
 /// Files that a node writes by itself. Those on the disk are newer than any backup, so they stay.
-const NEWER: [&str; 4] = [IDENTITY, "identity.peers", "identity.cluster", "identity.hosts"];
+const NEWER: [&str; 5] = [IDENTITY, "identity.peers", "identity.cluster", "identity.hosts", "identity.imports"];
 
 #[derive(clap::Args)]
 pub(super) struct RestoreArgs {
@@ -44,8 +46,11 @@ pub(super) struct RestoreArgs {
 
 pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure> {
     let backup = Backup::read(&args.file).map_err(failed)?;
+    trust::check_sealed(&backup)?;
     let seal = seal(args, &backup.manifest)?;
     let plan = Plan::new(&place(args, reach, &backup.manifest), &backup, seal.as_ref())?;
+    let is_named = args.dir.is_some() || reach.place().is_ok_and(|known| trust::is_same_file(&known, &plan.place));
+    trust::list_outside_paths(&plan, is_named || seal.is_some())?;
     let database = plan.settings.database();
     // Detect a running node before prompting the operator, whose answer would otherwise be wasted.
     let running = |problem: StoreError| match problem {
@@ -56,11 +61,15 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure
     if !args.force && !plan.is_agreed(&args.file, &backup.manifest)? {
         return Err(Failure::Failed("nothing was changed".into()));
     }
+    if let Some(owner) = held.as_ref().and_then(Stopped::owner) {
+        trust::check_owner(&database, owner, &backup.manifest)?;
+    }
     let mut staged = Staged::default();
     let peers = plan.stage(&backup, seal.as_ref(), &mut staged)?;
     let stopped = held.map_or_else(|| Stopped::take(&database).map_err(running), Ok)?;
     let kept = plan.put_back(&stopped, &mut staged, &backup.manifest)?;
-    tell(&plan, &backup.manifest, &kept, &staged.strangers, peers)
+    let has_peers = peers > 0 || store::has_peers(&plan.settings.peers_file());
+    tell(&plan, &backup.manifest, &kept, &staged.strangers, has_peers)
 }
 
 /// The path of the configuration file after the restore.
@@ -108,19 +117,17 @@ impl Plan {
             (Ok(text), None) => text,
         };
         let settings = settings_of(place, &text)?;
+        match is_whole {
+            true => trust::check_existing_identity(place, &backup.manifest)?,
+            false => trust::check_identity_location(place, &settings)?,
+        }
         let there = fs::read(&settings.identity_file).ok().map(Zeroizing::new);
         let is_new = there.is_none();
         let bytes =
             there.or(identity).ok_or_else(|| directory_first(&settings.identity_file.display().to_string()))?;
         let keys = opened(&bytes, &settings)?;
         let Manifest { node, name, .. } = &backup.manifest;
-        if keys.node().to_string() != *node {
-            let dir = place.parent().unwrap_or(Path::new("")).display();
-            return Err(Failure::Failed(format!(
-                "{dir} belongs to another node ({}), and the backup is of {name} ({node}): name an empty directory",
-                keys.node()
-            )));
-        }
+        trust::check_owner(parent(place), keys.node(), &backup.manifest)?;
         if !backup.is_by(&keys.gossip_key(), &crypto::production()) {
             let problem =
                 format!("the backup was not written by the node that it names, {name} ({node}): somebody changed it");
@@ -290,7 +297,7 @@ fn tell(
     manifest: &Manifest,
     kept: &[PathBuf],
     strangers: &BTreeSet<String>,
-    peers: usize,
+    has_peers: bool,
 ) -> Result<(), Failure> {
     let Manifest { name, node, .. } = manifest;
     let (made, place) = (date(manifest.made()), plan.place.display());
@@ -303,12 +310,15 @@ fn tell(
             "The files belonged to the user {user:?}, whom this machine does not know: give them to the user of the node (chown)\n"
         );
     }
-    text += &match peers {
-        0 => format!(
+    text += &match has_peers {
+        false => format!(
             "It knows no other node, so what changed after {made} is lost. Whoever was disabled since is enabled again: look with `symbolon user list`.\n\
-             When it starts, all sessions and grants end: everybody signs in anew.\n"
+             When it starts, all sessions and grants end: everybody signs in anew.\n\
+             It also replaces its keys, and logs the administrators and providers that you should review.\n"
         ),
-        _ => "What changed since comes back from its peers when it starts.\n".to_owned(),
+        true => "It will not serve until it has synchronized with a peer whose database is intact. If no such peer is left, \
+                 start it and run `symbolon node accept-database`.\n"
+            .to_owned(),
     };
     if plan.is_new {
         text += "Two nodes must never run with one identity. If the machine still runs that this backup is of, stop the node there for good.\n";

@@ -1,0 +1,72 @@
+//! The import of the users file. The file is bootstrap data: each user is imported once, and only into a state that is
+//! known to be current, so that the file never undoes a deletion or a password change.
+
+use super::{Replica, Table};
+use crate::admin::import_users;
+use crate::ask::Change;
+use crate::config::StaticUser;
+use crate::crdt::Hlc;
+use crate::mutants::{self, Mutant};
+use crate::state::{Member, Origin, Sub};
+use crate::wire::imports;
+
+impl Replica {
+    /// Examines the users file, at boot and after a reload. New users are imported at once on a lone node, and otherwise
+    /// after the next synchronization with an unmarked peer.
+    pub(super) fn review_users_file(&mut self) {
+        if self.journal.has_failed() {
+            return;
+        }
+        self.record_imports();
+        if self.journal.head().config.users.iter().any(|user| self.is_importable(user)) {
+            self.recovery.await_confirmation(self.clock.tick());
+            self.gossip.peers.values_mut().for_each(|peer| peer.urgent = true);
+        }
+        if !self.clock.is_doubtful() {
+            self.advance_recovery();
+        }
+    }
+
+    /// Imports the users that neither the cluster nor this node's import record knows.
+    pub(super) fn import_users_file(&mut self) {
+        let view = self.journal.head();
+        let users = view.config.users.iter().filter(|user| self.is_importable(user));
+        for change in import_users(view, users, self.clock.wall()) {
+            let Change::Put(cell, value) = change else { unreachable!("an import only puts values") };
+            // The origin dates the import. Of concurrent subject identifiers the earliest wins, so the lowest timestamp
+            // would give an import precedence.
+            let is_dated = [Origin::COLLECTION, Sub::COLLECTION].contains(&cell.collection);
+            match is_dated || !self.supports_recovery() {
+                true => self.write(cell, value),
+                false => self.journal.write(cell, value, Hlc::LOWEST),
+            }
+        }
+        self.record_imports();
+    }
+
+    /// Adds the users of the file that the cluster has imported to the import record, and stores the record if it changed.
+    pub(super) fn record_imports(&mut self) {
+        if !self.supports_recovery() {
+            return;
+        }
+        let view = self.journal.head();
+        for user in view.config.users.iter().filter(|user| view.get::<Origin>(&user.name).is_some()) {
+            self.recovery.note_imported(&user.name);
+        }
+        if let Some(record) = self.recovery.take_changed_record() {
+            self.journal.put(Table::Imports, imports::KEY.to_vec(), Some(record.to_bytes()));
+        }
+    }
+
+    /// Writes the origins that an accepted database lacks, so that no other node imports these users again.
+    pub(super) fn replicate_import_record(&mut self) {
+        let lost = self.recovery.imported().iter().filter(|name| self.journal.head().get::<Origin>(name).is_none());
+        let origins: Vec<Change> = lost.filter_map(|name| Change::put(name.as_str(), &Origin {}).ok()).collect();
+        origins.into_iter().for_each(|origin| self.change(origin, &mut Default::default()));
+    }
+
+    fn is_importable(&self, user: &StaticUser) -> bool {
+        let is_recorded = self.recovery.imported().contains(&user.name) && !mutants::on(Mutant::UsersFileReimported);
+        !is_recorded && self.journal.head().get::<Origin>(&user.name).is_none()
+    }
+}

@@ -1,0 +1,121 @@
+//! What this process knows about the recovery of its database: the `unconfirmed` mark, the import record, and whether
+//! it waits for a peer to confirm its state. This module writes nothing.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::config::Config;
+use crate::crdt::NodeId;
+use crate::mutants::{self, Mutant};
+use crate::replica::recovered::Loaded;
+use crate::state::text::check_name;
+use crate::state::{Capability, KnownCutoffs, Subject, Unconfirmed, View, WrappingKeyId};
+use crate::time::Tick;
+use crate::wire::imports::ImportRecord;
+
+/// The recovery state of one process.
+pub struct Recovery {
+    mark: Option<Unconfirmed>,
+    record: ImportRecord,
+    /// True if `record` differs from the stored one.
+    is_record_dirty: bool,
+    /// Set while this node waits for a peer to confirm its state. Earlier confirmations do not count.
+    awaited_since: Option<Tick>,
+    restored_keys: Option<RestoredKeys>,
+}
+
+/// The keys that an unconfirmed database contained when this process started.
+pub struct RestoredKeys {
+    /// The acceptances that the database contained.
+    pub acceptances: KnownCutoffs,
+    pub signing: Vec<Arc<str>>,
+    pub wrapping: Vec<WrappingKeyId>,
+}
+
+impl RestoredKeys {
+    /// The keys of all nodes in this state.
+    pub fn of(view: &View) -> RestoredKeys {
+        RestoredKeys {
+            acceptances: view.cutoffs(&[Subject::Acceptance]),
+            signing: view.token_keys.keys().cloned().collect(),
+            wrapping: view.wrapping_keys().map(|(id, _)| id).collect(),
+        }
+    }
+}
+
+impl Recovery {
+    /// Determines from the stored data whether the database of `node` is unconfirmed.
+    pub(in crate::replica) fn at_boot(loaded: &Loaded, node: NodeId, config: &Config, now: Tick) -> Recovery {
+        let stored = loaded.imports.as_ref().filter(|record| record.node == node);
+        let is_supported = !config.without.capabilities.contains(&Capability::RECOVERY_MARK.0);
+        let mark = mark_at_boot(loaded, node, stored).filter(|_| is_supported);
+        // Without a record, it is unknown which users the former database had imported, so all of them count.
+        let assumed = config.users.iter().filter(|user| mark.is_some() && check_name("user", &user.name).is_ok());
+        let users = || assumed.map(|user| user.name.clone()).collect::<BTreeSet<_>>();
+        let record = stored.cloned().unwrap_or_else(|| ImportRecord { node, is_joining: false, users: users() });
+        let awaited_since = mark.map(|_| now);
+        Recovery { mark, record, is_record_dirty: stored.is_none(), awaited_since, restored_keys: None }
+    }
+
+    /// The mark that this node's next record carries.
+    pub fn mark(&self) -> Option<Unconfirmed> {
+        self.mark
+    }
+
+    /// Clears the mark. Returns the keys that the database contained at boot.
+    pub fn clear_mark(&mut self) -> Option<RestoredKeys> {
+        self.mark = None;
+        self.is_record_dirty |= std::mem::take(&mut self.record.is_joining);
+        self.restored_keys.take()
+    }
+
+    /// Remembers the keys of an unconfirmed database, before anything is merged into it.
+    pub fn note_restored_keys(&mut self, keys: RestoredKeys) {
+        self.restored_keys = Some(keys);
+    }
+
+    /// The time since which this node waits for a peer to confirm its state, if it does.
+    pub fn awaited_since(&self) -> Option<Tick> {
+        self.awaited_since
+    }
+
+    /// Starts to wait for a confirmation that is not older than `now`.
+    pub fn await_confirmation(&mut self, now: Tick) {
+        self.awaited_since = Some(now);
+    }
+
+    /// Ends the wait for a confirmation.
+    pub fn stop_waiting(&mut self) {
+        self.awaited_since = None;
+    }
+
+    /// The login names that this node never imports again.
+    pub fn imported(&self) -> &BTreeSet<String> {
+        &self.record.users
+    }
+
+    /// Adds a login name to the import record.
+    pub fn note_imported(&mut self, name: &str) {
+        self.is_record_dirty |= self.record.users.insert(name.to_owned());
+    }
+
+    /// Returns the import record once after each change, so that it can be stored.
+    pub fn take_changed_record(&mut self) -> Option<&ImportRecord> {
+        std::mem::take(&mut self.is_record_dirty).then_some(&self.record)
+    }
+}
+
+fn mark_at_boot(loaded: &Loaded, node: NodeId, record: Option<&ImportRecord>) -> Option<Unconfirmed> {
+    let is_joining = record.is_some_and(|record| record.is_joining);
+    let has_never_joined = is_joining && loaded.pinned.is_empty();
+    if loaded.meta.put_back.is_some() && !has_never_joined && !mutants::on(Mutant::RestoredDatabaseUnmarked) {
+        return Some(Unconfirmed::Restored);
+    }
+    // Only a replica stores statements beside the identity, so they reveal the loss on a node that an older build ran.
+    let had_database = record.is_some() || !loaded.statements.is_empty() || loaded.has_damaged_copy;
+    if loaded.is_new && had_database && !is_joining && !mutants::on(Mutant::LostDatabaseUnmarked) {
+        return Some(Unconfirmed::Lost);
+    }
+    let stored = loaded.records.get(&node).and_then(|own| own.unconfirmed).filter(|mark| mark.blocks_serving());
+    stored.or(is_joining.then_some(Unconfirmed::Joining))
+}

@@ -1,0 +1,123 @@
+//! Recovery from a lost, damaged or restored database. Such a database may lack revocations, so the node does not
+//! serve until an unmarked peer has confirmed its state, or the operator has accepted it.
+
+use super::parts::{Held, RestoredKeys};
+use super::{Fact, Replica};
+use crate::ask::Actor;
+use crate::config::CUTOFF_TTL;
+use crate::gossip::Peer;
+use crate::mutants::{self, Mutant};
+use crate::state::{Capability, CellId, Consent, Member, Subject, Unconfirmed, status};
+use crate::time::Wall;
+use crate::wire::audit::AuditEntry;
+
+impl Replica {
+    /// Handles the mark at boot. `put_back` is the time of the backup, on the first boot after a restore.
+    pub(super) fn begin_recovery(&mut self, put_back: Option<Wall>) {
+        let is_alone = self.journal.head().pinned.is_empty();
+        if let Some(made) = put_back {
+            self.begin_from_backup(made, is_alone);
+        }
+        if let Some(cause) = self.recovery.mark() {
+            self.recovery.note_restored_keys(RestoredKeys::of(self.journal.head()));
+            self.journal.hold(Held::Note(Fact::Unconfirmed { cause, is_alone }));
+        }
+    }
+
+    /// No peer can confirm the backup of a lone node, so restoring it implies accepting it.
+    fn begin_from_backup(&mut self, made: Wall, is_alone: bool) {
+        // The clock of a new machine may still be wrong. The cutoffs must be kept long enough in any case.
+        let latest = self.clock.last().wall().max(made).max(self.clock.wall());
+        if is_alone && self.recovery.mark() == Some(Unconfirmed::Restored) {
+            self.accept_database(latest);
+        } else if is_alone {
+            self.cut_off(Subject::Everybody.entry(), latest.after(CUTOFF_TTL));
+        }
+        let actor = Actor::Operator.to_string();
+        let line =
+            AuditEntry { actor, action: "restore_backup".into(), written_ms: Some(made.0), ..AuditEntry::default() };
+        self.journal.trail(&line, self.clock.wall());
+        self.journal.hold(Held::Note(Fact::PutBack { made, is_alone }));
+    }
+
+    /// Returns true while the mark keeps this node from serving, which is until its removal is durable.
+    pub(super) fn is_recovering(&self) -> bool {
+        let is_marked = self.recovery.mark().is_some_and(Unconfirmed::blocks_serving);
+        is_marked || self.journal.durable().is_recovering()
+    }
+
+    /// Returns false only in tests that imitate a build without the mark and the import record.
+    pub(super) fn supports_recovery(&self) -> bool {
+        self.journal.head().supports(Capability::RECOVERY_MARK)
+    }
+
+    /// Clears the mark and imports the users file, once an unmarked peer has confirmed this node's state.
+    pub(super) fn advance_recovery(&mut self) {
+        let Some(since) = self.recovery.awaited_since() else { return };
+        let peer = self.gossip.peers.values().find(|peer| peer.has_confirmed(since)).map(|peer| peer.node);
+        if let Some(by) = peer.filter(|_| self.recovery.mark().is_some()) {
+            // An acceptance on another node could not revoke the keys that only this database contained.
+            let restored = self.recovery.clear_mark();
+            let is_superseded =
+                |keys: &RestoredKeys| self.journal.head().voids(&[Subject::Acceptance], &keys.acceptances);
+            if let Some(keys) = restored.filter(is_superseded) {
+                self.revoke_keys(&keys);
+            }
+            self.journal.rewrite_record(0);
+            self.journal.hold(Held::Note(Fact::Confirmed { by }));
+        }
+        let view = self.journal.head();
+        let is_trusted = match self.supports_recovery() {
+            true if mutants::on(Mutant::UsersFileReimported)
+                && !self.gossip.peers.values().any(Peer::is_reachable) =>
+            {
+                return self.import_users_file();
+            }
+            true => self.recovery.mark().is_none() && (peer.is_some() || view.pinned.is_empty()),
+            false => view.is_caught_up,
+        };
+        if is_trusted {
+            self.recovery.stop_waiting();
+            self.import_users_file();
+        }
+    }
+
+    /// Accepts the database as the truth, and revokes everything whose revocation it may lack. The cutoffs are kept for
+    /// their full time after `now`.
+    pub(super) fn accept_database(&mut self, now: Wall) {
+        self.recovery.clear_mark();
+        self.recovery.stop_waiting();
+        for subject in [Subject::Everybody, Subject::Acceptance] {
+            self.cut_off(subject.entry(), now.after(CUTOFF_TTL));
+        }
+        // Consents would outlive the cutoff.
+        let consents: Vec<_> = self.journal.head().ids(Consent::COLLECTION, "").cloned().collect();
+        for id in consents {
+            self.remove(CellId::of::<Consent>(id));
+        }
+        if !mutants::on(Mutant::AcceptKeepsKeys) {
+            self.withdraw_signing_keys(&RestoredKeys::of(self.journal.head()));
+            self.replace_wrapping_keys();
+        }
+        self.replicate_import_record();
+        self.import_users_file();
+        self.journal.rewrite_record(0);
+    }
+
+    fn revoke_keys(&mut self, keys: &RestoredKeys) {
+        self.withdraw_signing_keys(keys);
+        for id in &keys.wrapping {
+            if self.journal.head().wrapping_keys().any(|(named, _)| named == *id) {
+                self.retire(*id);
+            }
+        }
+    }
+
+    fn withdraw_signing_keys(&mut self, keys: &RestoredKeys) {
+        for kid in &keys.signing {
+            if !self.journal.head().key_is_withdrawn(kid) {
+                self.write(CellId::new(status::KEYS, kid.clone()), status::denied());
+            }
+        }
+    }
+}

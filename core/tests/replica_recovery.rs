@@ -1,0 +1,285 @@
+//! Recovery: a lost or restored database and the users file never bring back what was revoked.
+
+use std::sync::Arc;
+
+use symbolon_core::admin::{
+    AcceptDatabase, DeleteUser, DuringBootstrap, EditUser, Password, Review, SetDisabled, WithdrawSigningKey,
+};
+use symbolon_core::ask::{Actor, Unavailable};
+use symbolon_core::config::{Config, StaticUser};
+use symbolon_core::login::{LogIn, LoginFault, OpenSession, Passed};
+use symbolon_core::oauth::jwks_is_complete;
+use symbolon_core::replica::{Row, Table};
+use symbolon_core::state::{Member, Profile, Unconfirmed};
+use symbolon_core::testkit::{self, ADMINS, PASSWORD, USER};
+use symbolon_core::wire::imports::{self, ImportRecord};
+
+use crate::common::cluster::{Cluster, Disk, config, scope};
+use crate::members_common::World;
+
+/// Longer than a node waits for unreachable peers.
+const ALONE_MS: u64 = 40_000;
+
+/// A configuration whose users file also contains the administrator `root`, who can be deleted.
+fn with_root() -> Config {
+    let groups = [ADMINS.to_owned()].into();
+    let mut config = config("");
+    config.users.push(StaticUser { name: "root".into(), password_hash: "first".into(), groups, protected: false });
+    config
+}
+
+/// A cluster that has imported `root`, with a backup of each node from before `root` was deleted.
+fn after_deleting_root(count: usize) -> (Cluster, Vec<Disk>) {
+    let mut cluster = Cluster::of(count);
+    (0..count).for_each(|place| cluster.reconfigure(place, with_root()));
+    cluster.run_ms(3_000);
+    let backups = cluster.nodes.iter().map(|node| node.disk.clone()).collect();
+    cluster.ask(0, DeleteUser { name: "root".into() }).expect("root was imported");
+    cluster.run_ms(3_000);
+    (cluster, backups)
+}
+
+fn restart(cluster: &mut Cluster, place: usize) {
+    cluster.kill(place);
+    cluster.boot(place).expect("the disk is sound");
+}
+
+fn lose_database(cluster: &mut Cluster, place: usize) {
+    cluster.lose_disk(place);
+    restart(cluster, place);
+}
+
+fn restore(cluster: &mut Cluster, place: usize, backup: &Disk) {
+    let mut disk = backup.clone();
+    disk.extend(testkit::after_loss(&cluster.nodes[place].disk));
+    let meta: Row = testkit::rows(&disk).find(|row| row.table == Table::Meta).expect("the node has booted");
+    testkit::write(&mut disk, vec![meta.put_back(cluster.now(place).wall).expect("a meta row")]);
+    cluster.nodes[place].disk = disk;
+    restart(cluster, place);
+}
+
+#[track_caller]
+fn assert_unconfirmed(cluster: &Cluster, place: usize, cause: Unconfirmed) {
+    let view = &cluster.nodes[place].view;
+    assert_eq!(view.unconfirmed(), Some(cause));
+    for list in [&view.readiness.reasons, &view.readiness.alarms] {
+        assert!(list.iter().any(|(name, _)| *name == "unconfirmed"), "{list:?}");
+    }
+    assert!(!view.is_caught_up && !jwks_is_complete(view));
+}
+
+#[track_caller]
+fn assert_all_serve(cluster: &Cluster) {
+    for node in &cluster.nodes {
+        assert!(node.view.readiness.is_ready() && node.view.readiness.alarms.is_empty(), "{:?}", node.view.readiness);
+        assert_eq!(node.view.unconfirmed(), None);
+    }
+    cluster.assert_converged();
+}
+
+fn has_root(cluster: &Cluster) -> bool {
+    cluster.nodes.iter().any(|node| node.view.user("root").is_some())
+}
+
+fn login(user: &str, password: &str) -> LogIn {
+    LogIn { username: user.into(), password: password.to_owned().into() }
+}
+
+fn session(passed: Result<Passed, LoginFault>) -> impl Fn() -> OpenSession {
+    let Ok(Passed::In(logged_in)) = passed else { panic!("the login failed") };
+    move || OpenSession { cookie: logged_in.cookie.clone() }
+}
+
+fn signing_key(cluster: &Cluster, place: usize) -> Arc<str> {
+    cluster.nodes[place].view.signer.as_ref().expect("the node is ready").kid.clone()
+}
+
+/// Adds a node as `init --like` does.
+fn add_joining(cluster: &mut Cluster, name: &str) -> usize {
+    let place = cluster.add(name);
+    cluster.reconfigure(place, with_root());
+    let record = ImportRecord { node: cluster.nodes[place].keys.node(), is_joining: true, users: [].into() };
+    cluster.nodes[place].disk = [((Table::Imports, imports::KEY.to_vec()), record.to_bytes())].into();
+    restart(cluster, place);
+    cluster.run_ms(100);
+    place
+}
+
+#[test]
+fn member_with_lost_database_waits_for_its_peer_and_does_not_reimport() {
+    let (mut cluster, _) = after_deleting_root(2);
+    cluster.kill(1);
+    lose_database(&mut cluster, 0);
+    cluster.run_ms(ALONE_MS);
+    assert_unconfirmed(&cluster, 0, Unconfirmed::Lost);
+    restart(&mut cluster, 0);
+    cluster.run_ms(ALONE_MS);
+    assert_unconfirmed(&cluster, 0, Unconfirmed::Lost);
+    restart(&mut cluster, 1);
+    cluster.run_ms(5_000);
+    assert_all_serve(&cluster);
+    assert!(!has_root(&cluster));
+}
+
+#[test]
+fn intact_member_serves_without_peers_but_defers_new_imports() {
+    let mut cluster = Cluster::of(2);
+    cluster.split(0, 1, true);
+    cluster.reconfigure(0, with_root());
+    restart(&mut cluster, 0);
+    cluster.run_ms(ALONE_MS);
+    assert!(cluster.nodes[0].view.readiness.is_ready() && !has_root(&cluster));
+    cluster.split(0, 1, false);
+    cluster.run_ms(ALONE_MS);
+    assert!(cluster.nodes[1].view.is_admin("root"));
+}
+
+#[test]
+fn lone_node_with_lost_database_serves_only_after_acceptance_and_without_the_users_file() {
+    let (mut cluster, _) = after_deleting_root(1);
+    assert!(cluster.ask(0, AcceptDatabase).is_err(), "a confirmed database cannot be accepted");
+    lose_database(&mut cluster, 0);
+    cluster.run_ms(ALONE_MS);
+    assert_unconfirmed(&cluster, 0, Unconfirmed::Lost);
+    let call = cluster.begin_as(0, Actor::Anonymous("192.0.2.1".into()), scope("read"), None);
+    assert!(matches!(cluster.answers.remove(&call), Some((Err(Unavailable::Down(_)), _))));
+    assert_eq!(cluster.ask(0, AcceptDatabase), Ok(Review { administrators: vec![], providers: vec![] }));
+    restart(&mut cluster, 0);
+    cluster.run_ms(3_000);
+    assert_all_serve(&cluster);
+    assert!(!has_root(&cluster) && cluster.nodes[0].view.user(USER).is_none());
+}
+
+#[test]
+fn upgraded_node_writes_the_import_record_at_its_first_start() {
+    let (mut cluster, _) = after_deleting_root(1);
+    let key = (Table::Imports, imports::KEY.to_vec());
+    let record = cluster.nodes[0].disk.remove(&key).expect("the record was written");
+    restart(&mut cluster, 0);
+    cluster.run_ms(100);
+    assert_all_serve(&cluster);
+    assert_eq!(cluster.nodes[0].disk[&key], record);
+    assert_eq!(ImportRecord::from_bytes(&record).expect("a record").users, [USER.into(), "root".into()].into());
+    for length in [0, 10, record.len() - 1] {
+        assert!(ImportRecord::from_bytes(&record[..length]).is_err(), "truncated to {length} bytes");
+    }
+}
+
+#[test]
+fn restored_member_is_confirmed_by_an_intact_peer_without_ending_sessions() {
+    let (mut cluster, backups) = after_deleting_root(2);
+    let alice = session(cluster.ask(0, login(USER, PASSWORD)));
+    cluster.kill(1);
+    restore(&mut cluster, 0, &backups[0]);
+    cluster.run_ms(ALONE_MS);
+    assert_unconfirmed(&cluster, 0, Unconfirmed::Restored);
+    assert!(cluster.ask(0, login("root", "first")).is_err() && cluster.ask(0, alice()).is_err());
+    restart(&mut cluster, 1);
+    cluster.run_ms(5_000);
+    assert_all_serve(&cluster);
+    assert!(!has_root(&cluster) && cluster.ask(0, alice()).is_ok());
+}
+
+#[test]
+fn restored_members_do_not_confirm_each_other_and_acceptance_revokes_sessions_and_keys() {
+    let (mut cluster, backups) = after_deleting_root(2);
+    let (alice, keys) = (session(cluster.ask(0, login(USER, PASSWORD))), [0, 1].map(|at| signing_key(&cluster, at)));
+    (0..2).for_each(|place| cluster.kill(place));
+    (0..2).for_each(|place| restore(&mut cluster, place, &backups[place]));
+    cluster.run_ms(ALONE_MS);
+    (0..2).for_each(|place| assert_unconfirmed(&cluster, place, Unconfirmed::Restored));
+    assert_eq!(cluster.nodes[0].view.mark_of(cluster.nodes[1].keys.node()), Some(Unconfirmed::Restored));
+    assert_eq!(cluster.ask(0, AcceptDatabase).expect("it is unconfirmed").administrators, [USER, "root"]);
+    cluster.run_ms(10_000);
+    assert_all_serve(&cluster);
+    for place in 0..2 {
+        assert!(keys.iter().all(|kid| !cluster.nodes[place].view.token_keys.contains_key(kid)));
+        assert!(cluster.ask(place, alice()).is_err() && cluster.ask(place, login(USER, PASSWORD)).is_ok());
+    }
+}
+
+#[test]
+fn restored_member_revokes_keys_that_the_accepting_node_never_saw() {
+    let (mut cluster, backups) = after_deleting_root(2);
+    let (kid, wrapping) = (signing_key(&cluster, 1), cluster.nodes[1].view.wrapping.keys[0].id);
+    cluster.kill(1);
+    lose_database(&mut cluster, 0);
+    cluster.run_ms(ALONE_MS);
+    cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
+    restore(&mut cluster, 1, &backups[1]);
+    cluster.run_ms(10_000);
+    assert_all_serve(&cluster);
+    let is_revoked = |node: &crate::common::cluster::Node| {
+        !node.view.token_keys.contains_key(&kid) && node.view.wrapping.get(wrapping).is_none()
+    };
+    assert!(cluster.nodes.iter().all(is_revoked));
+}
+
+#[test]
+fn restoring_a_lone_node_does_not_revive_a_withdrawn_key() {
+    let mut cluster = Cluster::of(1);
+    let (backup, kid) = (cluster.nodes[0].disk.clone(), signing_key(&cluster, 0));
+    let wrapping = cluster.nodes[0].view.wrapping.keys[0].id;
+    cluster.ask(0, WithdrawSigningKey { kid: kid.to_string() }).expect("the key exists");
+    restore(&mut cluster, 0, &backup);
+    cluster.run_ms(100);
+    assert_all_serve(&cluster);
+    let view = &cluster.nodes[0].view;
+    assert!(!view.token_keys.contains_key(&kid) && view.wrapping.get(wrapping).is_none());
+}
+
+#[test]
+fn acceptance_ends_open_node_invitations_but_not_later_ones() {
+    let mut world = World::of(1);
+    let invitation = world.invite(0).expect("it is a member");
+    let backup = world.cluster.nodes[0].disk.clone();
+    restore(&mut world.cluster, 0, &backup);
+    world.cluster.run_ms(100);
+    let newcomer = world.stranger();
+    assert!(world.knock(0, newcomer, &invitation).is_err());
+    let later = world.invite(0).expect("it is a member");
+    assert_eq!(world.knock(0, newcomer, &later), Ok(()));
+}
+
+#[test]
+fn joining_node_uses_its_users_file_only_for_bootstrap() {
+    let (mut cluster, _) = after_deleting_root(1);
+    let [one, two] = ["n2", "n3"].map(|name| add_joining(&mut cluster, name));
+    assert!(cluster.ask(one, login("root", "first")).is_err());
+    assert!(cluster.ask(one, DuringBootstrap(login("root", "wrong"))).is_err());
+    let root = session(cluster.ask(one, DuringBootstrap(login("root", "first"))));
+    assert!(cluster.ask(one, DuringBootstrap(root())).is_ok() && cluster.ask(one, root()).is_err());
+
+    [one, two].into_iter().for_each(|place| cluster.split(0, place, true));
+    cluster.seed_all();
+    cluster.run_ms(ALONE_MS);
+    assert_eq!(cluster.nodes[one].view.unconfirmed(), Some(Unconfirmed::Joining), "n3 cannot confirm n2");
+    [one, two].into_iter().for_each(|place| cluster.split(0, place, false));
+    cluster.run_ms(ALONE_MS);
+    assert_all_serve(&cluster);
+    assert!(!has_root(&cluster) && cluster.ask(one, DuringBootstrap(root())).is_err());
+}
+
+#[test]
+fn later_import_loses_against_an_earlier_change() {
+    let mut cluster = Cluster::of(1);
+    let password = Some(Password::Hash("changed".into()));
+    let edit = EditUser { name: USER.into(), profile: serde_json::json!({ "name": "Alice" }), password };
+    cluster.ask(0, edit).expect("she was imported");
+    cluster.run_ms(1_000);
+    let late = cluster.add("n2");
+    let imported = cluster.nodes[late].view.written(Profile::COLLECTION, USER);
+    assert_eq!(imported, Some(cluster.now(late).wall), "an import is dated all the same");
+    cluster.seed_all();
+    cluster.run_ms(5_000);
+    assert!(cluster.ask(late, login(USER, PASSWORD)).is_err() && cluster.ask(late, login(USER, "changed")).is_ok());
+    assert_eq!(cluster.nodes[late].view.user(USER).expect("she exists").profile.name.as_deref(), Some("Alice"));
+}
+
+#[test]
+fn review_omits_disabled_administrators() {
+    let mut cluster = Cluster::of(1);
+    cluster.reconfigure(0, with_root());
+    cluster.ask(0, SetDisabled { name: "root".into(), disabled: true }).expect("root was imported");
+    assert_eq!(Review::of(&cluster.nodes[0].view).administrators, [USER]);
+}

@@ -1,0 +1,93 @@
+//! Checks that a backup belongs to the node that it would replace. An unsealed archive proves nothing by itself: its
+//! manifest, configuration and signature are all under the control of anyone who can write to it.
+
+use std::fs;
+use std::path::{Component, Path, PathBuf};
+
+use symbolon_core::crdt::NodeId;
+use zeroize::Zeroizing;
+
+use super::{Plan, directory_first, parent};
+use crate::backup::{Backup, IDENTITY, Manifest};
+use crate::cli::identity::opened;
+use crate::cli::{Failure, settings};
+use crate::config::Settings;
+
+/// Refuses an unsealed archive with an identity, which would verify its own signature.
+pub(super) fn check_sealed(backup: &Backup) -> Result<(), Failure> {
+    if backup.manifest.sealed.is_none() && backup.members.iter().any(|member| member.name == IDENTITY) {
+        let problem = "the archive contains an identity but is not sealed, so `symbolon backup` did not write it: use another backup";
+        return Err(Failure::Failed(problem.into()));
+    }
+    Ok(())
+}
+
+/// Refuses to replace the configuration at `place` if it names the identity of another node. A configuration or an
+/// identity that cannot be read proves nothing, and may be the reason for the restore.
+pub(super) fn check_existing_identity(place: &Path, manifest: &Manifest) -> Result<(), Failure> {
+    let existing = || {
+        let settings = settings(place).ok()?;
+        let bytes = Zeroizing::new(fs::read(&settings.identity_file).ok()?);
+        opened(&bytes, &settings).ok()
+    };
+    existing().map_or(Ok(()), |keys| check_owner(parent(place), keys.node(), manifest))
+}
+
+/// For an archive without an identity: if the configuration has to come from the archive, it must not choose an
+/// identity outside the node's directory to verify the archive with.
+pub(super) fn check_identity_location(place: &Path, settings: &Settings) -> Result<(), Failure> {
+    match crate::config::text(place).is_ok() || is_inside(&settings.identity_file, parent(place)) {
+        true => Ok(()),
+        false => Err(directory_first(&place.display().to_string())),
+    }
+}
+
+/// Refuses to replace `path`, which belongs to `owner`, with the backup of another node.
+pub(super) fn check_owner(path: &Path, owner: NodeId, manifest: &Manifest) -> Result<(), Failure> {
+    let Manifest { node, name, .. } = manifest;
+    match owner.to_string() == *node {
+        true => Ok(()),
+        false => Err(Failure::Failed(format!(
+            "{} belongs to another node ({owner}), and the backup is of {name} ({node}): name an empty directory",
+            path.display()
+        ))),
+    }
+}
+
+/// Prints the paths outside the node's directory that the restore will write. They are refused unless the directory
+/// `is_trusted`, which it is not if only an unsealed manifest names it.
+pub(super) fn list_outside_paths(plan: &Plan, is_trusted: bool) -> Result<(), Failure> {
+    let directory = parent(&plan.place);
+    let paths = plan.parts.iter().map(|(part, _)| part.path.clone()).chain([plan.settings.database()]);
+    let outside = paths.filter(|path| !is_inside(path, directory));
+    let list: String = outside.map(|path| format!("  {}\n", path.display().to_string().escape_debug())).collect();
+    if list.is_empty() {
+        return Ok(());
+    }
+    let about = format!("The restore writes these files outside {}:\n{list}", directory.display());
+    if !is_trusted {
+        return Err(Failure::Failed(format!(
+            "{about}If that is the node's directory, name it after the backup file"
+        )));
+    }
+    eprint!("{about}");
+    Ok(())
+}
+
+/// Whether both paths lead to the same file.
+pub(super) fn is_same_file(one: &Path, other: &Path) -> bool {
+    resolved(one).is_some_and(|one| Some(one) == resolved(other))
+}
+
+fn is_inside(path: &Path, directory: &Path) -> bool {
+    resolved(path).zip(resolved(directory)).is_some_and(|(path, directory)| path.starts_with(directory))
+}
+
+/// The absolute form of a path that may not exist yet, with symbolic links resolved. `None` if `..` follows a
+/// directory that does not exist.
+fn resolved(path: &Path) -> Option<PathBuf> {
+    let path = std::path::absolute(path).ok()?;
+    let (existing, real) = path.ancestors().find_map(|above| Some((above, above.canonicalize().ok()?)))?;
+    let rest = path.strip_prefix(existing).ok()?;
+    rest.components().all(|part| matches!(part, Component::Normal(_))).then(|| real.join(rest))
+}

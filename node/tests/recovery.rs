@@ -1,0 +1,145 @@
+//! Recovery on real nodes: the import record, the `unconfirmed` mark, `node accept-database` and `init --like`.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use serde_json::{Value, json};
+use symbolon_node::client::{Client, NodeResponse};
+use symbolon_node::cluster_file::ClusterFile;
+use tempfile::TempDir;
+
+use crate::common::trio::{eventually, with_input};
+use crate::common::{Process, at, directory, free_address, symbolon};
+
+/// A node in a directory of its own, with the users `alice` and `bob` in its users file.
+struct Member {
+    home: PathBuf,
+    origin: String,
+    ca: PathBuf,
+    process: Option<Process>,
+}
+
+impl Member {
+    /// A node made with `init --like`.
+    fn joining(dir: &TempDir, name: &str) -> Member {
+        let listen = free_address().to_string();
+        let made = symbolon(&["init", &at(dir.path(), name), "--listen", &listen, "--like", &at(dir.path(), "node")]);
+        assert!(made.status.success(), "{made:?}");
+        let (home, ca) = (dir.path().join(name), dir.path().join("node/tls/ca.pem"));
+        Member { home, origin: format!("https://{listen}"), ca, process: None }
+    }
+
+    /// The first node of a cluster.
+    fn first(dir: &TempDir) -> Member {
+        let (home, listen) = (dir.path().join("node"), free_address().to_string());
+        let text = fs::read_to_string(home.join("symbolon.toml")).expect("init wrote it");
+        fs::write(home.join("symbolon.toml"), text.replace("127.0.0.1:0", &listen)).expect("our file");
+        Member { ca: home.join("tls/ca.pem"), home, origin: format!("https://{listen}"), process: None }
+    }
+
+    fn serve(&mut self) {
+        self.process = None;
+        let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
+        command.args(["serve", "--config", &at(&self.home, "symbolon.toml")]);
+        self.process = Some(Process(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it runs")));
+        eventually("the node answers", || self.run(&["user", "list"]).is_some());
+    }
+
+    /// The JSON output of a command, if it succeeds.
+    fn run(&self, arguments: &[&str]) -> Option<Value> {
+        let output = symbolon(&[&["--config", &at(&self.home, "symbolon.toml"), "--json"], arguments].concat());
+        output.status.success().then(|| serde_json::from_slice(&output.stdout).unwrap_or_default())
+    }
+
+    fn request(&self, endpoint: (&str, &str), cookie: Option<&str>, body: Option<&Value>) -> NodeResponse {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+        let client = Client::new(Some(&self.ca)).expect("the CA of init");
+        runtime.block_on(client.ask(&self.origin, endpoint, cookie, body)).expect("the node answers")
+    }
+
+    fn log_in(&self, user: &str) -> NodeResponse {
+        self.request(("POST", "/api/auth/login"), None, Some(&json!({ "username": user, "password": "alice123" })))
+    }
+
+    fn wait_until_ready(&self) {
+        eventually("the node is ready", || self.request(("GET", "/readyz"), None, None).status == 200);
+    }
+
+    #[track_caller]
+    fn assert_unconfirmed(&self) {
+        let ready = self.request(("GET", "/readyz"), None, None);
+        assert_eq!((ready.status, &ready.body["alarms"][0]["name"]), (503, &json!("unconfirmed")));
+        assert_eq!(self.log_in("alice").status, 503);
+        assert_eq!(self.request(("GET", "/jwks"), None, None).status, 503);
+    }
+}
+
+fn bootstrap(one: &Member, other: &Member) -> std::process::Output {
+    let ca = one.ca.display().to_string();
+    with_input(&["cluster", "bootstrap", "--user", "alice", "--ca", &ca, &one.origin, &other.origin], "alice123\n")
+}
+
+#[test]
+fn lone_node_with_lost_database_needs_acceptance_and_does_not_reimport() {
+    let dir = directory();
+    let mut node = Member::first(&dir);
+    node.serve();
+    assert_eq!(node.run(&["node", "accept-database"]), None, "an intact database cannot be accepted");
+    node.process = None;
+    fs::remove_dir_all(node.home.join("data")).expect("the node has served");
+    node.serve();
+    node.assert_unconfirmed();
+    let review = node.run(&["node", "accept-database"]).expect("the database is unconfirmed");
+    assert_eq!(review["administrators"], json!([]));
+    node.wait_until_ready();
+    assert_eq!(node.log_in("alice").status, 401);
+
+    node.process = None;
+    fs::write(node.home.join("identity.imports"), "damaged").expect("our file");
+    let refused = symbolon(&["serve", "--config", &at(&node.home, "symbolon.toml")]);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("identity.imports"), "{refused:?}");
+}
+
+#[test]
+fn like_node_revives_no_deleted_user_and_its_restore_waits_for_the_peer() {
+    let dir = directory();
+    let mut one = Member::first(&dir);
+    one.serve();
+    one.run(&["user", "delete", "bob"]).expect("bob was imported");
+    let mut two = Member::joining(&dir, "n2");
+    let cluster = ClusterFile::read(&two.home.join("identity.cluster")).expect("readable").expect("init wrote it");
+    let [founding, like] = &cluster.statements[..] else { panic!("two statements are expected") };
+    assert!(like.made <= founding.made, "a later statement would raise the alarm `impersonated` on the first node");
+    two.serve();
+    two.wait_until_ready();
+    assert_eq!(two.log_in("bob").status, 401, "only administrators can bootstrap");
+    let cookie = two.log_in("alice").cookie.expect("the login for bootstrap succeeds");
+    assert_eq!(two.request(("GET", "/api/admin/users"), Some(&cookie), None).status, 401);
+    let joined = bootstrap(&one, &two);
+    assert!(joined.status.success(), "{joined:?}");
+    assert!([&one, &two].iter().all(|node| node.run(&["user", "show", "bob"]).is_none()));
+
+    let backup = at(dir.path(), "n2.tar");
+    two.run(&["backup", &backup, "--without-identity"]).expect("the backup is written");
+    one.run(&["user", "disable", "alice"]).expect("alice exists");
+    (one.process, two.process) = (None, None);
+    two.run(&["restore", &backup, "--force"]).expect("the backup is restored");
+    two.serve();
+    two.assert_unconfirmed();
+    one.serve();
+    two.wait_until_ready();
+    assert_eq!(two.log_in("alice").status, 401);
+}
+
+#[test]
+fn bootstrap_of_like_nodes_alone_fails_until_one_is_accepted() {
+    let dir = directory();
+    let [mut one, mut two] = ["n1", "n2"].map(|name| Member::joining(&dir, name));
+    one.serve();
+    two.serve();
+    let joined = bootstrap(&one, &two);
+    assert!(String::from_utf8_lossy(&joined.stderr).contains("accept-database"), "{joined:?}");
+    one.run(&["node", "accept-database"]).expect("the node is joining");
+    eventually("the users are imported", || two.run(&["user", "show", "bob"]).is_some());
+}

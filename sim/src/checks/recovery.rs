@@ -1,0 +1,158 @@
+//! Nothing revoked comes back when a database is lost, damaged or restored:
+//!
+//! * A node never imports a user of the users file that it has known before.
+//! * After such a loss, the node neither serves nor vouches for others until it has all the changes of a node that
+//!   lost nothing, unless the operator accepts its database.
+//! * Accepting a database revokes all keys that it contained.
+//!
+//! Nodes of the previous release make none of these guarantees.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use symbolon_core::crdt::{ReplicaId, VersionVector};
+use symbolon_core::replica::Fact;
+use symbolon_core::state::{CellId, Credential, View};
+
+use super::{Check, Continuity, Kinds, Moment, Observation, RecoveryStep, Result, bail, ensure};
+use crate::plan::{Plan, Verb};
+
+#[derive(Default)]
+pub(super) struct Recovery {
+    nodes: BTreeMap<usize, NodeHistory>,
+}
+
+#[derive(Default)]
+struct NodeHistory {
+    /// The views with which the node last booted, and that it last published.
+    booted: Option<Arc<View>>,
+    published: Option<Arc<View>>,
+    /// The users of the users file that the node has ever had.
+    known_users: BTreeSet<String>,
+    /// True if the latest replacement of the database was made by `symbolon restore`.
+    is_restored: bool,
+    /// Set from the loss of the database until the node may serve again.
+    loss: Option<Loss>,
+}
+
+struct Loss {
+    /// The version vectors of the nodes that have had an intact database at some time since the loss.
+    sources: Vec<VersionVector>,
+    is_accepted: bool,
+}
+
+impl Recovery {
+    fn booted(&mut self, moment: Moment<'_>, view: &Arc<View>, disk: Continuity) {
+        let intact = self.nodes.iter().filter(|(node, other)| **node != moment.node && other.loss.is_none());
+        let sources = intact.filter_map(|(_, other)| other.published.as_ref().or(other.booted.as_ref()));
+        let sources = sources.map(|view| view.cells.vector().clone()).collect();
+        let node = self.nodes.entry(moment.node).or_default();
+        if disk == Continuity::Broken && moment.plan.is_current(moment.node) {
+            let is_empty = view.nodes.is_empty();
+            let is_detectable = if is_empty { node.published.is_some() } else { node.is_restored };
+            // Restoring a lone node implies accepting its database.
+            let is_accepted = !is_empty && view.pinned.is_empty();
+            node.loss = is_detectable.then_some(Loss { sources, is_accepted });
+        }
+        node.booted = Some(view.clone());
+        if node.loss.is_none() {
+            node.published = node.published.take().map(|_| view.clone());
+            self.add_source(view);
+        }
+    }
+
+    fn add_source(&mut self, view: &View) {
+        for loss in self.nodes.values_mut().filter_map(|node| node.loss.as_mut()) {
+            loss.sources.push(view.cells.vector().clone());
+        }
+    }
+
+    fn published(&mut self, moment: Moment<'_>, before: &View, after: &Arc<View>) -> Result<()> {
+        let node = self.nodes.entry(moment.node).or_default();
+        let record = after.nodes.get(&after.identity.node);
+        // Until its first write is durable, an incarnation publishes only the state that it booted with.
+        let Some(record) = record.filter(|record| record.incarnation == after.identity.incarnation) else {
+            return Ok(());
+        };
+        node.published = Some(after.clone());
+        if moment.plan.is_current(moment.node) {
+            node.check_imports(moment.plan, before, after)?;
+        }
+        let is_serving = after.readiness.is_ready() || after.is_caught_up;
+        let Some(loss) = node.loss.take_if(|_| is_serving || record.unconfirmed.is_none()) else { return Ok(()) };
+        let is_synchronized = loss.sources.iter().any(|source| after.cells.vector().covers(source));
+        ensure!(
+            is_synchronized || loss.is_accepted,
+            "{} trusts its lost or restored database, but has not synchronized with a node whose database is intact",
+            moment.name()
+        );
+        self.add_source(after);
+        Ok(())
+    }
+}
+
+impl NodeHistory {
+    fn check_imports(&mut self, plan: &Plan, before: &View, after: &View) -> Result<()> {
+        let own = ReplicaId { node: after.identity.node, incarnation: after.identity.incarnation };
+        let has_written = after.cells.vector().get(own) > before.cells.vector().get(own);
+        for user in &after.config.users {
+            if !self.known_users.contains(&user.name) {
+                self.known_users.extend(after.user(&user.name).map(|_| user.name.clone()));
+            } else if has_written {
+                let cell = after.cells.get(&CellId::of::<Credential>(user.name.as_str()));
+                let op = cell.and_then(|cell| cell.op_of(own)).filter(|op| !before.cells.vector().knows(op.dot));
+                let written = op.and_then(|op| op.value.as_ref()?.read::<Credential>());
+                if written.is_some_and(|new| new.password == user.password_hash && !sets(plan, &new.password)) {
+                    bail!("user {} is imported again, with the password from the users file", user.name);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn check_keys_are_revoked(&self) -> Result<()> {
+        let Some((booted, now)) = self.booted.as_ref().zip(self.published.as_ref()) else { return Ok(()) };
+        let mut restored = booted.nodes.values().flat_map(|record| &record.token_keys);
+        if let Some(key) = restored.find(|key| now.token_keys.contains_key(&key.kid)) {
+            bail!("the database was accepted, but its signing key {} still verifies tokens", key.kid);
+        }
+        let is_kept = booted.wrapping_keys().any(|(id, _)| now.wrapping.get(id).is_some());
+        ensure!(!is_kept, "the database was accepted, but one of its wrapping keys still opens sessions");
+        Ok(())
+    }
+}
+
+/// Whether a step of the plan may set this password.
+fn sets(plan: &Plan, password: &str) -> bool {
+    plan.steps().any(|step| match &step.verb {
+        Verb::AddUser(add) => add.password.as_deref() == Some(password),
+        Verb::SetPassword(set) => set.password == password,
+        Verb::UseLink(used) => used.password == password,
+        _ => false,
+    })
+}
+
+impl Check for Recovery {
+    fn watches(&self) -> Kinds {
+        Kinds::BOOTED | Kinds::PUBLISHED | Kinds::RECOVERY | Kinds::NOTED
+    }
+
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        let node = self.nodes.entry(moment.node).or_default();
+        match observation {
+            Observation::Booted { view, disk } => self.booted(moment, view, *disk),
+            Observation::Published { before, after, .. } => self.published(moment, before, after)?,
+            Observation::Recovery(RecoveryStep::Accepting) => {
+                node.loss.iter_mut().for_each(|loss| loss.is_accepted = true)
+            }
+            Observation::Recovery(step) => node.is_restored = *step == RecoveryStep::Restored,
+            Observation::Noted(
+                Fact::Changed { request: "accept_database", .. } | Fact::PutBack { is_alone: true, .. },
+            ) if moment.plan.is_current(moment.node) => {
+                node.check_keys_are_revoked()?;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
