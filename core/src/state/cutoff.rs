@@ -15,6 +15,8 @@ use crate::time::Wall;
 pub enum Subject<'a> {
     /// Those of everybody.
     Everybody,
+    /// The node invitations that were open when an operator accepted an unconfirmed database.
+    Acceptance,
     /// The sessions and tokens of a user, by login name.
     User(&'a str),
     /// The links that were mailed to a user, by login name.
@@ -39,6 +41,7 @@ impl Subject<'_> {
             Subject::Client(id) => (2, id, ""),
             Subject::Access { user, client } => (3, user, client),
             Subject::Mailbox(name) => (4, name, ""),
+            Subject::Acceptance => (16, "", ""),
         };
         let mut hash = blake3::Hasher::new();
         hash.update(&[tag]).update(name.as_bytes());
