@@ -63,6 +63,10 @@ pub const MAX_VOIDED: u32 = 1024;
 /// The most authorization codes that apps may redeem for one person within a day; the next one signs the person out
 /// everywhere.
 pub const MAX_REDEEMED: u32 = 16_384;
+/// The most token requests that may wait for the node that issued their code; further ones are answered "busy".
+pub const MAX_FORWARDED_CLAIMS: usize = 1024;
+/// How long a token request waits for the arbiter of its code: the issuing node, or a majority.
+pub const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most pending user codes (RFC 8628) that a node remembers. Beyond this limit no further device can ask for one.
 pub const MAX_USER_CODES: usize = 65_536;
 /// Members that can be invited.

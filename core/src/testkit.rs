@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use crate::admin::PeerInfo;
-use crate::ask::{Attested, Work, Worked};
+use crate::ask::{ArbiterReply, ArbiterRequest, Attested, Work, Worked};
 use crate::config::{Config, StaticUser};
 use crate::replica::{IdentityKeys, Row, Table};
-use crate::state::PinnedPeer;
+use crate::state::{ClaimStatus, PinnedPeer};
 use crate::wire::row;
 
 /// The issuer that all nodes name.
@@ -48,6 +48,7 @@ pub fn peer(keys: &IdentityKeys, config: &Config) -> PeerInfo {
 }
 
 /// Does slow work at once. A password is its own hash, apps hear whatever they are told, and other servers are silent.
+/// For decisions without a replica, a majority arbitrates new codes and every claim is granted.
 pub fn work(work: Work) -> Worked {
     match work {
         Work::VerifyPassword { password, hash } => Worked::Verified { matches: *password == hash, hash },
@@ -55,6 +56,10 @@ pub fn work(work: Work) -> Worked {
         Work::Call(call) => Worked::Called { address: call.address, text: None, is_new: true },
         Work::AskDirectory(_) => Worked::Attested(Attested::Silent),
         Work::Settle(_) => unreachable!("the replica does this itself"),
+        Work::Arbitrate(ArbiterRequest::Choose { .. }) => Worked::Arbitrated(ArbiterReply::Majority),
+        Work::Arbitrate(ArbiterRequest::Claim { .. }) => {
+            Worked::Arbitrated(ArbiterReply::Claimed(ClaimStatus::Granted))
+        }
         Work::Tell { app, .. } => Worked::Told { app, heard: true },
         Work::Fetch { address, .. } => Worked::Fetched { address, text: None, is_fresh: true },
     }

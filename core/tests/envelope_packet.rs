@@ -47,7 +47,7 @@ fn the_encoding_of_version_1_does_not_change() {
 fn each_purpose_has_a_number_of_its_own() {
     let known: Vec<_> = (0..=u8::MAX).filter_map(Purpose::from_code).collect();
     let all = [Purpose::Sync, Purpose::SyncReply, Purpose::WrappingKey, Purpose::Query, Purpose::QueryAnswer];
-    assert_eq!(known, all);
+    assert_eq!(known, [&all[..], &[Purpose::Claim, Purpose::ClaimAnswer]].concat());
     assert!(known.iter().all(|purpose| Purpose::from_code(purpose.code()) == Some(*purpose)));
 }
 

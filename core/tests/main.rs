@@ -65,6 +65,7 @@ mod oauth_token;
 mod oauth_upstream;
 mod people_index;
 mod replica_admission;
+mod replica_arbiter;
 mod replica_callers;
 mod replica_clients;
 mod replica_clocks;

@@ -100,6 +100,7 @@ fn done(work: Work, crypto: &Crypto) -> Option<Worked> {
             Some(Worked::Verified { hash, matches })
         }
         Work::HashPassword { password } => password::hash(&password, crypto).ok().map(Worked::Hashed),
-        Work::AskDirectory(_) | Work::Fetch { .. } | Work::Call(_) | Work::Tell { .. } | Work::Settle(_) => None,
+        Work::AskDirectory(_) | Work::Fetch { .. } | Work::Call(_) | Work::Tell { .. } => None,
+        Work::Settle(_) | Work::Arbitrate(_) => None,
     }
 }

@@ -553,6 +553,17 @@ fn a_member_keeps_its_slot_where_it_was_seen() {
 }
 
 #[tokio::test]
+async fn busy_link_declines_a_further_request_so_that_it_goes_over_http() {
+    let (link, _outbox) = Link::new(NodeId([1; 16]), SecretProof::default(), IpAddr::from([127, 0, 0, 1]));
+    let request = question(link.peer, "");
+    let mut waiting: Vec<_> = (0..MAX_AT_ONCE).map(|_| Box::pin(link.exchange(&request))).collect();
+    for exchange in &mut waiting {
+        assert!(tokio::time::timeout(Duration::ZERO, exchange).await.is_err(), "the request waits for its answer");
+    }
+    assert_eq!(link.exchange(&request).await, None);
+}
+
+#[tokio::test]
 async fn a_peer_has_few_frames_answered_at_once_and_none_that_is_too_long() {
     let world =
         World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_GOSSIP__ROUND_TIMEOUT_MS", "4000")])

@@ -4,6 +4,7 @@
 //! A question without changes is answered from the published view, on any core ([`at_once`]). Any other one passes the replica,
 //! which runs the same function again on its newest state, so that two requests on one node never use the same thing twice.
 
+mod arbiter;
 mod change;
 mod decision;
 mod outcome;
@@ -14,6 +15,7 @@ use std::fmt;
 
 use serde_json::{Map, Value};
 
+pub use arbiter::{ArbiterReply, ArbiterRequest};
 pub use change::Change;
 pub use decision::{Decided, Decision, Stop};
 pub use outcome::{Attested, Call, Context, Inquiry, Known, Outcome, Unavailable, Work, Worked};

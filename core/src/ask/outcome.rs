@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
-use super::Change;
+use super::{ArbiterReply, ArbiterRequest, Change};
 use crate::crypto::Crypto;
 use crate::state::{JwsSigner, View, Wanted};
 use crate::time::{Now, Wall};
@@ -77,6 +77,8 @@ pub enum Work {
     AskDirectory(Inquiry),
     /// Make these changes, and wait until a majority of all nodes holds them. The replica does this itself.
     Settle(Vec<Change>),
+    /// Choose or consult the arbiter of an authorization code. The replica does this itself.
+    Arbitrate(ArbiterRequest),
     /// Sign a logout token, and send it to an app.
     Tell {
         /// The app's id.
@@ -175,6 +177,8 @@ pub enum Worked {
     Attested(Attested),
     /// Whether a majority of all nodes holds what was changed.
     Settled(bool),
+    /// The result of [`Work::Arbitrate`].
+    Arbitrated(ArbiterReply),
     /// A logout token was sent to an app.
     Told {
         /// The app's id.
@@ -242,8 +246,7 @@ impl Known {
     pub fn verified(&self, hash: &str) -> Option<bool> {
         self.worked.iter().find_map(|worked| match worked {
             Worked::Verified { hash: known, matches } if known == hash => Some(*matches),
-            Worked::Verified { .. } | Worked::Settled(_) | Worked::Attested(_) => None,
-            Worked::Hashed(_) | Worked::Fetched { .. } | Worked::Called { .. } | Worked::Told { .. } => None,
+            _ => None,
         })
     }
 
@@ -251,8 +254,7 @@ impl Known {
     pub fn attested(&self) -> Option<&Attested> {
         self.worked.iter().find_map(|worked| match worked {
             Worked::Attested(attested) => Some(attested),
-            Worked::Verified { .. } | Worked::Hashed(_) | Worked::Settled(_) => None,
-            Worked::Fetched { .. } | Worked::Called { .. } | Worked::Told { .. } => None,
+            _ => None,
         })
     }
 
@@ -260,8 +262,7 @@ impl Known {
     pub fn hashed(&self) -> Option<&str> {
         self.worked.iter().find_map(|worked| match worked {
             Worked::Hashed(hash) => Some(hash.as_str()),
-            Worked::Verified { .. } | Worked::Settled(_) | Worked::Attested(_) => None,
-            Worked::Fetched { .. } | Worked::Called { .. } | Worked::Told { .. } => None,
+            _ => None,
         })
     }
 
@@ -269,8 +270,15 @@ impl Known {
     pub fn settled(&self) -> Option<bool> {
         self.worked.iter().find_map(|worked| match worked {
             Worked::Settled(by_most) => Some(*by_most),
-            Worked::Fetched { .. } | Worked::Called { .. } | Worked::Told { .. } => None,
-            Worked::Verified { .. } | Worked::Hashed(_) | Worked::Attested(_) => None,
+            _ => None,
+        })
+    }
+
+    /// The result of [`Work::Arbitrate`]; `None` if it was not requested yet.
+    pub fn arbitrated(&self) -> Option<ArbiterReply> {
+        self.worked.iter().find_map(|worked| match worked {
+            Worked::Arbitrated(reply) => Some(*reply),
+            _ => None,
         })
     }
 
@@ -278,8 +286,7 @@ impl Known {
     pub fn fetched(&self, wanted: &str) -> Option<(Option<&str>, bool)> {
         self.worked.iter().rev().find_map(|worked| match worked {
             Worked::Fetched { address, text, is_fresh } if address == wanted => Some((text.as_deref(), *is_fresh)),
-            Worked::Fetched { .. } | Worked::Called { .. } | Worked::Told { .. } | Worked::Settled(_) => None,
-            Worked::Verified { .. } | Worked::Hashed(_) | Worked::Attested(_) => None,
+            _ => None,
         })
     }
 
@@ -288,8 +295,7 @@ impl Known {
     pub fn called(&self, wanted: &str) -> Option<(Option<&str>, bool)> {
         self.worked.iter().rev().find_map(|worked| match worked {
             Worked::Called { address, text, is_new } if address == wanted => Some((text.as_deref(), *is_new)),
-            Worked::Called { .. } | Worked::Fetched { .. } | Worked::Told { .. } | Worked::Settled(_) => None,
-            Worked::Verified { .. } | Worked::Hashed(_) | Worked::Attested(_) => None,
+            _ => None,
         })
     }
 
@@ -297,8 +303,7 @@ impl Known {
     pub fn posted(&self, wanted: &str) -> Option<bool> {
         self.worked.iter().find_map(|worked| match worked {
             Worked::Told { app, heard } if app == wanted => Some(*heard),
-            Worked::Told { .. } | Worked::Fetched { .. } | Worked::Called { .. } | Worked::Settled(_) => None,
-            Worked::Verified { .. } | Worked::Hashed(_) | Worked::Attested(_) => None,
+            _ => None,
         })
     }
 }
@@ -328,6 +333,7 @@ impl std::fmt::Debug for Work {
             Work::Call(_) => "Call",
             Work::AskDirectory(_) => "AskDirectory",
             Work::Settle(_) => "Settle",
+            Work::Arbitrate(_) => "Arbitrate",
             Work::Tell { .. } => "Tell",
         })
     }
@@ -342,6 +348,7 @@ impl std::fmt::Debug for Worked {
             Worked::Called { .. } => "Called",
             Worked::Attested(_) => "Attested",
             Worked::Settled(_) => "Settled",
+            Worked::Arbitrated(_) => "Arbitrated",
             Worked::Told { .. } => "Told",
         })
     }

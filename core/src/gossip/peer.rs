@@ -293,7 +293,8 @@ impl Peer {
 
     /// Returns true if the peer has acknowledged all ops of this vector and all revocations up to this cursor.
     pub fn acknowledged(&self, vector: &VersionVector, arrivals: Cursor) -> bool {
-        self.known.arrivals_held >= arrivals && self.vector().is_some_and(|theirs| theirs.covers(vector))
+        let held = if mutants::on(Mutant::SentCountsAsHeld) { self.known.arrivals } else { self.known.arrivals_held };
+        held >= arrivals && self.vector().is_some_and(|theirs| theirs.covers(vector))
     }
 
     /// Returns true if the peer's last message was full of expiring entries, so that more may follow.

@@ -65,6 +65,13 @@ impl Peer {
         self.stats.failures == 0
     }
 
+    /// Returns true if the peer has sent a message, the last round with it succeeded, and no round has been waiting for
+    /// it longer than `limit`. This detects a silent peer before the round times out.
+    pub fn is_responsive(&self, limit: Duration, now: Tick) -> bool {
+        let is_late = self.flight.as_ref().is_some_and(|flight| now.since(flight.sent) > limit);
+        self.has_spoken() && self.is_reachable() && !is_late
+    }
+
     /// Returns true if the peer takes part in rounds that this replica opens.
     pub fn takes_us(&self) -> bool {
         self.stats.round_trip.is_some() && self.reach.refused_since.is_none() && self.reach.failures_unheard <= 1

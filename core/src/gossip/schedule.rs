@@ -41,6 +41,8 @@ pub enum WakeReason {
     PullTimeout,
     /// A write concern times out.
     ConcernTimeout,
+    /// A forwarded claim of an authorization code has to be repeated or given up.
+    ClaimTimeout,
     /// Maintenance is due: keys, purges and other slow duties.
     Upkeep,
 }

@@ -17,10 +17,13 @@ pub(super) use crate::login::sealed::UnsealFault;
 use crate::state::{Signer, Thing, TokenKey};
 
 /// What a sealed value is for. A value of one purpose never opens for another.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SealedKind {
     /// An authorization code.
     Code,
+    /// An authorization code that its issuing node arbitrates. Older builds would ask a majority instead, so they must
+    /// not be able to open it.
+    IssuerCode,
     /// A refresh token.
     Refresh,
     /// A device code (RFC 8628).
@@ -56,7 +59,7 @@ pub(super) struct Unsealed {
 /// The sealed value that a request brings. It is decrypted and verified once, though a request may be decided several times.
 #[derive(Default)]
 pub(super) struct UnsealCache {
-    signed: OnceLock<Signed>,
+    signed: OnceLock<(SealedKind, Signed)>,
     is_signed: OnceLock<bool>,
 }
 
@@ -172,14 +175,14 @@ impl UnsealCache {
     fn show(&self, on: &Context<'_>, purpose: SealedKind, sealed: &str) -> Result<&Signed, UnsealFault> {
         if self.signed.get().is_none() {
             let signed = codec::value_of(&show(on, purpose, sealed)?).map_err(|_| UnsealFault::Void)?;
-            self.signed.get_or_init(|| signed);
+            self.signed.get_or_init(|| (purpose, signed));
         }
-        self.signed.get().ok_or(UnsealFault::Void)
+        self.signed.get().filter(|(kind, _)| *kind == purpose).map(|(_, signed)| signed).ok_or(UnsealFault::Void)
     }
 
     /// Whether this key signed the value. The answer holds in every state, since the id of a key is its hash.
     fn is_signed(&self, on: &Context<'_>, purpose: SealedKind, key: &TokenKey) -> bool {
-        let verify = |Signed { content, signature, .. }: &Signed| {
+        let verify = |(_, Signed { content, signature, .. }): &(SealedKind, Signed)| {
             let signed = signed_bytes(&on.state.config.cluster, purpose, content);
             key.verify(JwsAlgorithm::Es256, &signed, signature)
         };
@@ -205,6 +208,7 @@ impl SealedKind {
     fn label(self) -> &'static [u8] {
         match self {
             SealedKind::Code => b"symbolon authorization code v1",
+            SealedKind::IssuerCode => b"symbolon issuer-arbitrated authorization code v1",
             SealedKind::Refresh => b"symbolon refresh token v1",
             SealedKind::Device => b"symbolon device code v1",
             SealedKind::Progress => b"symbolon authorization progress v1",

@@ -11,7 +11,7 @@ use crate::ask::{
     Actor, AnyAnswer, AnyQuestion, Change, Context, Details, Holders, Known, Outcome, Unavailable, Work, Worked,
     WriteConcern,
 };
-use crate::config::{CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
+use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
 use crate::mutants::{self, Mutant};
 use crate::state::{EntryId, Names, Thing, View, Wanted};
 use crate::time::Wall;
@@ -25,7 +25,7 @@ const IN_REACH: WriteConcern = WriteConcern { holders: Holders::Reachable, withi
 
 /// The write concern for changes that must come before a decision: a majority of all nodes holds them. An app waits this long for its
 /// tokens without trying again.
-const BY_MOST: WriteConcern = WriteConcern { holders: Holders::Majority, within: Duration::from_secs(2) };
+const BY_MOST: WriteConcern = WriteConcern { holders: Holders::Majority, within: CLAIM_TIMEOUT };
 
 /// A question that is not decided yet.
 #[derive(Debug)]
@@ -88,7 +88,7 @@ impl Replica {
     }
 
     /// Decides a question on the newest state, or starts what it has to wait for.
-    fn decide(&mut self, call: CallId, mut asked: OpenQuestion) {
+    pub(super) fn decide(&mut self, call: CallId, mut asked: OpenQuestion) {
         let state = self.newest();
         let context = Context { state: &state, known: &asked.known, now: self.clock.now(), crypto: &self.crypto };
         let outcome = asked.question.decide_any(&context);
@@ -104,6 +104,7 @@ impl Replica {
             }
             Outcome::Missing(wanted, _) => self.look_up(call, wanted, asked),
             Outcome::Work(Work::Settle(changes)) => self.have_most_hold(call, asked, changes),
+            Outcome::Work(Work::Arbitrate(request)) => self.arbitrate(call, asked, request),
             Outcome::Work(work) => {
                 self.questions.begin_work(call, asked);
                 self.out.push(Effect::Work { call, work });

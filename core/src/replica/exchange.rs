@@ -12,7 +12,7 @@ use crate::time::{Tick, Wall};
 use crate::wire::message::{self, Body, FrameRefusal, Message, Nonce};
 
 impl Replica {
-    /// Handles a frame from a peer: a round, or a request for wrapping keys.
+    /// Handles a frame from a peer: a round, a request for wrapping keys, or the claim of a code.
     pub(super) fn frame(&mut self, call: CallId, bytes: &[u8]) {
         // An incarnation takes part in gossip only once its number is durable.
         if !self.speaks() {
@@ -22,7 +22,8 @@ impl Replica {
         if self.journal.is_full() {
             return self.refuse_frame(call, &Rejected { from: None, reason: Reject::Busy, proven: None });
         }
-        let opened = match self.open(bytes, &[Purpose::Sync, Purpose::WrappingKey], Freshness::Clock) {
+        let opened = match self.open(bytes, &[Purpose::Sync, Purpose::WrappingKey, Purpose::Claim], Freshness::Clock)
+        {
             Ok(opened) => opened,
             Err(rejected) if rejected.reason == Reject::UnknownSender && self.answer_outsider(call, bytes) => {
                 return self.count_reject(&rejected);
@@ -31,6 +32,9 @@ impl Replica {
         };
         self.count_in(opened.from, bytes.len());
         let OpenedFrame { from, packet } = opened;
+        if packet.purpose == Purpose::Claim {
+            return self.answer_claim(call, from, &packet);
+        }
         if self.gossip.peers.get(&from).is_some_and(Peer::asks_too_much) {
             // The others need the room.
             return self.refuse_frame(call, &Rejected { from: Some(from), reason: Reject::Busy, proven: None });
@@ -59,6 +63,9 @@ impl Replica {
     pub(super) fn returned(&mut self, exchange: ExchangeId, bytes: &[u8]) {
         if self.wrapping.owns(exchange) {
             return self.wrapping_keys_returned(exchange, bytes);
+        }
+        if self.end_claim_attempt(exchange, Some(bytes)) {
+            return;
         }
         let Some((peer, nonce, sent)) = self.gossip.replied(exchange) else {
             return; // The reply arrived after its round had timed out.
@@ -132,6 +139,8 @@ impl Replica {
         } else if let Some(peer) = self.gossip.in_flight(exchange) {
             self.round_failed(peer, reason);
             self.judge_readiness();
+        } else {
+            self.end_claim_attempt(exchange, None);
         }
     }
 

@@ -81,6 +81,8 @@ impl Replica {
             signing: Signing::default(),
             wrapping: Wrapping::default(),
             questions: Questions::default(),
+            open_codes: Default::default(),
+            forwarded_claims: Default::default(),
             members: Members::new(incarnation, statements),
             upkeep: Upkeep::new(now.tick),
             crypto,

@@ -3,6 +3,7 @@
 //! The replica performs no IO. It returns effects, and their results come back as events. A change is pending until the disk
 //! has it. The published view, every answer and every frame contain durable state only.
 
+mod arbiter;
 mod ask;
 mod boot;
 mod effect;
@@ -45,7 +46,7 @@ use crate::crypto::Crypto;
 use crate::gossip::Gossip;
 use crate::state::View;
 use crate::time::{Now, Tick};
-use parts::{Clock, Frames, Journal, Members, Questions, Signing, Upkeep, Wrapping};
+use parts::{Clock, ForwardedClaims, Frames, Journal, Members, OpenCodes, Questions, Signing, Upkeep, Wrapping};
 
 /// The pure state machine. It consists of parts that own their fields: see `parts`.
 pub struct Replica {
@@ -63,6 +64,10 @@ pub struct Replica {
     wrapping: Wrapping,
     /// What callers wait for.
     questions: Questions,
+    /// The authorization codes that this node arbitrates.
+    open_codes: OpenCodes,
+    /// The token requests that wait for the issuer of their code.
+    forwarded_claims: ForwardedClaims,
     members: Members,
     /// The schedule of maintenance.
     upkeep: Upkeep,
@@ -113,7 +118,9 @@ impl Replica {
     pub fn deadline(&self) -> (Tick, WakeReason) {
         let upkeep = (self.upkeep.at(), WakeReason::Upkeep);
         let gossip = self.speaks().then(|| self.gossip.deadline());
-        self.questions.deadlines().chain(gossip).chain([upkeep]).min_by_key(|(at, _)| *at).unwrap_or(upkeep)
+        let claims = self.forwarded_claims.deadline().map(|at| (at, WakeReason::ClaimTimeout));
+        let deadlines = self.questions.deadlines().chain(claims).chain(gossip).chain([upkeep]);
+        deadlines.min_by_key(|(at, _)| *at).unwrap_or(upkeep)
     }
 
     /// The auditor that checks the disk of this replica.
@@ -129,6 +136,7 @@ impl Replica {
     /// Completes an event: starts what has become due, combines all changes into one write, and returns what may leave at
     /// once.
     fn settle(&mut self) -> Effects {
+        self.advance_claims();
         self.expire();
         self.upkeep();
         self.close_write();

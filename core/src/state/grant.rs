@@ -15,6 +15,26 @@ pub const REDEMPTION_BYTES: usize = 8;
 /// The redemption value that stands for two redemptions or more, and for a grant that was revoked.
 const OVER: [u8; REDEMPTION_BYTES] = [0xff; REDEMPTION_BYTES];
 
+/// A request to assign a code to one redemption, addressed to the node that issued the code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CodeClaim {
+    /// The grant that the code starts.
+    pub grant: GrantId,
+    /// The random ID of the token request. A repeated claim uses the same ID and receives the same answer.
+    pub redemption: [u8; REDEMPTION_BYTES],
+}
+
+/// The issuing node's answer to a claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClaimStatus {
+    /// The code belongs to this redemption.
+    Granted,
+    /// The code belongs to another redemption.
+    Spent,
+    /// The node does not remember the code, which has expired or was issued before a restart.
+    Unknown,
+}
+
 impl GrantId {
     /// The entry that remembers the redemption.
     pub fn entry(self) -> EntryId {

@@ -57,7 +57,7 @@ pub use factor::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, MAX_PASSKEYS, MAX_RECOVERY_CODES, Passkey, RecoveryCodes,
 };
 pub use found::Aliases;
-pub use grant::{GrantId, REDEMPTION_BYTES};
+pub use grant::{ClaimStatus, CodeClaim, GrantId, REDEMPTION_BYTES};
 pub use group::{Group, Membership};
 pub use issuer::TrustedIssuer;
 pub use listed::{AppLine, ListedApp, ListedSession, MAX_LISTED, list_of, listed_until};

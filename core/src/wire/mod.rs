@@ -6,6 +6,7 @@
 
 pub mod audit;
 mod cell;
+pub mod claim;
 pub mod former;
 pub mod mark;
 pub mod message;

@@ -51,6 +51,10 @@ pub enum Purpose {
     Query,
     /// The answer to that.
     QueryAnswer,
+    /// A claim of an authorization code, sent to the node that issued it.
+    Claim,
+    /// The answer to a claim.
+    ClaimAnswer,
 }
 
 impl Purpose {
@@ -62,6 +66,8 @@ impl Purpose {
             Purpose::WrappingKey => 3,
             Purpose::Query => 4,
             Purpose::QueryAnswer => 5,
+            Purpose::Claim => 6,
+            Purpose::ClaimAnswer => 7,
         }
     }
 
@@ -73,6 +79,8 @@ impl Purpose {
             3 => Some(Purpose::WrappingKey),
             4 => Some(Purpose::Query),
             5 => Some(Purpose::QueryAnswer),
+            6 => Some(Purpose::Claim),
+            7 => Some(Purpose::ClaimAnswer),
             _ => None,
         }
     }

@@ -10,6 +10,7 @@ use symbolon_core::oauth::{
     Presentation, Revoke, TokenReply, UserInfo, UserInfoReply, challenge,
 };
 use symbolon_core::state::{Client, ClientAuthMethod, Profile, Sub};
+use symbolon_core::testkit;
 use symbolon_core::time::Wall;
 
 use super::{ISSUER, NOW, SECRET, World, basic, client};
@@ -64,11 +65,22 @@ impl Flow {
 
     pub fn authorize(&self, query: &str, is_signed_in: bool) -> Authorization {
         let cookie = is_signed_in.then(|| self.cookie.clone().into());
-        match self.world.decide(&Authorize::new(query, cookie)) {
+        let question = Authorize::new(query, cookie);
+        let outcome = match self.world.decide(&question) {
+            Outcome::Work(work @ Work::Arbitrate(_)) => self.decide_after(&question, testkit::work(work)),
+            outcome => outcome,
+        };
+        match outcome {
             Outcome::Done { answer, changes } if changes.is_empty() => answer,
             Outcome::Missing(_, answer) => answer,
             other => panic!("{other:?}"),
         }
+    }
+
+    /// Decides a question again, with the result of the work that it asked for.
+    fn decide_after<Q: Question>(&self, question: &Q, worked: Worked) -> Outcome<Q::Answer> {
+        let (known, now) = (Known::from(vec![worked]), self.world.reading());
+        question.decide(&Context { state: &self.world.view, known: &known, now, crypto: &self.world.crypto })
     }
 
     /// The parameters with which the browser comes back to the app.
@@ -117,9 +129,7 @@ impl Flow {
         let mut outcome = self.world.decide(question);
         if let Outcome::Work(Work::Settle(changes)) = outcome {
             self.carry_out(changes);
-            let (known, now) = (Known::from(vec![Worked::Settled(true)]), self.world.reading());
-            let on = Context { state: &self.world.view, known: &known, now, crypto: &self.world.crypto };
-            outcome = question.decide(&on);
+            outcome = self.decide_after(question, Worked::Settled(true));
         }
         let Outcome::Done { answer, changes } = outcome else { return Err("missing") };
         self.carry_out(changes);

@@ -62,9 +62,9 @@ struct OpenExchanges {
 }
 
 impl OpenExchanges {
-    /// Assigns a number to a request, unless the link is closing.
+    /// Assigns a number to a request, unless the link is closing or the peer would refuse another request.
     fn ask(&mut self, answer: oneshot::Sender<Result<Vec<u8>, Option<Reject>>>) -> Option<u32> {
-        if self.is_parting || self.has_parted {
+        if self.is_parting || self.has_parted || self.waiting.len() >= MAX_AT_ONCE {
             return None;
         }
         self.last = self.last.wrapping_add(1);

@@ -154,7 +154,7 @@ impl Net for Links {
                 if let Some(outcome) = link.exchange(&request).await {
                     return outcome;
                 }
-                // The link ended meanwhile. The frame can be sent again, because a peer refuses one that it has already received.
+                // The link is busy or has ended. The frame can be sent again, because a peer refuses one that it has already received.
                 request.timeout = request.timeout.saturating_sub(begun.elapsed());
             }
             let (Payload::Body(frame) | Payload::Header(frame)) = &request.payload;

@@ -27,11 +27,12 @@ use self::progress::Progress;
 use self::pushed::RawParams;
 use self::redirect::Redirect;
 use super::grants::{Code, SignIn};
-use super::sealed::{self, SealedKind};
+use super::sealed;
 use super::{backchannel_logout, pairwise};
-use crate::ask::{Change, Context, Outcome, Question, Stop};
+use crate::ask::{ArbiterReply, ArbiterRequest, Change, Context, Outcome, Question, Stop, Work};
 use crate::login::{OpenSession, Session, SessionFault};
-use crate::state::{Barred, EntryId};
+use crate::mutants::{self, Mutant};
+use crate::state::{Barred, Capability, EntryId, View};
 use crate::time::Wall;
 
 pub(super) use self::fresh::Reauthentication;
@@ -249,8 +250,20 @@ impl AuthorizationRequest<'_> {
 
     fn code(&self, session: &Session) -> Outcome<Authorization> {
         let (on, view, redirect, params) = (self.on, self.on.state, &self.redirect, &self.params);
+        let not_ready = || Outcome::answer(Authorization::NotNow("this node is not ready"));
+        let Some(signer) = view.signer.as_ref().filter(|_| view.readiness.is_ready() && view.trusts(on.now)) else {
+            return not_ready();
+        };
+        let (grant, arbiter) = match on.known.arbitrated() {
+            None if params.challenge.is_none() && issuer_may_arbitrate(view) => {
+                let (user, ttl) = (session.sub, Duration::from_millis(CODE_TTL_MS));
+                return Outcome::Work(Work::Arbitrate(ArbiterRequest::Choose { user, ttl }));
+            }
+            Some(ArbiterReply::Issuer(grant)) => (grant.0, Some(view.identity.node.0)),
+            _ => (*on.crypto.bytes(), None),
+        };
         let code = Code {
-            grant: *on.crypto.bytes(),
+            grant,
             client: redirect.id.to_owned(),
             redirect_uri: redirect.is_named.then(|| redirect.address.to_owned()),
             challenge: params.challenge,
@@ -264,15 +277,15 @@ impl AuthorizationRequest<'_> {
                 ..SignIn::new(on, session, redirect.id, params.scope.clone())
             },
             key: params.key.map(str::to_owned),
+            arbiter,
         };
-        let signer = view.signer.as_ref().filter(|_| view.readiness.is_ready() && view.trusts(on.now));
-        match signer.and_then(|signer| sealed::seal(on, SealedKind::Code, signer, &code)) {
+        match sealed::seal(on, code.kind(), signer, &code) {
             Some(code) => {
                 let visit = backchannel_logout::remember_client(view, session, redirect.id, redirect.client);
                 let changes = self.used().into_iter().chain(visit).collect();
                 Outcome::Done { answer: redirect.back(on, &[("code", &code)]), changes }
             }
-            None => Outcome::answer(Authorization::NotNow("this node is not ready")),
+            None => not_ready(),
         }
     }
 
@@ -282,6 +295,13 @@ impl AuthorizationRequest<'_> {
         let void = |id| Change::Void { entry: EntryId::pushed(id), expiry, owner: None };
         self.sent.pushed.map(void).into_iter().collect()
     }
+}
+
+/// Whether a code may have its issuing node as its arbiter: codes are not strict, and every member can redeem it.
+fn issuer_may_arbitrate(view: &View) -> bool {
+    let capability = Capability::ISSUER_ARBITER;
+    let is_universal = view.members_without(capability).is_empty() || mutants::on(Mutant::ArbiterCapabilityIgnored);
+    !view.config.tokens.strict_codes && view.supports(capability) && is_universal
 }
 
 fn broken(app: Option<&str>, problem: &'static str, received: &str) -> Box<Authorization> {

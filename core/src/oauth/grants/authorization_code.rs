@@ -12,9 +12,9 @@ use super::super::sealed::{SealedKind, UnsealFault};
 use super::super::token::Issued;
 use super::sign_in::SignIn;
 use super::{Grant, GrantRequest, access, refresh_token};
-use crate::ask::{Change, Decided, Stop, Work};
+use crate::ask::{ArbiterReply, ArbiterRequest, Change, Decided, Stop, Work};
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryValue, GrantId, Subject};
+use crate::state::{Capability, ClaimStatus, CodeClaim, EntryValue, GrantId, Subject};
 use crate::time::Wall;
 
 /// The line of this grant in the table of all grants.
@@ -51,12 +51,33 @@ pub(in crate::oauth) struct Code {
     /// The thumbprint of the DPoP key to which the code is bound (RFC 9449, section 10).
     #[n(7)]
     pub key: Option<String>,
+    /// The ID of the issuing node, if that node alone decides which redemption succeeds.
+    #[n(8)]
+    #[cbor(with = "minicbor::bytes")]
+    pub arbiter: Option<[u8; 16]>,
+}
+
+impl Code {
+    /// The kind under which this code is sealed.
+    pub fn kind(&self) -> SealedKind {
+        if self.arbiter.is_some() { SealedKind::IssuerCode } else { SealedKind::Code }
+    }
+
+    fn open(request: &GrantRequest<'_>, presented: &str) -> Result<Code, UnsealFault> {
+        let GrantRequest { on, opened, .. } = request;
+        match opened.open(on, SealedKind::Code, presented) {
+            Err(UnsealFault::Void) if on.state.supports(Capability::ISSUER_ARBITER) => {
+                opened.open(on, SealedKind::IssuerCode, presented)
+            }
+            result => result,
+        }
+    }
 }
 
 fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let presented = form.get("code").ok_or_else(|| OAuthError::invalid_request("code is missing"))?;
-    let code: Code = request.opened.open(on, SealedKind::Code, presented).map_err(|flaw| match flaw {
+    let code = Code::open(request, presented).map_err(|flaw| match flaw {
         UnsealFault::Void => void("the code is not one of ours, or it is no good any more"),
         UnsealFault::Missing(thing) => Stop::Missing(on.state.newer(thing), invalid("no node can read the code")),
     })?;
@@ -77,8 +98,7 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let (tag, settled) = (request.tag, on.known.settled());
     let is_own = |value: &EntryValue| settled.is_some() && value.bytes() == tag;
     if on.state.entries.get(&grant.entry()).is_some_and(|value| !is_own(value)) {
-        let over = redemption(request, &code, GrantId::over());
-        return Err(Stop::Punished(invalid("the code was used before; its tokens are void now"), vec![over]));
+        return Err(revoke_reused(request, &code));
     }
     if on.state.has_expired(code.expires, on.now.wall) {
         return Err(void("the code has expired"));
@@ -90,22 +110,50 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     if caller.client.grants.contains("refresh_token") {
         remember.push(listed(on, &caller.id, &code.sign_in, false));
     }
-    // Without PKCE an attacker can pass a stolen code to the honest app, which redeems it. So a majority of the nodes has to record the redemption
-    // before there are tokens.
-    let is_strict = on.state.config.tokens.strict_codes || code.challenge.is_none();
-    match settled {
-        None if is_strict && !mutants::on(Mutant::StrictCodeHasty) => {
-            return Err(Stop::Work(Work::Settle(remember)));
-        }
-        Some(false) => {
-            let error = "most nodes cannot be reached, so nobody can tell whether this code was used: begin anew";
-            return Err(OAuthError::temporarily_unavailable(error).into());
-        }
-        None | Some(true) => {}
+    match code.arbiter {
+        Some(arbiter) => claim_at_issuer(request, &code, arbiter)?,
+        // Without PKCE an attacker can pass a stolen code to the honest app, which redeems it. So an arbiter has to
+        // accept the redemption before there are tokens.
+        None if on.state.config.tokens.strict_codes || code.challenge.is_none() => match settled {
+            None if !mutants::on(Mutant::StrictCodeHasty) => return Err(Stop::Work(Work::Settle(remember))),
+            Some(false) => {
+                let error = "most nodes cannot be reached, so nobody can tell whether this code was used: begin anew";
+                return Err(OAuthError::temporarily_unavailable(error).into());
+            }
+            None | Some(true) => {}
+        },
+        None => {}
     }
     let mut issued = code.sign_in.tokens(request, grant, &code.sign_in.scope, code.nonce.as_deref())?;
     issued.refresh_token = refresh_token::first(request, grant, &code.sign_in, tag);
     Ok((issued, if settled.is_some() { Vec::new() } else { remember }))
+}
+
+/// Succeeds once the issuing node has granted the code to this request.
+fn claim_at_issuer(request: &GrantRequest<'_>, code: &Code, arbiter: [u8; 16]) -> Result<(), Stop<OAuthError>> {
+    let Some(reply) = request.on.known.arbitrated() else {
+        let claim = CodeClaim { grant: GrantId(code.grant), redemption: request.tag };
+        return Err(Stop::Work(Work::Arbitrate(ArbiterRequest::Claim { arbiter, claim })));
+    };
+    match reply {
+        ArbiterReply::Claimed(ClaimStatus::Granted) => Ok(()),
+        ArbiterReply::Claimed(ClaimStatus::Spent) => Err(revoke_reused(request, code)),
+        // Nothing shows that the code was used before, so its grant is not revoked.
+        ArbiterReply::Claimed(ClaimStatus::Unknown) => {
+            Err(void("the node that issued the code has restarted or discarded it: sign in again"))
+        }
+        ArbiterReply::Unreachable if mutants::on(Mutant::UnreachableIssuerGrants) => Ok(()),
+        ArbiterReply::Unreachable | ArbiterReply::Majority | ArbiterReply::Issuer(_) => {
+            let error = "the node that issued the code is unreachable: sign in again";
+            Err(OAuthError::temporarily_unavailable(error).into())
+        }
+    }
+}
+
+/// Rejects a code that was redeemed before, and revokes its grant.
+fn revoke_reused(request: &GrantRequest<'_>, code: &Code) -> Stop<OAuthError> {
+    let over = redemption(request, code, GrantId::over());
+    Stop::Punished(invalid("the code was used before; its tokens are void now"), vec![over])
 }
 
 /// Whether this verifier belongs to a challenge (RFC 7636, section 4.6). The only method is S256. A code without a challenge takes no verifier: else

@@ -2,20 +2,24 @@
 //! what it needs as arguments, and returns a plan or a result, which the replica carries out.
 
 mod clock;
+mod forwarded_claims;
 mod frames;
 mod journal;
 mod members;
+mod open_codes;
 mod questions;
 mod signing;
 mod upkeep;
 mod wrapping;
 
 pub use clock::{Clock, Doubts, is_confirmed};
+pub use forwarded_claims::ForwardedClaims;
 pub use frames::{Frames, Freshness, OpenedFrame, Outbound, Rejected};
 pub use journal::{
     Basis, Closed, Held, Journal, MAX_ENTRY_AHEAD, Needed, Next, PendingWrite, Rewrite, WaitingCaller, last_use,
 };
 pub use members::Members;
+pub use open_codes::OpenCodes;
 pub use questions::{Pull, PullResult, Questions};
 pub use signing::{Signing, Stepped};
 pub use upkeep::Upkeep;

@@ -1,0 +1,144 @@
+//! Chooses the arbiter of authorization codes without PKCE, and arbitrates the codes that this node decides alone.
+//! Other nodes verify the client and the code, and forward only the grant and redemption IDs.
+
+use std::time::Duration;
+
+use super::ask::OpenQuestion;
+use super::parts::{Freshness, OpenedFrame, Rejected};
+use super::{CallId, Effect, Endpoint, ExchangeId, Replica};
+use crate::ask::{ArbiterReply, ArbiterRequest, Receipt, Unavailable, Worked};
+use crate::config::CLAIM_TIMEOUT;
+use crate::crdt::NodeId;
+use crate::envelope::{Packet, Purpose};
+use crate::fault::Reject;
+use crate::mutants::{self, Mutant};
+use crate::state::{Capability, ClaimStatus, CodeClaim, GrantId, Sub};
+use crate::wire::claim;
+
+/// The smallest cluster in which a majority survives the loss of a node.
+const MIN_MEMBERS_FOR_MAJORITY: usize = 3;
+
+impl Replica {
+    /// Carries out a question's request, and decides the question again as soon as there is a result.
+    pub(super) fn arbitrate(&mut self, call: CallId, asked: OpenQuestion, request: ArbiterRequest) {
+        let now = self.clock.tick();
+        let reply = match request {
+            ArbiterRequest::Choose { user, ttl } => self.choose_arbiter(user, ttl),
+            ArbiterRequest::Claim { arbiter, claim } if NodeId(arbiter) == self.keys.node() => {
+                let is_skipped = mutants::on(Mutant::IssuerSkipsClaim);
+                let status = if is_skipped { ClaimStatus::Granted } else { self.open_codes.claim(&claim, now) };
+                Some(ArbiterReply::Claimed(status))
+            }
+            ArbiterRequest::Claim { .. } if self.forwarded_claims.is_full() => None,
+            ArbiterRequest::Claim { arbiter, claim } => {
+                self.forwarded_claims.insert(call, asked, NodeId(arbiter), claim, now);
+                return self.send_claim(call);
+            }
+        };
+        match reply {
+            Some(reply) => self.resume(call, asked, reply),
+            None => self.answer(call, Err(Unavailable::Busy), Receipt::default()),
+        }
+    }
+
+    /// Chooses the arbiter of a new code. Returns `None` if this node has no room for another open code.
+    fn choose_arbiter(&mut self, user: Sub, ttl: Duration) -> Option<ArbiterReply> {
+        if self.prefers_majority() {
+            return Some(ArbiterReply::Majority);
+        }
+        // The redeeming node checks the expiry by its own clock, which may be behind.
+        let slack = self.journal.durable().config.gossip.max_clock_drift * 2;
+        let (grant, now) = (GrantId(*self.crypto.bytes()), self.clock.tick());
+        self.open_codes.insert(grant, user, now.after(ttl + slack), now).then_some(ArbiterReply::Issuer(grant))
+    }
+
+    /// Whether the cluster is large enough for a majority, and this node currently reaches one. A wrong estimate can
+    /// make one sign-in fail, but never lets a code be redeemed twice.
+    fn prefers_majority(&self) -> bool {
+        let (peers, now) = (&self.gossip.peers, self.clock.tick());
+        let members = peers.len() + 1;
+        let reached = peers.values().filter(|peer| peer.is_responsive(CLAIM_TIMEOUT / 2, now)).count() + 1;
+        let is_large = members >= MIN_MEMBERS_FOR_MAJORITY || mutants::on(Mutant::TwoNodesUseMajority);
+        is_large && (reached * 2 > members || mutants::on(Mutant::MinorityUsesMajority))
+    }
+
+    fn resume(&mut self, call: CallId, mut asked: OpenQuestion, reply: ArbiterReply) {
+        asked.known.learn(Worked::Arbitrated(reply));
+        self.decide(call, asked);
+    }
+
+    /// Repeats or gives up the claims that are due.
+    pub(super) fn advance_claims(&mut self) {
+        for call in self.forwarded_claims.due(self.clock.tick()) {
+            self.send_claim(call);
+        }
+    }
+
+    /// Starts the next attempt of a claim. Gives the claim up if no attempt is left or the issuer is not a peer.
+    fn send_claim(&mut self, call: CallId) {
+        let exchange = self.gossip.name_exchange();
+        let attempt = self.forwarded_claims.attempt(call, exchange, self.clock.tick());
+        let request = attempt.and_then(|(arbiter, claim)| {
+            let (frame, _) = self.seal(arbiter, Purpose::Claim, claim::encode(&claim))?;
+            Some((self.destination(arbiter)?, frame))
+        });
+        let Some((to, frame)) = request else {
+            return self.finish_claim(call, ArbiterReply::Unreachable);
+        };
+        self.count_out(to.node, frame.len());
+        self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::Sync, frame });
+    }
+
+    fn finish_claim(&mut self, call: CallId, reply: ArbiterReply) {
+        if let Some(forwarded) = self.forwarded_claims.remove(call) {
+            self.resume(call, forwarded.asked, reply);
+        }
+    }
+
+    /// Answers a peer's claim. The answer depends on no write, so it is sent at once.
+    pub(super) fn answer_claim(&mut self, call: CallId, from: NodeId, packet: &Packet) {
+        let is_supported = self.journal.durable().supports(Capability::ISSUER_ARBITER);
+        let Some(claim) = claim::decode(&packet.body).ok().filter(|_| is_supported) else {
+            return self.refuse_frame(call, &Rejected { from: Some(from), reason: Reject::Malformed, proven: None });
+        };
+        let status = self.open_codes.claim(&claim, self.clock.tick());
+        let frame = self.seal(from, Purpose::ClaimAnswer, claim::encode_answer(&claim, status));
+        if let Some((frame, _)) = &frame {
+            self.count_out(from, frame.len());
+        }
+        self.out.push(Effect::Reply { call, outcome: frame.map(|(frame, _)| frame).ok_or(Reject::NotAdmitted) });
+    }
+
+    /// Handles the end of an exchange, with the reply if there is one. Returns false if the exchange is not a claim.
+    pub(super) fn end_claim_attempt(&mut self, exchange: ExchangeId, reply: Option<&[u8]>) -> bool {
+        let Some((call, arbiter, claim)) = self.forwarded_claims.find(exchange) else { return false };
+        match reply.map_or(Ok(None), |bytes| self.read_claim_answer(arbiter, &claim, bytes)) {
+            Ok(Some(status)) => self.finish_claim(call, ArbiterReply::Claimed(status)),
+            Ok(None) => self.forwarded_claims.fail(call, exchange, self.clock.tick()),
+            Err(rejected) => {
+                self.count_reject(&rejected);
+                self.forwarded_claims.fail(call, exchange, self.clock.tick());
+            }
+        }
+        true
+    }
+
+    /// Opens the issuing node's answer, which is fresh because it repeats the random redemption ID. Returns `None` for
+    /// a signed refusal of the frame; gossip rounds receive the same refusal and act on it.
+    fn read_claim_answer(
+        &mut self,
+        arbiter: NodeId,
+        claim: &CodeClaim,
+        bytes: &[u8],
+    ) -> Result<Option<ClaimStatus>, Rejected> {
+        let purposes = [Purpose::ClaimAnswer, Purpose::SyncReply];
+        let OpenedFrame { from, packet } = self.open(bytes, &purposes, Freshness::Answer)?;
+        self.count_in(from, bytes.len());
+        if packet.purpose == Purpose::SyncReply {
+            return Ok(None);
+        }
+        let reject = |reason| Rejected { from: Some(from), reason, proven: None };
+        let (answered, status) = claim::decode_answer(&packet.body).map_err(reject)?;
+        if (from, answered) == (arbiter, *claim) { Ok(Some(status)) } else { Err(reject(Reject::Mismatched)) }
+    }
+}
