@@ -6,7 +6,7 @@ use symbolon_engine::{Bug, Build, How};
 
 use crate::coverage::Situation;
 use crate::mutants::CATALOGUE;
-use crate::plan::{Plan, draw, draw_busy, draw_everyday};
+use crate::plan::{Plan, draw, draw_busy, draw_codes, draw_everyday};
 use crate::worlds::quick::{self, Planted};
 use crate::worlds::whole;
 
@@ -94,6 +94,7 @@ impl symbolon_engine::World for Simulation {
     fn draw(&self, seed: u64) -> Plan {
         match self.world {
             World::Quick if seed % 10 == 5 => draw_everyday(seed),
+            _ if seed % 20 == 13 => draw_codes(seed),
             World::Quick => draw(seed),
             World::Whole => draw_busy(seed),
         }

@@ -132,7 +132,7 @@ pub(super) async fn launch_bare(
 /// A client of the bare handlers. Its id and its secret are as long as real ones.
 pub(super) fn bare_client() -> Client {
     let id = "00000000-0000-0000-0000-000000000000".to_owned();
-    Client { id, secret: Some("0".repeat(43)), auth: Auth::ClientSecretBasic, audits: false }
+    Client { id, secret: Some("0".repeat(43)), auth: Auth::ClientSecretBasic, audits: false, without_pkce: false }
 }
 
 /// Prepares the requests. All introspection requests carry the same token.

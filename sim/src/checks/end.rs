@@ -95,7 +95,9 @@ impl FinalState<'_> {
     /// code.
     pub fn gives_code(&self, client: &Client, session: &Session) -> bool {
         let cookie = session.value().unwrap_or_default().to_owned().into();
-        match self.decide(&Authorize::new(&authorization_query(client, false), Some(cookie))) {
+        // With a challenge, the view alone decides the request.
+        let query = authorization_query(&Client { without_pkce: false, ..client.clone() }, false);
+        match self.decide(&Authorize::new(&query, Some(cookie))) {
             Outcome::Done { answer: Authorization::Back(address), .. } => code_in(&address).is_ok(),
             Outcome::Done { .. } | Outcome::Missing(..) | Outcome::Work(_) => false,
         }

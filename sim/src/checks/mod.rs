@@ -3,6 +3,7 @@
 
 mod access;
 mod answers;
+mod arbiters;
 mod codes;
 mod consents;
 mod convergence;
@@ -49,6 +50,7 @@ mod wrapping;
 use anyhow::{Context, Error, Result, anyhow, bail, ensure};
 
 use crate::plan::{Chance, Plan};
+use crate::worlds::Call;
 
 pub use convergence::same_entries;
 pub use end::{Calm, End, FinalState};
@@ -73,6 +75,12 @@ pub trait Check {
     /// Checks a call that has just succeeded, the last one in the log.
     fn heard(&mut self, moment: Moment<'_>, last: &Logged, log: &Log) -> Result<()> {
         let _ = (moment, last, log);
+        Ok(())
+    }
+
+    /// Checks a call that has just failed. `why` is the error as the caller received it.
+    fn rejected(&mut self, moment: Moment<'_>, call: &Call, why: &str) -> Result<()> {
+        let _ = (moment, call, why);
         Ok(())
     }
 
@@ -133,6 +141,7 @@ impl Checks {
             ("second-factors", Box::new(second_factors::SecondFactors)),
             ("good-links", Box::new(good_links::GoodLinks)),
             ("codes", Box::new(codes::Redemptions)),
+            ("arbiters", Box::new(arbiters::Arbiters::new(plan))),
             ("refreshes", Box::new(refreshes::Refreshes)),
             ("consents", Box::new(consents::Consents)),
             ("devices", Box::new(devices::Devices)),
@@ -193,6 +202,16 @@ impl Checks {
             let what = judge.heard(moment, last, &self.log).err()?.to_string();
             Some(Failure { check, at_ms: moment.at_ms, node: Some(moment.node), what })
         });
+    }
+
+    /// Passes a failed call to all checks. Only the first failure is kept.
+    pub fn rejected(&mut self, moment: Moment<'_>, call: &Call, why: &str) {
+        if self.failure.is_none() {
+            self.failure = self.all.iter_mut().find_map(|(check, judge)| {
+                let what = judge.rejected(moment, call, why).err()?.to_string();
+                Some(Failure { check, at_ms: moment.at_ms, node: Some(moment.node), what })
+            });
+        }
     }
 
     /// Marks the present state of the nodes as the one that is judged at the end of the run.

@@ -81,7 +81,8 @@ impl Caller {
         let request = request.without("authorization_details");
         self.try_wrong_addresses(&request, &browser)?;
         self.try_wrong_requests(&request, &browser)?;
-        self.hold_code(IssuedCode { number: 0, value, nonce, has_pkce, terms }).map(Some)
+        let issuer = self.replica.view().context("the node stopped during an errand")?.identity.clone();
+        self.hold_code(IssuedCode { number: 0, value, nonce, has_pkce, issuer, terms }).map(Some)
     }
 
     /// Takes the browser through the authorization endpoint. The person consents if they are asked.

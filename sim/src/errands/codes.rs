@@ -1,6 +1,7 @@
 //! Errands in which apps redeem authorization codes.
 
 use symbolon_core::oauth::IssueToken;
+use symbolon_core::state::Identity;
 
 use super::grants::{Grant, Terms};
 use super::keys::{altered, claims_of, sha256};
@@ -17,6 +18,8 @@ pub(super) struct IssuedCode {
     pub value: String,
     pub nonce: String,
     pub has_pkce: bool,
+    /// The process that issued the code.
+    pub issuer: Identity,
     pub terms: Terms,
 }
 
@@ -42,7 +45,8 @@ impl Caller {
     /// Redeems a code that is still good, or a new one. `None` if the app gets no code.
     pub async fn redeem(&mut self) -> Result<Option<Grant>> {
         let (who, app) = (self.who, self.app);
-        let waiting = self.ledger.codes.iter().find(|code| code.terms.are_of(who, app) && self.is_good(code.number));
+        let is_usable = |code: &&IssuedCode| self.is_good(code.number) && !self.may_be_forgotten(code);
+        let waiting = self.ledger.codes.iter().filter(|code| code.terms.are_of(who, app)).find(is_usable);
         let code = if waiting.is_some() { waiting.cloned() } else { self.authorize().await? };
         let Some(code) = code else { return Ok(None) };
         let request = code.redemption(&self.probe(), &self.ledger, app);
@@ -59,6 +63,12 @@ impl Caller {
             browser.id_tokens.push((app, id_token.clone()));
         }
         self.hold_grant(code.number, code.terms, reply).map(Some)
+    }
+
+    /// Whether the code has no PKCE and its issuing node has restarted since, which may invalidate it.
+    fn may_be_forgotten(&self, code: &IssuedCode) -> bool {
+        let running = self.replica.view().and_then(|view| Some(view.nodes.get(&code.issuer.node)?.incarnation));
+        !code.has_pkce && running != Some(code.issuer.incarnation)
     }
 
     async fn try_wrong_redemptions(&self, code: &IssuedCode, right: &Request) -> Result<()> {

@@ -73,6 +73,9 @@ impl Opener {
         if packet.purpose == Purpose::WrappingKey {
             return (carried("wrapping key", Cargo::Keys, [0; 3]), Vec::new());
         }
+        if matches!(packet.purpose, Purpose::Claim | Purpose::ClaimAnswer) {
+            return (carried("code claim", Cargo::Question, [0; 3]), Vec::new());
+        }
         match message::decode(&packet.body) {
             Ok(Body::Message(message)) => read(&message),
             Ok(Body::Refusal(_)) => (carried("refusal", Cargo::Question, [0; 3]), Vec::new()),

@@ -174,6 +174,33 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("strict-code-hasty", Core(StrictCodeHasty), BySeeds(153))
         .does("Strict codes give tokens before most nodes know of their use.")
         .breaks("promise: a strict code gives tokens once, or not at all"),
+    bug("spent-code-granted", Core(SpentCodeGranted), BySeeds(13))
+        .does("The issuing node grants a code to every redemption that claims it.")
+        .breaks("guarantee: a code without PKCE is redeemed at most once"),
+    bug("unknown-code-granted", Core(UnknownCodeGranted), BySeeds(13))
+        .does("A restarted node grants the codes that it no longer remembers.")
+        .breaks("guarantee: a code without PKCE is redeemed at most once"),
+    bug("unreachable-issuer-grants", Core(UnreachableIssuerGrants), BySeeds(13))
+        .does("A node redeems a code although its issuing node did not answer.")
+        .breaks("guarantee: a code without PKCE is redeemed at most once"),
+    bug("issuer-skips-claim", Core(IssuerSkipsClaim), BySeeds(13))
+        .does("The issuing node redeems its own codes without consulting its open codes.")
+        .breaks("guarantee: a code without PKCE is redeemed at most once"),
+    bug("sent-counts-as-held", Core(SentCountsAsHeld), BySeeds(13))
+        .does("A peer counts toward a majority as soon as a reply with the redemption is sent to it.")
+        .breaks("guarantee: a code without PKCE is redeemed at most once"),
+    bug("repeated-claim-rejected", Core(RepeatedClaimRejected), BySeeds(13))
+        .does("A claim that is repeated after a lost answer counts as a second redemption.")
+        .breaks("guarantee: a valid code is not rejected as invalid"),
+    bug("arbiter-capability-ignored", Core(ArbiterCapabilityIgnored), BySeeds(13))
+        .does("A node arbitrates its own codes although an older member cannot open them.")
+        .breaks("guarantee: a valid code is not rejected as invalid"),
+    bug("two-nodes-use-majority", Core(TwoNodesUseMajority), BySeeds(13))
+        .does("In a cluster of two, codes without PKCE need both nodes.")
+        .breaks("guarantee: a node without a majority redeems the codes that it issues"),
+    bug("minority-uses-majority", Core(MinorityUsesMajority), BySeeds(13))
+        .does("A node that has lost most peers still issues codes that need a majority.")
+        .breaks("guarantee: a node without a majority redeems the codes that it issues"),
     bug("refreshed-after-logout", Core(RefreshedAfterLogout), BySeeds(46))
         .does("An app gets fresh tokens after the person signed out.")
         .breaks("promise: signing out ends what apps may do"),

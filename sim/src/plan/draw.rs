@@ -56,6 +56,7 @@ pub fn draw_for(seed: u64, count: usize) -> Plan {
     steps.extend(plain(root.at(PLAIN), nodes));
     steps.extend(players::apps(root.at(APPS), nodes));
     steps.extend(faults(root.at(FAULT), nodes));
+    steps.extend(super::codes::storm_steps(seed, nodes));
     steps.extend(lies(root.at(LIAR), nodes));
     steps.extend(players::devices(root.at(DEVICES), nodes));
     steps.extend(invited::invited(root.at(INVITED), nodes));

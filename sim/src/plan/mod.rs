@@ -9,6 +9,7 @@
 
 mod busy;
 mod check;
+mod codes;
 mod draw;
 mod everyday;
 mod expect;
@@ -31,6 +32,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use busy::{draw_busy, draw_busy_for};
+pub use codes::draw_codes;
 pub use draw::{draw, draw_for};
 pub use everyday::{MEET_MS, draw_everyday};
 pub use expect::{Activity, ClientIs, Expect, Presence, Pulse, ScopeIs, SessionIs, TokenIs};

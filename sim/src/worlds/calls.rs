@@ -265,6 +265,8 @@ pub fn authorization_query(client: &Client, offline: bool) -> String {
         ("code_challenge", &challenge),
         ("code_challenge_method", "S256"),
     ];
+    let is_sent = |(name, _): &(&str, &str)| !(client.without_pkce && name.starts_with("code_challenge"));
+    let query: Vec<_> = query.into_iter().filter(is_sent).collect();
     serde_urlencoded::to_string(query).expect("pairs of strings make a query")
 }
 

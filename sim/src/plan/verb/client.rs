@@ -39,6 +39,9 @@ pub struct CreateClient {
     /// Whether the client is notified when people sign out (back-channel logout).
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub hears: bool,
+    /// Whether the client sends no PKCE challenge, like Gitea. Such a client needs a secret.
+    #[serde(default, rename = "without-pkce", skip_serializing_if = "crate::plan::is_default")]
+    pub without_pkce: bool,
 }
 
 /// Registers many clients, alike but for their names: `create-clients = "shop"` makes shop-1, shop-2 and so on.
@@ -137,6 +140,7 @@ impl CreateClient {
             introspects_all: self.audits,
             consent_required: self.asks.then_some(true),
             backchannel_logout_uri: self.hears.then(|| LISTENER.to_owned()),
+            pkce_optional: self.without_pkce.then_some(true),
             ..state::Client::default()
         }
     }
@@ -151,6 +155,9 @@ impl CreateClient {
         });
         if self.asks {
             profile["consent_required"] = json!(true);
+        }
+        if self.without_pkce {
+            profile["pkce_optional"] = json!(true);
         }
         if self.hears {
             profile["backchannel_logout_uri"] = json!(LISTENER);
@@ -173,7 +180,7 @@ impl CreateClient {
     }
 
     fn with(&self, id: String, secret: Option<String>) -> Client {
-        Client { id, secret, auth: self.auth, audits: self.audits }
+        Client { id, secret, auth: self.auth, audits: self.audits, without_pkce: self.without_pkce }
     }
 }
 

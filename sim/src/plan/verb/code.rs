@@ -117,7 +117,9 @@ impl Describe for Redeem {
     fn ask(&self, names: &Names) -> Option<Ask> {
         let Issued { value, client: id } = names.codes.get(&self.code)?.clone();
         let (client, name) = (names.clients.get(&id)?.clone(), self.code.clone());
-        let ask = Ask::tokens(&client, redemption(&value)).seen_as(Call::Redeem { client, code: value });
+        let mut form = redemption(&value);
+        form.retain(|(name, _)| !(client.without_pkce && *name == "code_verifier"));
+        let ask = Ask::tokens(&client, form).seen_as(Call::Redeem { client, code: value });
         Some(ask.learning(move |names, heard| {
             if let Heard::Tokens { refresh: Some(value), .. } = heard {
                 let first = Issued { value: value.clone(), client: id };

@@ -48,6 +48,8 @@ pub struct Client {
     pub auth: Auth,
     /// Whether the client may introspect every token.
     pub audits: bool,
+    /// Whether the client sends no PKCE challenge.
+    pub without_pkce: bool,
 }
 
 /// An answer with an unexpected status.

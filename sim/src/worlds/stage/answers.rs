@@ -8,8 +8,8 @@ use serde_json::Value;
 use symbolon_core::state::{EntryId, View};
 use symbolon_core::time::Wall;
 
-use super::{Stage, acts, stand, told};
-use crate::checks::{Minted, Observation};
+use super::{Run, Stage, acts, stand, told};
+use crate::checks::{Minted, Moment, Observation};
 use crate::coverage::Situation;
 use crate::model::Judgement;
 use crate::plan::Verb;
@@ -82,6 +82,10 @@ pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>
     let Some(mut open) = stage.run_mut().open.remove(&number) else { return };
     stage.tell(|recorder| recorder.resume(open.step));
     let went_well = heard.is_ok();
+    if let Err(why) = &heard {
+        let (at_ms, Run { plan, checks, .. }) = (stage.at_ms(), stage.run_mut());
+        checks.rejected(Moment { at_ms, node: open.node, plan }, &open.call, why);
+    }
     match &heard {
         Ok(heard) => {
             if let Call::PasswordLink(PasswordLinkCall::Use { link, .. }) = &open.call

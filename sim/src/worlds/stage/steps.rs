@@ -62,6 +62,8 @@ fn ask(stage: &mut dyn Stage, node: usize, verb: &Verb) {
     // A call with a refresh token is not repeated: its app goes on to another node, which may exchange the token, and
     // then the token must not be presented again.
     let repeats = !acts::must_be_refused(stage) && !matches!(call, Call::Refresh { .. });
+    // Neither is a code without PKCE: its arbiter may have granted it although the answer was 503.
+    let repeats = repeats && !matches!(&call, Call::Redeem { client, .. } if client.without_pkce);
     let open = PendingCall::of(stage, node, verb, call, learn);
     let number = begin(stage, open);
     stage.ask(node, number, (questions, requests), repeats);
