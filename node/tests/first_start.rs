@@ -388,7 +388,10 @@ async fn the_first_invitation_makes_the_cluster_key_and_another_directory_joins(
     assert_eq!(invitation.lines().count(), 1, "a script can take it: {invitation}");
     assert!(Path::new(&first.home()).join("identity.cluster").exists());
     let again = invite();
-    assert!(again.status.success() && again.stderr.is_empty(), "the key is shown once: {again:?}");
+    assert!(
+        again.status.success() && !String::from_utf8_lossy(&again.stderr).contains("cluster key"),
+        "the key is shown once: {again:?}"
+    );
 
     // The second server already showed its setup page before it got the invitation.
     let mut second = Place::new(&[]);

@@ -65,6 +65,7 @@ mod store;
 mod store_trail;
 mod terminal;
 mod texts;
+mod two_nodes;
 mod upstream;
 mod welcome;
 mod wycheproof;

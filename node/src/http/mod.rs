@@ -14,6 +14,7 @@ mod error;
 mod forgot;
 mod front;
 mod gossip;
+mod issuer_url;
 mod join;
 mod kerberos;
 mod limit;

@@ -297,7 +297,8 @@ texts! {
         title, lead, differ, needs, tokens, apps(count), passkeys(host), links, providers(names), places, place,
         in_file(file), in_no_file(file), in_variable(variable), untold, change, change_lead, new, new_help, show, set,
         set_lead, set_variable(variable), set_by_hand(address), certificate, certificate_lead, restart, restart_lead,
-        tell_apps, tell_apps_lead(link), help_people, help_people_lead(link), how_to
+        tell_apps, tell_apps_lead(link), help_people, help_people_lead(link), how_to, one_node(node), one_node_fix(link),
+        all_nodes(page)
     }
     trail: Trail {
         title, lead(zone), find, who, node, since, show, silent(nodes), none, none_lead, show_all, time, what, place, refused,

@@ -13,6 +13,7 @@ use symbolon_core::state::{Statement, Word};
 use zeroize::Zeroizing;
 
 use super::changed::Since;
+use super::issuer_warning::IssuerWarning;
 use super::reach::{RemoteNode, now, segment};
 use super::show::{self, column, field};
 use super::{WaitArgs, change};
@@ -76,6 +77,8 @@ impl NodeCommand {
         match self {
             NodeCommand::Invite => {
                 let invite = async || node.ask(("POST", "/api/admin/members/invite"), None).await;
+                // The warning comes first, because the cluster key's message leads directly to the invitation.
+                IssuerWarning::fetch(node).await.iter().for_each(IssuerWarning::print);
                 let (mut made, mut key) = (invite().await, None);
                 if made.is_err() {
                     key = begin_cluster(node).await?;

@@ -8,6 +8,7 @@ mod check;
 mod clients;
 mod fields;
 mod groups;
+mod issuer_warning;
 mod keys;
 mod mail;
 pub(super) mod members;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::issuer_warning::{self, IssuerWarning};
 use super::reach::{Reach, RemoteNode};
 use super::show::{self, column, field};
 use crate::cli::Failure;
@@ -50,8 +51,9 @@ impl StatusArgs {
     }
 
     pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
+        let mut has_warned = false;
         loop {
-            let rows = look(node).await?;
+            let (rows, warning) = look(node).await?;
             if self.watch && !node.json {
                 crate::cli::print("\x1b[2J\x1b[H")?;
             }
@@ -65,6 +67,11 @@ impl StatusArgs {
                         show::line(&format!("{name}: {why}"))?;
                     }
                 }
+            }
+            // A table is redrawn on a cleared screen, so its warning is repeated.
+            if let Some(warning) = warning.filter(|_| !(has_warned && node.json)) {
+                warning.print();
+                has_warned = true;
             }
             if !self.watch {
                 return Ok(());
@@ -88,9 +95,10 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-async fn look(node: &RemoteNode) -> Result<Vec<Value>, Failure> {
+async fn look(node: &RemoteNode) -> Result<(Vec<Value>, Option<IssuerWarning>), Failure> {
     let status = node.ask(("GET", "/api/admin/status"), None).await?;
     let now = status["now"].as_f64().unwrap_or_default();
+    let warning = IssuerWarning::from_status(&status).filter(|warning| warning.has_peers);
     let mut rows = Vec::new();
     for one in status["nodes"].as_array().into_iter().flatten() {
         let own = one["self"] == true;
@@ -106,6 +114,7 @@ async fn look(node: &RemoteNode) -> Result<Vec<Value>, Failure> {
             peer["lag_ops"] = json!(0); // The peer has caught up since its last message.
         }
         let known = |value: &Value, text: String| if value.is_null() { Value::Null } else { json!(text) };
+        let owns_issuer = warning.is_some() && one["owns_issuer"] == true;
         rows.push(json!({
             "name": one["name"],
             "state": state,
@@ -115,10 +124,11 @@ async fn look(node: &RemoteNode) -> Result<Vec<Value>, Failure> {
             "version": version,
             "store": store,
             "address": one["address"],
+            "warnings": Vec::from_iter(owns_issuer.then_some(issuer_warning::NAME)),
         }));
     }
     rows.sort_by_key(|row| row["name"].as_str().map(str::to_owned));
-    Ok(rows)
+    Ok((rows, warning))
 }
 
 /// Whether another node reports the same state digest as the queried node.

@@ -19,7 +19,7 @@ use super::{Admin, done};
 use crate::certificate::SignedCertificateRequest;
 use crate::http::read::{Json, Params, Wait};
 use crate::http::routing::{Routes, get, post};
-use crate::http::{ApiError, App, gossip, ops};
+use crate::http::{ApiError, App, gossip, issuer_url, ops};
 
 /// The status waits this long for the gossip counters of the replica, and leaves them out if they take longer.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -101,7 +101,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
         false => tokio::time::timeout(REPORT_TIMEOUT, app.handle.report()).await.ok().flatten(),
     };
     let view = app.handle.view();
-    let own = view.identity.node;
+    let (own, issuer_node) = (view.identity.node, issuer_url::sole_node(&view));
     let ids: BTreeSet<NodeId> = view.nodes.keys().chain(view.pinned.keys()).chain([&own]).copied().collect();
     let nodes: Vec<Value> = ids
         .into_iter()
@@ -114,13 +114,15 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
                 "name": record.map_or_else(|| id.to_string(), |record| record.name.to_string()),
                 "address": address.unwrap_or(&view.config.address),
                 "self": id == own,
+                "owns_issuer": issuer_node == Some(id),
                 "standing": admission::standing(&view, id).name(),
                 "ready": (id == own).then(|| ops::readiness(&app)),
                 "peer": stats.as_ref().and_then(|stats| stats.peers.get(&id)).map(gossip::peer),
             })
         })
         .collect();
-    axum::Json(json!({ "now": app.now().0 as f64 / 1e3, "nodes": nodes })).into_response()
+    axum::Json(json!({ "now": app.now().0 as f64 / 1e3, "issuer": view.config.issuer, "nodes": nodes }))
+        .into_response()
 }
 
 async fn seed(

@@ -18,10 +18,10 @@ use super::frame::{Frame, Here};
 use super::{Console, parameter};
 use crate::config::IssuerPlace;
 use crate::first_start::{SetupError, meant};
-use crate::http::App;
 use crate::http::people::render;
 use crate::http::query::issuer::{IssuerAnswer, KIND};
 use crate::http::routing::{Routes, get};
+use crate::http::{App, issuer_url};
 use crate::recipes::quote::{Syntax, Within};
 use crate::texts::Words;
 
@@ -39,6 +39,8 @@ struct AddressPage<'a> {
     frame: Frame,
     issuer: &'a str,
     host: &'a str,
+    /// The only node to which the issuer URL leads.
+    issuer_node: Option<Arc<str>>,
     /// The number of apps that have the issuer URL in their settings.
     apps: usize,
     /// The upstream providers that redirect people back to the issuer URL.
@@ -114,6 +116,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
         frame: console.frame(Here::Advanced, &query),
         issuer,
         host: host_of(issuer),
+        issuer_node: issuer_url::single_point_of_failure(&view),
         apps: view.all::<Client>("").count(),
         providers: providers.map(String::as_str).collect::<Vec<_>>().join(", "),
         nodes: nodes(&console.app).await,

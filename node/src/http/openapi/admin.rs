@@ -224,6 +224,7 @@ fn nodes() -> Vec<Operation> {
     let seen = json!({
         "node_id": "", "name": "", "address": "", "self": true, "ready": maybe(&json!({ "*": null })),
         "peer": maybe(&json!({ "*": null })), "standing": one_of(["member", "left", "put_out", "stranger"]),
+        "owns_issuer": true,
     });
     let peer = json!({
         "node_id": text("^[0-9a-f]{32}$"), "kem_public_key_der": "", "gossip_signing_pub_key_der": "", "address": "", "*": null,
@@ -242,7 +243,7 @@ fn nodes() -> Vec<Operation> {
         get("/api/admin/nodes", "Lists the nodes of the cluster.").by(Admin).gives(200, json!({ "nodes": [node] })),
         get("/api/admin/status", "Tells how this node and its peers are doing, as it sees them.")
             .by(Admin)
-            .gives(200, json!({ "now": 0.5, "nodes": [seen] })),
+            .gives(200, json!({ "now": 0.5, "issuer": "", "nodes": [seen] })),
         post("/api/admin/nodes/seed", "Pins a peer by hand: what its `/api/gossip/kem-info` tells.")
             .by(Admin)
             .json(peer, example)

@@ -15,6 +15,7 @@ mod things;
 use serde_json::{Value, json};
 
 use self::report::CheckReport;
+use super::issuer_warning::{self, IssuerWarning};
 use super::reach::{Reach, RemoteNode};
 use super::show;
 use crate::cli::Failure;
@@ -77,6 +78,9 @@ impl CheckCommand {
             Err(failure @ Failure::Usage(_)) => return Err(failure),
             Err(failure) => return CheckReport::new(reach.json, &[]).finish(Err(failure)),
         };
+        let warning = IssuerWarning::fetch(&check.node).await.filter(|warning| warning.has_peers);
+        check.report.sum("warnings", warning.iter().map(|_| issuer_warning::NAME).collect());
+        warning.iter().for_each(IssuerWarning::print);
         let outcome = match self {
             CheckCommand::Golden { args, .. } => args.run(&check).await,
             CheckCommand::Loop { args, .. } => args.run(&check).await,

@@ -17,11 +17,11 @@ use crate::http::console::apps::is_loopback;
 use crate::http::console::frame::{Frame, Here};
 use crate::http::console::held::{self, Held};
 use crate::http::console::{Console, parameter};
-use crate::http::join;
 use crate::http::node_name::name_or_id;
 use crate::http::people::{again, render, stop};
 use crate::http::read::Wait;
 use crate::http::routing::{Routes, get};
+use crate::http::{issuer_url, join};
 use crate::own_command::Installed;
 use crate::texts::{Texts, Words};
 
@@ -39,6 +39,8 @@ struct NodesPage {
     /// The node whose view the page shows, and the time of the sample.
     seen: String,
     nodes: Vec<Counted>,
+    /// The only node to which the issuer URL leads.
+    issuer_node: Option<Arc<str>>,
     /// Who made each invitation that can still be used, and until when.
     invitations: Vec<(Arc<str>, Words<'static>)>,
 }
@@ -63,6 +65,8 @@ struct InvitePage {
     is_told: bool,
     /// The address of this node, if other machines cannot reach that address.
     only_here: Option<String>,
+    /// The only node to which the issuer URL leads.
+    issuer_node: Option<Arc<str>>,
     /// The command that gives this node a cluster key.
     command: String,
     /// The expiry of a new invitation, and the commands that use it on the new machine. They are shown only once.
@@ -113,7 +117,8 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let (seen, nodes) = seen.unwrap_or_default();
     let invitations = open_invitations(&view, app.now()).into_iter();
     let invitations = invitations.map(|(by, until)| (name_or_id(&view, by), clock(&app.text, until))).collect();
-    render(&NodesPage { frame: console.frame(Here::Nodes, &query.unwrap_or_default()), seen, nodes, invitations })
+    let frame = console.frame(Here::Nodes, &query.unwrap_or_default());
+    render(&NodesPage { frame, seen, nodes, issuer_node: issuer_url::single_point_of_failure(&view), invitations })
 }
 
 /// Bytes as people read them.
@@ -136,12 +141,14 @@ async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<Response, Re
 
 fn invite_page(console: &Console, has_key: bool) -> InvitePage {
     let command = console.app.branding.home.command(&["node", "invite"]);
-    let address = console.view().config.address.clone();
+    let view = console.view();
+    let address = view.config.address.clone();
     InvitePage {
         frame: console.frame(Here::Nodes, ""),
         has_key,
         is_told: false,
         only_here: Some(address).filter(|address| is_loopback(address)),
+        issuer_node: issuer_url::sole_node(&view).map(|node| name_or_id(&view, node)),
         command,
         made: None,
         held: None,

@@ -16,7 +16,7 @@ use crate::http::console::frame::{Frame, Here};
 use crate::http::node_name::name_or_id;
 use crate::http::people::render;
 use crate::http::routing::{Routes, get};
-use crate::http::{App, ops};
+use crate::http::{App, issuer_url, ops};
 use crate::texts::{Texts, Words};
 
 /// An expiry that is handled automatically is announced this long before.
@@ -37,6 +37,8 @@ pub(super) fn routes() -> Routes {
 struct OverviewPage<'a> {
     frame: Frame,
     drawn: &'a Drawn,
+    /// The only node to which the issuer URL leads.
+    issuer_node: Option<Arc<str>>,
     coming: Vec<Coming<'a>>,
     /// The numbers of apps and people, up to the counting limit.
     apps: usize,
@@ -68,6 +70,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     render(&OverviewPage {
         frame: console.frame(Here::Overview, &query.unwrap_or_default()),
         drawn: &drawn,
+        issuer_node: issuer_url::single_point_of_failure(&view),
         coming: coming(app, &view, &app.text),
         apps: count(Client::COLLECTION),
         people: count(Profile::COLLECTION),

@@ -1,0 +1,45 @@
+//! Warns that a cluster is not highly available because its issuer URL leads to one node only.
+
+use serde_json::Value;
+
+use super::reach::RemoteNode;
+use super::show;
+
+/// The warning's stable name in JSON output.
+pub(super) const NAME: &str = "issuer_on_one_node";
+
+/// An issuer URL and the only node to which it leads.
+pub(super) struct IssuerWarning {
+    issuer: String,
+    node: String,
+    /// Whether the cluster has more than one member. A single node is not expected to be highly available.
+    pub(super) has_peers: bool,
+}
+
+impl IssuerWarning {
+    /// Reads the warning from a response of `/api/admin/status`.
+    pub(super) fn from_status(status: &Value) -> Option<IssuerWarning> {
+        let nodes = status["nodes"].as_array()?;
+        let node = nodes.iter().find(|node| node["owns_issuer"] == true)?;
+        Some(IssuerWarning {
+            issuer: show::words(&status["issuer"]),
+            node: show::words(&node["name"]),
+            has_peers: nodes.iter().filter(|node| node["standing"] == "member").count() > 1,
+        })
+    }
+
+    /// Requests the warning from a node. A failed request yields no warning, so that it fails no other command.
+    pub(super) async fn fetch(node: &RemoteNode) -> Option<IssuerWarning> {
+        IssuerWarning::from_status(&node.ask(("GET", "/api/admin/status"), None).await.ok()?)
+    }
+
+    /// Prints the warning to standard error, where it does not disturb scripts.
+    pub(super) fn print(&self) {
+        let IssuerWarning { issuer, node, .. } = self;
+        eprintln!(
+            "symbolon: warning: the issuer URL {issuer} leads only to node {node}, so the cluster is not highly \
+             available: no user can sign in while {node} is down.\n  \
+             Set cluster.issuer on every node to a name that leads to all nodes. See docs/operate/issuer-url.md."
+        );
+    }
+}

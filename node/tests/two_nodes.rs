@@ -1,0 +1,191 @@
+//! Two real nodes: an app without PKCE signs users in with either one killed, and the commands and the console warn
+//! if the issuer URL leads to only one of them.
+
+use std::net::SocketAddr;
+use std::process::{Command, Stdio};
+
+use http_body_util::{BodyExt, Full};
+use hyper::body::Bytes;
+use hyper::client::conn::http1;
+use hyper::{Request, header};
+use hyper_util::rt::TokioIo;
+use rustls_pki_types::ServerName;
+use serde_json::{Value, json};
+use symbolon_node::tls;
+use tempfile::TempDir;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+
+use crate::common::browser::html;
+use crate::common::trio::{eventually, with_input};
+use crate::common::{Answer, PATIENCE, Process, at, free_address, symbolon};
+
+const PASSWORD: &str = "correct horse battery";
+const DOCS: &str = "docs/operate/issuer-url.md";
+
+/// The processes n1 and n2, and the session of an administrator.
+struct Pair {
+    dir: TempDir,
+    addresses: [SocketAddr; 2],
+    processes: [Option<Process>; 2],
+    cookie: String,
+}
+
+impl Pair {
+    /// Starts n1 alone, with these further arguments of `init`.
+    async fn first(arguments: &[&str]) -> Pair {
+        let (dir, addresses) = (tempfile::tempdir().expect("a directory"), [free_address(), free_address()]);
+        let mut pair = Pair { dir, addresses, processes: [None, None], cookie: String::new() };
+        pair.init(0, arguments);
+        pair.run(0, &["user", "add", "eva"]);
+        pair.run(0, &["group", "join", "admins", "eva"]);
+        let login = json!({ "username": "eva", "password": PASSWORD }).to_string();
+        let answer = pair.send(0, "/api/auth/login", Some(("application/json", login))).await.expect(200);
+        pair.cookie = answer.header("set-cookie").split(';').next().expect("a cookie").to_owned();
+        pair
+    }
+
+    /// Invites and starts n2. Returns the error output of `node invite`.
+    fn grow(&mut self) -> String {
+        let (invitation, warnings) = self.run(0, &["node", "invite"]);
+        assert_eq!(invitation.lines().count(), 1, "{invitation}");
+        self.init(1, &["--join", invitation.trim()]);
+        warnings
+    }
+
+    fn init(&mut self, node: usize, arguments: &[&str]) {
+        let (name, listen) = (format!("n{}", node + 1), self.addresses[node].to_string());
+        let home = at(self.dir.path(), &name);
+        let made = symbolon(&[&["init", &home, "--name", &name, "--listen", &listen], arguments].concat());
+        assert!(made.status.success(), "{made:?}");
+        self.serve(node);
+    }
+
+    fn config(&self, node: usize) -> String {
+        at(self.dir.path(), &format!("n{}/symbolon.toml", node + 1))
+    }
+
+    fn serve(&mut self, node: usize) {
+        let (config, mut command) = (self.config(node), Command::new(env!("CARGO_BIN_EXE_symbolon")));
+        command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(Stdio::null());
+        self.processes[node] = Some(Process(command.spawn().expect("the binary runs")));
+        eventually("the node is ready", || symbolon(&["--config", &config, "status", "--check"]).status.success());
+    }
+
+    /// Runs a command that must succeed. Returns its standard output and its error output.
+    fn run(&self, node: usize, arguments: &[&str]) -> (String, String) {
+        let output = with_input(&[&["--config", &self.config(node)], arguments].concat(), &format!("{PASSWORD}\n"));
+        assert!(output.status.success(), "{arguments:?}: {output:?}");
+        (String::from_utf8_lossy(&output.stdout).into(), String::from_utf8_lossy(&output.stderr).into())
+    }
+
+    /// Sends a GET request, or a POST request with this content type and body.
+    async fn send(&self, node: usize, path: &str, body: Option<(&str, String)>) -> Answer {
+        let address = self.addresses[node];
+        let request = Request::builder().uri(path).header(header::HOST, address.to_string());
+        let request = request.header(header::COOKIE, &self.cookie);
+        let request = match body {
+            Some((kind, body)) => request.method("POST").header(header::CONTENT_TYPE, kind).body(Full::from(body)),
+            None => request.body(Full::<Bytes>::default()),
+        };
+        let trust = tls::client(Some(&self.dir.path().join("n1/tls/ca.pem"))).expect("the cluster's CA");
+        let exchange = async {
+            let stream = TcpStream::connect(address).await.expect("the node listens");
+            let stream = TlsConnector::from(trust).connect(ServerName::from(address.ip()), stream).await;
+            let (mut sender, connection) = http1::handshake(TokioIo::new(stream.expect("TLS"))).await.expect("HTTP");
+            tokio::spawn(connection);
+            let (head, body) =
+                sender.send_request(request.expect("a request")).await.expect("a response").into_parts();
+            let body = body.collect().await.expect("a body").to_bytes();
+            Answer { status: head.status.as_u16(), headers: head.headers, body }
+        };
+        tokio::time::timeout(PATIENCE, exchange).await.expect("a response in time")
+    }
+
+    async fn code(&self, node: usize, client: &Value) -> String {
+        let id = client["client_id"].as_str().expect("a client ID");
+        let answer =
+            self.send(node, &format!("/authorize?client_id={id}&response_type=code&scope=openid"), None).await;
+        let code = answer.header("location").split(['?', '&']).find_map(|pair| pair.strip_prefix("code="));
+        code.unwrap_or_else(|| panic!("no code: {answer:?}")).to_owned()
+    }
+
+    async fn redeem(&self, node: usize, client: &Value, code: &str) -> Answer {
+        let [id, secret] = ["client_id", "client_secret"].map(|name| client[name].as_str().expect("a credential"));
+        let form = format!("grant_type=authorization_code&client_id={id}&client_secret={secret}&code={code}");
+        self.send(node, "/token", Some(("application/x-www-form-urlencoded", form))).await
+    }
+
+    /// Whether each console page that can warn about the issuer URL does so.
+    async fn console_warnings(&self, node: usize) -> Vec<bool> {
+        let mut warnings = Vec::new();
+        for page in ["/ui/overview", "/ui/nodes", "/ui/advanced/address", "/ui/nodes/invite"] {
+            let page = html(&self.send(node, page, None).await.expect(200));
+            let note = page.lines().find(|line| line.contains("id=\"issuer-warning\""));
+            assert!(note.is_none_or(|note| note.contains("n1") && note.contains("/ui/advanced/address#change")));
+            warnings.push(note.is_some());
+        }
+        warnings
+    }
+}
+
+#[tokio::test]
+async fn app_without_pkce_signs_in_with_either_node_killed() {
+    let mut pair = Pair::first(&[]).await;
+    pair.grow();
+    let profile = json!({
+        "client_name": "forge", "token_endpoint_auth_method": "client_secret_post", "pkce_optional": true,
+        "redirect_uris": ["https://forge.example/back"],
+    });
+    let body = Some(("application/json", profile.to_string()));
+    let client = pair.send(0, "/api/admin/clients?wait=all", body).await.expect(201).json();
+    for (killed, survivor) in [(0, 1), (1, 0)] {
+        let code = pair.code(killed, &client).await;
+        pair.redeem(survivor, &client, &code).await.expect(200);
+        pair.redeem(killed, &client, &code).await.error(400, "invalid_grant");
+
+        let orphan = pair.code(killed, &client).await;
+        pair.processes[killed] = None;
+        let code = pair.code(survivor, &client).await;
+        assert!(pair.redeem(survivor, &client, &code).await.expect(200).json()["id_token"].is_string());
+        pair.redeem(survivor, &client, &orphan).await.error(503, "temporarily_unavailable");
+
+        pair.serve(killed);
+        for node in [killed, survivor] {
+            pair.redeem(node, &client, &orphan).await.error(400, "invalid_grant");
+            pair.redeem(node, &client, &code).await.error(400, "invalid_grant");
+        }
+    }
+}
+
+#[tokio::test]
+async fn issuer_url_of_one_node_causes_warnings_that_leave_standard_output_parseable() {
+    let mut pair = Pair::first(&[]).await;
+    assert_eq!(pair.run(0, &["status"]).1, "", "a single node is not warned");
+    assert_eq!(pair.console_warnings(0).await, [false, false, false, true]);
+    let issuer = format!("https://{}", pair.addresses[0]);
+    let is_warning = |text: &str| text.contains(&issuer) && text.contains("n1") && text.contains(DOCS);
+    assert!(is_warning(&pair.grow()));
+
+    let (table, warnings) = pair.run(0, &["status"]);
+    assert!(is_warning(&warnings) && !table.contains(DOCS), "{table} {warnings}");
+    let (rows, warnings) = pair.run(1, &["--json", "status"]);
+    let rows: Value = serde_json::from_str(&rows).expect("JSON");
+    assert_eq!([&rows[0]["warnings"], &rows[1]["warnings"]], [&json!(["issuer_on_one_node"]), &json!([])]);
+    assert!(is_warning(&warnings), "{warnings}");
+    let (report, warnings) = pair.run(0, &["--json", "check", "loop", "--for", "100ms"]);
+    let report: Value = serde_json::from_str(&report).expect("JSON");
+    assert_eq!((&report["passed"], &report["warnings"]), (&json!(true), &json!(["issuer_on_one_node"])));
+    assert!(is_warning(&warnings), "{warnings}");
+    assert_eq!(pair.run(0, &["status", "--check"]), ("ready\n".into(), String::new()));
+    assert_eq!(pair.console_warnings(1).await, [true; 4]);
+}
+
+#[tokio::test]
+async fn shared_issuer_url_causes_no_warning() {
+    let mut pair = Pair::first(&["--issuer", "https://id.example.org"]).await;
+    assert_eq!(pair.grow(), "");
+    let (rows, warnings) = pair.run(1, &["--json", "status"]);
+    assert!(warnings.is_empty() && !rows.contains("issuer_on_one_node"), "{rows} {warnings}");
+    assert_eq!(pair.console_warnings(0).await, [false; 4]);
+}
