@@ -115,8 +115,7 @@ class Server:
         self.program = Program(self.folder / "log", serve, env)
         try:
             self.program.answers(f"{self.issuer}/readyz", PATIENCE_S)
-            fields = [f"name={NAME}", "given_name=Eva", "family_name=Example", f"email={EMAIL}", "email_verified=true"]
-            self.command("user", "add", "eva", *fields, text=PASSWORD + "\n")
+            self.add_person()
         except BaseException:
             self.__exit__(None, None, None)
             raise
@@ -125,6 +124,10 @@ class Server:
     def __exit__(self, *_: object) -> None:
         self.program.end()
         shutil.rmtree(self.folder, ignore_errors=True)
+
+    def add_person(self) -> None:
+        fields = [f"name={NAME}", "given_name=Eva", "family_name=Example", f"email={EMAIL}", "email_verified=true"]
+        self.command("user", "add", "eva", *fields, text=PASSWORD + "\n")
 
     def command(self, *arguments: str, text: str = "") -> dict:
         """A command of the operator; gives what it prints."""

@@ -1,9 +1,13 @@
-"""Gitea, which refuses to run as root."""
+"""Gitea, which refuses to run as root. It sends no PKCE challenge, so it is also tested with either of two nodes killed."""
 
 import os
+from dataclasses import replace
 
 from bench import Bench, Seen
 from home import Home, run
+from pair import NAMES
+
+TWO_NODES = True
 
 
 def install(home: Home) -> None:
@@ -38,6 +42,15 @@ INSTALL_LOCK = true
     bench.shell("shell", env, user=user)
     bench.start("gitea", gitea, "web", env=env, user=user).answers(f"{bench.address}/user/login")
 
+    seen = sign_in(bench)
+    for name in NAMES:
+        with bench.server.killed(name):
+            bench.page = bench.new_page()
+            assert sign_in(bench) == seen, "Gitea shows another user"
+    return replace(seen, role=f"{seen.role}, also with either of two nodes killed")
+
+
+def sign_in(bench: Bench) -> Seen:
     page = bench.page
     page.goto(f"{bench.address}/user/login")
     page.click("a[href*='/user/oauth2/symbolon']")
