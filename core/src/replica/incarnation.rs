@@ -80,6 +80,8 @@ impl Replica {
             signing: Signing::default(),
             wrapping: Wrapping::default(),
             questions: Questions::default(),
+            open_codes: Default::default(),
+            forwarded_claims: Default::default(),
             members: Members::new(incarnation, statements),
             recovery,
             upkeep: Upkeep::new(now.tick),

@@ -60,7 +60,7 @@ pub use factor::{
 };
 pub use factor_resets::{FactorResets, ResetCounts};
 pub use found::Aliases;
-pub use grant::{GrantId, REDEMPTION_BYTES};
+pub use grant::{ClaimStatus, CodeClaim, GrantId, REDEMPTION_BYTES};
 pub use group::{Group, Membership};
 pub use issuer::TrustedIssuer;
 pub use listed::{AppLine, ListedApp, ListedSession, MAX_LISTED, list_of, listed_until};

@@ -15,6 +15,7 @@ mod forgot;
 mod front;
 mod gossip;
 mod guesses;
+mod issuer_url;
 mod join;
 mod kerberos;
 mod limit;
