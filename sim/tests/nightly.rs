@@ -16,17 +16,23 @@ elif sys.argv[1:3] == ["issue", "create"]:
     (issues / str(len(list(issues.iterdir())))).write_text(json.dumps({"title": title, "body": sys.stdin.read()}))
 "#;
 
-/// Runs a night of seeds with a planted bug, and returns what it printed.
-fn night(dir: &Path, first: &str) -> String {
+/// Runs a night of seeds with this `fuzz` command, and returns what it printed.
+fn night(dir: &Path, fuzz: &[&str]) -> String {
     let mut command = Command::new("python3");
-    command.args([NIGHTLY, "--budget", "20s", "--", env!("CARGO_BIN_EXE_symbolon-sim"), "fuzz", "--jobs", "1"]);
-    command.args(["--failures", "1", "--shrink-runs", "5", "--bug", "lose-writes"]);
+    command.args([NIGHTLY, "--budget", "20s", "--"]).args(fuzz);
     let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap_or_default());
-    let output = command.env("PATH", path).env("ISSUES", dir.join("issues")).env("FIRST", first).output();
+    let output = command.env("PATH", path).env("ISSUES", dir.join("issues")).env("FIRST", "1").output();
     let output = output.expect("there is a Python");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).expect("it prints text")
 }
+
+/// A fake `fuzz` with two failures that did not reproduce.
+const NOT_REPRODUCED: &str = r#"for check in one other; do
+    echo '{"kind":"failed","seed":1,"check":"'$check'","what":"x","replay":"r","reproduced":false,"divergence":"the replay passed"}'
+done
+echo '{"kind":"sum","seeds":2,"failed":2}'
+exit 3"#;
 
 #[test]
 fn a_failure_opens_one_issue() {
@@ -38,13 +44,18 @@ fn a_failure_opens_one_issue() {
     std::fs::create_dir(dir.path().join("issues")).expect("there is room");
     std::fs::write(dir.path().join("gh"), GH).expect("there is room");
     std::fs::set_permissions(dir.path().join("gh"), PermissionsExt::from_mode(0o755)).expect("the file is ours");
-    let told = night(dir.path(), "1");
+    let sim = env!("CARGO_BIN_EXE_symbolon-sim");
+    let fuzz = [sim, "fuzz", "--jobs", "1", "--failures", "1", "--shrink-runs", "5", "--bug", "lose-writes"];
+    let told = night(dir.path(), &fuzz);
     assert!(told.starts_with("new    Seeds: "), "{told}");
     let issue = std::fs::read_to_string(dir.path().join("issues/0")).expect("an issue was opened");
     for part in ["symbolon-sim replay ", "--bug lose-writes", "story = "] {
         assert!(issue.contains(part), "{part}: {issue}");
     }
-    let again = night(dir.path(), "1");
+    let again = night(dir.path(), &fuzz);
     assert!(again.starts_with("known  Seeds: "), "{again}");
     assert_eq!(std::fs::read_dir(dir.path().join("issues")).expect("it is there").count(), 1);
+    let bugs = night(dir.path(), &["sh", "-c", NOT_REPRODUCED]);
+    assert!(bugs.starts_with("new    Seeds: simulator bug: "), "{bugs}");
+    assert_eq!(std::fs::read_dir(dir.path().join("issues")).expect("it is there").count(), 2);
 }

@@ -4,7 +4,7 @@
 
 use crate::failure::Failure;
 use crate::history::{History, Place};
-use crate::report::timeline;
+use crate::report::{skipped, timeline};
 use crate::world::{How, Reseed, World};
 
 /// How many runs the search may take: `points` times `salts`, and a few more to narrow the moment down.
@@ -113,7 +113,8 @@ impl Explained {
         let hidden = self.history.told_by_others();
         let entries = self.history.entries.iter().enumerate();
         let near = entries.filter(|(_, entry)| (open_ms..=certain_ms + AFTER_MS).contains(&entry.at_ms));
-        let near = near.filter(|(_, entry)| timeline::is_usual(&entry.kind));
+        let near =
+            near.filter(|(_, entry)| timeline::is_usual(&entry.kind) && skipped::reason(&entry.kind).is_none());
         near.map(|(place, _)| place).filter(|place| !hidden.contains(place)).collect()
     }
 }

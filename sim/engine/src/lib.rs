@@ -16,6 +16,7 @@ pub mod hunt;
 pub mod report;
 pub mod shrink;
 mod span;
+pub mod text;
 mod world;
 
 pub use chance::Chance;

@@ -61,16 +61,32 @@ pub struct Shrunk<P> {
 
 /// Shrinks a plan; `None` if it does not fail in this world.
 pub fn shrink<W: World>(world: &W, plan: &W::Plan, bound: Bound) -> Option<Shrunk<W::Plan>> {
-    shrink_with(plan, bound, |plan| world.run(plan, How::Plain).failure)
+    let fixed = world.bug().and_then(|_| world.with_bug(None));
+    let without_bug = fixed.as_ref().map(|fixed| move |plan: &W::Plan| fixed.run(plan, How::Plain).failure);
+    let without_bug = without_bug.as_ref().map(|run| run as Runner<'_, W::Plan>);
+    search(plan, bound, |plan| world.run(plan, How::Plain).failure, without_bug)
 }
 
 /// Shrinks a plan; `run` runs a candidate and returns its failure. `None` if the plan does not fail.
 pub fn shrink_with<P: Plan>(plan: &P, bound: Bound, run: impl FnMut(&P) -> Option<Failure>) -> Option<Shrunk<P>> {
+    search(plan, bound, run, None)
+}
+
+/// A function that runs a plan and returns its failure.
+type Runner<'a, P> = &'a dyn Fn(&P) -> Option<Failure>;
+
+fn search<P: Plan>(
+    plan: &P,
+    bound: Bound,
+    run: impl FnMut(&P) -> Option<Failure>,
+    without_bug: Option<Runner<'_, P>>,
+) -> Option<Shrunk<P>> {
     let (begun, mut run) = (Instant::now(), run);
     let failure = run(plan)?;
     let symptom = Symptom::of(plan, &failure);
-    let shrunk = Shrunk { plan: plan.clone(), failure, runs: 1, limit: None };
-    let mut shrinker = Shrinker { best: shrunk, symptom, bound, begun, run };
+    let best = Shrunk { plan: plan.clone(), failure: failure.clone(), runs: 1, limit: None };
+    let mut shrinker = Shrinker { best, original: plan, failure, symptom, controls: Vec::new(), bound, begun, run };
+    shrinker.choose_controls(without_bug);
     // Try a lenient plan, which skips steps that depend on deleted ones. If the failure is itself a step that cannot be
     // done, the lenient plan does not reproduce it, and the plan stays strict.
     shrinker.attempt(P::forgive);
@@ -83,8 +99,22 @@ pub fn shrink_with<P: Plan>(plan: &P, bound: Bound, run: impl FnMut(&P) -> Optio
     Some(shrinker.best)
 }
 
-struct Shrinker<P, R> {
+/// An experiment which shows that a plan fails for the original reason, and not because its expectation has become
+/// impossible to meet.
+enum Control<'a, P> {
+    /// The variant with this index in [`Plan::controls`] passes.
+    Variant(usize),
+    /// The failure does not occur without the planted bug.
+    WithoutBug(Runner<'a, P>),
+}
+
+struct Shrinker<'a, P, R> {
     best: Shrunk<P>,
+    original: &'a P,
+    /// The failure of the original plan.
+    failure: Failure,
+    /// The controls that the original plan passes.
+    controls: Vec<Control<'a, P>>,
     /// The symptom of the first run's failure. Every smaller plan must fail with the same symptom.
     symptom: Symptom,
     bound: Bound,
@@ -92,17 +122,50 @@ struct Shrinker<P, R> {
     run: R,
 }
 
-impl<P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<P, R> {
+impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
+    /// Finds the controls that the original plan passes.
+    fn choose_controls(&mut self, without_bug: Option<Runner<'a, P>>) {
+        let variants = self.original.controls(&self.failure).len();
+        let without_bug = without_bug.filter(|_| variants > 0).map(Control::WithoutBug);
+        for control in (0..variants).map(Control::Variant).chain(without_bug) {
+            if self.passes(self.original, &control) {
+                self.controls.push(control);
+            }
+        }
+    }
+
+    /// Runs a control for a plan. Returns false without running it if a limit is reached.
+    fn passes(&mut self, plan: &P, control: &Control<'a, P>) -> bool {
+        if self.is_over() {
+            return false;
+        }
+        self.best.runs += 1;
+        match control {
+            Control::Variant(index) => {
+                plan.controls(&self.failure).get(*index).is_some_and(|variant| (self.run)(variant).is_none())
+            }
+            Control::WithoutBug(run) => !run(plan).is_some_and(|failure| self.symptom.is_shown_by(plan, &failure)),
+        }
+    }
+
+    fn passes_controls(&mut self, plan: &P) -> bool {
+        let controls = std::mem::take(&mut self.controls);
+        let passed = controls.iter().all(|control| self.passes(plan, control));
+        self.controls = controls;
+        passed
+    }
+
     /// Changes a copy of the best plan, and keeps the copy if it fails in the same way. Returns whether it was kept.
     fn attempt(&mut self, change: impl FnOnce(&mut P)) -> bool {
         let mut candidate = self.best.plan.clone();
         change(&mut candidate);
-        if candidate == self.best.plan || !is_sound(&candidate) || self.is_over() {
+        let is_smaller = candidate != self.best.plan && candidate.keeps_dependencies(self.original, &self.failure);
+        if !is_smaller || !is_sound(&candidate) || self.is_over() {
             return false;
         }
         self.best.runs += 1;
         match (self.run)(&candidate) {
-            Some(failure) if self.symptom.is_shown_by(&candidate, &failure) => {
+            Some(failure) if self.symptom.is_shown_by(&candidate, &failure) && self.passes_controls(&candidate) => {
                 (self.best.plan, self.best.failure) = (candidate, failure);
                 true
             }

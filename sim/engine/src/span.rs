@@ -3,7 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+use serde::de::{Error, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A length of time, in whole milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,6 +67,21 @@ impl fmt::Display for Shift {
     }
 }
 
+/// Reads a string. The field describes the expected form, for the error about a value of another type.
+struct Text(&'static str);
+
+impl Visitor<'_> for Text {
+    type Value = String;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.0)
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<String, E> {
+        Ok(text.to_owned())
+    }
+}
+
 impl Serialize for Span {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
@@ -74,7 +90,7 @@ impl Serialize for Span {
 
 impl<'de> Deserialize<'de> for Span {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Span, D::Error> {
-        let text = String::deserialize(deserializer)?;
+        let text = deserializer.deserialize_str(Text("a time in quotes, such as \"2s\" or \"250ms\""))?;
         Span::parse(&text).ok_or_else(|| {
             D::Error::custom(format!("`{text}` is not a time: write a number and ms, s, m, h or d, such as \"2s\""))
         })
@@ -89,7 +105,7 @@ impl Serialize for Shift {
 
 impl<'de> Deserialize<'de> for Shift {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Shift, D::Error> {
-        let text = String::deserialize(deserializer)?;
+        let text = deserializer.deserialize_str(Text("a clock offset in quotes, such as \"+1h\" or \"-2s\""))?;
         Shift::parse(&text).ok_or_else(|| {
             D::Error::custom(format!(
                 "`{text}` is not a shift of a clock: write + or -, a number and a unit, such as \"+1h\""

@@ -52,6 +52,13 @@ pub trait World: Clone + Send + Sync {
     /// Draws the plan of a seed.
     fn draw(&self, seed: u64) -> Self::Plan;
 
+    /// The reason why this world cannot run a plan as it is written, if there is one. `file` is used only in the
+    /// message.
+    fn unsupported(&self, file: &str, plan: &Self::Plan) -> Option<String> {
+        let _ = (file, plan);
+        None
+    }
+
     /// Runs a plan.
     fn run(&self, plan: &Self::Plan, how: How) -> Verdict;
 }
@@ -100,6 +107,25 @@ pub trait Plan: Clone + PartialEq + Sized + 'static {
 
     /// Replaces the seed from which a run draws everything that the plan leaves to chance.
     fn reseed(&mut self, seed: u64);
+
+    /// Whether this plan, a smaller version of `original`, still has the acts on which the original's failure depends.
+    ///
+    /// An expectation that a token is revoked also fails, with the same message, in a plan that never revokes it.
+    /// Shrinking does not try plans for which this returns false.
+    fn keeps_dependencies(&self, original: &Self, failure: &Failure) -> bool {
+        let _ = (original, failure);
+        true
+    }
+
+    /// Control experiments for a failure of one of the plan's own expectations: variants of this plan in which the
+    /// expectation should be met, such as one without faults. Empty for any other failure.
+    ///
+    /// Each control that passes for the original plan must pass for a smaller one, so every plan returns its controls
+    /// in the same order.
+    fn controls(&self, failure: &Failure) -> Vec<Self> {
+        let _ = failure;
+        Vec::new()
+    }
 }
 
 /// A bug that can be planted, to see that a check notices it.

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use symbolon_engine::cli::{Ended, Fuzz};
 use symbolon_engine::cluster::{Cluster, Deed};
 use symbolon_engine::explain::{Effort, explain};
 use symbolon_engine::hunt::{Catch, hunt};
@@ -87,4 +88,20 @@ fn a_plan_with_a_mistake_is_refused_with_its_place() {
         let refused = Plan::read("plan.toml", &plan.replace(from, to)).expect_err(to);
         assert!(refused.starts_with("plan.toml: ") && refused.contains(why), "{refused}");
     }
+}
+
+/// A test binary has no `replay` command, so `Fuzz::run` must not start it again.
+#[test]
+fn fuzz_as_a_library_call_reports_a_failure_and_keeps_its_plan() {
+    #[derive(clap::Parser)]
+    struct Arguments {
+        #[command(flatten)]
+        fuzz: Fuzz,
+    }
+    let keep = format!("{}/kept-{}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
+    let arguments = ["test", "--seeds", "0..5000", "--jobs", "1", "--failures", "1", "--keep", &keep];
+    let Arguments { fuzz } = clap::Parser::parse_from(arguments);
+    assert!(matches!(fuzz.run(&with_bug("answer-too-early")), Ok(Ended::Badly)));
+    assert_eq!(std::fs::read_dir(&keep).expect("the directory was created").count(), 1);
+    std::fs::remove_dir_all(&keep).expect("the directory exists");
 }

@@ -6,8 +6,8 @@ use anyhow::Result;
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
 
-use super::source::HOLDS;
-use super::{Ended, Source};
+use super::Ended;
+use super::source::{HOLDS, Selection};
 use crate::explain::{Effort, Explained, explain};
 use crate::fleet::quietly;
 use crate::report::{out, words};
@@ -21,8 +21,8 @@ const WIDTH: u64 = 30;
 /// The failing plan, and how many runs the search may take.
 #[derive(Args)]
 pub struct Explain {
-    /// A seed, as in 42, or the file of a plan, as in plan.toml.
-    plan: Source,
+    #[command(flatten)]
+    plan: Selection,
     /// How many moments of the run are tried: from each on, chance is drawn anew.
     #[arg(long, default_value_t = Effort::USUAL.points, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
     points: u64,

@@ -8,7 +8,7 @@ use clap::Args;
 
 use super::fuzz::print;
 use super::source::text_of;
-use super::{Ended, Misasked};
+use super::{Ended, Misasked, all_reproduced};
 use crate::fleet::{Line, Merged, merge as add_up, read, summary};
 use crate::report::{out, remark};
 
@@ -43,6 +43,7 @@ impl Merge {
             Some(missing) if failed.is_empty() => Err(Misasked(missing).into()),
             missing => {
                 missing.iter().for_each(|missing| remark(missing));
+                all_reproduced(&failed)?;
                 Ok(if failed.is_empty() { Ended::Well } else { Ended::Badly })
             }
         }

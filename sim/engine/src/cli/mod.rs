@@ -1,8 +1,8 @@
 //! The commands of a testbed, for any world: [`main`] is the whole command line of a program that tests one world. Other programs take the
 //! commands that they need, each a set of arguments that runs.
 //!
-//! Exit codes: 0 if everything held, 1 if something did not hold, 2 if the arguments or the plan were wrong, and 130 if the
-//! command was interrupted before anything failed. If the reader of the output closes it early, as `head` does, the command
+//! Exit codes: 0 if everything held, 1 if something did not hold, 2 if the arguments or the plan were wrong, 3 if a
+//! failure did not reproduce in a fresh process, and 130 if the command was interrupted before anything failed. If the reader of the output closes it early, as `head` does, the command
 //! ends with 0 and prints no error. Any other trouble with the output is an error of the command.
 
 mod bugs;
@@ -28,7 +28,7 @@ pub use replay::{Replay, Timeline};
 pub use shrink::{Shrink, Shrinking};
 pub use source::{Source, text_of};
 
-use crate::fleet::INTERRUPTED;
+use crate::fleet::{Failed, INTERRUPTED};
 use crate::report::{is_unread, remark};
 use crate::world::World;
 
@@ -47,6 +47,22 @@ pub enum Ended {
 #[error("{0}")]
 pub struct Misasked(pub String);
 
+/// The error of a command that found failures which a fresh process did not reproduce, with their number.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "SIMULATOR BUG: {0} of the failures did not reproduce in a fresh process. A run depends on something other than \
+     its plan and seed; the `determinism` command finds the first step that differs."
+)]
+struct NotReproduced(usize);
+
+/// Returns an error if any of these failures did not reproduce.
+fn all_reproduced(failed: &[Failed]) -> Result<(), NotReproduced> {
+    match failed.iter().filter(|failed| failed.reproduced == Some(false)).count() {
+        0 => Ok(()),
+        count => Err(NotReproduced(count)),
+    }
+}
+
 /// Turns the result of a command into its exit code, and prints the error if there is one.
 pub fn exit(program: &str, done: Result<Ended>) -> ExitCode {
     match done {
@@ -57,6 +73,10 @@ pub fn exit(program: &str, done: Result<Ended>) -> ExitCode {
         Err(error) if error.is::<Misasked>() => {
             remark(&error.to_string());
             ExitCode::from(2)
+        }
+        Err(error) if error.is::<NotReproduced>() => {
+            remark(&error.to_string());
+            ExitCode::from(3)
         }
         Err(error) => {
             remark(&format!("{program}: {error:#}"));
@@ -76,7 +96,7 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Runs the plans of many seeds, and prints the command that repeats each failure.
+    /// Runs many seeds, with generated plans or one scenario, and prints the command that repeats each failure.
     Fuzz(Fuzz),
     /// Adds up the results that `fuzz --json` printed on several machines.
     Merge(Merge),
@@ -101,6 +121,8 @@ enum Verb {
 }
 
 /// Reads the command line, runs the command in this world, and returns its exit code.
+///
+/// `fuzz` and `determinism` start this program again with other arguments, so call this from the program's `main`.
 pub fn main(world: &impl World) -> ExitCode {
     let arguments = Arguments::parse();
     let Some(world) = world.with_bug(arguments.bug.as_deref()) else {
@@ -108,7 +130,7 @@ pub fn main(world: &impl World) -> ExitCode {
         return exit(world.program(), Err(problem.into()));
     };
     let done = match arguments.verb {
-        Verb::Fuzz(fuzz) => fuzz.run(&world),
+        Verb::Fuzz(fuzz) => fuzz.run_and_confirm(&world),
         Verb::Merge(merge) => merge.run(),
         Verb::Replay(replay) => replay.run(&world),
         Verb::Timeline(timeline) => timeline.run(&world),

@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result};
 use clap::Args;
 
-use super::{Ended, Source};
+use super::Ended;
+use super::source::Selection;
+use crate::fleet::{Outcome, quietly, run_one, run_plan};
 use crate::history::History;
 use crate::report::html::{self, Page};
 use crate::report::out;
@@ -25,17 +27,20 @@ pub struct Replay {
     /// Also draws the run as a page that opens in any browser, and writes it to this file.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
+    /// Prints only the result, as one line of JSON: whether the run passed, its trace, and the failed check.
+    #[arg(long, conflicts_with_all = ["story", "html", "brief", "all"])]
+    json: bool,
 }
 
 /// The plan whose timeline is printed.
 #[derive(Args)]
 pub struct Timeline {
-    /// A seed, as in 42, or the file of a plan, as in plan.toml.
-    plan: Source,
+    #[command(flatten)]
+    plan: Selection,
     /// Leaves out refused messages, and steps that had no effect.
     #[arg(long, conflicts_with = "all")]
     brief: bool,
-    /// Prints every message between nodes, too.
+    /// Also prints every message between nodes, and every skipped step.
     #[arg(long)]
     all: bool,
 }
@@ -43,6 +48,9 @@ pub struct Timeline {
 impl Replay {
     /// Runs the plan in this world, and reports the run.
     pub fn run(&self, world: &impl World) -> Result<Ended> {
+        if self.json {
+            return self.print_outcome(world);
+        }
         let plan = self.which.plan.read(world)?;
         let verdict = world.run(&plan, How::Told);
         let history = verdict.history.as_deref().context("a run that is told has a history")?;
@@ -52,16 +60,34 @@ impl Replay {
             std::fs::write(file, drawn(&plan, &line, history, &told)).with_context(|| file.display().to_string())?;
         }
         let mut out = out();
+        if let Some(failure) = verdict.failure.clone() {
+            writeln!(out, "FAILED: {}\n", failure.in_names(history).sentence(plan.nodes()))?;
+        }
+        if !told.is_empty() {
+            writeln!(out, "Events that led to the failure")?;
+            told.iter().try_for_each(|sentence| writeln!(out, "  {}", sentence.text))?;
+            writeln!(out)?;
+        }
         writeln!(out, "{line}\n\n{}\n{}", plan.story().trim_end(), plan.size())?;
         plan.weather().iter().try_for_each(|line| writeln!(out, "{line}"))?;
         if !self.story {
             write!(out, "\n{}", timeline(history, self.which.detail()))?;
         }
-        if !told.is_empty() {
-            writeln!(out, "\nWhat led there")?;
-            told.iter().try_for_each(|sentence| writeln!(out, "  {}", sentence.text))?;
-        }
         conclude(&mut out, &plan, &verdict, history)
+    }
+
+    /// Runs the plan exactly as `fuzz` does, where a panic is a failure too, and prints the outcome as JSON.
+    fn print_outcome(&self, world: &impl World) -> Result<Ended> {
+        let run = match self.which.plan.generated() {
+            Some(seed) => quietly(|| run_one(world, seed)),
+            None => {
+                let plan = self.which.plan.read(world)?;
+                quietly(|| run_plan(world, 0, || plan))
+            }
+        };
+        let outcome = Outcome::of(&run);
+        writeln!(out(), "{}", serde_json::to_string(&outcome)?)?;
+        Ok(if outcome.pass { Ended::Well } else { Ended::Badly })
     }
 }
 

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::Args;
 
-use super::source::HOLDS;
-use super::{Ended, Source};
+use super::Ended;
+use super::source::{HOLDS, Selection};
 use crate::fleet::quietly;
 use crate::report::{out, remark};
 use crate::shrink::{Bound, Shrunk, shrink};
@@ -17,8 +17,8 @@ use crate::world::{How, Plan, World};
 /// The plan to shrink.
 #[derive(Args)]
 pub struct Shrink {
-    /// A seed, as in 42, or the file of a plan, as in plan.toml.
-    plan: Source,
+    #[command(flatten)]
+    plan: Selection,
     /// Writes the smaller plan to this file, instead of standard output.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,

@@ -2,8 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use clap::Args;
+
 use super::Misasked;
-use crate::fleet::{command, replay};
+use crate::fleet::{command, replay, replay_file};
+use crate::report::remark;
 use crate::world::{Plan, World};
 
 /// Printed where a command is asked about a failure, and the run has none.
@@ -25,27 +28,53 @@ impl std::str::FromStr for Source {
         if text.bytes().all(|byte| byte.is_ascii_digit()) {
             return text.parse().map(Source::Seed).map_err(|_| format!("{text} is no seed: a seed has 64 bits"));
         }
-        if text.ends_with(".toml") {
+        if text.ends_with(".toml") || Path::new(text).exists() {
             return Ok(Source::File(text.into()));
         }
         Err(format!("{text:?} is neither a seed, as in 42, nor the file of a plan, as in plan.toml"))
     }
 }
 
-impl Source {
-    /// Reads the plan from its file, or draws it from the seed as this world does.
+/// The arguments that select one plan.
+#[derive(Args)]
+pub(super) struct Selection {
+    /// A seed, as in 42, or the file of a plan, as in plan.toml.
+    plan: Source,
+    /// Replaces the plan's own seed, which decides latencies, losses and everything else that the plan leaves open.
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+}
+
+impl Selection {
+    /// Reads the plan from its file, or generates it from the seed as this world does.
     pub(super) fn read<W: World>(&self, world: &W) -> Result<W::Plan, Misasked> {
-        match self {
-            Source::Seed(seed) => Ok(world.draw(*seed)),
-            Source::File(file) => W::Plan::read(&file.display().to_string(), &text_of(file)?).map_err(Misasked),
+        let mut plan = match &self.plan {
+            Source::Seed(seed) => world.draw(*seed),
+            Source::File(file) => {
+                let name = file.display().to_string();
+                let plan = W::Plan::read(&name, &text_of(file)?).map_err(Misasked)?;
+                world.unsupported(&name, &plan).iter().for_each(|problem| remark(&format!("warning: {problem}")));
+                plan
+            }
+        };
+        self.seed.into_iter().for_each(|seed| plan.reseed(seed));
+        Ok(plan)
+    }
+
+    /// The seed that generates the plan, if the plan is exactly that of a seed.
+    pub(super) fn generated(&self) -> Option<u64> {
+        match (&self.plan, self.seed) {
+            (Source::Seed(seed), None) => Some(*seed),
+            _ => None,
         }
     }
 
     /// The command that runs the same plan again.
     pub(super) fn line(&self, world: &impl World) -> String {
-        match self {
-            Source::Seed(seed) => replay(world, *seed),
-            Source::File(file) => command(world, "replay", &file.display().to_string()),
+        match (&self.plan, self.seed) {
+            (Source::Seed(seed), None) => replay(world, None, *seed),
+            (Source::Seed(plan), Some(seed)) => command(world, "replay", &format!("{plan} --seed {seed}")),
+            (Source::File(file), seed) => replay_file(world, file, seed),
         }
     }
 }
@@ -53,7 +82,7 @@ impl Source {
 /// The text of a file that was named on the command line.
 ///
 /// # Errors
-/// The file cannot be read.
+/// The file cannot be read or decoded.
 pub fn text_of(file: &Path) -> Result<String, Misasked> {
-    std::fs::read_to_string(file).map_err(|error| Misasked(format!("{}: {error}", file.display())))
+    crate::text::read(file).map_err(Misasked)
 }

@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::confirm::Confirmation;
+use super::scenario::{Scenario, ScenarioId, replay_file};
 use super::seeds::{Seeds, Shard};
 use super::spread::Spread;
-use super::work::Run;
+use super::work::{Done, Order};
 use crate::failure::sentence;
 use crate::world::{Build, Counts, Verdict, World};
 
@@ -34,6 +36,9 @@ pub struct Head {
     /// A bug that was planted on purpose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planted: Option<String>,
+    /// The scenario that was run with each seed, if the seeds did not generate plans.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scenario: Option<ScenarioId>,
     /// The seeds: one range, unless ranges were merged.
     pub seeds: Vec<Seeds>,
     /// The share of the seeds that this machine runs.
@@ -56,6 +61,15 @@ pub struct Failed {
     pub what: String,
     /// The command that runs the seed again.
     pub replay: String,
+    /// Whether a fresh process reproduced the failure. Absent if the failure was not replayed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reproduced: Option<bool>,
+    /// How the replay differed, if it did not reproduce the failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub divergence: Option<String>,
+    /// The file to which `--keep` wrote the plan.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept: Option<String>,
 }
 
 /// The totals over all seeds.
@@ -103,16 +117,20 @@ pub enum Why {
 }
 
 impl Head {
-    pub fn new(world: &impl World, seeds: Seeds, shard: Shard) -> Head {
+    pub fn new(order: &Order<impl World>) -> Head {
+        let Order { world, scenario, seeds, shard, .. } = order;
         let (build, planted) = (world.build(), world.bug().map(str::to_owned));
-        let world = world.name().to_owned();
-        Head { form: FORM, build, world, planted, seeds: vec![seeds], shard, missing: Vec::new() }
+        let (world, scenario) = (world.name().to_owned(), scenario.as_ref().map(Scenario::id));
+        Head { form: FORM, build, world, planted, scenario, seeds: vec![*seeds], shard: *shard, missing: Vec::new() }
     }
 }
 
 /// The command that runs a seed again. If the build is known, a shell comment after the command names it.
-pub fn replay(world: &impl World, seed: u64) -> String {
-    let command = command(world, "replay", &seed.to_string());
+pub fn replay(world: &impl World, scenario: Option<&Scenario>, seed: u64) -> String {
+    let command = match scenario {
+        Some(scenario) => replay_file(world, &scenario.file, Some(seed)),
+        None => command(world, "replay", &seed.to_string()),
+    };
     let build = world.build();
     if build == Build::default() { command } else { format!("{command}  # {build}") }
 }
@@ -125,17 +143,31 @@ pub fn command(world: &impl World, verb: &str, of: &str) -> String {
 
 impl Failed {
     /// The JSON line that reports a failed run. `None` if the run did not fail.
-    pub fn of(run: &Run, world: &impl World) -> Option<Failed> {
+    pub fn of(done: &Done, order: &Order<impl World>) -> Option<Failed> {
+        let Done { run, confirmation, kept } = done;
         let failure = run.verdict.failure.clone()?;
-        let (check, replay) = (failure.check.to_owned(), replay(world, run.seed));
+        let (reproduced, divergence) = match confirmation {
+            Some(Confirmation::Reproduced) => (Some(true), None),
+            Some(Confirmation::Diverged(how)) => (Some(false), Some(how.clone())),
+            Some(Confirmation::Unavailable(_)) | None => (None, None),
+        };
         Some(Failed {
             seed: run.seed,
-            check,
+            check: failure.check.to_owned(),
             at_ms: failure.at_ms,
             node: run.node.clone(),
             what: failure.what,
-            replay,
+            replay: replay(&order.world, order.scenario.as_ref(), run.seed),
+            reproduced,
+            divergence,
+            kept: kept.as_ref().and_then(|kept| Some(kept.as_ref().ok()?.file.display().to_string())),
         })
+    }
+
+    /// The line that reports this failure as a simulator bug, if a fresh process did not reproduce it.
+    pub fn simulator_bug(&self) -> Option<String> {
+        let how = self.divergence.as_ref()?;
+        Some(format!("SIMULATOR BUG: this failure does not reproduce in a fresh process: {how}"))
     }
 
     /// The failure in one sentence.

@@ -85,11 +85,13 @@ pub fn merge(parts: &[Part]) -> Result<Merged, String> {
 fn same_kind(one: &Part, other: &Part) -> Result<(), String> {
     let (a, b) = (&one.head, &other.head);
     let planted = |head: &Head| head.planted.clone().unwrap_or_else(|| "nothing".into());
+    let scenario = |head: &Head| head.scenario.as_ref().map_or("none".into(), |scenario| scenario.hash.clone());
     for (kind, a, b) in [
         ("commit", a.build.commit.clone(), b.build.commit.clone()),
         ("lock file", a.build.lock.clone(), b.build.lock.clone()),
         ("world", a.world.clone(), b.world.clone()),
         ("planted bug", planted(a), planted(b)),
+        ("scenario", scenario(a), scenario(b)),
     ] {
         if a != b {
             let (one, other) = (&one.file, &other.file);

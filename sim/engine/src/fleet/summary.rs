@@ -24,7 +24,8 @@ fn write(text: &mut String, head: &Head, failed: &[Failed], sum: &Sum) -> fmt::R
         Why::Interrupted => "; interrupted",
     };
     let (ranges, held) = (Seeds::words(&head.seeds), seeds - sum.failed);
-    write!(text, "{seeds} of {planned} seeds of {ranges}{share} in the {} world: ", head.world)?;
+    let scenario = head.scenario.as_ref().map_or(String::new(), |scenario| format!(" for {}", scenario.file));
+    write!(text, "{seeds} of {planned} seeds of {ranges}{share}{scenario} in the {} world: ", head.world)?;
     writeln!(text, "{held} held, {} failed{ending}", sum.failed)?;
     let (wall_s, cpu_s) = (*wall_ms as f64 / 1000.0, *cpu_ms as f64 / 1000.0);
     let (wall, cpu) = (rate(*seeds, *wall_ms), rate(*seeds, *cpu_ms));
@@ -46,8 +47,19 @@ fn write(text: &mut String, head: &Head, failed: &[Failed], sum: &Sum) -> fmt::R
         writeln!(text)?;
     }
     writeln!(text, "  {}", head.build)?;
+    failures(text, failed, *seeds)
+}
+
+/// Lists the failures, each with its cause and then the command that replays it.
+fn failures(text: &mut String, failed: &[Failed], seeds: u64) -> fmt::Result {
     if !failed.is_empty() {
-        writeln!(text, "\nfailed:")?;
+        // A merge counts no seeds of a machine whose totals are missing, but it lists that machine's failures.
+        writeln!(text, "\nFAILED: {} of {} seeds", failed.len(), seeds.max(failed.len() as u64))?;
     }
-    failed.iter().try_for_each(|failed| writeln!(text, "{}\n  {}", failed.replay, failed.sentence()))
+    for failed in failed {
+        writeln!(text, "\nseed {}: {}", failed.seed, failed.sentence())?;
+        failed.simulator_bug().iter().try_for_each(|line| writeln!(text, "{line}"))?;
+        writeln!(text, "{}", failed.replay)?;
+    }
+    Ok(())
 }

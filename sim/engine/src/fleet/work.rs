@@ -11,9 +11,11 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use rustix::time::{ClockId, clock_gettime};
 
+use super::confirm::{Confirmation, confirm};
 use super::interrupt::Interrupt;
 use super::keep::{Kept, keep};
 use super::line::{Sum, Why};
+use super::scenario::{Scenario, plan_of};
 use super::seeds::{Seeds, Shard};
 use crate::failure::Failure;
 use crate::shrink::Bound;
@@ -27,6 +29,8 @@ const WAITING: usize = 64;
 /// The job of a fleet: the world, the seeds to run, and the limits.
 pub struct Order<W> {
     pub world: W,
+    /// The scenario that is run with each seed. Without one, each seed generates a plan.
+    pub scenario: Option<Scenario>,
     pub seeds: Seeds,
     /// This machine's share of the seeds.
     pub shard: Shard,
@@ -36,6 +40,8 @@ pub struct Order<W> {
     pub budget: Option<Duration>,
     /// No seed starts after this many failures.
     pub failures: u64,
+    /// Whether each failure is replayed by this program's `replay` command, in a fresh process.
+    pub confirms: bool,
     /// The directory for the plans of failed seeds. Without one, no plan is kept.
     pub keep: Option<PathBuf>,
     /// The limits for shrinking the plans of failed seeds.
@@ -53,6 +59,8 @@ pub struct Run {
 /// The result of one seed, and its plan if that was saved to a file.
 pub struct Done {
     pub run: Run,
+    /// The result of replaying a failure in a fresh process. `None` if nothing failed or failures are not replayed.
+    pub confirmation: Option<Confirmation>,
     /// The kept plan of a failed seed, or the reason why it could not be written. `None` if nothing failed or no
     /// plans are kept.
     pub kept: Option<Result<Kept, String>>,
@@ -60,8 +68,13 @@ pub struct Done {
 
 /// Runs a seed. If the run panics, this seed has failed, and the other seeds go on.
 pub fn run_one(world: &impl World, seed: u64) -> Run {
+    run_plan(world, seed, || world.draw(seed))
+}
+
+/// Builds the plan of a seed and runs it. A panic in either is reported as a failure.
+pub fn run_plan<W: World>(world: &W, seed: u64, plan: impl FnOnce() -> W::Plan) -> Run {
     let run = catch_unwind(AssertUnwindSafe(|| {
-        let plan = world.draw(seed);
+        let plan = plan();
         let mut verdict = world.run(&plan, How::Plain);
         verdict.failure = verdict.failure.map(|failure| named(world, &plan, failure));
         let node = verdict.failure.as_ref().and_then(|failure| plan.nodes().get(failure.node?)).cloned();
@@ -174,13 +187,18 @@ fn work<W: World>(order: &Order<W>, next: &AtomicU64, failed: &AtomicU64, stop: 
     while !stop.load(Ordering::Relaxed) {
         let place = next.fetch_add(1, Ordering::Relaxed);
         let Some(seed) = order.shard.seed(order.seeds, place) else { return };
-        let run = run_one(&order.world, seed);
+        let (scenario, begun) = (order.scenario.as_ref(), Instant::now());
+        let run = run_plan(&order.world, seed, || plan_of(&order.world, scenario, seed));
         let failure = run.verdict.failure.as_ref();
         if failure.is_some() && failed.fetch_add(1, Ordering::Relaxed) + 1 >= order.failures {
             stop.store(true, Ordering::Relaxed);
         }
-        let kept = failure.and_then(|failure| Some(keep(order, order.keep.as_ref()?, seed, failure)));
-        if out.send(Done { run, kept }).is_err() {
+        let confirms = failure.is_some() && order.confirms;
+        let confirmation = confirms.then(|| confirm(&order.world, scenario, &run, begun.elapsed()));
+        let is_reproducible = !matches!(confirmation, Some(Confirmation::Diverged(_)));
+        let kept = failure.zip(order.keep.as_ref());
+        let kept = kept.map(|(failure, dir)| keep(order, dir, (seed, failure), is_reproducible));
+        if out.send(Done { run, confirmation, kept }).is_err() {
             return;
         }
     }

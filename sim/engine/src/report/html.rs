@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::causes::{Causes, Tracer};
 use super::story::Sentence;
-use super::{timeline, words};
+use super::{skipped, timeline, words};
 use crate::history::{Cargo, Entry, Fate, History, Kind, Loss, Message, Place};
 
 /// The most entries and messages that a page shows. Of a longer run it shows the end.
@@ -89,6 +89,7 @@ fn data(page: &Page<'_>) -> Value {
         "messages": messages,
         "story": story.collect::<Vec<Value>>(),
         "failure": failure(history),
+        "skipped": skipped::folded(history),
         "omitted": history.left_out + shown.entries + shown.messages,
     })
 }

@@ -4,6 +4,7 @@ pub mod causes;
 pub mod html;
 mod out;
 pub mod overview;
+pub mod skipped;
 pub mod story;
 pub mod timeline;
 pub mod words;

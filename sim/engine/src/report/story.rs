@@ -6,7 +6,7 @@ mod spread;
 
 use std::collections::BTreeSet;
 
-use super::words;
+use super::{skipped, words};
 use crate::history::{Entry, History, Kind, Place};
 
 /// The maximum number of sentences in the story of a failure.
@@ -167,6 +167,7 @@ impl Tale<'_> {
         let entries = history.entries[..self.end].iter().enumerate().rev();
         let entries = entries.filter(|(place, entry)| here(entry) && !hidden.contains(place));
         let usual = entries.filter(|(_, entry)| super::timeline::is_usual(&entry.kind));
+        let usual = usual.filter(|(_, entry)| skipped::reason(&entry.kind).is_none());
         let last: Vec<Place> = usual.take(8).map(|(place, _)| place).collect();
         for place in last {
             self.repeat(place, 4, &self.at_node(&history.entries[place]));

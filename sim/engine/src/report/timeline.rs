@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::words;
+use super::{skipped, words};
 use crate::history::{Entry, History, Kind, Place, Weight};
 
 /// How much of a run the timeline shows.
@@ -12,7 +12,7 @@ use crate::history::{Entry, History, Kind, Place, Weight};
 pub enum Detail {
     /// The same as `Usual`, without refused messages and steps that had no effect.
     Brief,
-    /// Everything except messages, failed gossip rounds and routine events.
+    /// Everything except messages, failed gossip rounds and routine events. Many skipped steps become one line.
     Usual,
     /// Everything that the history holds, with every message.
     All,
@@ -40,9 +40,12 @@ struct Line {
 /// The timeline as text.
 pub fn timeline(history: &History, detail: Detail) -> String {
     let (hidden, is_all) = (history.told_by_others(), detail == Detail::All);
+    let folded = skipped::folded(history).filter(|_| !is_all);
     let is_wanted = |(place, entry): &(Place, &Entry)| {
         let is_minor = matches!(entry.kind, Kind::Vain { .. } | Kind::Refused { .. });
-        is_all || is_usual(&entry.kind) && !hidden.contains(place) && !(is_minor && detail == Detail::Brief)
+        let is_folded = folded.is_some() && skipped::reason(&entry.kind).is_some();
+        let is_omitted = is_folded || is_minor && detail == Detail::Brief;
+        is_all || is_usual(&entry.kind) && !hidden.contains(place) && !is_omitted
     };
     let entries = history.entries.iter().enumerate().filter(is_wanted).map(|(place, entry)| {
         let mut line = line(history, entry);
@@ -62,7 +65,25 @@ pub fn timeline(history: &History, detail: Detail) -> String {
     let beginning = if is_all { 0 } else { beginning(history) };
     let later = lines.split_off(lines.partition_point(|(place, _)| *place < beginning));
     let later = later.into_iter().map(|(_, line)| line);
-    render(history, &fold(begun(lines).into_iter().chain(later)))
+    let table = render(history, &fold(begun(lines).into_iter().chain(later)));
+    match folded.filter(|_| detail == Detail::Usual) {
+        Some(folded) => format!("{table}\n{folded}. --all lists them.\n"),
+        None => table,
+    }
+}
+
+/// Renumbers the states of a history, so that the letters begin with A when the plan begins. The many states through
+/// which nodes pass while they start get the last letters, and a change to that phase does not shift all others.
+pub fn renumber_states(history: &mut History) {
+    let (startup, later) = history.entries.split_at(beginning(history).saturating_sub(1));
+    let mut numbers: BTreeMap<usize, usize> = BTreeMap::new();
+    for state in later.iter().chain(startup).flat_map(|entry| entry.states.iter().flatten()) {
+        let next = numbers.len();
+        numbers.entry(*state).or_insert(next);
+    }
+    for entry in &mut history.entries {
+        entry.states = entry.states.iter().map(|state| state.map(|state| numbers[&state])).collect();
+    }
 }
 
 /// The number of entries before the first step of the plan: until then nodes only start and find each other.
@@ -96,6 +117,7 @@ pub(super) fn family(kind: &Kind) -> &'static str {
         Kind::Changed { routine: true, .. } => "routine",
         Kind::Changed { routine: false, .. } => "change",
         Kind::Answer { .. } => "answer",
+        Kind::Vain { .. } if skipped::reason(kind).is_some() => "skipped",
         Kind::Vain { .. } => "vain",
         Kind::Up { .. } => "up",
         Kind::Down => "down",

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::skipped;
 use crate::history::{Entry, Fate, History, Kind, Loss, Message};
 
 /// Describes an entry in words, without its time and its node.
@@ -10,7 +11,8 @@ pub fn entry(history: &History, entry: &Entry) -> String {
     match &entry.kind {
         Kind::Step { title, .. } => title.clone(),
         Kind::Answer { what, .. } | Kind::Noted { what, .. } | Kind::Changed { what, .. } => what.clone(),
-        Kind::Vain { what, why, .. } => format!("{what}, in vain: {why}"),
+        Kind::Vain { what, why, .. } if why.starts_with(skipped::PREFIX) => format!("{what}: {why}"),
+        Kind::Vain { what, why, .. } => format!("{what}: refused, {why}"),
         Kind::Up { kept: true } => "up".into(),
         Kind::Up { kept: false } => "up, on another disk".into(),
         Kind::Down => "down".into(),

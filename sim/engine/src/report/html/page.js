@@ -16,12 +16,13 @@ const FILTERS = [
   ["key", "messages about wrapping keys", "--teal", true, false],
   ["beat", "heartbeats", "--faint", true, false],
   ["merge", "changes that arrive", "--soft", false, true],
-  ["vain", "steps without effect", "--soft", false, true],
+  ["vain", "refused steps", "--soft", false, true],
+  ["skipped", "skipped steps", "--soft", false, data.skipped === null],
   ["note", "keys, readiness and clocks", "--soft", false, true],
   ["refusal", "refused and unanswered messages", "--soft", false, false],
   ["routine", "routine", "--soft", false, false],
 ];
-const FILTER_OF = { merge: "merge", vain: "vain", note: "note", clock: "note", routine: "routine", refusal: "refusal", silence: "refusal" };
+const FILTER_OF = { merge: "merge", vain: "vain", skipped: "skipped", note: "note", clock: "note", routine: "routine", refusal: "refusal", silence: "refusal" };
 const shown = Object.fromEntries(FILTERS.map(([key, , , , on]) => [key, on]));
 
 // What the reader chose: an entry, a message or a sentence, with all that belongs to it; the beginning; the story alone.
@@ -381,7 +382,7 @@ function furnish() {
   $("about").textContent = data.about;
   $("replay").textContent = data.replay;
   const omitted = data.omitted ? [`the first ${data.omitted} entries and messages are left out`] : [];
-  $("facts").textContent = [`${N} nodes`, isReal ? `${when(0)} to ${when(data.end)} UTC` : when(data.end), ...data.weather, ...omitted].join(" · ");
+  $("facts").textContent = [`${N} nodes`, isReal ? `${when(0)} to ${when(data.end)} UTC` : when(data.end), ...data.weather, ...omitted, ...(data.skipped ? [data.skipped] : [])].join(" · ");
   $("copy").hidden = isReal;
   $("failure").hidden = !data.failure;
   $("why").hidden = !data.story.length;
