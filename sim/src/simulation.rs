@@ -8,7 +8,7 @@ use crate::coverage::Situation;
 use crate::mutants::CATALOGUE;
 use crate::plan::{Plan, draw, draw_busy, draw_everyday};
 use crate::worlds::quick::{self, Planted};
-use crate::worlds::whole;
+use crate::worlds::{Cannot, whole};
 
 /// Characters of a hash that are shown to people.
 const SHORT: usize = 12;
@@ -97,6 +97,14 @@ impl symbolon_engine::World for Simulation {
             World::Quick => draw(seed),
             World::Whole => draw_busy(seed),
         }
+    }
+
+    fn unsupported(&self, file: &str, plan: &Plan) -> Option<String> {
+        let Cannot { line, problem } = match self.world {
+            World::Quick => quick::cannot(plan),
+            World::Whole => whole::cannot(plan),
+        }?;
+        Some(format!("{file}:{line}: {problem}"))
     }
 
     fn run(&self, plan: &Plan, how: How) -> symbolon_engine::Verdict {

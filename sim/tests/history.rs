@@ -96,6 +96,26 @@ fn the_timeline_shows_nodes_becoming_equal() {
     assert_eq!(text, timeline(&told(SPLIT), Detail::Usual));
 }
 
+/// Node records and wrapping keys are part of the state, although no step of a plan names them.
+#[test]
+fn state_letters_are_equal_exactly_when_the_nodes_have_converged() {
+    for step in ["rotate-key = true", "set-cluster-key = \"k\"", "define-scope = \"read\""] {
+        let converged = "[[expect]]\nwithin = \"20s\"\nconverged = true\n";
+        let plan = format!(
+            "story = \"s\"\nnodes = 2\n[[step]]\nat = \"2s\"\ndo = {{ partition = [[\"n1\"], [\"n2\"]], for = \"1s\" }}\n\
+             [[step]]\non = \"n1\"\ndo = {{ {step} }}\n{converged}"
+        );
+        let history = told(&plan);
+        let met = history.entries.iter().position(|entry| matches!(entry.kind, Kind::Expected { .. }));
+        let (before, after) = history.entries.split_at(met.expect("the nodes converge"));
+        let is_equal = |entry: &Entry| entry.states[0] == entry.states[1];
+        assert!(is_equal(&after[0]), "{step}");
+        // The expectation is checked every 5 ms.
+        let last_unmet = before.iter().rfind(|entry| entry.at_ms + 5 < after[0].at_ms).expect("it takes time");
+        assert!(!is_equal(last_unmet), "{step}: {}", timeline(&history, Detail::All));
+    }
+}
+
 #[test]
 fn the_timeline_contains_no_random_ids() {
     for seed in 0..8 {

@@ -209,10 +209,55 @@ fn an_unknown_key_is_named_with_its_line() {
 fn a_step_has_one_verb_that_exists() {
     refused("[[step]]\non = \"n1\"\n", "p.toml:3: a step needs `do`");
     refused("[[step]]\ndo = \"kill\"\n", "p.toml:4: `do` is a table");
-    refused("[[step]]\ndo = { explode = true }\n", "p.toml:4: no verb here; verbs are login");
+    refused("[[step]]\ndo = { explode = true }\n", "p.toml:4: unknown action `explode`");
     refused("[[step]]\ndo = { kill = true, wait = \"1s\" }\n", "one step does one thing");
     refused("[[step]]\ndo = { kill = false }\n", "p.toml:4: only `true` makes sense");
     refused("[step]\ndo = { kill = true }\n", "write [[step]]");
+}
+
+#[test]
+fn a_misspelled_name_gets_a_suggestion() {
+    refused(
+        "[[step]]\ndo = { partiton = [], for = \"1s\" }\n",
+        "p.toml:4: unknown action `partiton`; did you mean `partition`?",
+    );
+    refused("[[step]]\ndo = { crash = true }\n", "did you mean `kill`?");
+    refused("[[step]]\ndo = { Create_Client = \"c\" }\n", "did you mean `create-client`?");
+    refused("[[step]]\ndo = {}\n", "`do` is empty");
+    refused("[weather]\nlost_requests = 1\n", "did you mean `lost-requests`?");
+    refused("[[expect]]\nscope = { id = \"s\", is = \"visable\" }\n", "did you mean `visible`?");
+    assert!(!plan("[[step]]\ndo = { zzz = true }\n").unwrap_err().contains("did you mean"));
+}
+
+#[test]
+fn a_value_of_the_wrong_type_is_reported_with_its_key_and_the_expected_form() {
+    refused("[[step]]\nat = 5\ndo = { kill = true }\n", "p.toml:4: `at` must be a time in quotes, such as \"2s\"");
+    refused("[[step]]\ndo = { cut = [\"n2\", \"n3\"] }\n", "p.toml:4: `cut` must be the name of one node");
+    refused("[[step]]\ndo = { partition = [\"n1\", \"n2\"] }\n", "`partition` must be a list of groups");
+    refused("[weather]\nlost-requests = 0.1\n", "p.toml:4: `lost-requests` must be a whole number of thousandths");
+    refused("[weather]\nlatency = \"5ms\"\n", "`latency` must be a range of times");
+    refused("[[expect]]\nready = \"true\"\n", "`ready` must be true or false");
+    refused("seed = -1\n", "p.toml:3: `seed` must be a whole number");
+}
+
+#[test]
+fn a_mistake_outside_the_acts_is_reported_at_its_line() {
+    refused("heals = [\"n7\"]\n", "p.toml:3: there is no node `n7`");
+    refused("[clocks.n1]\nppm = 1\n[clocks.n7]\nppm = 1\n", "p.toml:5: there is no node `n7`");
+    refused("[weather]\nsilent = 1\ntwice = 1001\n", "p.toml:5: weather.twice");
+}
+
+#[test]
+fn characters_from_word_processors_are_named() {
+    refused("until = \u{201c}1s\u{201d}\n", "U+201C, a typographic quote");
+    refused("until\u{a0}= \"1s\"\n", "U+00A0, a special space");
+}
+
+#[test]
+fn a_node_cannot_cut_the_link_to_itself() {
+    refused("[[step]]\non = \"n2\"\ndo = { cut = \"n2\" }\n", "p.toml:3: `cut` names the link from n2 to itself");
+    refused("[[step]]\non = [\"n2\"]\ndo = { clog = \"n2\" }\n", "`clog` names the link from n2 to itself");
+    assert!(plan("[[step]]\ndo = { cut = \"n2\" }\n").is_ok(), "the links from all other nodes are cut");
 }
 
 #[test]

@@ -72,8 +72,11 @@ fn a_plan_that_does_not_hold_ends_with_1_and_its_line() {
     let output = room.run(&late, &QUICK);
     let said = out(&output);
     assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("p.toml:9: this did not hold"), "{said}");
-    assert!(said.contains("FAIL") && said.contains("symbolon-sim replay"), "{said}");
+    assert!(said.contains("p.toml:9: client shop is gone: n1: still there"), "{said}");
+    assert!(
+        said.trim_start().starts_with("FAILED: 1 of 1 expectation not met\n") && said.contains("symbolon-sim replay"),
+        "{said}"
+    );
     assert!(!said.contains("wait 1s"), "nothing is done after a failure: {said}");
 }
 
@@ -107,17 +110,17 @@ fn a_wrong_question_is_named_with_its_line_and_ends_with_2() {
     misasked(&run(".", &QUICK), ".: Is a directory");
     misasked(&room.run("wether = 1\n", &QUICK), "p.toml:3: unknown field `wether`");
     misasked(&room.run("version = 2\n", &QUICK), "p.toml:3: version 2 of the language is not known here");
-    misasked(&room.run("[[step]]\ndo = { explode = true }\n", &QUICK), "p.toml:4: no verb here; verbs are login");
+    misasked(&room.run("[[step]]\ndo = { explode = true }\n", &QUICK), "p.toml:4: unknown action `explode`");
     misasked(&room.run("[[step]]\non = \"n9\"\ndo = { kill = true }\n", &QUICK), "p.toml:3: there is no node `n9`");
     misasked(&room.run("[[step]]\ndo = { revoke = \"t\" }\n", &QUICK), "no earlier step makes the token `t`");
     misasked(&room.run("story = ", &QUICK), "p.toml:3: ");
     misasked(&room.run(HOLDS, &["--world", "slow"]), "invalid value 'slow'");
     misasked(&room.run(HOLDS, &["--world", "quick", "--interactive"]), "--world live");
     misasked(&room.run(HOLDS, &["--wordl", "quick"]), "unexpected argument '--wordl'");
-    std::fs::write(room.0.path().join("b.toml"), [0xff, 0xfe]).unwrap();
+    std::fs::write(room.0.path().join("b.toml"), b"# a\n# \xe4\n").unwrap();
     misasked(
         &run(&room.0.path().join("b.toml").display().to_string(), &QUICK),
-        "b.toml: stream did not contain valid",
+        "b.toml:2: the file is not valid UTF-8",
     );
 }
 
@@ -141,7 +144,7 @@ fn a_step_must_be_refused_if_the_plan_says_so() {
     assert_eq!(room.run(&format!("{down}{asks}"), &QUICK).status.code(), Some(0));
     let up = room.run(&format!("[[step]]\ndo = {{ wait = \"1s\" }}\n{asks}"), &QUICK);
     assert_eq!(up.status.code(), Some(1));
-    assert!(out(&up).contains("p.toml:5: this did not hold"), "{}", out(&up));
+    assert!(out(&up).contains("p.toml:5: define scope x: it was not refused"), "{}", out(&up));
     let plain = asks.replace("refused = true\n", "");
     assert_eq!(room.run(&format!("{down}{plain}"), &QUICK).status.code(), Some(1));
 }
@@ -163,7 +166,7 @@ do = { wait = "100ms" }
     assert_eq!(output.status.code(), Some(1), "{said}");
     let (_, after) = said.split_once('✗').unwrap_or_else(|| panic!("a node that is down defines no scope: {said}"));
     assert!(after.contains("define scope read") && !after.contains('✓'), "{said}");
-    assert!(after.contains("p.toml:6: this did not hold"), "{said}");
+    assert!(after.contains("p.toml:6: define scope read: "), "{said}");
 }
 
 #[test]
@@ -191,7 +194,7 @@ fn a_step_that_fails_after_a_while_gets_a_cross_and_no_tick() {
     let acts = format!("[[step]]\ndo = {{ wait = \"1s\" }}\n[[step]]\n{WRONG_PASSWORD}");
     for acts in [acts, format!("[[step]]\n{WRONG_PASSWORD}")] {
         let text = out(&Room::new().run(&acts, &["--world", "quick"]));
-        let lines: Vec<&str> = text.lines().filter(|line| line.contains("log in alice")).collect();
+        let lines: Vec<&str> = text.lines().filter(|line| line.contains("  log in alice")).collect();
         assert!(matches!(lines[..], [only] if only.contains('✗')), "{text}");
     }
 }

@@ -43,7 +43,7 @@ pub fn same_entries(one: &View, other: &View) -> bool {
 }
 
 /// The parts in which two views differ, with the counts of both sides where there are any.
-fn differing(one: &View, other: &View) -> String {
+pub fn differing(one: &View, other: &View) -> String {
     let changes = |view: &View| view.cells.vector().iter().map(|(_, seq)| seq).sum::<u64>();
     let records = |view: &View| view.nodes.values().map(|record| (record.node, record.version)).collect::<Vec<_>>();
     let wrapping = |view: &View| view.wrapping.keys.iter().map(|key| key.id).collect::<Vec<_>>();

@@ -50,7 +50,7 @@ use anyhow::{Context, Error, Result, anyhow, bail, ensure};
 
 use crate::plan::{Chance, Plan};
 
-pub use convergence::same_entries;
+pub use convergence::{differing, same_entries};
 pub use end::{Calm, End, FinalState};
 pub use kinds::Kinds;
 pub use log::{Log, Logged};

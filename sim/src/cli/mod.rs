@@ -1,7 +1,7 @@
 //! The command line of the testbed: it reads the arguments, calls the command and sets the exit code. It runs no plan itself.
 //!
-//! Exit codes: 0 if everything held, 1 if something did not hold, 2 if the arguments or the plan were wrong, and 130 if the
-//! command was interrupted before anything failed. If the reader of the output closes it early, as `head` does, the command
+//! Exit codes: 0 if everything held, 1 if something did not hold, 2 if the arguments or the plan were wrong, 3 if a
+//! failure did not reproduce in a fresh process, and 130 if the command was interrupted before anything failed. If the reader of the output closes it early, as `head` does, the command
 //! ends with 0 and prints no error.
 
 mod compare;
@@ -32,7 +32,7 @@ struct Arguments {
 enum Verb {
     /// Runs a plan, on real processes unless another world is named.
     Run(run::RunOptions),
-    /// Runs the plans of many seeds, and prints the command that repeats each failure.
+    /// Runs many seeds, with generated plans or one scenario, and prints the command that repeats each failure.
     Fuzz(In<Fuzz>),
     /// Adds up the results that `fuzz --json` printed on several machines.
     Merge(Merge),
@@ -94,7 +94,7 @@ pub fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let done = match arguments.verb {
         Verb::Run(run) => run::run(&run),
-        Verb::Fuzz(fuzz) => fuzz.run(Fuzz::run),
+        Verb::Fuzz(fuzz) => fuzz.run(Fuzz::run_and_confirm),
         Verb::Merge(merge) => merge.run(),
         Verb::Replay(replay) => replay.run(Replay::run),
         Verb::Timeline(timeline) => timeline.run(Timeline::run),

@@ -9,7 +9,8 @@ use std::time::Instant;
 use anyhow::{Result, bail};
 use clap::{Args, ValueEnum};
 use symbolon_engine::cli::{Misasked, text_of};
-use symbolon_engine::fleet::named;
+use symbolon_engine::fleet::{named, replay_file};
+use symbolon_engine::report::skipped;
 
 use super::Ended;
 use crate::numbers::milliseconds;
@@ -17,6 +18,7 @@ use crate::plan::Plan;
 use crate::report::{ActRecord, Failed, RunReport, Screen, Simulated, out};
 use crate::simulation;
 use crate::worlds::live::Ports;
+use crate::worlds::quick::Planted;
 use crate::worlds::{Cannot, quick, whole};
 
 /// The plan to run, and where.
@@ -27,6 +29,12 @@ pub struct RunOptions {
     /// The world in which the plan runs.
     #[arg(long, value_enum, default_value = "live")]
     world: WorldChoice,
+    /// Replaces the plan's own seed, which decides latencies, losses and everything else that the plan leaves open.
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+    /// Plants this known bug (only in simulation); `mutants --list` names them all.
+    #[arg(long = "bug", value_name = "NAME")]
+    planted: Option<Planted>,
     /// Makes traffic as short as the plan allows (only in the live world).
     #[arg(long)]
     short: bool,
@@ -54,7 +62,8 @@ enum WorldChoice {
 /// Reads the plan, runs it in its world, and prints the result.
 pub(super) fn run(arguments: &RunOptions) -> Result<Ended> {
     let file = arguments.file.display().to_string();
-    let plan = Plan::parse(&file, &text_of(&arguments.file)?).map_err(|error| Misasked(error.to_string()))?;
+    let mut plan = Plan::parse(&file, &text_of(&arguments.file)?).map_err(|error| Misasked(error.to_string()))?;
+    plan.seed = arguments.seed.unwrap_or(plan.seed);
     let cannot = match arguments.world {
         WorldChoice::Quick => quick::cannot(&plan),
         WorldChoice::Whole => whole::cannot(&plan),
@@ -69,6 +78,9 @@ pub(super) fn run(arguments: &RunOptions) -> Result<Ended> {
         }
         WorldChoice::Quick => simulated(arguments, &file, &plan, simulation::World::Quick),
         WorldChoice::Whole => simulated(arguments, &file, &plan, simulation::World::Whole),
+        WorldChoice::Live if arguments.planted.is_some() => {
+            bail!(Misasked("--bug works only in simulation; select a simulated mode with --world".into()))
+        }
         WorldChoice::Live => live::run(arguments, &file, &plan),
     }
 }
@@ -76,33 +88,36 @@ pub(super) fn run(arguments: &RunOptions) -> Result<Ended> {
 /// Runs the plan in a simulated world, and then prints each act with its simulated time.
 fn simulated(arguments: &RunOptions, file: &str, plan: &Plan, world: simulation::World) -> Result<Ended> {
     let screen = Screen::new(arguments.json);
+    let (begin, simulation) = (Instant::now(), world.with(arguments.planted));
+    let mut verdict = match world {
+        simulation::World::Quick => quick::run_planted(plan, arguments.planted),
+        simulation::World::Whole => whole::run_planted(plan, arguments.planted).verdict,
+    };
+    verdict.failure = verdict.failure.map(|failure| named(&simulation, plan, failure));
+    let record = RunReport {
+        pass: verdict.failure.is_none(),
+        elapsed_ms: milliseconds(begin.elapsed()),
+        simulated: Some(summary(plan, &verdict)),
+        acts: verdict.acts.iter().map(|done| ActRecord::simulated(&plan.acts[done.act], done)).collect(),
+        ..RunReport::new(file, world.name(), plan)
+    };
+    if !record.pass {
+        screen.failure(&record);
+    }
     screen.story(file, plan.nodes.len(), world.name(), &plan.story);
     screen.line("");
-    let begin = Instant::now();
-    let mut verdict = match world {
-        simulation::World::Quick => quick::run(plan),
-        simulation::World::Whole => whole::run(plan).verdict,
-    };
-    verdict.failure = verdict.failure.map(|failure| named(&world.with(None), plan, failure));
-    let mut record =
-        RunReport { plan: file.into(), world: world.name(), pass: verdict.failure.is_none(), ..RunReport::default() };
-    record.elapsed_ms = milliseconds(begin.elapsed());
-    for done in &verdict.acts {
-        let act = &plan.acts[done.act];
-        if let Some(scene) = &act.scene {
-            screen.scene(scene);
+    let folded = skipped::summary(record.acts.iter().filter_map(ActRecord::skip_reason));
+    for (done, act) in verdict.acts.iter().zip(&record.acts) {
+        plan.acts[done.act].scene.iter().for_each(|scene| screen.scene(scene));
+        if folded.is_none() || act.skip_reason().is_none() {
+            screen.act(act);
         }
-        let told = ActRecord::simulated(act, done);
-        screen.act(&told);
-        if !told.pass {
-            screen.line(&format!("\n    {file}:{}: this did not hold", act.line));
-        }
-        record.acts.push(told);
     }
-    record.simulated = Some(summary(plan, &verdict));
+    folded.iter().for_each(|folded| screen.line(&format!("\n    {folded}")));
     screen.verdict(&record);
     if !record.pass {
-        screen.line(&format!("  What led there: symbolon-sim replay {file}\n"));
+        let command = replay_file(&simulation, &arguments.file, arguments.seed);
+        screen.line(&format!("  To see the events that led to the failure:\n  {command}\n"));
     }
     if arguments.json {
         writeln!(out(), "{}", serde_json::to_string_pretty(&record)?)?;

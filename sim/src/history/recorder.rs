@@ -8,6 +8,8 @@ use symbolon_core::replica::Row;
 use symbolon_core::state::View;
 use symbolon_engine::Failure;
 use symbolon_engine::history::{Cargo, Scribe};
+use symbolon_engine::report::skipped;
+use symbolon_engine::report::timeline::renumber_states;
 
 use super::carried::Spreading;
 use super::{Carried, Entry, Glossary, History, Holding, Item, Kind, Loss, Opener, Place, Subject, names};
@@ -240,6 +242,12 @@ impl Recorder {
         self.in_vain(why);
     }
 
+    /// Records that the step which has just begun was not attempted.
+    pub fn skipped(&mut self, why: &str) {
+        self.step = self.book.history.entries.iter().rposition(|entry| matches!(entry.kind, Kind::Step { .. }));
+        self.in_vain(&format!("{}{why}", skipped::PREFIX));
+    }
+
     /// Records that the current step had no effect.
     pub fn in_vain(&mut self, why: &str) {
         let Some((step, entry)) = self.step.and_then(|step| Some((step, self.book.history.entries.get(step)?)))
@@ -315,6 +323,7 @@ impl Recorder {
 
     pub fn finish(mut self) -> History {
         self.book.history.subjects = self.names.into_subjects();
+        renumber_states(&mut self.book.history);
         self.book.history
     }
 

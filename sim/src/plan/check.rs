@@ -3,8 +3,9 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use super::read::line_of_key;
 use super::verb::Name;
-use super::{Act, Expect, Link, Plan, PlanError, Span, Step, What};
+use super::{Act, Expect, Link, Plan, PlanError, Span, Step, Verb, What};
 
 struct KnownNames<'p> {
     plan: &'p Plan,
@@ -15,27 +16,36 @@ struct KnownNames<'p> {
 }
 
 /// Checks the head of the plan, then its acts in order.
-pub(super) fn check(file: &str, plan: &Plan) -> Result<(), PlanError> {
+pub(super) fn check(file: &str, text: &str, plan: &Plan) -> Result<(), PlanError> {
     let fault = |line: usize, problem: String| PlanError { file: file.into(), line, problem };
-    head(plan).map_err(|problem| fault(1, problem))?;
+    head(plan).map_err(|(key, problem)| fault(line_of_key(text, &key), problem))?;
     let mut made = KnownNames { plan, at: Span::default(), things: BTreeSet::new() };
     plan.acts.iter().try_for_each(|act| made.act(act).map_err(|problem| fault(act.line, problem)))
 }
 
-/// Checks everything but the acts.
-fn head(plan: &Plan) -> Result<(), String> {
+/// Checks everything but the acts. An error has the dotted path of the key, and the problem.
+fn head(plan: &Plan) -> Result<(), (String, String)> {
     let mut names = BTreeSet::new();
     for name in &plan.nodes {
         let plain = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
         if !plain || name == "all" || !names.insert(name) {
-            return Err(format!(
-                "`{name}` cannot name a node: names are distinct, of letters, digits and `-`, and not `all`"
-            ));
+            let rule = "names are distinct, of letters, digits and `-`, and not `all`";
+            return Err(("nodes".into(), format!("`{name}` cannot name a node: {rule}")));
         }
     }
-    let named =
-        plan.heals.iter().chain(&plan.absent).chain(&plan.uninvited).chain(&plan.older).chain(&plan.previous_release);
-    named.chain(plan.clocks.keys()).try_for_each(|name| node(plan, name))?;
+    let lists = [
+        ("heals", &plan.heals),
+        ("absent", &plan.absent),
+        ("uninvited", &plan.uninvited),
+        ("older", &plan.older),
+        ("previous-release", &plan.previous_release),
+    ];
+    for (key, names) in lists {
+        names.iter().try_for_each(|name| node(plan, name)).map_err(|problem| (key.to_owned(), problem))?;
+    }
+    for name in plan.clocks.keys() {
+        node(plan, name).map_err(|problem| (format!("clocks.{name}"), problem))?;
+    }
     plan.weather.problem().map_or(Ok(()), Err)
 }
 
@@ -72,6 +82,7 @@ impl<'p> KnownNames<'p> {
                         nobody waits for the answer to a step with `at`"
                 .into());
         }
+        self.link(step)?;
         step.verb.describe().problem(self.plan, &step.on).map_or(Ok(()), Err)?;
         step.verb.describe().action().names.into_iter().try_for_each(|name| match name {
             Name::Node(name) => node(self.plan, name),
@@ -87,6 +98,24 @@ impl<'p> KnownNames<'p> {
                 Ok(())
             }
         })
+    }
+
+    /// Rejects a fault on the link from a node to itself, which would have no effect. Generated plans are lenient, and
+    /// may have one if they have a single node.
+    fn link(&self, step: &Step) -> Result<(), String> {
+        let is_of_a_link = matches!(step.verb, Verb::Cut(_) | Verb::Clog(_) | Verb::Relay(_) | Verb::Intrude(_));
+        let Some(to) = step.verb.nodes().pop().filter(|_| is_of_a_link && !self.plan.forgiving) else {
+            return Ok(());
+        };
+        let senders = step.on.resolve(&self.plan.nodes).unwrap_or_default();
+        match senders.iter().all(|sender| self.plan.nodes[*sender] == to) {
+            true => Err(format!(
+                "`{}` names the link from {to} to itself: `on` is the sender, and `{0}` the receiver. \
+                 To isolate {to}, use `partition`",
+                step.verb.key()
+            )),
+            false => Ok(()),
+        }
     }
 
     /// In a forgiving plan, steps may name things that were never made. Such steps are skipped.

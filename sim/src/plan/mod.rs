@@ -9,9 +9,11 @@
 
 mod busy;
 mod check;
+mod dependencies;
 mod draw;
 mod everyday;
 mod expect;
+mod hints;
 mod invited;
 mod linked;
 mod names;
@@ -166,8 +168,9 @@ impl Plan {
     /// # Errors
     /// The file, the line, what is wrong there and what would be right.
     pub fn parse(file: &str, text: &str) -> Result<Plan, PlanError> {
-        let plan = read::read(file, text)?;
-        check::check(file, &plan)?;
+        let text = symbolon_engine::text::normalize(text);
+        let plan = read::read(file, &text)?;
+        check::check(file, &text, &plan)?;
         Ok(plan)
     }
 

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error, ValueDeserializer};
 
-use super::{Act, Expect, MAX_ACTS, On, Plan, Span, Step, VERSION, Verb, What};
+use super::{Act, Expect, MAX_ACTS, On, Plan, Span, Step, VERSION, Verb, What, hints};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{file}:{line}: {problem}")]
@@ -42,8 +42,20 @@ pub(super) fn read(file: &str, text: &str) -> Result<Plan, PlanError> {
     plan(text).map_err(|broken| PlanError {
         file: file.into(),
         line: line_of(text, broken.offset),
-        problem: broken.problem,
+        problem: hints::explain(text, broken.offset, broken.problem),
     })
+}
+
+/// The line of a key outside the acts, given as a dotted path. If a part of the path is missing, it is the line of the
+/// part before it.
+pub(super) fn line_of_key(text: &str, path: &str) -> usize {
+    let Ok(document) = DeTable::parse(text) else { return 1 };
+    let (mut table, mut offset) = (Some(document.get_ref()), 0);
+    for part in path.split('.') {
+        let Some((key, value)) = table.and_then(|table| table.get_key_value(part)) else { break };
+        (table, offset) = (value.get_ref().as_table(), key.span().start);
+    }
+    line_of(text, offset)
 }
 
 /// The line of a byte offset, counted from 1.
@@ -138,7 +150,8 @@ fn read_step(step: Spanned<DeTable<'_>>) -> Result<(Option<String>, Step), Broke
     };
     let mut keys = verb.keys().filter_map(|key| Verb::KEYS.iter().find(|known| *known == key.get_ref()).copied());
     let Some(key) = keys.next() else {
-        return Err(at(span, format!("no verb here; verbs are {}", Verb::KEYS.join(", "))));
+        let first = verb.keys().min_by_key(|key| key.span().start);
+        return Err(at(span, hints::unknown_action(first.map(|key| key.get_ref().as_ref()))));
     };
     if let Some(second) = keys.next() {
         return Err(at(span, format!("one step does one thing, here are `{key}` and `{second}`")));

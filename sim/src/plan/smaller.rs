@@ -3,8 +3,9 @@
 
 use std::ops::Range;
 
-use super::summary;
-use super::{Gossip, Plan, Span, Tokens, Verb, Weather, What};
+use symbolon_engine::Failure;
+
+use super::{Gossip, On, Plan, Span, Tokens, Verb, Weather, What, dependencies, summary};
 
 impl symbolon_engine::Plan for Plan {
     fn read(file: &str, text: &str) -> Result<Plan, String> {
@@ -91,6 +92,12 @@ impl symbolon_engine::Plan for Plan {
                 partition.groups.iter_mut().for_each(|group| group.retain(|other| *other != name));
                 partition.groups.retain(|group| !group.is_empty());
             }
+            if let What::Expect(expect) = &mut act.what
+                && let On::Many(names) = &mut expect.on
+                && names.len() > 1
+            {
+                names.retain(|other| *other != name);
+            }
         }
         self.acts.retain(|act| match &act.what {
             What::Step(step) => {
@@ -103,5 +110,13 @@ impl symbolon_engine::Plan for Plan {
 
     fn reseed(&mut self, seed: u64) {
         self.seed = seed;
+    }
+
+    fn keeps_dependencies(&self, original: &Plan, failure: &Failure) -> bool {
+        dependencies::are_kept(self, original, failure)
+    }
+
+    fn controls(&self, failure: &Failure) -> Vec<Plan> {
+        dependencies::controls(self, failure)
     }
 }

@@ -95,8 +95,8 @@ impl Default for Weather {
 }
 
 impl Weather {
-    /// The first mistake in these values, if there is one.
-    pub(super) fn problem(&self) -> Option<String> {
+    /// The first mistake in these values, if there is one, after the dotted path of its key.
+    pub(super) fn problem(&self) -> Option<(String, String)> {
         let rates = [
             ("slow.permille", self.slow.permille),
             ("lost-requests", self.lost_requests),
@@ -107,11 +107,14 @@ impl Weather {
             ("truncated", self.truncated),
         ];
         if let Some((name, rate)) = rates.into_iter().find(|(_, rate)| *rate > 1000) {
-            return Some(format!("weather.{name} is a rate in thousandths, 0 to 1000, not {rate}"));
+            return Some((
+                format!("weather.{name}"),
+                format!("weather.{name} is a rate in thousandths, 0 to 1000, not {rate}"),
+            ));
         }
         let ranges = [("latency", self.latency), ("commit", self.commit)];
         let (name, range) = ranges.into_iter().find(|(_, range)| range.min > range.max)?;
-        Some(format!("weather.{name}: min {} is more than max {}", range.min, range.max))
+        Some((format!("weather.{name}"), format!("weather.{name}: min {} is more than max {}", range.min, range.max)))
     }
 
     /// A short description for people.

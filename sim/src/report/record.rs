@@ -1,9 +1,10 @@
 //! The result of one run as data: `symbolon-sim run --json` prints it.
 
 use serde::Serialize;
+use symbolon_engine::report::skipped;
 
 use crate::numbers::milliseconds;
-use crate::plan::{Act, What};
+use crate::plan::{Act, Plan, What};
 use crate::worlds::Done;
 use crate::worlds::live::api::GossipStats;
 use crate::worlds::live::{ActOutcome, NodeTraffic};
@@ -24,6 +25,9 @@ pub struct RunReport {
     pub acts: Vec<ActRecord>,
     /// Traffic and gossip of each node; empty in simulated worlds.
     pub nodes: Vec<NodeRecord>,
+    /// The number of expectations in the plan, including those that the run did not reach.
+    #[serde(skip)]
+    pub expectations: usize,
 }
 
 /// The results of a run that only simulated worlds provide.
@@ -66,6 +70,9 @@ pub struct ActRecord {
     /// When the act began, in simulated time; absent in the live world.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<u64>,
+    /// Whether the act is an expectation of the plan.
+    #[serde(skip)]
+    pub is_expectation: bool,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -91,13 +98,52 @@ pub struct NodeRecord {
     pub skip_rate: f64,
 }
 
+impl RunReport {
+    /// The report of a run that has not begun.
+    pub fn new(file: &str, world: &'static str, plan: &Plan) -> RunReport {
+        let expectations = plan.acts.len() - plan.steps().count();
+        RunReport { plan: file.into(), world, expectations, ..RunReport::default() }
+    }
+
+    /// What kind of failure ended the run, such as `1 of 2 expectations not met`.
+    pub fn failure_summary(&self) -> String {
+        let all = self.expectations;
+        let not_reached = match all.saturating_sub(self.acts.iter().filter(|act| act.is_expectation).count()) {
+            0 => String::new(),
+            count => format!(", {count} not reached"),
+        };
+        let check = self.simulated.as_ref().and_then(|simulated| Some(simulated.failed.as_ref()?.check));
+        match (self.acts.iter().find(|act| !act.pass), check) {
+            (Some(act), _) if act.is_expectation => {
+                format!("1 of {all} expectation{} not met{not_reached}", if all == 1 { "" } else { "s" })
+            }
+            (Some(act), _) => format!("step \"{}\" did not go as planned", act.title),
+            (None, Some("panic")) => "the run panicked".into(),
+            (None, Some("world") | None) => "the run could not be completed".into(),
+            (None, Some(check)) => format!("invariant `{check}` violated"),
+        }
+    }
+
+    /// The cause of the failure in one line: where in the plan or when in the run, and what was observed.
+    pub fn cause(&self) -> Option<String> {
+        if let Some(act) = self.acts.iter().find(|act| !act.pass) {
+            let line = if act.line == 0 { String::new() } else { format!(":{}", act.line) };
+            let saw = act.saw.strip_prefix(&format!("{}: ", act.title)).unwrap_or(&act.saw);
+            return Some(format!("{}{line}: {}: {saw}", self.plan, act.title));
+        }
+        let Failed { check, at_ms, node, what } = self.simulated.as_ref()?.failed.as_ref()?;
+        let place = node.as_ref().map(|node| format!(" at {node}")).unwrap_or_default();
+        Some(format!("{check} at {}.{:03} s{place}: {what}", at_ms / 1000, at_ms % 1000))
+    }
+}
+
 impl ActRecord {
     /// The record of an act in the live world.
     pub fn of(outcome: &ActOutcome) -> ActRecord {
         let (Ok(saw) | Err(saw)) = &outcome.saw;
         let (on, title, saw) = (outcome.on.clone(), outcome.title.clone(), saw.clone());
         let (pass, elapsed_ms) = (outcome.saw.is_ok(), milliseconds(outcome.elapsed));
-        ActRecord { line: outcome.line, on, title, pass, saw, elapsed_ms, at_ms: None }
+        ActRecord { line: outcome.line, on, title, pass, saw, elapsed_ms, at_ms: None, is_expectation: false }
     }
 
     /// The record of an act in a simulated world.
@@ -109,7 +155,13 @@ impl ActRecord {
         let (Ok(saw) | Err(saw)) = &done.saw;
         let (pass, saw, on, at_ms) = (done.saw.is_ok(), saw.clone(), on.label(), Some(done.began_ms));
         let elapsed_ms = (done.ended_ms - done.began_ms) as f64;
-        ActRecord { line: act.line, on, title, pass, saw, elapsed_ms, at_ms }
+        let is_expectation = matches!(act.what, What::Expect(_));
+        ActRecord { line: act.line, on, title, pass, saw, elapsed_ms, at_ms, is_expectation }
+    }
+
+    /// The reason why the step was skipped, if it was.
+    pub fn skip_reason(&self) -> Option<&str> {
+        self.saw.strip_prefix(skipped::PREFIX).filter(|_| self.pass)
     }
 }
 

@@ -57,7 +57,11 @@ impl Screen {
     /// Prints one step or expectation, and its result.
     pub fn act(&self, act: &ActRecord) {
         self.bar.finish_and_clear();
-        let mark = if act.pass { style("✓").green() } else { style("✗").red().bold() };
+        let mark = match act.pass {
+            true if act.skip_reason().is_some() => style("-").dim(),
+            true => style("✓").green(),
+            false => style("✗").red().bold(),
+        };
         let Some(at_ms) = act.at_ms else {
             let ms = style(format!("{:>8} ms", milliseconds(act.elapsed_ms))).dim();
             self.line(format!("  {mark} {ms}  {:<6} {:<34} {}", act.on, act.title, style(&act.saw).dim()).trim_end());
@@ -99,23 +103,29 @@ impl Screen {
         }
     }
 
+    /// Prints the kind of failure and its cause.
+    pub fn failure(&self, record: &RunReport) {
+        self.line(&format!("\n  {} {}", style("FAILED:").red().bold(), record.failure_summary()));
+        record.cause().iter().for_each(|cause| self.line(&format!("        {cause}")));
+    }
+
     pub fn verdict(&self, record: &RunReport) {
-        let word = if record.pass { style("PASS").green().bold() } else { style("FAIL").red().bold() };
-        let seconds = record.elapsed_ms / 1000.0;
-        let good = record.acts.iter().filter(|act| act.pass).count();
-        let all = record.acts.len();
-        let Some(simulated) = &record.simulated else {
-            return self.line(&format!("\n  {word}  {good} of {all} held, in {seconds:.1} s\n"));
-        };
-        if let Some(failed) = &simulated.failed {
-            let place = failed.node.as_ref().map(|node| format!(" at {node}")).unwrap_or_default();
-            let (s, ms) = (failed.at_ms / 1000, failed.at_ms % 1000);
-            self.line(&format!("\n    {} at {s}.{ms:03} s{place}: {}", failed.check, failed.what));
+        let (pass, seconds, all) = (style("PASS").green().bold(), record.elapsed_ms / 1000.0, record.acts.len());
+        match &record.simulated {
+            _ if !record.pass => self.failure(record),
+            None => self.line(&format!("\n  {pass}  {all} of {all} held, in {seconds:.1} s")),
+            Some(simulated) => {
+                let agreed = simulated.converged_ms.map(|ms| format!("; one state {ms} ms after the heal"));
+                let agreed = agreed.unwrap_or_default();
+                self.line(&format!("\n  {pass}  {all} of {all} acts and all checks held, in {seconds:.2} s{agreed}"));
+            }
         }
-        let agreed = simulated.converged_ms.map(|ms| format!("; one state {ms} ms after the heal"));
-        let agreed = agreed.unwrap_or_default();
-        self.line(&format!("\n  {word}  {good} of {all} acts and all checks held, in {seconds:.2} s{agreed}"));
-        self.line(&style(format!("        seed {}, trace {}\n", simulated.seed, simulated.trace)).dim().to_string());
+        if let Some(simulated) = &record.simulated {
+            self.line(
+                &style(format!("        seed {}, trace {}", simulated.seed, simulated.trace)).dim().to_string(),
+            );
+        }
+        self.line("");
     }
 
     /// Prints a line. An error is kept until somebody asks for it with [`Screen::check`].

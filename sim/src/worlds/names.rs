@@ -10,7 +10,7 @@ use tokio::sync::Mutex;
 use super::calls::Heard;
 use super::client::api::{Client, Session};
 use crate::errands::Ledger;
-use crate::plan::verb::{DeviceCodes, PasswordLink};
+use crate::plan::verb::{DeviceCodes, Name, PasswordLink, Verb};
 
 /// The clients, tokens, sessions and keys of a run, by the names that the plan gives them.
 #[derive(Default)]
@@ -59,6 +59,24 @@ impl Names {
     /// The client that got a token.
     pub fn owner(&self, token: &str) -> Option<&Client> {
         self.clients.get(&self.tokens.get(token)?.client)
+    }
+
+    /// The kind of object that a step lacks, for a step that cannot make its call.
+    pub fn missing(&self, verb: &Verb) -> &'static str {
+        let is_missing = |kind, name| match kind {
+            "client" => self.client(name).is_none(),
+            "token" => !self.tokens.contains_key(name),
+            "session" => !self.sessions.contains_key(name),
+            "code" => !self.codes.contains_key(name),
+            "device" => !self.devices.contains_key(name),
+            "link" => !self.links.contains_key(name),
+            _ => false,
+        };
+        let named = verb.describe().action().names.into_iter().find_map(|name| match name {
+            Name::Needs(kind, name) if is_missing(kind, name) => Some(kind),
+            _ => None,
+        });
+        named.unwrap_or(if matches!(verb, Verb::Refresh(_)) { "refresh token" } else { "target" })
     }
 
     /// Records that a client of this name was registered.

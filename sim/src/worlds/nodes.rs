@@ -1,7 +1,7 @@
 //! The interface through which the steps of a plan act on nodes. Simulated nodes and real processes both implement it,
 //! so that each verb is written only once.
 
-use super::stage::Stage;
+use super::stage::{Stage, acts};
 use crate::plan::verb::{LostSecret, TrustFile};
 use crate::plan::{Chance, Plan, Span};
 
@@ -20,6 +20,13 @@ pub trait Nodes {
     fn schedule(&mut self, after: Span, end: FaultEnd);
     /// Refuses the current step, because it cannot be carried out now.
     fn refuse(&mut self, why: &str);
+    /// Skips the current step, because its target does not exist or its node is down.
+    fn skip(&mut self, why: &str) {
+        match self.stage() {
+            Some(stage) => acts::skip(stage, why),
+            None => self.refuse(why),
+        }
+    }
     /// A random draw for a step that happens now on a node.
     fn chance(&self, node: usize) -> Chance;
 

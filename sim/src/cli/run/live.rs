@@ -11,7 +11,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::RunOptions;
 use crate::cli::Ended;
 use crate::numbers::milliseconds;
-use crate::plan::Plan;
+use crate::plan::{Plan, What};
 use crate::report::{ActRecord, NodeRecord, RunReport, Screen, out};
 use crate::worlds::live::cluster::{Misconfigured, PASSWORD, USER};
 use crate::worlds::live::{ActOutcome, Live};
@@ -44,7 +44,7 @@ struct Watched {
 
 async fn watch(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<Watched> {
     let screen = Screen::new(arguments.json);
-    let mut record = RunReport { plan: file.into(), world: "live", ..RunReport::default() };
+    let mut record = RunReport::new(file, "live", plan);
     screen.story(file, plan.nodes.len(), "live", &plan.story);
     let begin = Instant::now();
     let (mut live, started) = Live::start(plan, arguments.ports, arguments.short).await?;
@@ -65,9 +65,13 @@ async fn watch(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<Watche
         screen.scene("The end");
         tell(&screen, &mut record, &live.finish().await);
     }
-    if let Some(failed) = record.acts.iter().find(|act| !act.pass) {
-        let (line, tails) = (failed.line, live.cluster().tails());
-        screen.line(&format!("\n    {file}:{line}: this did not hold. The nodes said:\n\n{tails}"));
+    for done in &mut record.acts {
+        done.is_expectation =
+            plan.acts.iter().any(|act| act.line == done.line && matches!(act.what, What::Expect(_)));
+    }
+    if let Some(cause) = record.cause() {
+        screen
+            .line(&format!("\n    {cause}\n\n    The last lines of the nodes' logs:\n\n{}", live.cluster().tails()));
     }
     if record.pass {
         record.nodes = figures(&live).await;

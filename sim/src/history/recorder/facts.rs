@@ -54,7 +54,9 @@ impl Recorder {
             Fact::WrappingKey { id, how } => {
                 let place = self.names.of("wrapping key", id);
                 let what = format!("{} is {how}", self.names.name(place));
-                self.book.entry(Some(node), routine(what), vec![place]);
+                // A fetched key changes the node's state, and no other entry explains why.
+                let kind = if *how == "fetched" { plain(what) } else { routine(what) };
+                self.book.entry(Some(node), kind, vec![place]);
                 return;
             }
             Fact::Dropped { cells } => routine(format!("drop {cells} empty {}", plural(*cells, "cell", "cells"))),

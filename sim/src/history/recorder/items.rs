@@ -221,7 +221,8 @@ fn deed(name: &str, key: &CellId, value: Option<&Value>) -> String {
     }
 }
 
-/// A hash of a state. Views have the same hash if their cells, their vectors and their revocations are equal.
+/// A hash of a state. It covers everything that the expectation `converged` compares, so nodes with the same letter in a
+/// timeline meet that expectation.
 fn state(view: &View) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&view.cells.root().0);
@@ -230,9 +231,20 @@ fn state(view: &View) -> [u8; 32] {
         hasher.update(&replica.incarnation.0.to_le_bytes());
         hasher.update(&seq.to_le_bytes());
     }
-    for (_, id, value) in view.entries.iter() {
+    for (expires, id, value) in view.entries.iter() {
+        hasher.update(&expires.0.to_le_bytes());
         hasher.update(&id.id);
         hasher.update(value.bytes());
+    }
+    for record in view.nodes.values() {
+        hasher.update(&record.node.0);
+        hasher.update(&record.version.to_le_bytes());
+    }
+    for kid in view.token_keys.keys() {
+        hasher.update(kid.as_bytes());
+    }
+    for key in view.wrapping.keys.iter() {
+        hasher.update(&key.id.0);
     }
     *hasher.finalize().as_bytes()
 }

@@ -72,7 +72,7 @@ impl Describe for SeedAll {
     fn action(&self) -> Action<'_> {
         Action::new("exchange kem-info, pin every peer").acts(move |nodes, node| match nodes.answers(node) {
             true => nodes.pin_peers(node),
-            false => nodes.refuse("the node does not answer"),
+            false => nodes.skip("the node is down or paused"),
         })
     }
 }

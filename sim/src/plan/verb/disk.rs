@@ -128,7 +128,7 @@ impl Describe for RestoreBackup {
             .needs("backup", &self.backup)
             .acts(move |nodes, node| match nodes.exchange_disk(node, Some(&self.backup)) {
                 true => nodes.after(self.lasts, move |nodes| nodes.start(node)),
-                false => nodes.refuse("there is no such backup"),
+                false => nodes.skip("no such backup"),
             })
     }
 }

@@ -63,7 +63,7 @@ impl ForgeDots {
         let Some(of) = stage.plan().place(&self.of) else { return };
         let (liar, author) = (stage.member(node), stage.member(of));
         let Some((hand, view)) = liar.hand().zip(author.view.as_ref()) else {
-            return stage.refuse("nothing is known that could be forged");
+            return stage.skip("one of the two nodes has never run");
         };
         let identity = &view.identity;
         let replica = ReplicaId { node: identity.node, incarnation: identity.incarnation };
@@ -89,7 +89,7 @@ impl Equivocate {
     fn lie(&self, stage: &mut dyn Stage, node: usize) {
         let liar = stage.member(node);
         let Some((hand, replica)) = liar.hand().zip(spare_incarnation(stage, &liar)) else {
-            return stage.refuse("the node never lived");
+            return stage.skip("the node has never run");
         };
         let now = liar.wall;
         let mark = Some(Mark::sign(&*hand, &liar.config.cluster_id(), replica, 1));
@@ -109,7 +109,7 @@ impl Equivocate {
 fn untimely(stage: &mut dyn Stage, node: usize, name: &str, what: &str, stamp: Wall, sent: Wall) {
     let liar = stage.member(node);
     let Some((hand, replica)) = liar.hand().zip(spare_incarnation(stage, &liar)) else {
-        return stage.refuse("the node never lived");
+        return stage.skip("the node has never run");
     };
     let mark = Some(Mark::sign(&*hand, &liar.config.cluster_id(), replica, 1));
     let scope = format!("{name} at {} by {}", stage.at_ms(), stage.plan().nodes[node]);
@@ -160,7 +160,7 @@ impl Describe for Clone {
             if let Some(of) = stage.plan().place(&self.of)
                 && !stage.begin_as(node, of)
             {
-                stage.refuse("there is nothing to copy, or no place for it");
+                stage.skip("there is no disk to copy, or the clone is already running");
             }
         })
     }

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use symbolon_core::state::View;
+use symbolon_engine::report::skipped;
 
 use super::{Stage, end, stand, steps};
-use crate::checks::Failure;
+use crate::checks::{Failure, differing};
 use crate::history::Kind;
 use crate::plan::{Act, Expect, Step, Verb, What};
 use crate::worlds::Done;
@@ -29,6 +30,8 @@ pub struct Script {
     heals_ms: Option<u64>,
     /// The reason why the step that is under way was refused, if it has to be refused.
     refusal: Option<String>,
+    /// The reason why the current step was skipped, once for each node on which it was.
+    skips: Vec<String>,
     /// When the act that is under way began.
     began_ms: Option<u64>,
     done: Vec<Done>,
@@ -116,10 +119,13 @@ fn scene(stage: &mut dyn Stage, act: &Act) {
 /// Records the end of an act. If the act is a step that had to be refused and was not, it has failed.
 fn ended(stage: &mut dyn Stage, act: &Act) {
     let must_fail = must_be_refused(stage);
+    let skips = std::mem::take(&mut stage.run_mut().script.skips);
+    let is_skipped = |step: &Step| step.on.resolve(&stage.plan().nodes).is_ok_and(|nodes| nodes.len() <= skips.len());
+    let skip = skips.first().filter(|_| matches!(&act.what, What::Step(step) if is_skipped(step)));
     match stage.run_mut().script.refusal.take() {
         Some(why) if must_fail => done(stage, Ok(format!("refused, as it must be: {why}"))),
         None if must_fail => fails(stage, act.line, "step", "it was not refused".into()),
-        _ => done(stage, Ok(String::new())),
+        _ => done(stage, Ok(skip.map_or(String::new(), |why| format!("{}{why}", skipped::PREFIX)))),
     }
 }
 
@@ -210,7 +216,9 @@ fn look(stage: &dyn Stage, expect: &Expect, nodes: &[usize]) -> Result<(), Strin
     if expect.converged == Some(true)
         && let Some(at) = views.windows(2).position(|pair| !end::same(&pair[0], &pair[1]))
     {
-        return Err(format!("{} and {} differ", names[nodes[at]], names[nodes[at + 1]]));
+        let parts = Some(differing(&views[at], &views[at + 1])).filter(|parts| !parts.is_empty());
+        let parts = parts.unwrap_or_else(|| "signing keys".into());
+        return Err(format!("{} and {} differ in {parts}", names[nodes[at]], names[nodes[at + 1]]));
     }
     Ok(())
 }
@@ -234,10 +242,21 @@ pub fn answered(stage: &mut dyn Stage, number: u64) -> bool {
     stage.run_mut().script.calls.remove(&number)
 }
 
-/// Handles a call that was refused, or a step that makes no sense now. The run fails, unless the step has to be refused
-/// or the plan is forgiving.
+/// Handles a call that was refused. The run fails, unless the step has to be refused or the plan is forgiving.
 pub fn refused(stage: &mut dyn Stage, why: &str) {
     stage.tell(|recorder| recorder.at_last_in_vain(why));
+    had_no_effect(stage, why);
+}
+
+/// Handles a step that cannot be attempted, because its target does not exist or its node is down. The run fails in the
+/// same cases as for [`refused`].
+pub fn skip(stage: &mut dyn Stage, why: &str) {
+    stage.tell(|recorder| recorder.skipped(why));
+    stage.run_mut().script.skips.push(why.to_owned());
+    had_no_effect(stage, why);
+}
+
+fn had_no_effect(stage: &mut dyn Stage, why: &str) {
     if must_be_refused(stage) {
         stage.run_mut().script.refusal = Some(why.to_owned());
     } else if !stage.plan().forgiving {

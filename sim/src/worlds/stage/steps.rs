@@ -37,7 +37,7 @@ pub fn step(stage: &mut dyn Stage, nodes: &[usize], verb: &Verb) {
 /// Sends a call of a client or an operator to a node.
 fn ask(stage: &mut dyn Stage, node: usize, verb: &Verb) {
     if !stage.answers(node) {
-        return stage.refuse("the node does not answer");
+        return stage.skip("the node is down or paused");
     }
     match verb {
         Verb::CreateClients(create) => return create.each().for_each(|one| ask(stage, node, &one.into())),
@@ -56,7 +56,8 @@ fn ask(stage: &mut dyn Stage, node: usize, verb: &Verb) {
     }
     stage.run_mut().counts.calls += 1;
     let Some(ask) = verb.describe().ask(&stage.run().names) else {
-        return stage.refuse("it names what does not exist");
+        let why = format!("no such {}", stage.run().names.missing(verb));
+        return stage.skip(&why);
     };
     let (call, questions, requests, learn) = ask.parts();
     // A call with a refresh token is not repeated: its app goes on to another node, which may exchange the token, and
