@@ -3,9 +3,11 @@
 
 use std::path::{Path, PathBuf};
 
+use symbolon_engine::How;
+use symbolon_engine::history::History;
 use symbolon_engine::report::timeline::{Detail, timeline};
 use symbolon_sim::checks::Failure;
-use symbolon_sim::plan::{Link, Plan};
+use symbolon_sim::plan::{Link, Plan, Verb, What};
 use symbolon_sim::worlds::{quick, whole};
 
 /// The legend that explains a timeline to its reader.
@@ -60,6 +62,8 @@ fn every_scenario_holds_in_the_whole_world() {
     let mut scenarios = scenarios();
     let left_out: Vec<_> = scenarios.iter().filter_map(|(name, plan)| Some((name, whole::cannot(plan)?))).collect();
     assert!(left_out.is_empty(), "{left_out:?}");
+    // The snapshot test runs the others.
+    scenarios.retain(|(_, plan)| !has_turmoil_snapshot(plan));
     let others = scenarios.split_off(scenarios.len() / 2);
     let run = |scenarios: Vec<_>| move || failures(&scenarios, |plan| whole::run(plan).verdict.failure);
     let other = std::thread::spawn(run(others));
@@ -84,18 +88,50 @@ fn every_reviewed_timeline_is_of_a_scenario() {
     assert_eq!(reviewed, expected);
 }
 
-#[test]
-fn every_timeline_is_the_one_that_was_reviewed() {
+/// Compares the timeline of a scenario with its snapshot in a directory under the workspace root.
+fn assert_timeline(dir: &str, name: &str, plan: &Plan, history: &History) {
     let mut settings = insta::Settings::clone_current();
-    settings.set_snapshot_path("../../snapshots");
+    settings.set_snapshot_path(format!("../../{dir}"));
     settings.set_prepend_module_to_snapshot(false);
     settings.set_omit_expression(true);
+    let page = format!("{}\n\n{LEGEND}\n\n{}", plan.story, timeline(history, Detail::Usual));
+    settings.bind(|| insta::assert_snapshot!(name, page));
+}
+
+#[test]
+fn every_timeline_is_the_one_that_was_reviewed() {
     for (name, plan) in scenarios() {
-        let told = quick::tell(&plan);
-        let history = told.history.expect("it was asked for");
-        let timeline = timeline(&history, Detail::Usual);
-        let page = format!("{}\n\n{LEGEND}\n\n{timeline}", plan.story);
-        settings.bind(|| insta::assert_snapshot!(name.as_str(), page));
+        assert_timeline("snapshots", &name, &plan, &quick::tell(&plan).history.expect("it was asked for"));
+    }
+}
+
+/// Whether a scenario disrupts the network between nodes, or expects them to converge.
+fn has_turmoil_snapshot(plan: &Plan) -> bool {
+    let qualifies = plan.acts.iter().any(|act| match &act.what {
+        What::Step(step) => matches!(step.verb, Verb::Partition(_) | Verb::Cut(_) | Verb::Clog(_)),
+        What::Expect(expect) => expect.converged.is_some(),
+    });
+    qualifies && plan.link == Link::None && whole::cannot(plan).is_none()
+}
+
+#[test]
+fn partition_and_convergence_scenarios_pass_and_match_their_turmoil_snapshots() {
+    let scenarios: Vec<_> = read().filter(|(_, plan)| has_turmoil_snapshot(plan)).collect();
+    for (name, plan) in &scenarios {
+        let verdict = whole::play(plan, None, How::Told).verdict;
+        assert_eq!(verdict.failure, None, "symbolon-sim replay scenarios/{name}.toml --world turmoil");
+        assert_timeline("snapshots/turmoil", name, plan, &verdict.history.expect("it was asked for"));
+    }
+    let stored: Vec<_> = files("snapshots/turmoil", "snap").iter().map(|file| stem(file)).collect();
+    assert_eq!(stored, scenarios.into_iter().map(|(name, _)| name).collect::<Vec<_>>());
+}
+
+/// A scenario that passes only with its own seed depends on a race.
+#[test]
+fn every_scenario_passes_with_other_seeds() {
+    for seed in 101..103 {
+        let failures = failures(&scenarios(), |plan| quick::run(&Plan { seed, ..plan.clone() }).failure);
+        assert!(failures.is_empty(), "with --seed {seed}:\n{}", failures.join("\n"));
     }
 }
 
