@@ -1,10 +1,9 @@
 //! Pushes that do not arrive: the change is found within a heartbeat all the same, and a frozen peer delays nobody else.
 
-mod common;
-
+use crate::common;
 use std::time::{Duration, Instant};
 
-use common::HEARTBEAT;
+use crate::common::HEARTBEAT;
 use symbolon_sim::plan::verb::Auth;
 
 /// The extra time that is allowed on each time limit, because the machine may be busy.

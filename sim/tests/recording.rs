@@ -1,15 +1,14 @@
 //! Recordings of real nodes, played back: which nodes were away, which held a different state, when all agreed again,
 //! and what is wrong with a file.
 
-mod common;
-
+use crate::common;
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use common::HEARTBEAT;
+use crate::common::HEARTBEAT;
 use symbolon_sim::plan::verb::Auth;
 use symbolon_sim::plan::{Gossip, Span};
 use symbolon_sim::worlds::live::{Cluster, Layout};

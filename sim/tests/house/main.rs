@@ -3,6 +3,7 @@
 //! Every rule is a pure function from sources to findings. For every rule a test plants a violation and expects the
 //! rule to find it. Rules read files and never change any.
 
+mod binaries;
 mod docs;
 mod imports;
 mod limits;

@@ -1,0 +1,67 @@
+//! Checks that every test file is compiled. In crates with `autotests = false`, Cargo silently ignores a file that is
+//! neither a `[[test]]` of the manifest nor a module of one.
+
+use std::collections::BTreeSet;
+
+use crate::source::{self, Source};
+use crate::{Finding, uphold};
+
+/// The crates whose tests are listed by hand.
+const CRATES: [&str; 3] = ["core", "node", "sim"];
+
+fn uncompiled_tests(sources: &[Source], krate: &str) -> Vec<Finding> {
+    let find = |path: &str| sources.iter().find(|source| source.path == path);
+    let manifest = find(&format!("{krate}/Cargo.toml")).expect("the crate has a manifest");
+    let manifest: toml::Table = manifest.text.parse().expect("the manifest is valid TOML");
+    let targets = manifest.get("test").and_then(toml::Value::as_array).into_iter().flatten();
+    let mut pending: Vec<String> = Vec::new();
+    for target in targets {
+        let name = target["name"].as_str().expect("a test target has a name");
+        match target.get("path").and_then(toml::Value::as_str) {
+            Some(path) => pending.push(format!("{krate}/{path}")),
+            None => pending.extend([format!("{krate}/tests/{name}.rs"), format!("{krate}/tests/{name}/main.rs")]),
+        }
+    }
+    let roots = pending.clone();
+    let mut compiled = BTreeSet::new();
+    while let Some(path) = pending.pop() {
+        let Some(file) = find(&path).filter(|_| compiled.insert(path.clone())) else { continue };
+        let (parent, name) = path.rsplit_once('/').expect("the file is in a directory");
+        let dir = if name == "mod.rs" || roots.contains(&path) { parent } else { path.trim_end_matches(".rs") };
+        pending.extend(modules(file).flat_map(|name| [format!("{dir}/{name}.rs"), format!("{dir}/{name}/mod.rs")]));
+    }
+    let tests = format!("{krate}/tests/");
+    let files = sources.iter().filter(|source| source.is_rust() && source.path.starts_with(&tests));
+    let right =
+        format!("a `mod` line in {tests}main.rs or in its parent module, or a [[test]] in {krate}/Cargo.toml");
+    let uncompiled = files.filter(|file| !compiled.contains(&file.path));
+    uncompiled.map(|file| Finding::new(&file.path, 1, "the file belongs to no test binary", &right)).collect()
+}
+
+/// The modules that a file declares with `mod name;`.
+fn modules(file: &Source) -> impl Iterator<Item = &str> {
+    let names = source::word_starts(&file.code, "mod").filter_map(|at| file.code[at + 3..].split_once(';'));
+    names.map(|(name, _)| name.trim()).filter(|name| name.chars().all(source::is_word))
+}
+
+#[test]
+fn every_test_file_belongs_to_a_binary() {
+    let findings: Vec<Finding> = CRATES.iter().flat_map(|krate| uncompiled_tests(source::project(), krate)).collect();
+    uphold("binaries::every_test_file_belongs_to_a_binary", &findings);
+}
+
+#[test]
+fn a_test_file_outside_all_binaries_is_found() {
+    let sources = [
+        ("sim/Cargo.toml", "[[test]]\nname = \"sim\"\npath = \"tests/main.rs\"\n[[test]]\nname = \"alone\"\n"),
+        ("sim/tests/main.rs", "mod listed;\n// mod commented;\n"),
+        ("sim/tests/listed.rs", "pub mod inner;\n"),
+        ("sim/tests/listed/inner.rs", ""),
+        ("sim/tests/listed/forgotten.rs", ""),
+        ("sim/tests/alone.rs", ""),
+        ("sim/tests/commented.rs", ""),
+    ];
+    let found = uncompiled_tests(&sources.map(|(path, text)| Source::new(path, text)), "sim");
+    let paths: Vec<&str> = found.iter().map(|finding| finding.path.as_str()).collect();
+    assert_eq!(paths, ["sim/tests/listed/forgotten.rs", "sim/tests/commented.rs"]);
+}

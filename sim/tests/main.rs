@@ -1,0 +1,24 @@
+//! The simulator's tests that can share a process, as one binary, so that the simulator is linked only once for them.
+//!
+//! `cargo test --workspace --test sim fleet::` runs one file. Cargo.toml lists the tests with binaries of their own.
+
+mod common;
+
+mod checks;
+mod coverage;
+mod errands;
+mod fleet;
+mod history;
+mod live_crash;
+mod live_push_lost;
+mod live_scenarios;
+mod nightly;
+mod page;
+mod plan_language;
+mod quick;
+mod recording;
+mod run_command;
+mod scenario_seeds;
+mod shrinking;
+mod tour;
+mod whole;
