@@ -53,7 +53,7 @@ use anyhow::{Context, Error, Result, anyhow, bail, ensure};
 use crate::plan::{Chance, Plan};
 use crate::worlds::Call;
 
-pub use convergence::same_entries;
+pub use convergence::{differing, same_entries};
 pub use end::{Calm, End, FinalState};
 pub use kinds::Kinds;
 pub use log::{Log, Logged};

@@ -10,9 +10,11 @@
 mod busy;
 mod check;
 mod codes;
+mod dependencies;
 mod draw;
 mod everyday;
 mod expect;
+mod hints;
 mod invited;
 mod linked;
 mod names;
@@ -169,8 +171,9 @@ impl Plan {
     /// # Errors
     /// The file, the line, what is wrong there and what would be right.
     pub fn parse(file: &str, text: &str) -> Result<Plan, PlanError> {
-        let plan = read::read(file, text)?;
-        check::check(file, &plan)?;
+        let text = symbolon_engine::text::normalize(text);
+        let plan = read::read(file, &text)?;
+        check::check(file, &text, &plan)?;
         Ok(plan)
     }
 

@@ -133,7 +133,7 @@ impl Describe for RestoreBackup {
                     recovery::observe(nodes, node, RecoveryStep::Copied);
                     nodes.after(self.lasts, move |nodes| nodes.start(node));
                 }
-                false => nodes.refuse("there is no such backup"),
+                false => nodes.skip("no such backup"),
             })
     }
 }

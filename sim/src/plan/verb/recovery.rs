@@ -41,7 +41,7 @@ impl Describe for Restore {
             .unreal(Some(NOT_LIVE))
             .acts(move |nodes, node| {
                 if !nodes.exchange_disk(node, Some(&self.backup)) {
-                    return nodes.refuse("there is no such backup");
+                    return nodes.skip("no such backup");
                 }
                 nodes.mark_restored(node);
                 recovery::observe(nodes, node, RecoveryStep::Restored);
