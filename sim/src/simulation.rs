@@ -1,11 +1,13 @@
 //! The simulated worlds as the engine runs them: their seeds, their planted bugs, and the build that they belong to.
 
 use clap::ValueEnum;
+use symbolon_engine::fleet::{STEPS_MISSING_TARGET, STEPS_TOTAL};
 use symbolon_engine::shrink::Bound;
 use symbolon_engine::{Bug, Build, How};
 
 use crate::coverage::Situation;
 use crate::mutants::CATALOGUE;
+use crate::plan::patterns::Origin;
 use crate::plan::{Plan, draw, draw_busy, draw_everyday};
 use crate::worlds::quick::{self, Planted};
 use crate::worlds::whole;
@@ -92,11 +94,12 @@ impl symbolon_engine::World for Simulation {
     /// In the whole world a plan has many more callers. In the quick world, seeds that end in 5 draw errands instead
     /// of a storm.
     fn draw(&self, seed: u64) -> Plan {
-        match self.world {
+        let plan = match self.world {
             World::Quick if seed % 10 == 5 => draw_everyday(seed),
             World::Quick => draw(seed),
             World::Whole => draw_busy(seed),
-        }
+        };
+        Plan { origin: Origin { is_turmoil: self.world == World::Whole, planted: self.planted }, ..plan }
     }
 
     fn run(&self, plan: &Plan, how: How) -> symbolon_engine::Verdict {
@@ -108,8 +111,9 @@ impl symbolon_engine::World for Simulation {
             }
         };
         let reached = Situation::ALL.iter().map(|situation| (situation.name(), verdict.coverage.times(*situation)));
+        let counted = [(STEPS_TOTAL, verdict.steps.total), (STEPS_MISSING_TARGET, verdict.steps.missing_target)];
         symbolon_engine::Verdict {
-            reached: reached.collect(),
+            reached: reached.chain(counted).collect(),
             failure: verdict.failure,
             trace: verdict.trace,
             counts: verdict.counts,

@@ -93,6 +93,21 @@ fn merged_shares_equal_the_run_of_one_machine() {
 }
 
 #[test]
+fn skipped_steps_are_reported_and_merged() {
+    let dir = scratch();
+    let parts = ["0..1", "1..3"].map(|seeds| share(dir.path(), seeds, &["--seeds", seeds]));
+    let steps = |text: &str| {
+        let sum: serde_json::Value = serde_json::from_str(text.lines().last().unwrap()).unwrap();
+        ["total", "missing_target", "missing_target_permille"].map(|key| sum["steps"][key].as_u64().unwrap())
+    };
+    let [low, high] = parts.each_ref().map(|file| steps(&std::fs::read_to_string(file).unwrap()));
+    let (total, missing) = (low[0] + high[0], low[1] + high[1]);
+    assert_eq!(steps(&said(0, &["merge", "--json", &parts[0], &parts[1]])), [total, missing, 1000 * missing / total]);
+    let text = said(0, &["merge", &parts[0], &parts[1]]);
+    assert!(text.contains(&format!("{missing} of {total} steps (")) && !text.contains("steps:"), "{text}");
+}
+
+#[test]
 fn adjacent_ranges_are_merged_into_one() {
     let dir = scratch();
     let (low, high) =

@@ -9,6 +9,8 @@ use super::{Act, Chance, Plan, Step, What};
 
 const BUSY: u64 = 10;
 
+/// The prefix of the applications' names.
+const APP: &str = "service";
 /// The number of applications. No step deletes them.
 const APPS: u64 = 4;
 /// Applications are registered within this time after the first step. The registration is repeated on another node
@@ -47,7 +49,7 @@ fn with_callers(mut plan: Plan) -> Plan {
 }
 
 fn app(number: u64) -> String {
-    format!("a{number}")
+    format!("{APP}{number}")
 }
 
 fn register(chance: Chance, number: u64, nodes: u64) -> [Step; 2] {
@@ -60,19 +62,18 @@ fn register(chance: Chance, number: u64, nodes: u64) -> [Step; 2] {
 }
 
 fn request(chance: Chance, number: u64, nodes: u64) -> Step {
-    let client = app(chance.at(0).below(APPS));
-    let token = format!("x{}", chance.at(1).below(TOKENS));
+    let (client, token) = (format!("{APP}*"), "x*".to_owned());
     let session = format!("v{}", chance.at(2).below(SESSIONS));
     let verb = match chance.at(3).below(100) {
-        0..=39 => Token { token, client, scope: None }.into(),
+        0..=39 => Token { token: format!("x{}", chance.at(1).below(TOKENS)), client, scope: None }.into(),
         40..=84 => {
             let by = chance.at(4).permille(500).then_some(client);
             Introspect { token, by }.into()
         }
         85..=90 => Revoke { token }.into(),
         91..=94 => Login { user: "alice".into(), password: "alice123".into(), name: Some(session) }.into(),
-        95..=96 => Logout { session }.into(),
-        97..=98 => EditClient { name: Some(format!("{client} v{number}")), client, scope: None }.into(),
+        95..=96 => Logout { session: "v*".into() }.into(),
+        97..=98 => EditClient { name: Some(format!("version {number}")), client, scope: None }.into(),
         _ => RotateSecret { client }.into(),
     };
     step(chance.at(5).between(FIRST_MS + SOON_MS, STORM_MS), chance.at(6).below(nodes), verb)

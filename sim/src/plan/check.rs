@@ -33,6 +33,9 @@ fn head(plan: &Plan) -> Result<(), String> {
             ));
         }
     }
+    if plan.patterns && !plan.forgiving {
+        return Err("`patterns = true` requires `forgiving = true`, because a pattern may match nothing".into());
+    }
     let named =
         plan.heals.iter().chain(&plan.absent).chain(&plan.uninvited).chain(&plan.older).chain(&plan.previous_release);
     named.chain(plan.clocks.keys()).try_for_each(|name| node(plan, name))?;

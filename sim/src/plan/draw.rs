@@ -1,13 +1,11 @@
 //! Draws a plan from a seed. Each family of faults is either off, or on at a drawn rate (swarm testing), so that
 //! common faults do not hide rare ones.
 
-use symbolon_core::state::Kind;
-
 use super::names::name;
 use super::verb::*;
 use super::{
     Act, Chance, ClockError, Codes, Gossip, On, Plan, Range, Shift, Slow, Span, Start, Step, Tokens, Weather, What,
-    invited, players,
+    invited, players, workload,
 };
 
 const NODES: u64 = 1;
@@ -51,9 +49,9 @@ pub fn draw_for(seed: u64, count: usize) -> Plan {
     let root = Chance::of(seed, 0);
     let nodes = count as u64;
     let (gossip, tokens) = pace(root.at(PACE));
-    let mut steps = workload(root.at(WORK), nodes);
-    steps.extend(people(root.at(PEOPLE), nodes));
-    steps.extend(plain(root.at(PLAIN), nodes));
+    let mut steps = workload::clients(root.at(WORK), nodes);
+    steps.extend(workload::users(root.at(PEOPLE), nodes));
+    steps.extend(workload::collections(root.at(PLAIN), nodes));
     steps.extend(players::apps(root.at(APPS), nodes));
     steps.extend(faults(root.at(FAULT), nodes));
     steps.extend(lies(root.at(LIAR), nodes));
@@ -66,6 +64,7 @@ pub fn draw_for(seed: u64, count: usize) -> Plan {
         story: format!("The plan that seed {seed} drew."),
         seed,
         forgiving: true,
+        patterns: true,
         start: if root.at(SETUP).permille(850) { Start::Acquainted } else { Start::Cluster },
         until: Span::of_ms(STORM_MS),
         heals: (0..healing).map(name).collect(),
@@ -166,101 +165,6 @@ fn clock(chance: Chance, node: u64) -> ClockError {
 
 pub(super) fn step(at_ms: u64, on: u64, verb: Verb) -> Step {
     Step { at: Some(Span::of_ms(at_ms)), on: On::One(name(on)), refused: false, verb }
-}
-
-fn workload(chance: Chance, nodes: u64) -> Vec<Step> {
-    let count = chance.at(0).between(65, 71);
-    let clients = chance.at(1).between(1, 8);
-    let scopes = chance.at(2).between(1, 4);
-    let sessions = 4;
-    let one = |n: u64| {
-        let draw = chance.at(1000 + n);
-        let client = || format!("c{}", draw.at(1).below(clients));
-        let scope = || format!("s{}", draw.at(2).below(scopes));
-        let token = || format!("t{}", draw.at(3).below(12));
-        let session = || format!("u{}", draw.at(4).below(sessions));
-        let user = || "alice".to_owned();
-        let verb = match draw.at(5).below(100) {
-            0..=9 => {
-                CreateClient { client: client(), auth: Auth::ClientSecretPost, ..CreateClient::default() }.into()
-            }
-            10..=13 => EditClient { client: client(), name: Some(format!("{} v{n}", client())), scope: None }.into(),
-            14..=17 => DeleteClient { client: client() }.into(),
-            18..=20 => RotateSecret { client: client() }.into(),
-            21..=25 => DefineScope { scope: scope(), description: format!("version {n}") }.into(),
-            26..=28 => RemoveScope { scope: scope() }.into(),
-            29..=31 => Login { user: user(), password: "alice123".into(), name: Some(session()) }.into(),
-            32..=33 => Logout { session: session() }.into(),
-            34 if draw.at(10).below(4) == 0 => EndEverything { yes: Yes }.into(),
-            34 => EndSessions { user: user() }.into(),
-            35..=58 => Token { token: token(), client: client(), scope: None }.into(),
-            59..=63 => Revoke { token: token() }.into(),
-            64 => SetClusterKey { key: format!("k{n}") }.into(),
-            65 => RotateKey { yes: Yes }.into(),
-            66 => WithdrawKey { of: name(draw.at(6).below(nodes)) }.into(),
-            _ => {
-                let by = match draw.at(9).below(4) {
-                    0 | 1 => Some(AUDITOR.to_owned()),
-                    2 => Some(client()),
-                    _ => None,
-                };
-                Introspect { token: token(), by }.into()
-            }
-        };
-        step(draw.at(7).between(FIRST_MS, STORM_MS), draw.at(8).below(nodes), verb)
-    };
-    let auditor = CreateClient {
-        client: AUDITOR.into(),
-        auth: Auth::ClientSecretPost,
-        audits: true,
-        ..CreateClient::default()
-    };
-    let first = step(FIRST_MS, chance.at(3).below(nodes), auditor.into());
-    std::iter::once(first).chain((0..count).map(one)).collect()
-}
-
-/// In a third of all plans, operators add, change, disable and delete users, who sign in meanwhile.
-fn people(chance: Chance, nodes: u64) -> Vec<Step> {
-    if !chance.permille(333) {
-        return Vec::new();
-    }
-    let one = |n: u64| {
-        let draw = chance.at(100 + n);
-        // Alice is in the users file, so she exists from the beginning.
-        let user = ["alice", "eva", "ivo"][draw.at(0).below(3) as usize].to_owned();
-        let password = format!("password {}", draw.at(1).below(2));
-        let known = if user == "alice" { "alice123".to_owned() } else { password.clone() };
-        let name = Some(format!("p{}", draw.at(2).below(3)));
-        let verb = match draw.at(3).below(10) {
-            0 | 1 => AddUser { user, password: Some(password), admin: false }.into(),
-            2 => SetPassword { user, password }.into(),
-            3 | 4 => DisableUser { user }.into(),
-            5 => EnableUser { user }.into(),
-            6 => DeleteUser { user }.into(),
-            _ => Login { user, password: known, name }.into(),
-        };
-        step(draw.at(4).between(FIRST_MS, STORM_MS), draw.at(5).below(nodes), verb)
-    };
-    (0..chance.at(1).between(8, 16)).map(one).collect()
-}
-
-/// In a third of all plans, draws steps that put and remove objects of any plain collection. A new collection is
-/// therefore tested without steps of its own.
-fn plain(chance: Chance, nodes: u64) -> Vec<Step> {
-    if !chance.permille(333) {
-        return Vec::new();
-    }
-    let one = |n: u64| {
-        let draw = chance.at(100 + n);
-        let (kind, plain) = Kind::plain().nth(draw.at(0).below(Kind::plain().count() as u64) as usize)?;
-        let member = format!("{}/m{}", kind.name, draw.at(1).below(2));
-        let verb = match draw.at(2).below(3) {
-            0 => Remove { member }.into(),
-            _ => Put { member, fields: (plain.sample)(n) }.into(),
-        };
-        Some(step(draw.at(3).between(FIRST_MS, STORM_MS), draw.at(4).below(nodes), verb))
-    };
-    (0..chance.at(1).between(4, 10)).filter_map(one).collect()
 }
 
 /// Draws faults from the families that are on. If any family is on there are at least `LEAST` faults, so that some of

@@ -16,6 +16,7 @@ mod invited;
 mod linked;
 mod names;
 mod orderly;
+pub mod patterns;
 mod players;
 mod read;
 mod settings;
@@ -24,6 +25,7 @@ mod step;
 mod summary;
 pub mod verb;
 mod weather;
+mod workload;
 mod write;
 
 use std::collections::BTreeMap;
@@ -67,6 +69,11 @@ pub struct Plan {
     /// they fail the run.
     #[serde(default, skip_serializing_if = "is_default")]
     pub forgiving: bool,
+    /// Whether names such as `t*` are [`patterns`], which a step resolves to an existing object when it begins.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub patterns: bool,
+    #[serde(skip)]
+    pub origin: patterns::Origin,
     #[serde(with = "names::nodes")]
     pub nodes: Vec<String>,
     /// Whether the nodes are a cluster at the beginning.
@@ -144,6 +151,8 @@ impl Plan {
             story: String::new(),
             seed: 0,
             forgiving: false,
+            patterns: false,
+            origin: patterns::Origin::default(),
             nodes: names::numbered(nodes),
             start: Start::default(),
             absent: Vec::new(),

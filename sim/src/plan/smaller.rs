@@ -1,5 +1,4 @@
-//! The ways to make a plan smaller, which shrinking uses to find the smallest plan that fails. Nothing here runs a
-//! plan.
+//! The ways to make a plan smaller, which shrinking uses to find the smallest plan that fails.
 
 use std::ops::Range;
 
@@ -46,7 +45,10 @@ impl symbolon_engine::Plan for Plan {
         });
     }
 
+    /// Also resolves patterns. Otherwise a step whose target is deleted would choose another one instead of being
+    /// skipped.
     fn forgive(&mut self) {
+        self.resolve_patterns();
         self.forgiving = true;
     }
 

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::seeds::{Seeds, Shard};
 use super::spread::Spread;
+use super::steps::StepTotals;
 use super::work::Run;
 use crate::failure::sentence;
 use crate::world::{Build, Counts, Verdict, World};
@@ -74,6 +75,9 @@ pub struct Sum {
     pub wall_ms: u64,
     #[serde(flatten)]
     pub counts: Counts,
+    /// The steps that were begun and skipped, if the world reports them.
+    #[serde(default, skip_serializing_if = "StepTotals::is_empty")]
+    pub steps: StepTotals,
     /// The times from the heal to convergence, as pairs of milliseconds and count.
     pub converged_ms: Spread,
     /// How often each rare situation was reached. Those that were never reached are listed too.
@@ -153,12 +157,13 @@ impl Sum {
 
     /// The totals of a single run.
     pub fn of(verdict: &Verdict) -> Sum {
-        let reached = verdict.reached.iter().filter(|(_, count)| *count > 0);
+        let reached = verdict.reached.iter().filter(|(name, count)| *count > 0 && !StepTotals::is_reserved(name));
         let reached = reached.map(|(name, count)| ((*name).to_owned(), Times { runs: 1, times: u64::from(*count) }));
         Sum {
             seeds: 1,
             failed: u64::from(verdict.failure.is_some()),
             counts: verdict.counts,
+            steps: StepTotals::of(verdict),
             converged_ms: verdict.converged_ms.map_or(Spread::default(), Spread::of),
             coverage: reached.collect(),
             ..Sum::default()
@@ -167,7 +172,7 @@ impl Sum {
 
     /// Adds the totals of another machine, or of a run.
     pub fn join(&mut self, other: &Sum) {
-        let Sum { ended, planned, seeds, failed, cpu_ms, wall_ms, counts, converged_ms, coverage } = other;
+        let Sum { ended, planned, seeds, failed, cpu_ms, wall_ms, counts, steps, converged_ms, coverage } = other;
         self.ended = self.ended.max(*ended);
         self.planned += planned;
         self.seeds += seeds;
@@ -175,6 +180,7 @@ impl Sum {
         self.cpu_ms += cpu_ms;
         self.wall_ms = self.wall_ms.max(*wall_ms);
         self.counts += *counts;
+        self.steps.add(steps);
         self.converged_ms.join(converged_ms);
         for (situation, other) in coverage {
             let own = self.coverage.entry(situation.clone()).or_default();

@@ -9,6 +9,7 @@ mod merge;
 mod progress;
 mod seeds;
 mod spread;
+mod steps;
 mod summary;
 mod work;
 
@@ -21,6 +22,7 @@ pub(crate) use merge::{Merged, merge, read};
 pub(crate) use progress::Progress;
 pub use seeds::Seeds;
 pub(crate) use seeds::Shard;
+pub use steps::{STEPS_MISSING_TARGET, STEPS_TOTAL};
 pub(crate) use summary::summary;
 pub(crate) use work::{Done, Order, run, run_one};
 pub use work::{named, quietly};

@@ -5,6 +5,7 @@ use std::fmt::{self, Write as _};
 use super::line::{Failed, Head, Sum, Times, Why};
 use super::progress::rate;
 use super::seeds::Seeds;
+use super::steps::StepTotals;
 
 /// The summary of one fleet, or of several merged ones.
 pub fn summary(head: &Head, failed: &[Failed], sum: &Sum) -> String {
@@ -33,6 +34,11 @@ fn write(text: &mut String, head: &Head, failed: &[Failed], sum: &Sum) -> fmt::R
     let (calls, faults, delivered) = (mean(counts.calls), mean(counts.faults), mean(counts.delivered));
     write!(text, "  on average {calls} calls, {faults} faults, {delivered} frames delivered, ")?;
     writeln!(text, "{} events", mean(counts.events))?;
+    if !sum.steps.is_empty() {
+        let StepTotals { total, missing_target, missing_target_permille } = sum.steps;
+        let percent = missing_target_permille as f64 / 10.0;
+        writeln!(text, "  {missing_target} of {total} steps ({percent:.1}%) were skipped for a missing target")?;
+    }
     let at = |share| converged_ms.permille(share).map_or("-".into(), |ms| format!("{ms} ms"));
     let (median, most, all) = (at(500), at(990), at(1000));
     write!(text, "  agreement after the heal: p50 {median}, p99 {most}, max {all}, ")?;

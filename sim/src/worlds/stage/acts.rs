@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use symbolon_core::state::View;
 
-use super::{Stage, end, stand, steps};
+use super::{Stage, end, stand, steps, targets};
 use crate::checks::Failure;
 use crate::history::Kind;
 use crate::plan::{Act, Expect, Step, Verb, What};
@@ -59,9 +59,10 @@ enum Awaits {
 
 /// Plays the acts that can begin now. After the last one, it ends all faults.
 pub fn go_on(stage: &mut dyn Stage) {
-    let plan = stage.run().plan.clone();
     while stage.run().holds() && !stage.run().healed {
         let now_ms = stage.at_ms();
+        targets::resolve_next(stage.run_mut(), now_ms);
+        let plan = stage.run().plan.clone();
         let script = &mut stage.run_mut().script;
         let Some(act) = plan.acts.get(script.next) else {
             let heals_ms = *script.heals_ms.get_or_insert(plan.until.ms().max(now_ms) + 1);

@@ -90,6 +90,7 @@ pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>
                 stage.run_mut().coverage.hit(Situation::LinkUsedApart);
             }
             stage.see(open.node, &Observation::Heard { call: &open.call, asked_ms: open.asked_ms, heard });
+            stage.run_mut().targets.record(&open.verb);
             let learn = open.learn.take();
             learn.into_iter().for_each(|learn| learn(&mut stage.run_mut().names, heard));
         }

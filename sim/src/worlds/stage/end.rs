@@ -10,11 +10,13 @@ use symbolon_core::state::{CellId, View};
 use symbolon_core::time::Now;
 use symbolon_engine::Counts;
 
+use super::targets::StepCounts;
 use super::{Run, Stage, stand};
 use crate::checks::{Calm, End, Failure, FinalState, same_entries};
 use crate::coverage::Coverage;
 use crate::history::{History, Kind};
 use crate::model::{Meaning, Sense};
+use crate::plan::Plan;
 use crate::worlds::Done;
 use crate::worlds::planted::{Planted, plant};
 
@@ -28,6 +30,9 @@ pub struct Verdict {
     pub converged_ms: Option<u64>,
     /// The results of the acts that were reached.
     pub acts: Vec<Done>,
+    /// The plan as it ran: the steps that were reached have concrete names instead of patterns.
+    pub plan: Arc<Plan>,
+    pub steps: StepCounts,
     /// How often the run reached each rare situation.
     pub coverage: Coverage,
     /// The history of the run, if it was recorded.
@@ -65,7 +70,8 @@ pub fn verdict(run: &mut Run, (converged_ms, failure): (Option<u64>, Option<Fail
         Box::new(recorder.finish())
     });
     let acts = run.script.take_results();
-    Verdict { failure, trace, counts: run.counts, converged_ms, acts, coverage: run.coverage, history }
+    let (plan, steps) = (run.plan.clone(), run.targets.counts());
+    Verdict { failure, trace, counts: run.counts, converged_ms, acts, plan, steps, coverage: run.coverage, history }
 }
 
 fn words(panic: &(dyn Any + Send)) -> String {

@@ -5,6 +5,7 @@ pub mod acts;
 pub mod answers;
 pub mod end;
 pub mod steps;
+pub mod targets;
 pub mod told;
 
 use std::collections::BTreeMap;
@@ -33,6 +34,7 @@ pub struct Run {
     pub script: acts::Script,
     pub checks: Checks,
     pub names: Names,
+    pub targets: targets::Targets,
     /// All tokens that were issued. `named` gives the index of the token that a name of the plan stands for.
     pub tokens: Vec<Minted>,
     pub named: BTreeMap<String, usize>,
@@ -116,6 +118,7 @@ impl Run {
             script: acts::Script::default(),
             checks: Checks::new(plan),
             names: Names::default(),
+            targets: targets::Targets::default(),
             tokens: Vec::new(),
             named: BTreeMap::new(),
             judgements: Vec::new(),

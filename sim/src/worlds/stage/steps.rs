@@ -56,6 +56,8 @@ fn ask(stage: &mut dyn Stage, node: usize, verb: &Verb) {
     }
     stage.run_mut().counts.calls += 1;
     let Some(ask) = verb.describe().ask(&stage.run().names) else {
+        let run = stage.run_mut();
+        run.targets.record_missing(run.script.next);
         return stage.refuse("it names what does not exist");
     };
     let (call, questions, requests, learn) = ask.parts();

@@ -1,0 +1,81 @@
+//! Name patterns, which let a step choose its target when it runs.
+//!
+//! In a plan with `patterns = true`, `t*` matches every name that starts with `t`, and `eva|ivo` matches either name. A
+//! run replaces each pattern with a concrete name, and the resulting plan reproduces that run.
+
+use symbolon_engine::How;
+
+use super::{Plan, Verb, What};
+use crate::worlds::quick::{self, Planted};
+use crate::worlds::whole;
+
+/// The simulation that a plan was generated for. The names that its patterns resolve to depend on it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Origin {
+    pub is_turmoil: bool,
+    pub planted: Option<Planted>,
+}
+
+/// Whether this name is a pattern, provided that its plan enables patterns.
+pub fn is_pattern(name: &str) -> bool {
+    name.ends_with('*') || name.contains('|')
+}
+
+pub fn matches(pattern: &str, name: &str) -> bool {
+    pattern.split('|').any(|choice| choice.strip_suffix('*').map_or(choice == name, |start| name.starts_with(start)))
+}
+
+/// The name that replaces a pattern without a match. No generated step creates it.
+pub fn unmatched(pattern: &str) -> String {
+    let first = pattern.split('|').next().unwrap_or_default();
+    format!("{}-missing", first.trim_end_matches('*'))
+}
+
+impl Verb {
+    /// The names in this verb that may be patterns, each with the kind of object that it refers to.
+    pub fn targets_mut(&mut self) -> Vec<(&'static str, &mut String)> {
+        match self {
+            Verb::EditClient(verb) => vec![("client", &mut verb.client)],
+            Verb::DeleteClient(verb) => vec![("client", &mut verb.client)],
+            Verb::RotateSecret(verb) => vec![("client", &mut verb.client)],
+            Verb::Token(verb) => vec![("client", &mut verb.client)],
+            Verb::Revoke(verb) => vec![("token", &mut verb.token)],
+            Verb::Introspect(verb) => {
+                let by = verb.by.as_mut().map(|by| ("client", by));
+                std::iter::once(("token", &mut verb.token)).chain(by).collect()
+            }
+            Verb::Logout(verb) => vec![("session", &mut verb.session)],
+            Verb::Login(verb) => vec![("user", &mut verb.user)],
+            Verb::SetPassword(verb) => vec![("user", &mut verb.user)],
+            Verb::DisableUser(verb) => vec![("user", &mut verb.user)],
+            Verb::EnableUser(verb) => vec![("user", &mut verb.user)],
+            Verb::DeleteUser(verb) => vec![("user", &mut verb.user)],
+            Verb::RemoveScope(verb) => vec![("scope", &mut verb.scope)],
+            Verb::Remove(verb) => vec![("member", &mut verb.member)],
+            _ => Vec::new(),
+        }
+    }
+}
+
+impl Plan {
+    /// Runs the plan in the simulation of its origin, and replaces every pattern with the name that the run chose.
+    pub fn resolve_patterns(&mut self) {
+        if !self.patterns {
+            return;
+        }
+        let Origin { is_turmoil, planted } = self.origin;
+        let verdict = match is_turmoil {
+            true => whole::play(self, planted, How::Plain).verdict,
+            false => quick::play(self, planted, How::Plain).0,
+        };
+        self.acts.clone_from(&verdict.plan.acts);
+        self.patterns = false;
+        // A run that fails early leaves its later steps unresolved.
+        for act in &mut self.acts {
+            let What::Step(step) = &mut act.what else { continue };
+            for (_, name) in step.verb.targets_mut().into_iter().filter(|(_, name)| is_pattern(name)) {
+                *name = unmatched(name);
+            }
+        }
+    }
+}

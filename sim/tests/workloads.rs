@@ -1,0 +1,73 @@
+//! Tests of generated workloads: steps find their targets, and plans with resolved patterns reproduce their runs.
+
+use symbolon_engine::shrink::{Bound, shrink};
+use symbolon_engine::{How, World as _};
+use symbolon_sim::plan::{Plan, Verb, draw, draw_busy_for};
+use symbolon_sim::simulation::World;
+use symbolon_sim::worlds::quick::{self, Planted, Verdict};
+use symbolon_sim::worlds::whole;
+
+fn parse(text: &str) -> Plan {
+    Plan::parse("plan.toml", text).unwrap_or_else(|error| panic!("{error}"))
+}
+
+fn percent_without_target(verdicts: impl Iterator<Item = Verdict>) -> u32 {
+    let counts: Vec<_> = verdicts.map(|verdict| verdict.steps).collect();
+    let missing: u32 = counts.iter().map(|steps| steps.missing_target).sum();
+    (100 * missing).div_ceil(counts.iter().map(|steps| steps.total).sum())
+}
+
+#[test]
+fn at_most_15_percent_of_generated_steps_lack_a_target() {
+    let core = percent_without_target((0..20).map(|seed| quick::run(&draw(seed))));
+    let turmoil = percent_without_target((0..2).map(|seed| whole::run(&draw_busy_for(seed, 2)).verdict));
+    assert!((1..=15).contains(&core) && turmoil <= 15, "core mode: {core}%, turmoil mode: {turmoil}%");
+}
+
+#[test]
+fn resolved_plan_has_no_patterns_and_the_same_trace() {
+    for (world, seed) in [(World::Quick, 0), (World::Quick, 1), (World::Quick, 2), (World::Whole, 1)] {
+        let simulation = world.with(None);
+        let generated = simulation.draw(seed);
+        let mut resolved = generated.clone();
+        resolved.resolve_patterns();
+        let text = resolved.to_toml();
+        assert!(generated.to_toml().contains('*') && !text.contains(['*', '|']), "{text}");
+        let trace = |plan: &Plan| simulation.run(plan, How::Plain).trace;
+        assert_eq!(trace(&parse(&text)), trace(&generated), "{world:?}, seed {seed}");
+    }
+}
+
+#[test]
+fn shrunk_plan_has_concrete_names() {
+    let simulation = World::Quick.with(Some(Planted::LoseWrites));
+    let bound = Bound { runs: 2, ..Bound::QUICK };
+    let shrunk = (0..20).find_map(|seed| shrink(&simulation, &simulation.draw(seed), bound));
+    let text = shrunk.expect("a seed detects lost writes").plan.to_toml();
+    assert!(text.contains("introspect") && !text.contains(['*', '|']) && !text.contains("patterns"), "{text}");
+}
+
+/// Creates three clients, deletes `c1`, and then requests 100 tokens for `c*`.
+fn token_requests(head: &str) -> Plan {
+    let step = |verb: &str| format!("[[step]]\ndo = {{ {verb} }}\n");
+    let create = |name| step(&format!("create-client = \"{name}\", auth = \"client_secret_post\""));
+    let setup = ["c0", "c1", "other"].map(create).concat() + &step("delete-client = \"c1\"");
+    let requests = step("token = \"t\", client = \"c*\"").repeat(100);
+    parse(&format!("story = \"s\"\nnodes = 1\nforgiving = true\n{head}\n{}{setup}{requests}", step("wait = \"1s\"")))
+}
+
+#[test]
+fn pattern_chooses_mostly_existing_and_sometimes_deleted_matches() {
+    let verdict = quick::run(&token_requests("patterns = true"));
+    let chosen = |name: &str| {
+        verdict.plan.steps().filter(|step| matches!(&step.verb, Verb::Token(token) if token.client == name)).count()
+    };
+    assert_eq!((chosen("c0") + chosen("c1"), verdict.steps.missing_target), (100, 0));
+    assert!((1..=25).contains(&chosen("c1")), "{} requests of the deleted client", chosen("c1"));
+}
+
+#[test]
+fn names_are_literal_unless_the_plan_enables_patterns() {
+    assert_eq!(quick::run(&token_requests("")).steps.missing_target, 100);
+    assert!(Plan::parse("plan.toml", "story = \"s\"\nnodes = 1\npatterns = true").is_err());
+}
