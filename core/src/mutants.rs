@@ -30,6 +30,7 @@ pub enum Mutant {
     LostKeyMissed,
     OutStaysReady,
     ExpulsionForgotten,
+    ExpelledInviterTrusted,
     // Deltas.
     VectorCommitsEarly,
     PartsAsTheyCome,
@@ -54,6 +55,7 @@ pub enum Mutant {
     BackoffWithoutEnd,
     CallerForgotten,
     PartCountsAsAnswer,
+    ClockStepBackUndetected,
     // Frames.
     SignatureUnchecked,
     NoncesForgotten,
@@ -75,6 +77,7 @@ pub enum Mutant {
     LaterIncarnationUnheard,
     SignerUnlisted,
     WrappingKeyUnannounced,
+    WrappingKeyRetiredEarly,
     // Tokens.
     SkewForgotten,
     ExpiryWithLeeway,
@@ -100,6 +103,7 @@ pub enum Mutant {
     TakenBackServed,
     RetryIsTheft,
     VisitedAppUntold,
+    LogoutRetryPostponed,
     AppRuleUnread,
     AppDenialUnread,
     // The replica link.

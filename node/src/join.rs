@@ -7,16 +7,18 @@ use std::path::Path;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use http_body_util::Full;
+use hyper::body::Bytes;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE};
-use hyper::{HeaderMap, Request};
+use hyper::{HeaderMap, Request, Response};
 use serde_json::{Value, json};
 use symbolon_core::admin::{Invitation, PeerInfo, Terms, fingerprint, joining, welcoming};
 use symbolon_core::config::host_of;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::{
-    PublicPoint, Signature, ml_kem_from_spki_der, node_id, p256_from_spki_der, spki_der_ml_kem, spki_der_p256,
+    Crypto, PublicPoint, Signature, ml_kem_from_spki_der, node_id, p256_from_spki_der, spki_der_ml_kem, spki_der_p256,
 };
-use symbolon_core::link::{Mode, NO_NAME, Place};
+use symbolon_core::link::{Mode, NO_NAME, Place, Secrets};
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::{PinnedPeer, Roster, Statement};
 use symbolon_core::wire::row;
@@ -28,7 +30,7 @@ use crate::clock::SystemClock;
 use crate::cluster_file::ClusterFile;
 use crate::config::Settings;
 use crate::net::SECRET_HEADER;
-use crate::ports::{Clock as _, Ticket, TicketReply};
+use crate::ports::{Clock as _, Pending, Ticket, TicketReply};
 use crate::secret_text::SecretFileError;
 use crate::store::write_peers;
 use crate::tls::ExpectedCertificate;
@@ -57,23 +59,20 @@ const MAX_INVITATION_BYTES: u64 = 4096;
 pub async fn join(settings: &Settings, string: &str) -> Result<(), String> {
     let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production());
     let keys = keys.map_err(|e| e.to_string())?;
-    let info = PeerInfo {
-        node: keys.node(),
-        gossip_key: keys.gossip_key(),
-        kem_key: Box::new(*keys.kem_key()),
-        address: settings.address.clone(),
-        terms: Terms {
-            cluster: Some(settings.cluster_name.clone()),
-            issuer: Some(settings.issuer.clone()),
-            inviter: None,
-        },
-    };
-    let newcomer = Newcomer { said: joining(&info), info, keys, settings };
+    let secrets = settings.link.secrets().map_err(|e| e.to_string())?;
+    let transport: Transport = Box::new(|origin, request| {
+        Box::pin(async move { Client::trusting(Trust::Anybody, None)?.exchange(&origin, request).await })
+    });
+    let mut newcomer =
+        Newcomer::new(keys, &settings.address, cluster_of(settings), secrets, crypto::production(), transport);
+    newcomer.certificate_files = CertificateFiles::of(settings);
     let string = string.trim();
     let welcome = match (string.strip_prefix(BY_TICKET), string.strip_prefix(BY_POD)) {
         (Some(member), _) => newcomer.show_ticket(&origin_of(member)).await?,
         (_, Some(members)) => {
-            newcomer.show_invitation(&newcomer.ask_for_invitation(&origin_of(members)).await?).await?
+            let invitation =
+                newcomer.ask_for_invitation(&origin_of(members), &settings.kubernetes_token_file).await?;
+            newcomer.show_invitation(&invitation).await?
         }
         _ => newcomer.show_invitation(string).await?,
     };
@@ -131,15 +130,48 @@ fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
+/// The name and the issuer of the cluster that a node is configured for.
+fn cluster_of(settings: &Settings) -> (&str, &str) {
+    (&settings.cluster_name, &settings.issuer)
+}
+
+/// Sends a request to the member at an origin, and returns its response or an error message.
+pub type Transport =
+    Box<dyn Fn(String, Request<Full<Bytes>>) -> Pending<Result<Response<Bytes>, String>> + Send + Sync>;
+
 /// This node, as it introduces itself to the cluster that it joins.
-struct Newcomer<'a> {
+pub struct Newcomer<'a> {
     info: PeerInfo,
     keys: IdentityKeys,
-    settings: &'a Settings,
+    /// The name and the issuer of the cluster.
+    cluster: (&'a str, &'a str),
+    secrets: Secrets,
+    certificate_files: Option<CertificateFiles>,
+    crypto: Crypto,
+    transport: Transport,
     said: Vec<u8>,
 }
 
-impl Newcomer<'_> {
+impl<'a> Newcomer<'a> {
+    /// A node at this address that wants to join the cluster with this name and issuer. It requests no certificate.
+    pub fn new(
+        keys: IdentityKeys,
+        address: &str,
+        cluster: (&'a str, &'a str),
+        secrets: Secrets,
+        crypto: Crypto,
+        transport: Transport,
+    ) -> Newcomer<'a> {
+        let info = PeerInfo {
+            node: keys.node(),
+            gossip_key: keys.gossip_key(),
+            kem_key: Box::new(*keys.kem_key()),
+            address: address.to_owned(),
+            terms: Terms { cluster: Some(cluster.0.to_owned()), issuer: Some(cluster.1.to_owned()), inviter: None },
+        };
+        Newcomer { said: joining(&info), info, keys, cluster, secrets, certificate_files: None, crypto, transport }
+    }
+
     /// The request to join. It contains everything for which this node might refuse the answer, so that the member can compare it first, and admits
     /// no node that could not stay.
     fn introduction(&self) -> Value {
@@ -150,13 +182,13 @@ impl Newcomer<'_> {
             "address": self.info.address,
             "cluster": self.info.terms.cluster,
             "issuer": self.info.terms.issuer,
-            "requires_secret": self.settings.link.mode == Mode::Required,
+            "requires_secret": self.secrets.mode() == Mode::Required,
             "certificate": self.wish(),
         })
     }
 
     fn wish(&self) -> Option<SignedCertificateRequest> {
-        let wanted = CertificateFiles::of(self.settings)?.wish()?;
+        let wanted = self.certificate_files.as_ref()?.wish()?;
         let signature = encode(&self.keys.signer().sign(&wishing(&self.said, &wanted)));
         Some(SignedCertificateRequest { wanted, signature })
     }
@@ -165,10 +197,14 @@ impl Newcomer<'_> {
         encode(&self.keys.signer().sign(&self.said))
     }
 
-    async fn show_invitation(&self, string: &str) -> Result<Welcome, String> {
+    /// Presents an invitation to the member that it names, and verifies the response.
+    ///
+    /// # Errors
+    /// A message: the invitation is malformed or refused, or the response is not authentic.
+    pub async fn show_invitation(&self, string: &str) -> Result<Welcome, String> {
         let (origin, invitation) =
             read(string).ok_or("that is no invitation: `symbolon cluster invite` prints one")?;
-        let key = invitation.key(&crypto::production());
+        let key = invitation.key(&self.crypto);
         let mut node = self.introduction();
         node["inviter"] = json!(encode(&invitation.fingerprint));
         let request = json!({
@@ -179,18 +215,18 @@ impl Newcomer<'_> {
         });
         let place = Place { to: invitation.fingerprint, path: JOIN };
         let (_, answer) = self.ask(&origin, place, None, request).await?;
-        let welcome = Welcome::open(&answer, self.settings, &invitation, &self.keys);
+        let welcome = Welcome::verify(&answer, self.cluster, &invitation, &self.keys, &self.crypto);
         welcome.map_err(|problem| format!("{origin}: {problem}"))
     }
 
     /// Exchanges the pod's service account token for an invitation. The member also requires the link secret, so the token alone is worth nothing
     /// to an eavesdropper or an impostor.
-    async fn ask_for_invitation(&self, origin: &str) -> Result<Zeroizing<String>, String> {
+    async fn ask_for_invitation(&self, origin: &str, token_file: &Path) -> Result<Zeroizing<String>, String> {
         let place = Place { to: NO_NAME, path: POD };
-        if self.settings.link.secrets().map_err(|e| e.to_string())?.asks(place, b"").is_none() {
+        if self.secrets.asks(place, b"").is_none() {
             return Err("pods join only where all have the same link.secret_file".into());
         }
-        let token = kubernetes::read_token(&self.settings.kubernetes_token_file)?;
+        let token = kubernetes::read_token(token_file)?;
         let (_, answer) = self.ask(origin, place, None, json!({ "token": *token })).await?;
         let invitation = answer["invitation"].as_str().ok_or_else(|| format!("{origin}: {UNREAD}"))?;
         Ok(invitation.to_owned().into())
@@ -215,8 +251,8 @@ impl Newcomer<'_> {
         let text = welcoming(self.info.node, told);
         check(TicketReply { answer: &shown.ok_or_else(unread)?, text: &text, signature: &signature })
             .map_err(failed)?;
-        let welcome = Welcome::of(told, self.settings).and_then(|welcome| {
-            welcome.check(&self.keys)?;
+        let welcome = Welcome::of(told, self.cluster).and_then(|welcome| {
+            welcome.check(&self.keys, &self.crypto)?;
             Ok(welcome)
         });
         welcome.map_err(|problem| format!("{origin}: {problem}"))
@@ -230,9 +266,8 @@ impl Newcomer<'_> {
         ticket: Option<String>,
         body: Value,
     ) -> Result<(HeaderMap, Value), String> {
-        let client = Client::trusting(Trust::Anybody, None)?;
-        let (body, secrets) = (body.to_string(), self.settings.link.secrets().map_err(|e| e.to_string())?);
-        let proof = secrets.asks(place, body.as_bytes());
+        let body = body.to_string();
+        let proof = self.secrets.asks(place, body.as_bytes());
         let mut request = Request::post(place.path).header(CONTENT_TYPE, "application/json");
         if let Some(ticket) = ticket {
             request = request.header(AUTHORIZATION, ticket);
@@ -240,7 +275,8 @@ impl Newcomer<'_> {
         if let Some(proof) = &proof {
             request = request.header(SECRET_HEADER, encode(proof.header()));
         }
-        let response = client.exchange(origin, request.body(body.into()).map_err(|e| e.to_string())?).await?;
+        let response =
+            (self.transport)(origin.to_owned(), request.body(body.into()).map_err(|e| e.to_string())?).await?;
         let answer = NodeResponse::of(&response).success(origin)?;
         let shown = response.headers().get(SECRET_HEADER).and_then(|value| URL_SAFE_NO_PAD.decode(value).ok());
         match proof.map_or(Ok(()), |proof| proof.check(shown.as_deref(), response.body())) {
@@ -325,19 +361,29 @@ impl Welcome {
         invitation: &Invitation,
         keys: &IdentityKeys,
     ) -> Result<Welcome, String> {
+        Welcome::verify(answer, cluster_of(settings), invitation, keys, &crypto::production())
+    }
+
+    fn verify(
+        answer: &Value,
+        cluster: (&str, &str),
+        invitation: &Invitation,
+        keys: &IdentityKeys,
+        crypto: &Crypto,
+    ) -> Result<Welcome, String> {
         let (told, signature) = told(answer).ok_or(UNREAD)?;
         let signature = signature.try_into().map_err(|_| UNREAD)?;
-        let welcome = Welcome::of(told, settings)?;
-        welcome.is_by_inviter(invitation, keys.node(), told, &signature)?;
-        welcome.check(keys)?;
+        let welcome = Welcome::of(told, cluster)?;
+        welcome.is_by_inviter(invitation, keys.node(), told, &signature, crypto)?;
+        welcome.check(keys, crypto)?;
         Ok(welcome)
     }
 
-    /// Parses the text of a member's answer, and checks that it is about the cluster of these settings.
-    fn of(told: &str, settings: &Settings) -> Result<Welcome, String> {
+    /// Parses the text of a member's answer, and checks that it is about the cluster with this name and issuer.
+    fn of(told: &str, (name, issuer): (&str, &str)) -> Result<Welcome, String> {
         let answer: Value = serde_json::from_str(told).map_err(|_| UNREAD)?;
-        is_same("cluster.name", &answer["cluster"], &settings.cluster_name)?;
-        is_same("cluster.issuer", &answer["issuer"], &settings.issuer)?;
+        is_same("cluster.name", &answer["cluster"], name)?;
+        is_same("cluster.issuer", &answer["issuer"], issuer)?;
         Ok(Welcome::read(&answer).ok_or(UNREAD)?)
     }
 
@@ -365,11 +411,12 @@ impl Welcome {
         newcomer: NodeId,
         told: &str,
         signature: &Signature,
+        crypto: &Crypto,
     ) -> Result<(), &'static str> {
         let key = &self.file.key;
         let inviter = self.peers.iter().find(|peer| fingerprint(key, &peer.gossip_key) == invitation.fingerprint);
         let inviter = inviter.ok_or("the node that invited this one is not in that cluster")?;
-        let signer = crypto::production().ecdsa.verifying_key(&inviter.gossip_key);
+        let signer = crypto.ecdsa.verifying_key(&inviter.gossip_key);
         match signer.is_some_and(|signer| signer.verify(&welcoming(newcomer, told), signature)) {
             true => Ok(()),
             false => Err("another node answered than the one that invited: the address has to lead to that one"),
@@ -378,9 +425,9 @@ impl Welcome {
 
     /// Checks that this node, and all peers that the answer names, are members according to the answer's signed
     /// statements.
-    fn check(&self, keys: &IdentityKeys) -> Result<(), &'static str> {
+    fn check(&self, keys: &IdentityKeys, crypto: &Crypto) -> Result<(), &'static str> {
         let ClusterFile { key, statements } = &self.file;
-        let roster = Roster::of(*key, statements, &crypto::production());
+        let roster = Roster::of(*key, statements, crypto);
         match roster.is_member(keys.node()) && self.peers.iter().all(|peer| roster.is_member(peer.node)) {
             true => Ok(()),
             false => Err("it is no member of that cluster itself"),

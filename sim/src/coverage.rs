@@ -36,6 +36,10 @@ coverage! {
     DroppedInTransfer = "cells-dropped-in-broken-delta",
     /// A node started for the first time while the others were already running.
     JoinedLate = "member-joined-late",
+    /// A new node joined the cluster with an invitation.
+    JoinedByInvitation = "member-joined-by-invitation",
+    /// An app received a logout token only after the nodes had converged, through a retry.
+    LogoutRetried = "logout-retried",
     /// A node stayed cut off for ever while the others healed.
     NeverBack = "member-never-back",
     /// A node came back with an empty disk.

@@ -2,6 +2,7 @@
 
 use symbolon_engine::shrink::{Bound, shrink};
 use symbolon_engine::{How, World as _};
+use symbolon_sim::coverage::Situation;
 use symbolon_sim::plan::{Plan, Verb, draw, draw_busy_for};
 use symbolon_sim::simulation::World;
 use symbolon_sim::worlds::quick::{self, Planted, Verdict};
@@ -70,4 +71,79 @@ fn pattern_chooses_mostly_existing_and_sometimes_deleted_matches() {
 fn names_are_literal_unless_the_plan_enables_patterns() {
     assert_eq!(quick::run(&token_requests("")).steps.missing_target, 100);
     assert!(Plan::parse("plan.toml", "story = \"s\"\nnodes = 1\npatterns = true").is_err());
+}
+
+/// Runs a plan in both modes, requires it to pass, and returns how often each run reached the situation.
+fn reached(plan: &Plan, situation: Situation) -> [u32; 2] {
+    [quick::run(plan), whole::run(plan).verdict].map(|verdict| {
+        assert_eq!(verdict.failure, None);
+        verdict.coverage.times(situation)
+    })
+}
+
+#[test]
+fn invited_node_joins_and_loses_membership_with_its_inviter() {
+    let plan = parse(
+        r#"
+        story = "n3 joins with an invitation from n2, which is then expelled."
+        nodes = 3
+        newcomers = ["n3"]
+        heals = ["n1"]
+        [[expect]]
+        within = "10s"
+        on = ["n1", "n2"]
+        ready = true
+        converged = true
+        [[step]]
+        on = "n2"
+        do = { invite-node = "first" }
+        [[step]]
+        on = "n1"
+        refused = true
+        do = { join = "n3", invitation = "first" }
+        [[step]]
+        on = "n2"
+        do = { join = "n3", invitation = "first" }
+        [[expect]]
+        within = "20s"
+        ready = true
+        converged = true
+        [[step]]
+        on = "n1"
+        do = { expel = "n2" }
+        [[expect]]
+        within = "20s"
+        on = "n2"
+        ready = false
+        "#,
+    );
+    assert_eq!(reached(&plan, Situation::JoinedByInvitation), [1, 1]);
+}
+
+#[test]
+fn app_that_was_down_receives_its_logout_token_on_retry() {
+    let plan = parse(
+        r#"
+        story = "The app is down during the sign-out and the first retry."
+        nodes = 1
+        [[expect]]
+        within = "10s"
+        ready = true
+        [[step]]
+        do = { create-client = "portal", auth = "client_secret_basic", app = true, hears = true }
+        [[step]]
+        do = { login = "alice", password = "alice123", as = "browser" }
+        [[step]]
+        do = { authorize = "code", client = "portal", session = "browser" }
+        [[step]]
+        do = { redeem = "code" }
+        [[step]]
+        do = { app-down = "portal", for = "12s" }
+        [[step]]
+        do = { logout = "browser" }
+        [gossip]
+        heartbeat = "2s"
+        "#,
+    );
+    assert_eq!(reached(&plan, Situation::LogoutRetried), [1, 1]);
 }

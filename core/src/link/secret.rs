@@ -192,7 +192,8 @@ impl Secrets {
         self.known().find(|secret| secret.mac(direction, exporter, said).ct_eq(shown).into())
     }
 
-    pub(super) fn mode(&self) -> Mode {
+    /// Whether the secret is required, accepted or unused.
+    pub fn mode(&self) -> Mode {
         self.mode
     }
 

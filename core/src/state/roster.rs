@@ -279,7 +279,10 @@ impl Roster {
                 out.insert(said.subject());
             }
         }
-        let members = follow(&brought, |node| out.contains(&node));
+        let mut members = follow(&brought, |node| out.contains(&node));
+        if mutants::on(Mutant::ExpelledInviterTrusted) {
+            members = &follow(&brought, |_| false) - &out;
+        }
         let doubled = doubled(&statements, &members);
         Roster { key: Some(key), since, statements, brought, members, out, doubled, unsigned: BTreeSet::new() }
     }

@@ -3,6 +3,7 @@
 
 mod access;
 mod answers;
+mod clock_jumps;
 mod codes;
 mod consents;
 mod convergence;
@@ -15,6 +16,7 @@ mod ended_sessions;
 mod facts;
 mod frames;
 mod good_links;
+mod invitees;
 mod keys;
 mod kinds;
 mod laws;
@@ -81,6 +83,11 @@ pub trait Check {
         let _ = (end, log);
         Ok(())
     }
+
+    /// Describes a delivery to an app that was still due at the end of the run and has not been observed since.
+    fn outstanding(&self) -> Option<String> {
+        None
+    }
 }
 
 /// The label of the random draw that decides whether a run is searched for leaked secrets.
@@ -140,12 +147,14 @@ impl Checks {
             ("promises", Box::new(promises::Promises)),
             ("visits", Box::new(visits::Visits::default())),
             ("members", Box::new(members::Members::default())),
+            ("invitees", Box::new(invitees::Invitees::default())),
             ("outsiders", Box::new(outsiders::Outsiders::default())),
             ("links", Box::new(links::ReplicaLinks::new(plan))),
             ("keys", Box::new(keys::Keys::default())),
             ("stages", Box::new(stages::Stages::default())),
             ("wrapping", Box::new(wrapping::WrappingKeys::default())),
             ("strangers", Box::new(strangers::Strangers::default())),
+            ("clock-jumps", Box::new(clock_jumps::ClockJumps::default())),
             ("frames", Box::new(frames::Frames::default())),
             ("facts", Box::new(facts::Facts)),
             ("trail", Box::new(trail::Trail::default())),
@@ -214,6 +223,11 @@ impl Checks {
             let what = judge.end(end, &self.log).err()?.to_string();
             Some(Failure { check, at_ms: end.at_ms, node: None, what })
         });
+    }
+
+    /// The first delivery that a check still waits for, with the name of that check.
+    pub fn outstanding(&self) -> Option<(&'static str, String)> {
+        self.all.iter().find_map(|(name, check)| Some((*name, check.outstanding()?)))
     }
 
     pub fn failure(&self) -> Option<&Failure> {

@@ -1,5 +1,5 @@
-//! An app with a back-channel logout URI is notified of every ended session in which somebody used it, or some node
-//! still has the notification pending. The app is never notified of a session that is still open.
+//! An app with a back-channel logout URI is notified of every ended session in which it was used, within a deadline
+//! once it is reachable. The app is never notified of a session that is still open.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,13 +8,16 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 use symbolon_core::state::Client;
 
-use super::{Check, Context, End, Kinds, Log, Moment, Observation, Result, bail};
+use super::{Check, Context, End, Kinds, Log, Logged, Moment, Observation, Result, bail};
+use crate::worlds::Call;
 
 #[derive(Default)]
 pub(super) struct Visits {
     /// The sessions for which a back-channel logout was sent: for each the client id of the app, and the `sid` in its
     /// ID tokens.
     told: BTreeSet<(String, String)>,
+    /// The notifications that were pending at the end of the run, each with the node that ended the session.
+    pending: BTreeMap<(String, String), String>,
 }
 
 impl Check for Visits {
@@ -49,14 +52,28 @@ impl Check for Visits {
             if let Some(here) = end.find(|one| is_told && all_know && one.opens(code.session)) {
                 bail!("an app was told that a session is over, and {here} opens it");
             }
+            let ends_all = |logged: &&Logged| {
+                let is_of_user =
+                    matches!(&logged.call, Call::EndSessions(user) if log.user(code.session) == Some(user));
+                is_of_user && logged.asked_ms > code.at_ms
+            };
+            let ended = ended.or_else(|| log.calls().find(ends_all));
             let Some(logout) = ended.filter(|logout| is_here(logout.node) && is_here(code.by)) else { continue };
             let is_known = || end.nodes.iter().any(|one| one.latest.get::<Client>(&visit.0).is_some());
-            if !is_told && is_known() && !has_to_tell() {
+            if !is_told && is_known() {
                 let there = end.name(logout.node);
-                bail!("{there} ended a session, and nobody tells the app in which it was used");
+                if !has_to_tell() {
+                    bail!("{there} ended a session, and nobody tells the app in which it was used");
+                }
+                self.pending.insert(visit, there.to_owned());
             }
         }
         Ok(())
+    }
+
+    fn outstanding(&self) -> Option<String> {
+        let (_, node) = self.pending.iter().find(|(visit, _)| !self.told.contains(*visit))?;
+        Some(format!("{node} ended a session, and its app has not received a logout token"))
     }
 }
 

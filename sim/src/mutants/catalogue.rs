@@ -72,6 +72,9 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("counter-from-cells", Core(CounterFromCells), BySeeds(1))
         .does("The next dot is counted from the cells instead of the vector, so that a dropped dot is used again.")
         .breaks("promise: dot reuse"),
+    bug("clock-step-back-undetected", Core(ClockStepBackUndetected), BySeeds(0))
+        .does("A node detects only forward steps of its wall clock.")
+        .breaks("design: time"),
     bug("clock-not-hybrid", Core(ClockNotHybrid), BySeeds(1))
         .does("Timestamps of other nodes do not advance the hybrid clock.")
         .breaks("design: time"),
@@ -210,6 +213,9 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("refused-device-served", Core(RefusedDeviceServed), BySeeds(109))
         .does("A device gets tokens that the person refused.")
         .breaks("RFC 8628, section 3.5"),
+    bug("logout-retry-postponed", Core(LogoutRetryPostponed), BySeeds(0))
+        .does("Every scan for pending back-channel logouts postpones their next attempt.")
+        .breaks("promise: apps receive a logout token at least once"),
     bug("visited-app-untold", Core(VisitedAppUntold), BySeeds(302))
         .does("An app counts as told that a session is over, and nobody told it.")
         .breaks("OpenID Connect Back-Channel Logout, section 2.5"),
@@ -219,6 +225,9 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("out-stays-ready", Core(OutStaysReady), BySeeds(3))
         .does("A node that knows that it was put out stays ready.")
         .breaks("promise: whoever is out sends its callers away"),
+    bug("expelled-inviter-trusted", Core(ExpelledInviterTrusted), BySeeds(0))
+        .does("Nodes that an expelled node invited remain members.")
+        .breaks("promise: nodes invited by an expelled node lose their membership"),
     bug("expulsion-forgotten", Core(ExpulsionForgotten), ByPlan(plan!("regressions/put-out-and-forgotten")))
         .does("Only the database remembers who was put out, not what lies beside the identity.")
         .breaks("promise: whoever is out is heard by nobody, whatever a member lost"),
@@ -246,6 +255,9 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("signer-unlisted", Core(SignerUnlisted), BySeeds(0))
         .does("A key that becomes active disappears from the node's record.")
         .breaks("design: tokens and keys"),
+    bug("wrapping-key-retired-early", Core(WrappingKeyRetiredEarly), BySeeds(0))
+        .does("A replaced wrapping key is retired when its sessions have expired, although refresh tokens need it.")
+        .breaks("promise: rotating the wrapping key invalidates no credential"),
     bug("wrapping-unannounced", Core(WrappingKeyUnannounced), BySeeds(0))
         .does("A wrapping key that was fetched is never named in the node's record.")
         .breaks("design: tokens and keys"),

@@ -38,7 +38,7 @@ fn head(plan: &Plan) -> Result<(), String> {
     }
     let named =
         plan.heals.iter().chain(&plan.absent).chain(&plan.uninvited).chain(&plan.older).chain(&plan.previous_release);
-    named.chain(plan.clocks.keys()).try_for_each(|name| node(plan, name))?;
+    named.chain(&plan.newcomers).chain(plan.clocks.keys()).try_for_each(|name| node(plan, name))?;
     plan.weather.problem().map_or(Ok(()), Err)
 }
 

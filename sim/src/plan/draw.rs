@@ -5,7 +5,7 @@ use super::names::name;
 use super::verb::*;
 use super::{
     Act, Chance, ClockError, Codes, Gossip, On, Plan, Range, Shift, Slow, Span, Start, Step, Tokens, Weather, What,
-    invited, players, workload,
+    invited, membership, outages, players, workload,
 };
 
 const NODES: u64 = 1;
@@ -22,6 +22,8 @@ const SETUP: u64 = 11;
 const PEOPLE: u64 = 12;
 const PLAIN: u64 = 13;
 const APPS: u64 = 14;
+const OUTAGES: u64 = 41;
+const NEWCOMERS: u64 = 42;
 const DEVICES: u64 = 15;
 const INVITED: u64 = 16;
 
@@ -53,6 +55,7 @@ pub fn draw_for(seed: u64, count: usize) -> Plan {
     steps.extend(workload::users(root.at(PEOPLE), nodes));
     steps.extend(workload::collections(root.at(PLAIN), nodes));
     steps.extend(players::apps(root.at(APPS), nodes));
+    steps.extend(outages::app_outage(root.at(OUTAGES), nodes));
     steps.extend(faults(root.at(FAULT), nodes));
     steps.extend(lies(root.at(LIAR), nodes));
     steps.extend(players::devices(root.at(DEVICES), nodes));
@@ -80,6 +83,7 @@ pub fn draw_for(seed: u64, count: usize) -> Plan {
         plan.absent = vec![name(0)];
         steps.push(step(guest.at(2).between(FIRST_MS, STORM_MS), 0, Restart { yes: Yes }.into()));
     }
+    steps.extend(membership::newcomer(&mut plan, root.at(NEWCOMERS)));
     if guest.at(9).permille(80) {
         plan.older = vec![name(guest.at(10).below(nodes))];
     } else if guest.at(11).permille(100) {
@@ -232,7 +236,7 @@ fn lies(chance: Chance, nodes: u64) -> Vec<Step> {
 }
 
 /// In half of the plans that expel a node, members lose the files that say whom they trust.
-fn lost_files(chance: Chance, members: u64) -> Vec<Step> {
+pub(super) fn lost_files(chance: Chance, members: u64) -> Vec<Step> {
     if !chance.permille(500) {
         return Vec::new();
     }

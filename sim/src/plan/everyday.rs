@@ -12,6 +12,8 @@ const ERRANDS: u64 = 40;
 /// Nodes have this long to reach each other after a start or a partition, and may answer 503 until then. A node refuses
 /// frames that are dated before its start, so a peer whose clock is behind has to try again.
 pub const MEET_MS: u64 = 15_000;
+/// The share of errands, in thousandths, before which the wrapping key is rotated. That must invalidate nothing.
+const ROTATION_PERMILLE: u64 = 50;
 const HOUR_S: u64 = 3600;
 
 pub fn draw_everyday(seed: u64) -> Plan {
@@ -30,6 +32,9 @@ pub fn draw_everyday(seed: u64) -> Plan {
         let is_about_service = matches!(task, Task::Restrict | Task::Deny) && draw.at(1).permille(250);
         let app = pick(draw.at(2), if is_about_service { &[App::Orders, App::Stock] } else { &apps });
         let person = pick(draw.at(3), &[Who::Jan, Who::Jan, Who::Jana]);
+        if draw.at(40).permille(ROTATION_PERMILLE) {
+            steps.push(step(draw.at(41).below(nodes), SetClusterKey { key: format!("k{number}") }));
+        }
         steps.extend(pause(draw.at(4), nodes));
         steps.push(step(draw.at(5).below(nodes), Errand { task, person, app, variant: draw.at(6).below(1000) }));
     }

@@ -14,8 +14,10 @@ mod everyday;
 mod expect;
 mod invited;
 mod linked;
+mod membership;
 mod names;
 mod orderly;
+mod outages;
 pub mod patterns;
 mod players;
 mod read;
@@ -82,6 +84,9 @@ pub struct Plan {
     /// Nodes that do not run until a step starts them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub absent: Vec<String>,
+    /// Nodes that are not members at first. Each starts when a `join` step has admitted it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub newcomers: Vec<String>,
     /// Nodes that pin the others, but that no other node pins.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub uninvited: Vec<String>,
@@ -156,6 +161,7 @@ impl Plan {
             nodes: names::numbered(nodes),
             start: Start::default(),
             absent: Vec::new(),
+            newcomers: Vec::new(),
             uninvited: Vec::new(),
             older: Vec::new(),
             previous_release: Vec::new(),
@@ -209,7 +215,21 @@ impl Plan {
         !self.is_older(place) && !self.previous_release.contains(&self.nodes[place])
     }
 
-    /// Whether a step expels a node. Only then is there a cluster key.
+    pub fn is_newcomer(&self, place: usize) -> bool {
+        self.newcomers.contains(&self.nodes[place])
+    }
+
+    /// Whether a node runs from the beginning.
+    pub fn starts_first(&self, place: usize) -> bool {
+        !self.absent.contains(&self.nodes[place]) && !self.is_newcomer(place)
+    }
+
+    /// Whether the cluster has a cluster key, which it needs to admit and expel nodes.
+    pub fn has_cluster_key(&self) -> bool {
+        !self.newcomers.is_empty() || self.expels()
+    }
+
+    /// Whether a step expels a node.
     pub fn expels(&self) -> bool {
         self.steps().any(|step| matches!(step.verb, Verb::Expel(_)))
     }

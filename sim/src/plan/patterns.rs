@@ -50,6 +50,7 @@ impl Verb {
             Verb::DisableUser(verb) => vec![("user", &mut verb.user)],
             Verb::EnableUser(verb) => vec![("user", &mut verb.user)],
             Verb::DeleteUser(verb) => vec![("user", &mut verb.user)],
+            Verb::Join(verb) => vec![("invitation", &mut verb.invitation)],
             Verb::RemoveScope(verb) => vec![("scope", &mut verb.scope)],
             Verb::Remove(verb) => vec![("member", &mut verb.member)],
             _ => Vec::new(),

@@ -82,6 +82,8 @@ pub enum Call {
     TakeBack { client: String, session: Session },
     Device(DeviceCall),
     PasswordLink(PasswordLinkCall),
+    // A new node joins by invitation.
+    Join { name: String, node: NodeId },
     // An operator expels a node, with statements that the cluster key has signed.
     Expel { node: NodeId, said: Vec<Statement> },
     // Any call whose details no check needs.
@@ -99,6 +101,9 @@ pub enum Heard {
     Token(String),
     // The tokens that an app got for a person.
     Tokens { access: String, refresh: Option<String>, id: Option<String> },
+    Invitation(verb::NodeInvitation),
+    // A new node was admitted to the cluster.
+    Admitted(verb::Admission),
     // The codes that a device got.
     Device(DeviceCodes),
     // A link by which a user sets a password.
@@ -220,6 +225,8 @@ impl Heard {
             Heard::Session(session) if session.admin => "an administrator".into(),
             Heard::Session(_) => "a user".into(),
             Heard::Code(_) => "a code".into(),
+            Heard::Invitation(_) => "an invitation".into(),
+            Heard::Admitted(_) => "admitted".into(),
             Heard::Device(_) => "a code to show".into(),
             Heard::Tokens { refresh, .. } => if refresh.is_some() { "two tokens" } else { "a token" }.into(),
             Heard::Token(token) => format!("ES256 JWT, {} bytes", token.len()),

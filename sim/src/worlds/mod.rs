@@ -9,6 +9,7 @@ pub mod live;
 pub mod look;
 mod names;
 mod nodes;
+mod outages;
 mod planted;
 pub mod quick;
 pub mod simulated;

@@ -10,7 +10,7 @@ use tokio::sync::Mutex;
 use super::calls::Heard;
 use super::client::api::{Client, Session};
 use crate::errands::Ledger;
-use crate::plan::verb::{DeviceCodes, PasswordLink};
+use crate::plan::verb::{Applicant, DeviceCodes, NodeInvitation, PasswordLink};
 
 /// The clients, tokens, sessions and keys of a run, by the names that the plan gives them.
 #[derive(Default)]
@@ -40,7 +40,12 @@ pub struct Names {
     pub keys: BTreeMap<String, [u8; 32]>,
     /// The signing key that the present step withdraws: the one with which the named node signs now.
     pub signer: Option<String>,
-    /// The ids of all members and the cluster key, if the plan expels a node.
+    pub invitations: BTreeMap<String, NodeInvitation>,
+    /// The node that asks to join in the present step.
+    pub applicant: Option<Applicant>,
+    /// The ids of the nodes that join by invitation.
+    pub newcomers: BTreeMap<String, NodeId>,
+    /// The ids of the founding members and the cluster key, if the plan has one.
     pub members: Option<(BTreeMap<String, NodeId>, Arc<dyn SigningKey>)>,
 }
 

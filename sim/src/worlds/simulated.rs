@@ -49,22 +49,24 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
     without
 }
 
-/// If the plan expels a node, configures all nodes with a cluster key and a signed membership statement for each
-/// member. The private key goes into `names`, so that the plan's operator can sign the expulsion.
+/// If the plan needs a cluster key, configures all nodes with it and with a signed membership statement for each
+/// founding member. The private key goes into `names`, so that the plan's operator can sign the expulsion.
 pub fn found<'a>(
     plan: &Plan,
     crypto: &Crypto,
     nodes: impl Iterator<Item = (NodeId, &'a mut Arc<Config>)>,
     names: &mut Names,
 ) {
-    if !plan.expels() {
+    if !plan.has_cluster_key() {
         return;
     }
     let key = crypto.ecdsa.signing_key(&[7; 32]).expect("a small number is a key");
     let nodes: Vec<(NodeId, &mut Arc<Config>)> = nodes.collect();
-    let members = nodes.iter().enumerate().filter(|(place, _)| plan.invites(*place));
-    let members: BTreeMap<String, NodeId> =
-        members.map(|(place, (node, _))| (plan.nodes[place].clone(), *node)).collect();
+    let invited = nodes.iter().enumerate().filter(|(place, _)| plan.invites(*place));
+    let invited = invited.map(|(place, (node, _))| (plan.nodes[place].clone(), *node));
+    let (newcomers, members): (BTreeMap<_, _>, BTreeMap<_, _>) =
+        invited.partition(|(name, _)| plan.newcomers.contains(name));
+    names.newcomers = newcomers;
     let say = |node: &NodeId| Statement::sign(&*key, &key.public(), (Word::In, *node), None, Wall(0)).to_bytes();
     let said: Vec<Vec<u8>> = members.values().map(say).collect();
     for (_, config) in nodes {

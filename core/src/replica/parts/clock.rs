@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::crdt::{Hlc, HybridClock};
 use crate::gossip::{Gossip, Peer};
+use crate::mutants::{self, Mutant};
 use crate::time::{Now, Tick, Wall};
 
 /// The clocks of this node.
@@ -64,7 +65,8 @@ impl Clock {
     /// Takes the clock reading of a new event. Returns true if the wall clock has jumped since the previous one.
     pub fn pass(&mut self, now: Now, budget: Duration) -> bool {
         let expected = self.now.wall.after(now.tick.since(self.now.tick));
-        let jumps = now.wall.distance(expected) > budget;
+        let jumps = now.wall.distance(expected) > budget
+            && !(mutants::on(Mutant::ClockStepBackUndetected) && now.wall < expected);
         self.doubts.jumped |= jumps;
         self.now = now;
         jumps

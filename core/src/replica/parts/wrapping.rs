@@ -9,6 +9,7 @@ use crate::config::{CUTOFF_TTL, MAX_WRAPPING_KEYS};
 use crate::crdt::NodeId;
 use crate::crypto::Secret32;
 use crate::gossip::{ExchangeId, Peer};
+use crate::mutants::{self, Mutant};
 use crate::state::{View, WrappingKey, WrappingKeyId};
 use crate::time::{Tick, Wall};
 
@@ -165,7 +166,8 @@ impl Wrapping {
     /// longer than sessions and refresh tokens last.
     pub fn take_outlived(&mut self, view: &View, now: Wall) -> Vec<WrappingKeyId> {
         let config = &view.config;
-        let slack = config.tokens.session_ttl.max(CUTOFF_TTL) + config.gossip.max_clock_drift * 2;
+        let refresh_ttl = if mutants::on(Mutant::WrappingKeyRetiredEarly) { Duration::ZERO } else { CUTOFF_TTL };
+        let slack = config.tokens.session_ttl.max(refresh_ttl) + config.gossip.max_clock_drift * 2;
         // A newer key counts only if this node has it. If all nodes that had it are lost, nothing is encrypted with it.
         let is_mature =
             |(created, id): &(Wall, WrappingKeyId)| created.after(slack) <= now && self.held.contains_key(id);

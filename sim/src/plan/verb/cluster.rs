@@ -92,10 +92,10 @@ impl Describe for Expel {
 
     fn ask(&self, names: &Names) -> Option<Ask> {
         let (nodes, key) = names.members.as_ref()?;
-        let node = *nodes.get(&self.node)?;
+        let node = *nodes.get(&self.node).or_else(|| names.newcomers.get(&self.node))?;
         let word = |other: &NodeId| if *other == node { Word::Out } else { Word::In };
         let say = |other: &NodeId| Statement::sign(&**key, &key.public(), (word(other), *other), None, Wall(0));
-        let said: Vec<Statement> = nodes.values().map(say).collect();
+        let said: Vec<Statement> = nodes.values().chain(names.newcomers.get(&self.node)).map(say).collect();
         let texts: Vec<String> = said.iter().map(|said| URL_SAFE_NO_PAD.encode(said.to_bytes())).collect();
         let body = json!({ "statements": texts });
         let ask = Ask::operator(TellRoster(said.clone()), Method::POST, "/api/admin/members/statements", body);

@@ -14,8 +14,10 @@ mod device;
 mod disk;
 mod errand;
 mod hostile;
+mod join;
 mod link;
 mod network;
+mod outage;
 mod password_link;
 mod plain;
 mod process;
@@ -39,8 +41,10 @@ pub use device::*;
 pub use disk::*;
 pub use errand::*;
 pub use hostile::*;
+pub use join::*;
 pub use link::*;
 pub use network::*;
+pub use outage::*;
 pub use password_link::*;
 pub use plain::*;
 pub use process::*;
@@ -209,6 +213,8 @@ verbs! {
     "logout" Logout Request,
     "set-cluster-key" SetClusterKey Request,
     "seed-all" SeedAll Care,
+    "invite-node" InviteNode Request,
+    "join" Join Request,
     "expel" Expel Request,
     "end-sessions" EndSessions Request,
     "end-everything" EndEverything Request,
@@ -252,6 +258,7 @@ verbs! {
     "partition" Partition Fault,
     "cut" Cut Fault,
     "clog" Clog Fault,
+    "app-down" AppDown Fault,
     "heal" Heal Care,
     "kill" Kill Fault,
     "stop" Stop Fault,

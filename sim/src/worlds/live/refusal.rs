@@ -22,6 +22,7 @@ pub fn cannot(plan: &Plan) -> Option<Cannot> {
             !plan.previous_release.is_empty(),
             "`previous-release`: live nodes all run this build; use a simulated mode".into(),
         ),
+        (!plan.newcomers.is_empty(), "`newcomers`: live clusters have no cluster key; use a simulated mode".into()),
         (plan.patterns, "`patterns`: live mode requires concrete names; use a simulated mode".into()),
         (!plan.clocks.is_empty(), format!("`clocks`: {REAL_CLOCKS}")),
         (

@@ -7,6 +7,7 @@ mod coverage;
 pub mod crypto;
 mod envelope;
 mod forged;
+mod logout;
 mod network;
 mod node;
 mod process;

@@ -129,6 +129,7 @@ impl QuickWorld<'_> {
         self.effects.extend(effects.into_iter().map(|effect| (node, incarnation, effect)));
         self.carry_out();
         self.wake(node, self.at_ms);
+        self.start_logout_task(node);
         if self.run.plan.start != Start::Strangers {
             self.pin_peers(node);
         }
@@ -208,6 +209,9 @@ impl QuickWorld<'_> {
         let all = self.planted == Some(Planted::PinStrangers);
         let invited =
             (0..self.nodes.len()).filter(move |other| *other != node && (all || self.run.plan.invites(*other)));
+        // A newcomer and the members learn of each other through the join, not from an operator.
+        let invited =
+            invited.filter(move |other| !self.run.plan.is_newcomer(node) && !self.run.plan.is_newcomer(*other));
         // A node with the same identity is a clone of this one, or its original.
         invited.filter(move |other| self.nodes[*other].keys.node() != self.nodes[node].keys.node())
     }

@@ -13,7 +13,7 @@ use super::process::CRASH;
 use super::world::{QuickWorld, WorldEvent, name};
 use crate::checks::{Minted, Observation};
 use crate::history::{Kind, MOST, Recorder};
-use crate::plan::verb::TrustFile;
+use crate::plan::verb::{Admission, TrustFile};
 use crate::plan::{Chance, Plan, Span, Start};
 use crate::worlds::calls::{Questions, Requests};
 use crate::worlds::lies::{Member, Sealed};
@@ -223,7 +223,7 @@ impl Stage for QuickWorld<'_> {
         if plan.start == Start::Acquainted {
             self.acquaint();
         }
-        for node in (0..plan.nodes.len()).filter(|node| !plan.absent.contains(&plan.nodes[*node])) {
+        for node in (0..plan.nodes.len()).filter(|node| plan.starts_first(*node)) {
             QuickWorld::schedule(self, 0, WorldEvent::Starts { node });
         }
         Stage::wake(self, 0);
@@ -250,6 +250,12 @@ impl Stage for QuickWorld<'_> {
             view: place.view.clone(),
             wall: place.now(self.at_ms).wall,
         }
+    }
+
+    fn store_admission(&mut self, node: usize, admission: Admission) {
+        let place = &mut self.nodes[node];
+        Arc::make_mut(&mut place.config).cluster_key = Some(admission.cluster_file);
+        place.disk.stored.rows.extend(admission.pins);
     }
 
     fn view(&self, node: usize) -> Option<Arc<View>> {

@@ -11,6 +11,7 @@ use symbolon_engine::Reseed;
 use symbolon_engine::agenda::Agenda;
 
 use super::asker::Asking;
+use super::logout::LogoutTask;
 use super::node::QuickNode;
 use super::trace::Trace;
 use crate::checks::{Check, Moment, Observation};
@@ -37,6 +38,7 @@ pub(super) enum WorldEvent {
     // A waiting call checks whether the nodes agree by now.
     Awaits(Asking),
     Starts { node: usize },
+    ScansLogouts(LogoutTask),
     // A fault of limited duration ends.
     Ends(FaultEnd),
     GivesUp { node: usize, incarnation: u64 },
@@ -135,6 +137,7 @@ impl QuickWorld<'_> {
             WorldEvent::Act => acts::go_on(self),
             WorldEvent::Awaits(asking) => self.go_on_if_agreed(asking),
             WorldEvent::Starts { node } => self.start(node),
+            WorldEvent::ScansLogouts(task) => self.scan_logouts(task),
             WorldEvent::Ends(end) => end(self),
             WorldEvent::GivesUp { node, incarnation } => self.give_up(node, incarnation),
         }
@@ -246,6 +249,9 @@ impl QuickWorld<'_> {
             Effect::Reply { call, outcome } => self.reply(node, call, outcome),
             Effect::Answer { call, answer, receipt } => self.answer(node, call, answer, &receipt),
             Effect::Work { call, work } => {
+                if let Some(failure) = self.run.app_outages.failure(&work, self.at_ms) {
+                    return self.handle(node, Event::Worked { call, outcome: Some(failure) });
+                }
                 if let Work::Tell { app, text, .. } = &work {
                     self.told(|recorder| told::app_told(recorder, node, app));
                     self.see(node, &Observation::Told { app, token: text });

@@ -8,7 +8,7 @@ use serde_json::Value;
 use symbolon_core::state::{EntryId, View};
 use symbolon_core::time::Wall;
 
-use super::{Stage, acts, stand, told};
+use super::{Stage, acts, newcomers, stand, told};
 use crate::checks::{Minted, Observation};
 use crate::coverage::Situation;
 use crate::model::Judgement;
@@ -102,6 +102,7 @@ pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>
     }
     match (&open.verb, heard) {
         (Verb::Token(token), Ok(Heard::Token(value))) => issued(stage, open.node, &token.token, value),
+        (Verb::Join(join), Ok(Heard::Admitted(admission))) => newcomers::admit(stage, &join.node, admission),
         (Verb::Introspect(introspect), heard) => {
             let active = match heard {
                 Ok(Heard::Active(active)) => Some(active),

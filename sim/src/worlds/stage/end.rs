@@ -11,7 +11,7 @@ use symbolon_core::time::Now;
 use symbolon_engine::Counts;
 
 use super::targets::StepCounts;
-use super::{Run, Stage, stand};
+use super::{Run, Stage, logouts, stand};
 use crate::checks::{Calm, End, Failure, FinalState, same_entries};
 use crate::coverage::Coverage;
 use crate::history::{History, Kind};
@@ -87,6 +87,7 @@ fn calm(stage: &mut dyn Stage) -> Option<u64> {
     stage.run_mut().checks.stand();
     let quiet = quiet(stage, &ending)?;
     conclude(stage, &ending, stood_ms, converged_ms, quiet);
+    logouts::await_delivery(stage);
     converged_ms
 }
 

@@ -4,6 +4,8 @@
 pub mod acts;
 pub mod answers;
 pub mod end;
+mod logouts;
+mod newcomers;
 pub mod steps;
 pub mod targets;
 pub mod told;
@@ -12,6 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use symbolon_core::crypto::Crypto;
+use symbolon_core::link::Secrets;
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
 use symbolon_engine::Counts;
@@ -21,10 +24,12 @@ use super::lies::{Member, Said, Sealed};
 use super::look::Stand;
 use super::names::Names;
 use super::nodes::Nodes;
+use super::outages::AppOutages;
 use crate::checks::{Checks, Minted, Observation};
 use crate::coverage::Coverage;
 use crate::history::Recorder;
 use crate::model::Judgement;
+use crate::plan::verb::Admission;
 use crate::plan::{Chance, Plan};
 
 /// The part of a run's state that all simulated worlds have in common.
@@ -35,6 +40,7 @@ pub struct Run {
     pub checks: Checks,
     pub names: Names,
     pub targets: targets::Targets,
+    pub app_outages: AppOutages,
     /// All tokens that were issued. `named` gives the index of the token that a name of the plan stands for.
     pub tokens: Vec<Minted>,
     pub named: BTreeMap<String, usize>,
@@ -74,6 +80,12 @@ pub trait Stage: Nodes {
 
     /// A node with its secret keys, as an attacker who stole them sees it.
     fn member(&self, node: usize) -> Member;
+    /// The replica link secrets that a node is configured with.
+    fn link_secrets(&self, _node: usize) -> Secrets {
+        Secrets::default()
+    }
+    /// Stores what a newcomer received when it joined, before its first start.
+    fn store_admission(&mut self, node: usize, admission: Admission);
     /// The view that a node publishes, while it runs.
     fn view(&self, node: usize) -> Option<Arc<View>>;
     /// The view from which a node answers callers.
@@ -118,6 +130,7 @@ impl Run {
             script: acts::Script::default(),
             checks: Checks::new(plan),
             names: Names::default(),
+            app_outages: AppOutages::default(),
             targets: targets::Targets::default(),
             tokens: Vec::new(),
             named: BTreeMap::new(),

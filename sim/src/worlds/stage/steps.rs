@@ -2,7 +2,7 @@
 //! is over.
 
 use super::answers::{PendingCall, begin};
-use super::{Stage, acts, told};
+use super::{Stage, acts, newcomers, told};
 use crate::checks::Observation;
 use crate::coverage::Situation;
 use crate::history::Kind as Entry;
@@ -28,6 +28,7 @@ pub fn step(stage: &mut dyn Stage, nodes: &[usize], verb: &Verb) {
     for node in nodes {
         stage.tell(|recorder| told::step(recorder, Some(*node), verb));
         match verb.kind() {
+            _ if newcomers::is_waiting(stage, *node) => stage.refuse("the node has not joined yet"),
             Kind::Request => ask(stage, *node, verb),
             Kind::Command | Kind::Care | Kind::Fault | Kind::Lie => action.act(stage, *node),
         }
@@ -47,6 +48,7 @@ fn ask(stage: &mut dyn Stage, node: usize, verb: &Verb) {
             stage.see(node, &Observation::Secrets(&[key]));
             stage.run_mut().names.keys.insert(set.key.clone(), key);
         }
+        Verb::Join(join) => stage.run_mut().names.applicant = newcomers::applicant(stage, &join.node),
         Verb::WithdrawKey(withdraw) => {
             let view = stage.plan().place(&withdraw.of).and_then(|of| stage.view(of));
             let signer = view.and_then(|view| Some(view.signer.as_ref()?.kid.to_string()));

@@ -49,10 +49,11 @@ async fn run(place: &Arc<Place>, weather: Arc<NetworkFaults>, peers: &[PeerInfo]
     let listener = SimListener::bind().await.expect("a host that begins has its port to itself");
     let (net, link) = net(place).await;
     let lacks_cluster_key = place.incarnation().lacks_cluster_key;
+    let config = place.incarnation().joined_config.clone().unwrap_or_else(|| place.config.clone());
     let setup = Setup {
         address: listener.address().expect("it is bound"),
         keys: place.keys(),
-        config: simulated::config_on_disk(&place.config, lacks_cluster_key),
+        config: simulated::config_on_disk(&config, lacks_cluster_key),
         tls: None,
         for_clients: None,
         for_health_checks: None,
@@ -120,6 +121,9 @@ struct AtOnce(Arc<Place>);
 
 impl BlockingPool for AtOnce {
     fn work(&self, work: Work) -> Pending<Option<Worked>> {
+        if let Some(failure) = self.0.app_outages.failure(&work, true_ms()) {
+            return Box::pin(std::future::ready(Some(failure)));
+        }
         if let Work::Tell { app, text, .. } = &work {
             let (app, token) = (app.clone(), text.clone());
             self.0.record.add(true_ms(), self.0.index, Seen::Told { app, token });

@@ -10,6 +10,7 @@ mod desk;
 mod disk;
 mod drawn;
 mod host;
+mod join;
 mod keyring;
 mod lies;
 mod network;
@@ -23,6 +24,7 @@ mod weather;
 mod world;
 
 pub use crypto::crypto;
+pub use join::join;
 pub use run::{Outcome, play, run, run_planted};
 
 use super::Cannot;

@@ -21,6 +21,7 @@ use super::keyring::Keyring;
 use super::record::Record;
 use super::sessions::{self, Register};
 use crate::plan::{Chance, Plan};
+use crate::worlds::outages::AppOutages;
 use crate::worlds::planted::Planted;
 use crate::worlds::quick::crypto::Source;
 use crate::worlds::simulated::{self, Clock};
@@ -34,6 +35,7 @@ pub(super) struct Place {
     pub record: Arc<Record>,
     pub register: Arc<Register>,
     pub keyring: Keyring,
+    pub app_outages: AppOutages,
     keys: Mutex<IdentityKeys>,
     disk: Mutex<WholeDisk>,
     clock: Mutex<Clock>,
@@ -56,6 +58,8 @@ pub(super) struct RunningNode {
     pub began: Wall,
     /// The reason why the node's process ended by itself, if it did.
     pub gave_up: Option<NodeError>,
+    /// The configuration of a newcomer, with the cluster file that it received when it joined.
+    pub joined_config: Option<Arc<Config>>,
     /// Whether the file that names the cluster key is missing.
     pub lacks_cluster_key: bool,
     /// Whether the node's disk was replaced since its last incarnation.
@@ -88,6 +92,7 @@ impl Place {
             record,
             register,
             keyring,
+            app_outages: AppOutages::default(),
             disk: Mutex::new(WholeDisk::new(plan.weather.commit, planted)),
             clock: Mutex::new(Clock::new(plan, index)),
             incarnation: Mutex::default(),

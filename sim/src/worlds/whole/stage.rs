@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use symbolon_core::crypto::Crypto;
 use symbolon_core::envelope::Cms;
+use symbolon_core::link::Secrets;
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
 
@@ -13,7 +14,7 @@ use super::world::WholeWorld;
 use super::{disk, sessions};
 use crate::checks::{Moment, Observation};
 use crate::history::Recorder;
-use crate::plan::verb::{LostSecret, TrustFile};
+use crate::plan::verb::{Admission, LostSecret, TrustFile};
 use crate::plan::{Chance, Plan, Span};
 use crate::worlds::Heard;
 use crate::worlds::calls::{Questions, Requests};
@@ -368,6 +369,18 @@ impl Stage for WholeWorld {
             view: place.incarnation().view.clone(),
             wall: self.now(node).wall,
         }
+    }
+
+    fn link_secrets(&self, node: usize) -> Secrets {
+        self.places[node].keyring.secrets()
+    }
+
+    fn store_admission(&mut self, node: usize, admission: Admission) {
+        let place = &self.places[node];
+        let mut config = place.config.clone();
+        Arc::make_mut(&mut config).cluster_key = Some(admission.cluster_file);
+        place.incarnation().joined_config = Some(config);
+        place.disk().stored.rows.extend(admission.pins);
     }
 
     fn view(&self, node: usize) -> Option<Arc<View>> {

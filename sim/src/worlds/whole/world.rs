@@ -93,6 +93,7 @@ impl WholeWorld {
         let (mut sim, mut run) = (simulation(plan), Run::new(plan));
         let place = |index| Place::new(plan, index, record.clone(), register.clone(), planted, reseed);
         let mut places: Vec<Place> = (0..plan.nodes.len()).map(place).collect();
+        places.iter_mut().for_each(|place| place.app_outages = run.app_outages.clone());
         let crypto = places[0].crypto.clone();
         let configs = places.iter_mut().map(|place| (place.keys().node(), &mut place.config));
         simulated::found(plan, &crypto, configs, &mut run.names);
@@ -293,7 +294,10 @@ fn settle(
     (plan, planted): (&Plan, Option<Planted>),
 ) {
     let is_known = |other: usize| plan.invites(other) || planted == Some(Planted::PinStrangers);
-    let is_peer = |other: &&Arc<Place>| other.index != place.index && is_known(other.index);
+    // A newcomer and the members learn of each other through the join, not from an operator.
+    let are_founders = |other: usize| !plan.is_newcomer(place.index) && !plan.is_newcomer(other);
+    let is_peer =
+        |other: &&Arc<Place>| other.index != place.index && is_known(other.index) && are_founders(other.index);
     let peers: Arc<[PeerInfo]> = match plan.start {
         Start::Cluster | Start::Acquainted => {
             let peers = places.iter().filter(is_peer);
@@ -304,7 +308,7 @@ fn settle(
     if plan.start == Start::Acquainted {
         place.disk().stored.rows = pins(peers.iter().cloned());
     }
-    if !plan.absent.contains(&plan.nodes[place.index]) {
+    if plan.starts_first(place.index) {
         let mut incarnation = place.incarnation();
         (incarnation.number, incarnation.runs) = (1, true);
     }

@@ -1,0 +1,50 @@
+//! A node whose wall clock steps by more than the allowed drift, in either direction, reports the jump and stops
+//! serving.
+
+use std::collections::BTreeMap;
+
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+
+use super::{Check, Kinds, Moment, Observation, Result, ensure};
+use crate::plan::Verb;
+
+#[derive(Default)]
+pub(super) struct ClockJumps {
+    /// The true time and the wall clock at each node's latest publication, if the node trusted its clock then.
+    trusted: BTreeMap<usize, (u64, Wall)>,
+}
+
+fn reports(view: &View, reason: &str) -> bool {
+    view.readiness.reasons.iter().any(|(name, _)| name.starts_with(reason))
+}
+
+impl Check for ClockJumps {
+    fn watches(&self) -> Kinds {
+        Kinds::BOOTED | Kinds::PUBLISHED
+    }
+
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        let previous = self.trusted.remove(&moment.node);
+        let Observation::Published { after, wall, .. } = observation else { return Ok(()) };
+        if reports(after, "clock_jumped") {
+            return Ok(());
+        }
+        if !reports(after, "clock_") {
+            self.trusted.insert(moment.node, (moment.at_ms, *wall));
+        }
+        let Some((previous_ms, previous_wall)) = previous else { return Ok(()) };
+        // Between two publications a clock may also stand still, or take several steps that are each allowed.
+        let margin_ms = 2 * after.config.gossip.max_clock_drift.as_millis() as u64;
+        let latest = previous_wall.0 + moment.at_ms.saturating_sub(previous_ms) + margin_ms;
+        let is_plausible = (previous_wall.0.saturating_sub(margin_ms)..=latest).contains(&wall.0);
+        let may_be_accepted = || moment.plan.steps().any(|step| matches!(step.verb, Verb::AcceptClock(_)));
+        ensure!(
+            is_plausible || may_be_accepted(),
+            "the wall clock of {} stepped {}, and the node does not report it",
+            moment.name(),
+            if *wall < previous_wall { "back" } else { "forward" }
+        );
+        Ok(())
+    }
+}

@@ -1,0 +1,64 @@
+//! A node that joined by invitation loses its membership when its inviter is expelled. A node that knows of the
+//! expulsion neither exchanges messages with the invitee nor trusts its signing keys, and the invitee stops serving.
+
+use std::collections::BTreeMap;
+
+use symbolon_core::crdt::NodeId;
+use symbolon_core::state::{EntryId, Word};
+
+use super::{Check, Kinds, Log, Logged, Moment, Observation, Result, ensure};
+use crate::worlds::Call;
+
+#[derive(Default)]
+pub(super) struct Invitees {
+    ids: BTreeMap<usize, NodeId>,
+    /// Each node that joined, with its name and the member that admitted it.
+    invitees: BTreeMap<NodeId, (String, NodeId)>,
+    /// The statement that expels each expelled node.
+    expulsions: BTreeMap<NodeId, EntryId>,
+}
+
+impl Check for Invitees {
+    fn watches(&self) -> Kinds {
+        Kinds::BOOTED | Kinds::PUBLISHED
+    }
+
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        if let Observation::Booted { view, .. } = observation {
+            self.ids.insert(moment.node, view.identity.node);
+        }
+        let Observation::Published { after: view, .. } = observation else { return Ok(()) };
+        for (invitee, (name, inviter)) in &self.invitees {
+            if !self.expulsions.get(inviter).is_some_and(|statement| view.entries.contains(statement)) {
+                continue;
+            }
+            let here = moment.name();
+            if *invitee == view.identity.node {
+                ensure!(!view.readiness.is_ready(), "{here} is ready, although its inviter was expelled");
+                continue;
+            }
+            ensure!(!view.pinned.contains_key(invitee), "{here} still pins {name}, whose inviter was expelled");
+            ensure!(
+                !view.token_keys.values().any(|key| key.owner == *invitee),
+                "{here} still trusts the signing keys of {name}, whose inviter was expelled"
+            );
+        }
+        Ok(())
+    }
+
+    fn heard(&mut self, _: Moment<'_>, last: &Logged, _: &Log) -> Result<()> {
+        match &last.call {
+            Call::Join { name, node } => {
+                if let Some(inviter) = self.ids.get(&last.node) {
+                    self.invitees.entry(*node).or_insert((name.clone(), *inviter));
+                }
+            }
+            Call::Expel { node, said } => {
+                let expulsion = said.iter().find(|statement| statement.word == Word::Out);
+                self.expulsions.extend(expulsion.map(|statement| (*node, statement.entry().0)));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
