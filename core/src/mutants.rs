@@ -30,6 +30,7 @@ pub enum Mutant {
     LostKeyMissed,
     OutStaysReady,
     ExpulsionForgotten,
+    ExpelledInviterTrusted,
     // Recovery.
     UsersFileReimported,
     LostDatabaseUnmarked,
@@ -61,6 +62,7 @@ pub enum Mutant {
     BackoffWithoutEnd,
     CallerForgotten,
     PartCountsAsAnswer,
+    ClockStepBackUndetected,
     // Frames.
     SignatureUnchecked,
     NoncesForgotten,
@@ -82,6 +84,7 @@ pub enum Mutant {
     LaterIncarnationUnheard,
     SignerUnlisted,
     WrappingKeyUnannounced,
+    WrappingKeyRetiredEarly,
     // Tokens.
     SkewForgotten,
     ExpiryWithLeeway,
@@ -115,6 +118,7 @@ pub enum Mutant {
     TakenBackServed,
     RetryIsTheft,
     VisitedAppUntold,
+    LogoutRetryPostponed,
     AppRuleUnread,
     AppDenialUnread,
     IntrospectorRuleUnread,

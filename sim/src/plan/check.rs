@@ -33,10 +33,15 @@ fn head(plan: &Plan) -> Result<(), (String, String)> {
             return Err(("nodes".into(), format!("`{name}` cannot name a node: {rule}")));
         }
     }
+    if plan.patterns && !plan.forgiving {
+        let problem = "`patterns = true` requires `forgiving = true`, because a pattern may match nothing";
+        return Err(("patterns".to_owned(), problem.into()));
+    }
     let lists = [
         ("heals", &plan.heals),
         ("absent", &plan.absent),
         ("uninvited", &plan.uninvited),
+        ("newcomers", &plan.newcomers),
         ("older", &plan.older),
         ("previous-release", &plan.previous_release),
     ];

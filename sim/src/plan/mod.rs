@@ -17,8 +17,11 @@ mod expect;
 mod hints;
 mod invited;
 mod linked;
+mod membership;
 mod names;
 mod orderly;
+mod outages;
+pub mod patterns;
 mod players;
 mod read;
 mod recovery;
@@ -28,6 +31,7 @@ mod step;
 mod summary;
 pub mod verb;
 mod weather;
+mod workload;
 mod write;
 
 use std::collections::BTreeMap;
@@ -72,6 +76,11 @@ pub struct Plan {
     /// they fail the run.
     #[serde(default, skip_serializing_if = "is_default")]
     pub forgiving: bool,
+    /// Whether names such as `t*` are [`patterns`], which a step resolves to an existing object when it begins.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub patterns: bool,
+    #[serde(skip)]
+    pub origin: patterns::Origin,
     #[serde(with = "names::nodes")]
     pub nodes: Vec<String>,
     /// Whether the nodes are a cluster at the beginning.
@@ -80,6 +89,9 @@ pub struct Plan {
     /// Nodes that do not run until a step starts them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub absent: Vec<String>,
+    /// Nodes that are not members at first. Each starts when a `join` step has admitted it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub newcomers: Vec<String>,
     /// Nodes that pin the others, but that no other node pins.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub uninvited: Vec<String>,
@@ -149,9 +161,12 @@ impl Plan {
             story: String::new(),
             seed: 0,
             forgiving: false,
+            patterns: false,
+            origin: patterns::Origin::default(),
             nodes: names::numbered(nodes),
             start: Start::default(),
             absent: Vec::new(),
+            newcomers: Vec::new(),
             uninvited: Vec::new(),
             older: Vec::new(),
             previous_release: Vec::new(),
@@ -206,7 +221,21 @@ impl Plan {
         !self.is_older(place) && !self.previous_release.contains(&self.nodes[place])
     }
 
-    /// Whether a step expels a node. Only then is there a cluster key.
+    pub fn is_newcomer(&self, place: usize) -> bool {
+        self.newcomers.contains(&self.nodes[place])
+    }
+
+    /// Whether a node runs from the beginning.
+    pub fn starts_first(&self, place: usize) -> bool {
+        !self.absent.contains(&self.nodes[place]) && !self.is_newcomer(place)
+    }
+
+    /// Whether the cluster has a cluster key, which it needs to admit and expel nodes.
+    pub fn has_cluster_key(&self) -> bool {
+        !self.newcomers.is_empty() || self.expels()
+    }
+
+    /// Whether a step expels a node.
     pub fn expels(&self) -> bool {
         self.steps().any(|step| matches!(step.verb, Verb::Expel(_)))
     }

@@ -1,5 +1,4 @@
-//! The ways to make a plan smaller, which shrinking uses to find the smallest plan that fails. Nothing here runs a
-//! plan.
+//! The ways to make a plan smaller, which shrinking uses to find the smallest plan that fails.
 
 use std::ops::Range;
 
@@ -47,7 +46,10 @@ impl symbolon_engine::Plan for Plan {
         });
     }
 
+    /// Also resolves patterns. Otherwise a step whose target is deleted would choose another one instead of being
+    /// skipped.
     fn forgive(&mut self) {
+        self.resolve_patterns();
         self.forgiving = true;
     }
 
@@ -80,6 +82,7 @@ impl symbolon_engine::Plan for Plan {
     fn leave(&mut self, node: usize) {
         let name = self.nodes.remove(node);
         self.clocks.remove(&name);
+        self.newcomers.retain(|other| *other != name);
         for names in
             [&mut self.heals, &mut self.absent, &mut self.uninvited, &mut self.older, &mut self.previous_release]
         {

@@ -11,6 +11,7 @@ mod progress;
 mod scenario;
 mod seeds;
 mod spread;
+mod steps;
 mod summary;
 mod work;
 
@@ -26,6 +27,7 @@ pub(crate) use scenario::Scenario;
 pub use scenario::replay_file;
 pub use seeds::Seeds;
 pub(crate) use seeds::Shard;
+pub use steps::{STEPS_MISSING_TARGET, STEPS_TOTAL};
 pub(crate) use summary::summary;
 pub(crate) use work::{Done, Order, run, run_one, run_plan};
 pub use work::{named, quietly};

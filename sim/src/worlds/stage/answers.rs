@@ -8,7 +8,7 @@ use serde_json::Value;
 use symbolon_core::state::{EntryId, View};
 use symbolon_core::time::Wall;
 
-use super::{Run, Stage, acts, stand, told};
+use super::{Run, Stage, acts, newcomers, stand, told};
 use crate::checks::{Minted, Moment, Observation};
 use crate::coverage::Situation;
 use crate::model::Judgement;
@@ -94,6 +94,7 @@ pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>
                 stage.run_mut().coverage.hit(Situation::LinkUsedApart);
             }
             stage.see(open.node, &Observation::Heard { call: &open.call, asked_ms: open.asked_ms, heard });
+            stage.run_mut().targets.record(&open.verb);
             let learn = open.learn.take();
             learn.into_iter().for_each(|learn| learn(&mut stage.run_mut().names, heard));
         }
@@ -105,6 +106,7 @@ pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>
     }
     match (&open.verb, heard) {
         (Verb::Token(token), Ok(Heard::Token(value))) => issued(stage, open.node, &token.token, value),
+        (Verb::Join(join), Ok(Heard::Admitted(admission))) => newcomers::admit(stage, &join.node, admission),
         (Verb::Introspect(introspect), heard) => {
             let active = match heard {
                 Ok(Heard::Active(active)) => Some(active),
