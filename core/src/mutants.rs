@@ -67,6 +67,10 @@ pub enum Mutant {
     AlarmSilent,
     CloneGoesOn,
     ImpostorUnheard,
+    // What a node reports about itself. These are in the node crate.
+    WaitTimeoutIgnored,
+    ReadyWhileRefused,
+    UndurableViewPublished,
     // Keys.
     KidReused,
     KeyForgottenEarly,

@@ -10,6 +10,7 @@ use symbolon_core::ask::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt,
 use symbolon_core::config::Config;
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::Stats;
+use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
@@ -161,6 +162,9 @@ impl Handle {
     /// The reasons why the node is not ready: stable names, each with a sentence for people. A node is ready when there are none.
     pub fn reasons(&self) -> Vec<(&'static str, String)> {
         let mut reasons: Vec<_> = self.view().readiness.reported().cloned().collect();
+        if mutants::on(Mutant::ReadyWhileRefused) {
+            reasons.clone_from(&self.view().readiness.reasons);
+        }
         if self.is_down() {
             reasons.push(("store_failed", "the store failed; the replica boots anew from it".into()));
         }

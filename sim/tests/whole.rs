@@ -167,7 +167,7 @@ fn callers_come_on_top_of_what_the_seed_draws() {
         let is_callers = |act: &symbolon_sim::plan::Act| !plain.acts.contains(act);
         assert!(busy.acts.iter().filter(|act| is_callers(act)).count() >= 200, "seed {seed}");
         busy.acts.retain(|act| !is_callers(act));
-        busy.link = plain.link;
+        (busy.link, busy.callers) = (plain.link, plain.callers);
         assert_eq!(busy, plain);
     }
 }

@@ -11,6 +11,7 @@ use hyper::http::request::Parts;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use symbolon_core::ask::{Holders, WriteConcern};
+use symbolon_core::mutants::{self, Mutant};
 use zeroize::Zeroizing;
 
 use super::ApiError;
@@ -214,6 +215,9 @@ impl Wait {
     /// For changes that shut somebody out: the answer waits a moment for the peers in reach, unless the caller says otherwise.
     pub(super) fn or_soon(self) -> Wait {
         match self.wait {
+            Some(_) if mutants::on(Mutant::WaitTimeoutIgnored) => {
+                Wait { timeout_ms: Some(SOON.as_millis() as u64), ..self }
+            }
             Some(_) => self,
             None => Wait { wait: Some(Holders::Reachable), timeout_ms: Some(SOON.as_millis() as u64) },
         }

@@ -3,11 +3,14 @@
 //! them. Some plans also get a port on which members keep connections.
 
 use super::draw::{FIRST_MS, STORM_MS, draw, draw_for, step};
+use super::full_disk::full_disk;
 use super::linked::link;
 use super::verb::*;
-use super::{Act, Chance, Plan, Step, What};
+use super::{Act, Callers, Chance, Plan, Span, Step, What};
 
 const BUSY: u64 = 10;
+/// Nodes are also polled whenever their readiness should have changed, so the interval can be long.
+const CALLERS: Callers = Callers { wait_permille: 400, poll_readiness: Some(Span::of_ms(5_000)) };
 
 /// The number of applications. No step deletes them.
 const APPS: u64 = 4;
@@ -36,8 +39,9 @@ fn with_callers(mut plan: Plan) -> Plan {
     let steps = (0..APPS).flat_map(|app| register(chance.at(1).at(app), app, nodes));
     let steps = steps.chain((0..count).map(|number| request(chance.at(2).at(number), number, nodes)));
     let (link, of_the_link) = link(&plan);
-    let steps = steps.chain(of_the_link);
+    let steps = steps.chain(of_the_link).chain(full_disk(&plan));
     plan.link = link;
+    plan.callers = CALLERS;
     plan.acts.extend(steps.map(|step| Act { line: 0, scene: None, what: What::Step(step) }));
     plan.acts.sort_by_key(|act| match &act.what {
         What::Step(step) => step.at,

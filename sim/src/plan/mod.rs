@@ -12,6 +12,7 @@ mod check;
 mod draw;
 mod everyday;
 mod expect;
+mod full_disk;
 mod invited;
 mod linked;
 mod names;
@@ -37,7 +38,7 @@ pub use expect::{Activity, ClientIs, Expect, Presence, Pulse, ScopeIs, SessionIs
 pub use names::{On, Vantage};
 pub use orderly::draw_orderly;
 pub use read::PlanError;
-pub use settings::{Codes, Gossip, Link, Tokens};
+pub use settings::{Callers, Codes, Gossip, Link, Tokens};
 pub use step::Step;
 pub use symbolon_engine::{Chance, Shift, Span};
 pub use verb::Verb;
@@ -98,6 +99,8 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "is_default")]
     pub link: Link,
     #[serde(default, skip_serializing_if = "is_default")]
+    pub callers: Callers,
+    #[serde(default, skip_serializing_if = "is_default")]
     pub weather: Weather,
     /// The error of each inaccurate clock, by node name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -155,6 +158,7 @@ impl Plan {
             gossip: Gossip::default(),
             tokens: Tokens::default(),
             link: Link::default(),
+            callers: Callers::default(),
             weather: Weather::default(),
             clocks: BTreeMap::new(),
             acts: Vec::new(),

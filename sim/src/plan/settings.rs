@@ -40,6 +40,16 @@ pub struct Tokens {
     pub codes: Codes,
 }
 
+/// What callers do in turmoil mode besides the steps of the plan.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
+pub struct Callers {
+    /// The share of administrators' changes that ask to wait for peers, in thousandths.
+    pub wait_permille: u64,
+    /// The longest time between two requests for `/readyz` to a node. Without it, nodes are not polled.
+    pub poll_readiness: Option<Span>,
+}
+
 /// Whether members keep connections to each other on a port for replica links, and whether they require a secret on
 /// that port.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

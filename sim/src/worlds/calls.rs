@@ -206,6 +206,15 @@ impl Requests {
         }
     }
 
+    /// Adds a query to a request to the admin API. Other requests stay as they are.
+    pub fn with_query(self, query: Option<String>) -> Requests {
+        let (Requests::Operators(order), Some(query)) = (&self, query) else { return self };
+        let separator = if order.path.contains('?') { '&' } else { '?' };
+        let (path, original) = (format!("{}{separator}{query}", order.path), order.clone());
+        let read = Box::new(move |answer| (original.read)(answer));
+        Requests::Operators(Arc::new(Order { method: order.method.clone(), path, body: order.body.clone(), read }))
+    }
+
     pub fn need_admin(&self) -> bool {
         matches!(self, Requests::Operators(_))
     }

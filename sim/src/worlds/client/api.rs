@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
-use super::http::{Http, HttpRequest, Reply};
+use super::http::{Http, HttpRequest, Observer, Reply};
 use crate::plan::verb::{Auth, CreateClient, DeviceCodes};
 use crate::worlds::{ADMINS, Heard};
 
@@ -80,6 +80,11 @@ impl Api {
     /// Sets the clock by which people's authenticator apps compute their codes.
     pub fn with_clock(self, clock: fn() -> Wall) -> Api {
         Api { clock, ..self }
+    }
+
+    /// Reports every request to `observer`.
+    pub fn with_observer(self, observer: Observer) -> Api {
+        Api { http: self.http.with_observer(observer), ..self }
     }
 
     /// The time by which authenticator apps compute their codes.

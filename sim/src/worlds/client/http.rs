@@ -33,12 +33,16 @@ pub trait Open: Send + Sync {
     fn open(&self) -> Opening;
 }
 
+/// A function that is called with each request, its outcome, and the time that it took.
+pub type Observer = Arc<dyn Fn(&HttpRequest, &Result<Reply>, Duration) + Send + Sync>;
+
 /// A client of one origin.
 #[derive(Clone)]
 pub struct Http {
     authority: Arc<str>,
     open: Arc<dyn Open>,
     idle: Arc<Mutex<Vec<Sender>>>,
+    observer: Option<Observer>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -71,7 +75,12 @@ pub struct Silence {
 impl Http {
     /// Creates a client for the server at `authority` (host and port), which connects through `open`.
     pub fn new(authority: &str, open: Arc<dyn Open>) -> Http {
-        Http { authority: authority.into(), open, idle: Arc::default() }
+        Http { authority: authority.into(), open, idle: Arc::default(), observer: None }
+    }
+
+    /// Reports every request that [`Http::send`] makes to `observer`.
+    pub fn with_observer(self, observer: Observer) -> Http {
+        Http { observer: Some(observer), ..self }
     }
 
     /// Sends one request, and reads the whole answer.
@@ -79,10 +88,15 @@ impl Http {
     /// # Errors
     /// There is no connection, or it breaks; the answer is too long, or comes too late.
     pub async fn send(&self, call: &HttpRequest) -> Result<Reply> {
-        tokio::time::timeout(TIMEOUT, self.exchange(call))
-            .await
-            .map_err(|_| Silence { from: self.authority.clone() })?
-            .with_context(|| format!("{} {} on {}", call.method, call.path, self.authority))
+        let began = tokio::time::Instant::now();
+        let outcome = match tokio::time::timeout(TIMEOUT, self.exchange(call)).await {
+            Ok(outcome) => outcome.with_context(|| format!("{} {} on {}", call.method, call.path, self.authority)),
+            Err(_) => Err(Silence { from: self.authority.clone() }.into()),
+        };
+        if let Some(observer) = &self.observer {
+            observer(call, &outcome, began.elapsed());
+        }
+        outcome
     }
 
     /// Sends a request on a connection of its own, and returns the body of the answer as it comes.

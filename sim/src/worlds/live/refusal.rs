@@ -17,6 +17,7 @@ pub fn cannot(plan: &Plan) -> Option<Cannot> {
             "`link` is not done in the live world: its proxies know HTTP alone; run this plan in the whole world"
                 .into(),
         ),
+        (plan.callers != Default::default(), "`callers`: only turmoil mode checks receipts and readiness".into()),
         (!plan.older.is_empty(), "`older`: here all nodes are of this build; run this plan in another world".into()),
         (
             !plan.previous_release.is_empty(),

@@ -3,7 +3,6 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::Result;
-use hyper::StatusCode;
 
 use super::caller::{HttpCaller, status};
 use super::world::WholeWorld;
@@ -49,14 +48,8 @@ impl WholeWorld {
             self.record.tell(self.at_ms, node, words.as_bytes());
             let is_answered = answer.as_ref().map_or_else(|error| status(error).is_some(), |_| true);
             self.answered += u64::from(is_answered && self.run.open.contains_key(&number));
-            if let Err(error) = &answer {
-                if status(error) == Some(StatusCode::INTERNAL_SERVER_ERROR) {
-                    let problem = format!("{} failed inside: {error:#}", self.places[node].name());
-                    self.run.trouble.get_or_insert(problem);
-                }
-                if error.is::<Silence>() {
-                    self.unanswered(node, number, life);
-                }
+            if answer.as_ref().is_err_and(|error| error.is::<Silence>()) {
+                self.unanswered(node, number, life);
             }
             answers::answered(self, number, answer.map_err(|error| format!("{error:#}")));
         }

@@ -39,6 +39,8 @@ pub(super) struct WholeDisk {
     /// The most time that a slow disk adds to a commit.
     pub slow_ms: u64,
     pub fails: bool,
+    /// The number of commits that have failed.
+    pub failures: u64,
     /// True while the node is paused, so that nothing becomes durable.
     pub stands_still: bool,
     planted: Option<Planted>,
@@ -188,6 +190,7 @@ impl MemoryStore {
             return false;
         }
         if std::mem::take(&mut disk.fails) {
+            disk.failures += 1;
             disk.under_way.clear();
             disk.opened += 1;
             self.reports.send(Report::Failed("planned".into())).ok();

@@ -12,6 +12,7 @@ mod drawn;
 mod host;
 mod keyring;
 mod lies;
+mod liveness;
 mod network;
 mod place;
 mod record;

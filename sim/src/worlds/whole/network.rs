@@ -90,7 +90,11 @@ impl Net for WeatheredNet {
                         );
                     }
                 }
-                Err(NetFault { status: Some(_), .. }) => place.record.add(true_ms(), place.index, Seen::Refused),
+                Err(NetFault { status: Some(status), .. }) => {
+                    let time_left = patience.saturating_sub(Duration::from_millis(true_ms() - at_ms));
+                    weather.note_refusal(fate.link, *status, time_left);
+                    place.record.add(true_ms(), place.index, Seen::Refused);
+                }
                 Err(_) => {}
             }
             outcome

@@ -10,7 +10,7 @@ use symbolon_core::time::Now;
 use super::desk::DESK;
 use super::record::Seen;
 use super::world::WholeWorld;
-use super::{disk, sessions};
+use super::{disk, liveness, sessions};
 use crate::checks::{Moment, Observation};
 use crate::history::Recorder;
 use crate::plan::verb::{LostSecret, TrustFile};
@@ -422,6 +422,9 @@ impl Stage for WholeWorld {
     }
 
     fn ask(&mut self, node: usize, number: u64, (_, requests): (Questions, Requests), repeats: bool) {
+        let verb = self.run.open.get(&number).map(|open| &open.verb);
+        let concern = verb.and_then(|verb| liveness::with_concern(&self.run.plan, verb, node, self.at_ms));
+        let requests = requests.with_query(concern);
         self.send(node, number, |caller| caller.perform(requests, repeats));
     }
 }

@@ -1,8 +1,9 @@
 //! Draws the network faults of each exchange from the plan's weather. The draw depends on the link, and on how many
 //! exchanges that link has carried. This module also keeps old frames for replays. It sends nothing itself.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use symbolon_engine::Reseed;
 use symbolon_node::ports::{Outgoing, Payload};
@@ -31,6 +32,8 @@ pub(super) struct Sky {
     /// True once the faults of the weather have ended. Latency stays.
     pub is_clear: bool,
     pub clogged: Faulty,
+    /// The links whose receiver refused the latest exchange with 401 or 403.
+    pub refusing: BTreeSet<(usize, usize)>,
     /// The number of exchanges that have begun on each link, which selects the random draw for the next one.
     begun: BTreeMap<(usize, usize), u64>,
     busy: Busy,
@@ -72,6 +75,7 @@ impl NetworkFaults {
         let host = request.origin.trim_start_matches("http://");
         let to = self.nodes.iter().position(|node| node == host).unwrap_or(from);
         let mut sky = self.sky();
+        sky.refusing.remove(&(from, to));
         let number = sky.begun.entry((from, to)).or_default();
         *number += 1;
         let chance = self.chance.at_ms(at_ms).at((from * 1000 + to) as u64).at(*number);
@@ -95,6 +99,14 @@ impl NetworkFaults {
             slow_ms: slow_ms + narrow_ms,
             damage_request: damage(10),
             damage_reply: damage(20),
+        }
+    }
+
+    /// Records the status with which an exchange was refused. One that arrives at the sender's timeout is ignored,
+    /// because the sender may have given up already.
+    pub(super) fn note_refusal(&self, link: (usize, usize), status: u16, time_left: Duration) {
+        if matches!(status, 401 | 403) && time_left > Duration::from_millis(10) {
+            self.sky().refusing.insert(link);
         }
     }
 

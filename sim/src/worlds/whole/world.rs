@@ -16,6 +16,7 @@ use super::caller::HttpCaller;
 use super::desk::{self, DESK, Desk};
 use super::host;
 use super::lies::LieReplies as Said;
+use super::liveness::Liveness;
 use super::place::Place;
 use super::record::{Entry, Record, Seen};
 use super::sessions::Register;
@@ -61,6 +62,7 @@ pub(super) struct WholeWorld {
     /// For each open call, the node that was called, and its incarnation at that time.
     pub lives: BTreeMap<u64, (usize, Uptime)>,
     pub said: Said,
+    pub liveness: Liveness,
     /// The number of the plan's calls that a node answered, with success or not.
     pub answered: u64,
     /// The number of frames that peers answered over a replica link, and not over HTTP.
@@ -106,6 +108,8 @@ impl WholeWorld {
             recorder.be_patient(CALL_MS);
             Box::new(recorder)
         });
+        let liveness = Liveness::new(plan);
+        let caller = |(node, name): (usize, &String)| HttpCaller::new(liveness.monitor(node, desk::api(name)));
         let mut world = WholeWorld {
             run,
             planted,
@@ -114,7 +118,8 @@ impl WholeWorld {
             register,
             record,
             desk,
-            callers: plan.nodes.iter().map(|name| HttpCaller::new(desk::api(name))).collect(),
+            callers: plan.nodes.iter().enumerate().map(caller).collect(),
+            liveness,
             answers: Inbox::default(),
             lives: BTreeMap::new(),
             said: Said::default(),
@@ -152,6 +157,7 @@ impl WholeWorld {
         self.see_news();
         self.take_answers();
         self.hear_of_lies();
+        self.check_liveness();
         self.respawn();
         self.run.holds()
     }
@@ -202,6 +208,7 @@ impl WholeWorld {
     fn see_news(&mut self) {
         for Entry { at_ms, node, what } in self.record.take() {
             self.told(|recorder| told(recorder, at_ms, node, &what));
+            self.liveness.observe(at_ms, node, &what);
             let observation = match &what {
                 Seen::Booted { view, disk } => Observation::Booted { view, disk: *disk },
                 Seen::Ended => Observation::Ended,

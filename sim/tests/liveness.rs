@@ -1,0 +1,59 @@
+//! Tests of the checks `receipts`, `readiness` and `availability`: each accepts correct nodes under a fault, and
+//! reports a mutant of the node crate under the same fault.
+
+use symbolon_sim::plan::Plan;
+use symbolon_sim::worlds::whole::{run, run_planted};
+
+const HEAD: &str = r#"
+story = "Callers check what nodes report about themselves."
+nodes = 2
+start = "acquainted"
+forgiving = true
+gossip = { interval = "500ms", heartbeat = "1s", round-timeout = "500ms" }
+callers = { wait-permille = 1000, poll-readiness = "1s" }
+"#;
+
+/// Asserts that the plan passes, and that it fails in `check` with the mutant.
+fn assert_catches(plan: &str, mutant: &str, check: &str) {
+    let plan = Plan::parse("liveness", &format!("{HEAD}{plan}")).unwrap_or_else(|error| panic!("{error}"));
+    assert_eq!(run(&plan).verdict.failure, None);
+    // Builds without the feature `mutants` cannot enable one.
+    if cfg!(feature = "mutants") {
+        let mutant = mutant.parse().expect("the mutant is in the catalogue");
+        assert_eq!(run_planted(&plan, Some(mutant)).verdict.failure.map(|failure| failure.check), Some(check));
+    }
+}
+
+#[test]
+fn receipt_before_the_timeout_is_reported_while_a_peer_is_down() {
+    let change = |at_ms| format!(r#"{{ at = "{at_ms}ms", on = "n1", do = {{ end-sessions = "eva" }} }},"#);
+    let changes: String = (3000..3800).step_by(100).map(change).collect();
+    let plan = r#"
+until = "7s"
+step = [
+    { at = "2500ms", on = "n1", do = { add-user = "eva", password = "password 0" } },
+    { at = "2800ms", on = "n2", do = { kill = true } },
+"#;
+    assert_catches(&format!("{plan}{changes}]"), "wait-timeout-ignored", "receipts");
+}
+
+#[test]
+fn ready_node_is_reported_while_every_peer_refuses_it() {
+    assert_catches("uninvited = [\"n2\"]\nuntil = \"5s\"\n", "ready-while-refused", "readiness");
+}
+
+#[test]
+fn refused_introspection_is_reported_while_the_disk_stays_full() {
+    let plan = r#"
+step = [
+    { at = "2500ms", on = "n1", do = { create-client = "shop", auth = "client_secret_post" } },
+    { at = "2900ms", on = "n1", do = { token = "t", client = "shop" } },
+    { at = "3000ms", on = "n1", do = { fail-disk = true } },
+    { at = "3100ms", on = "n1", do = { define-scope = "lost" } },
+    { at = "3700ms", on = "n1", do = { fail-disk = true } },
+    { at = "4600ms", on = "n1", do = { introspect = "t" } },
+]
+until = "5500ms"
+"#;
+    assert_catches(plan, "undurable-view-published", "availability");
+}
