@@ -3,7 +3,7 @@
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::{ByPlan, BySeeds, InWhole};
+use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, Directed, bug};
 use crate::worlds::quick::Planted::{self, Core};
 
@@ -342,6 +342,15 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("consent-outlives-cutoff", Core(ConsentOutlivesCutoff), ByPlan(plan!("taken-back")))
         .does("A consent that was given where nobody had heard that the person took it back counts afterwards.")
         .breaks("promise: an old consent does not come back"),
+    bug("wait-timeout-ignored", Core(WaitTimeoutIgnored), ByTurmoilSeeds(0))
+        .does("A change that revokes access waits for peers for 200 ms, whatever timeout the caller gives.")
+        .breaks("manual: a write waits for peers until its timeout"),
+    bug("ready-while-refused", Core(ReadyWhileRefused), ByTurmoilSeeds(0))
+        .does("A node that every peer refuses reports itself as ready.")
+        .breaks("manual: readiness"),
+    bug("undurable-view-published", Core(UndurableViewPublished), ByTurmoilSeeds(0))
+        .does("After a failed write, a node answers from its next replica before that has written anything.")
+        .breaks("manual: a node with a full disk still validates tokens"),
     bug("exporter-unbound", Core(ExporterUnbound), InWhole(plan!("link-stolen-keys")))
         .does("What proves the secret of the link in one session proves it in any other.")
         .breaks("design: the replica link"),

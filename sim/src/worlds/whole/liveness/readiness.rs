@@ -103,7 +103,7 @@ fn has_cause(world: &WholeWorld, timeline: &Timeline, reason: &str) -> Option<bo
     // A damaged frame may name an unknown sender.
     let is_garbled = plan.weather.corrupt > 0;
     Some(match reason {
-        "starting" => timeline.unwritten.is_active(),
+        "starting" => timeline.unwritten.overlaps(world.at_ms),
         "catching_up" => is_starting || is_misled,
         "unconfirmed" => timeline.data_loss.has_occurred() || faults.hostile,
         "no_signing_key" => is_starting || faults.key_withdrawn || may_lose_keys,

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use serde::Deserialize;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::audit::AuditEntry;
@@ -111,7 +111,7 @@ pub(super) fn check(world: &WholeWorld, exchange: &Exchange) -> Result<()> {
         check_counts(world, exchange, &receipt, wait)?;
         check_time(world, exchange, &receipt, timeout_ms)
     });
-    checked.or_else(|problem| bail!("answered {}?{query} {problem}", exchange.title()))
+    checked.map_err(|problem| anyhow!("answered {}?{query} {problem}", exchange.title()))
 }
 
 /// The node and every peer that the receipt names have stored the change.
