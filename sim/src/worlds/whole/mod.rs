@@ -13,6 +13,7 @@ mod host;
 mod join;
 mod keyring;
 mod lies;
+mod liveness;
 mod network;
 mod place;
 mod record;
