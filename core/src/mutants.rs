@@ -113,6 +113,11 @@ pub enum Mutant {
     LinkMakerUnjudged,
     NewPasswordEndsNothing,
     SecondFactorUnasked,
+    // The node's HTTP interface.
+    SessionAlwaysPersistent,
+    CookieInsecureBehindProxy,
+    HelpDeskResetsFactors,
+    ConsoleDenyAllAllowsAll,
     // Groups of people.
     GroupsToldToAll,
     GroupsUnfiltered,

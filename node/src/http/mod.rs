@@ -208,7 +208,7 @@ impl Responder {
             foreign_forms: limit::Limiter::new(origin::LINES),
             handle,
         });
-        Responder { router: complete(routes(&app), &app), app }
+        Responder { router: complete(routes(Some(&app)), &app), app }
     }
 
     /// A responder for the monitoring port, with only `/livez`, `/readyz` and `/metrics`.
@@ -243,8 +243,13 @@ impl server::Respond for Responder {
     }
 }
 
+/// The method and the path pattern of every route that a node serves.
+pub fn route_list() -> Vec<(hyper::Method, String)> {
+    routes(None).into_list()
+}
+
 /// Everything that callers reach.
-fn routes(app: &Arc<App>) -> Routes {
+fn routes(app: Option<&Arc<App>>) -> Routes {
     Routes::new()
         .merge(public::routes(app))
         .merge(register::routes())
@@ -263,7 +268,7 @@ fn routes(app: &Arc<App>) -> Routes {
         .merge(
             admin::routes()
                 .merge(trail::routes())
-                .wrap(|routes| routes.layer(from_fn_with_state(app.clone(), operator::admit))),
+                .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, operator::admit))),
         )
         .merge(gossip::routes())
         .merge(
@@ -272,7 +277,7 @@ fn routes(app: &Arc<App>) -> Routes {
                 .merge(query::routes())
                 .merge(kerberos::routes())
                 .merge(pod::routes())
-                .wrap(|routes| routes.layer(from_fn_with_state(app.clone(), secret::admit))),
+                .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, secret::admit))),
         )
         .merge(front::routes().merge(console::routes()))
         .merge(ops::routes())

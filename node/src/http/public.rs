@@ -35,7 +35,7 @@ const DPOP: &str = "dpop";
 const SIGNED_INTROSPECTION: &str = "application/token-introspection+jwt";
 const FORM: &str = "application/x-www-form-urlencoded";
 
-pub(super) fn routes(app: &Arc<App>) -> Routes {
+pub(super) fn routes(app: Option<&Arc<App>>) -> Routes {
     Routes::new()
         .route("/token", post(issue).options(preflight))
         .route("/revoke", post(revoke).options(preflight))
@@ -46,7 +46,7 @@ pub(super) fn routes(app: &Arc<App>) -> Routes {
         .route("/.well-known/openid-configuration", get(discovery).options(preflight))
         .route("/.well-known/oauth-authorization-server", get(discovery).options(preflight))
         .route("/par", post(push).options(preflight))
-        .wrap(|routes| routes.layer(from_fn_with_state(app.clone(), for_apps)))
+        .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, for_apps)))
         .route("/introspect", post(introspect))
 }
 

@@ -8,15 +8,20 @@ use axum::extract::Request;
 use axum::handler::Handler;
 use axum::response::Response;
 use axum::routing::MethodRouter;
+use hyper::Method;
 
 use super::App;
 use crate::ports::Pending;
 
 /// Paths with their handlers.
-pub(super) struct Routes(Router<Arc<App>>);
+pub(super) struct Routes {
+    router: Router<Arc<App>>,
+    /// The method and the path pattern of each route.
+    list: Vec<(Method, String)>,
+}
 
 /// The handlers of one path, by method.
-pub(super) struct Methods(Vec<(AddMethod, AnyHandler)>);
+pub(super) struct Methods(Vec<(Method, AddMethod, AnyHandler)>);
 
 /// A method of axum's router, such as `MethodRouter::get`.
 type AddMethod = fn(MethodRouter<Arc<App>>, AnyHandler) -> MethodRouter<Arc<App>>;
@@ -32,67 +37,80 @@ impl<T, H: Handler<T, Arc<App>, Future = Pending<Response>>> Endpoint<T> for H {
 
 impl Routes {
     pub(super) fn new() -> Routes {
-        Routes(Router::new())
+        Routes { router: Router::new(), list: Vec::new() }
     }
 
-    pub(super) fn route(self, path: &str, methods: Methods) -> Routes {
-        let methods = methods.0.into_iter().fold(MethodRouter::new(), |router, (add, handler)| add(router, handler));
-        Routes(self.0.route(path, methods))
+    pub(super) fn route(mut self, path: &str, methods: Methods) -> Routes {
+        self.list.extend(methods.0.iter().map(|(method, ..)| (method.clone(), path.to_owned())));
+        let methods =
+            methods.0.into_iter().fold(MethodRouter::new(), |router, (_, add, handler)| add(router, handler));
+        Routes { router: self.router.route(path, methods), ..self }
     }
 
-    pub(super) fn merge(self, other: Routes) -> Routes {
-        Routes(self.0.merge(other.0))
+    pub(super) fn merge(mut self, other: Routes) -> Routes {
+        self.list.extend(other.list);
+        Routes { router: self.router.merge(other.router), ..self }
     }
 
-    /// Wraps the routes that were added so far, usually in a layer of middleware.
-    pub(super) fn wrap(self, wrap: impl FnOnce(Router<Arc<App>>) -> Router<Arc<App>>) -> Routes {
-        Routes(wrap(self.0))
+    /// Wraps the routes that were added so far, usually in a layer of middleware. Routes that are only listed have no
+    /// `app`, and need no middleware.
+    pub(super) fn wrap(
+        self,
+        app: Option<&Arc<App>>,
+        wrap: impl FnOnce(Router<Arc<App>>, Arc<App>) -> Router<Arc<App>>,
+    ) -> Routes {
+        let Some(app) = app else { return self };
+        Routes { router: wrap(self.router, app.clone()), ..self }
     }
 
     pub(super) fn into_router(self) -> Router<Arc<App>> {
-        self.0
+        self.router
+    }
+
+    pub(super) fn into_list(self) -> Vec<(Method, String)> {
+        self.list
     }
 }
 
 pub(super) fn get<T>(handler: impl Endpoint<T>) -> Methods {
-    Methods(Vec::new()).with(MethodRouter::get, AnyHandler::new(handler))
+    Methods(Vec::new()).with(Method::GET, MethodRouter::get, AnyHandler::new(handler))
 }
 
 pub(super) fn post<T>(handler: impl Endpoint<T>) -> Methods {
-    Methods(Vec::new()).with(MethodRouter::post, AnyHandler::new(handler))
+    Methods(Vec::new()).with(Method::POST, MethodRouter::post, AnyHandler::new(handler))
 }
 
 pub(super) fn put<T>(handler: impl Endpoint<T>) -> Methods {
-    Methods(Vec::new()).with(MethodRouter::put, AnyHandler::new(handler))
+    Methods(Vec::new()).with(Method::PUT, MethodRouter::put, AnyHandler::new(handler))
 }
 
 pub(super) fn delete<T>(handler: impl Endpoint<T>) -> Methods {
-    Methods(Vec::new()).with(MethodRouter::delete, AnyHandler::new(handler))
+    Methods(Vec::new()).with(Method::DELETE, MethodRouter::delete, AnyHandler::new(handler))
 }
 
 impl Methods {
     pub(super) fn post<T>(self, handler: impl Endpoint<T>) -> Methods {
-        self.with(MethodRouter::post, AnyHandler::new(handler))
+        self.with(Method::POST, MethodRouter::post, AnyHandler::new(handler))
     }
 
     pub(super) fn put<T>(self, handler: impl Endpoint<T>) -> Methods {
-        self.with(MethodRouter::put, AnyHandler::new(handler))
+        self.with(Method::PUT, MethodRouter::put, AnyHandler::new(handler))
     }
 
     pub(super) fn patch<T>(self, handler: impl Endpoint<T>) -> Methods {
-        self.with(MethodRouter::patch, AnyHandler::new(handler))
+        self.with(Method::PATCH, MethodRouter::patch, AnyHandler::new(handler))
     }
 
     pub(super) fn delete<T>(self, handler: impl Endpoint<T>) -> Methods {
-        self.with(MethodRouter::delete, AnyHandler::new(handler))
+        self.with(Method::DELETE, MethodRouter::delete, AnyHandler::new(handler))
     }
 
     pub(super) fn options<T>(self, handler: impl Endpoint<T>) -> Methods {
-        self.with(MethodRouter::options, AnyHandler::new(handler))
+        self.with(Method::OPTIONS, MethodRouter::options, AnyHandler::new(handler))
     }
 
-    fn with(mut self, add: AddMethod, handler: AnyHandler) -> Methods {
-        self.0.push((add, handler));
+    fn with(mut self, method: Method, add: AddMethod, handler: AnyHandler) -> Methods {
+        self.0.push((method, add, handler));
         self
     }
 }

@@ -12,6 +12,7 @@ use symbolon_core::login::{
     AddPasskeyByLink, Awaited, FactorProof, KeepInBrowser, LogIn, LogInWithPasskey, LoggedIn, LoginFault, Passed,
     ReadTicket, Session, ShowSecondFactor, TRUST_TTL_MS, TrustBrowser, UseLink, name_in_trail,
 };
+use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
 use symbolon_core::state::Barred;
 use symbolon_core::time::Wall;
@@ -289,7 +290,8 @@ impl Visitor<'_> {
         let LoggedIn { cookie, session } = match self.wants {
             SessionKind::Program => logged_in,
             kind @ (SessionKind::Browser | SessionKind::Staying) => {
-                let question = KeepInBrowser { session: logged_in.session, stays: kind == SessionKind::Staying };
+                let stays = kind == SessionKind::Staying || mutants::on(Mutant::SessionAlwaysPersistent);
+                let question = KeepInBrowser { session: logged_in.session, stays };
                 app.ask(self.actor(), question, None).await?.0?
             }
         };
@@ -381,7 +383,8 @@ impl App {
 
     /// The header that sets a cookie, or deletes it if `max_age_s` is 0.
     pub(super) fn set_cookie(&self, name: &str, value: &str, same_site: &str, max_age_s: u64) -> HeaderValue {
-        let secure = if self.over_tls || self.origin.starts_with("https://") { "; Secure" } else { "" };
+        let is_https = self.origin.starts_with("https://") && !mutants::on(Mutant::CookieInsecureBehindProxy);
+        let secure = if self.over_tls || is_https { "; Secure" } else { "" };
         let text = format!("{name}={value}; HttpOnly; SameSite={same_site}{secure}; Path=/; Max-Age={max_age_s}");
         let mut cookie = HeaderValue::try_from(&*Zeroizing::new(text)).expect("a sealed cookie is base64url");
         cookie.set_sensitive(true);

@@ -3,14 +3,16 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::extract::State;
+use axum::extract::{FromRequestParts, State};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
+use hyper::http::request::Parts;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::{AddUser, DeleteUser, EditUser, Password, ResetFactors, SetDisabled, SetMembership};
 use symbolon_core::ask::{Actor, Question, Refusal};
 use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink};
+use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{Profile, View};
 use symbolon_core::time::Wall;
@@ -164,9 +166,23 @@ async fn enable(
     done(&app, admin, SetDisabled { name: meant(&app, name), disabled: false }, &wait).await
 }
 
+/// A caller who may reset a user's second factors: an administrator, and never the help desk.
+struct ResetsFactors(Admin);
+
+impl FromRequestParts<Arc<App>> for ResetsFactors {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<ResetsFactors, ApiError> {
+        if mutants::on(Mutant::HelpDeskResetsFactors) {
+            return Helper::from_request_parts(parts, app).await.map(|Helper(admin)| ResetsFactors(admin));
+        }
+        Admin::from_request_parts(parts, app).await.map(ResetsFactors)
+    }
+}
+
 async fn reset_factors(
     State(app): State<Arc<App>>,
-    admin: Admin,
+    ResetsFactors(admin): ResetsFactors,
     Named(name): Named,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {

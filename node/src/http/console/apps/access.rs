@@ -6,6 +6,7 @@ use axum::response::Response;
 use serde_json::{Value, json};
 use symbolon_core::admin::{EditClient, SetDenial};
 use symbolon_core::ask::{Actor, Receipt};
+use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::state::{Barred, Client, Group, View};
 
 use super::delete::further;
@@ -172,6 +173,7 @@ impl AccessSummary {
     fn rule(&self) -> Value {
         let groups = match self.who {
             "all" => Value::Null,
+            "nobody" if mutants::on(Mutant::ConsoleDenyAllAllowsAll) => Value::Null,
             "nobody" => json!([]),
             _ => json!(self.names()),
         };
