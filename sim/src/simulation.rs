@@ -6,7 +6,7 @@ use symbolon_engine::{Bug, Build, How};
 
 use crate::coverage::Situation;
 use crate::mutants::CATALOGUE;
-use crate::plan::{Plan, draw, draw_busy, draw_everyday};
+use crate::plan::{Plan, draw, draw_busy, draw_everyday, draw_everyday_http};
 use crate::worlds::quick::{self, Planted};
 use crate::worlds::whole;
 
@@ -89,12 +89,13 @@ impl symbolon_engine::World for Simulation {
         }
     }
 
-    /// In the whole world a plan has many more callers. In the quick world, seeds that end in 5 draw errands instead
-    /// of a storm.
+    /// In the whole world a plan has many more callers. In both worlds, seeds that end in 5 draw errands instead of
+    /// a storm.
     fn draw(&self, seed: u64) -> Plan {
         match self.world {
             World::Quick if seed % 10 == 5 => draw_everyday(seed),
             World::Quick => draw(seed),
+            World::Whole if seed % 10 == 5 => draw_everyday_http(seed),
             World::Whole => draw_busy(seed),
         }
     }

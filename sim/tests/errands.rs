@@ -1,7 +1,7 @@
 //! Tests of errands: randomly drawn plans skip none of their errands, and hand-written plans get clear answers.
 
-use symbolon_sim::errands::Task;
-use symbolon_sim::plan::{Plan, draw_everyday};
+use symbolon_sim::errands::{Task, check_route_table};
+use symbolon_sim::plan::{Plan, draw_everyday, draw_everyday_http};
 use symbolon_sim::worlds::{live, quick, whole};
 
 fn plan(nodes: usize, steps: &str) -> Plan {
@@ -26,7 +26,25 @@ fn drawn_plans_skip_no_errand_and_are_read_back() {
 #[test]
 fn a_lone_node_does_every_task() {
     let step = |(task, _): &(Task, usize)| format!("[[step]]\ndo = {{ errand = \"{}\" }}\n", name(*task));
-    assert_eq!(quick::run(&plan(1, &Task::ALL.iter().map(step).collect::<String>())).failure, None);
+    assert_eq!(
+        quick::run(&plan(1, &Task::ALL.iter().filter(|(task, _)| !task.needs_http()).map(step).collect::<String>()))
+            .failure,
+        None
+    );
+}
+
+#[test]
+fn generated_errands_pass_over_http_and_replay_from_their_plan_file() {
+    let drawn = draw_everyday_http(5);
+    let verdict = whole::run(&drawn).verdict;
+    assert_eq!((verdict.failure, verdict.acts.len()), (None, drawn.acts.len()));
+    let read = Plan::parse("p.toml", &drawn.to_toml()).expect("the text is a plan");
+    assert_eq!(whole::run(&read).verdict.trace, verdict.trace);
+}
+
+#[test]
+fn role_table_lists_every_route_of_the_node() {
+    check_route_table().unwrap();
 }
 
 #[test]
@@ -38,9 +56,11 @@ fn a_session_that_ends_behind_the_back_of_the_ledger_is_missed() {
 }
 
 #[test]
-fn other_worlds_refuse_errands_before_they_begin() {
+fn worlds_refuse_errands_that_they_cannot_run() {
+    let routes = plan(2, "[[step]]\non = \"n1\"\ndo = { errand = \"try-routes\" }\n");
+    assert!(whole::cannot(&routes).is_none() && quick::cannot(&routes).is_some());
     let plan = plan(2, "[[step]]\non = \"n1\"\ndo = { errand = \"sign-in\" }\n");
-    assert!(whole::cannot(&plan).is_some() && live::cannot(&plan).is_some() && quick::cannot(&plan).is_none());
+    assert!(whole::cannot(&plan).is_none() && live::cannot(&plan).is_some() && quick::cannot(&plan).is_none());
 }
 
 #[test]

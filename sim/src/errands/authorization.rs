@@ -94,7 +94,7 @@ impl Caller {
             ensure!(!must_ask || !probe.gives_code(query, &browser), "{app} gets more than {who} has allowed");
         }
         let pushed = (app == App::Bank).then(|| self.hold_pushed(query.clone())).transpose()?;
-        let mut answer = self.replica.pose(Authorize::new(&query, Some(browser.cookie.clone()))).await?;
+        let mut answer = self.open_authorization(&query, Some(&browser)).await?;
         if let Authorization::Consent(page) = answer {
             ensure!(must_ask || app == App::Shop, "{who} is asked about {app}, which needs no consent");
             ensure!(!probe.gives_code(&page.request, &browser), "seeing the consent page counts as consent");
@@ -109,7 +109,7 @@ impl Caller {
             let wider = next.replace("payroll", "phone");
             ensure!(wider == next || !probe.gives_code(&wider, &browser), "a consent counts for another request");
             self.account().consents.extend(terms.scopes.iter().map(|scope| (app, *scope)));
-            answer = self.replica.pose(Authorize::new(&next, Some(browser.cookie))).await?;
+            answer = self.open_authorization(&next, Some(&browser)).await?;
         }
         pushed.into_iter().for_each(|number| self.ledger.end(Tie::Credential(number), "it was used before"));
         Ok(answer)

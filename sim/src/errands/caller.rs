@@ -17,7 +17,7 @@ use crate::worlds::simulated;
 
 /// One errand that is under way.
 pub(super) struct Caller {
-    pub replica: Asker,
+    pub replica: Transport,
     pub ledger: Ledger,
     pub who: Who,
     pub app: App,
@@ -35,7 +35,7 @@ pub(super) struct Probe {
 }
 
 impl Caller {
-    pub fn new(replica: Asker, errand: &Errand, mut ledger: Ledger) -> Caller {
+    pub fn new(replica: Transport, errand: &Errand, mut ledger: Ledger) -> Caller {
         ledger.errands += 1;
         let crypto = crypto(Arc::new(Source::new(ledger.errands as u64)));
         let chance = Cell::new(Chance::of(errand.variant, 0));
@@ -44,7 +44,8 @@ impl Caller {
 
     pub async fn look(&mut self) -> Result<()> {
         self.ledger.present_all(&self.probe())?;
-        self.compare_why()
+        self.compare_why()?;
+        self.present_over_http().await
     }
 
     /// Sends a real request to the node, and fails if the node refuses it.
@@ -53,12 +54,13 @@ impl Caller {
         Q: Question<Answer = Result<T, E>>,
         E: Error + Send + Sync + 'static,
     {
-        self.replica.ask(question).await.with_context(|| format!("a proper request is refused ({})", Q::NAME))
+        let answer = self.replica.pose(question).await.and_then(|answer| Ok(answer?));
+        answer.with_context(|| format!("a proper request is refused ({})", Q::NAME))
     }
 
     pub fn probe(&self) -> Probe {
         let view = self.replica.view().expect("an errand goes on only while its node runs");
-        Probe { view, now: self.replica.now(), crypto: self.crypto.clone() }
+        Probe::new(view, self.replica.now(), self.crypto.clone())
     }
 
     pub fn now_s(&self) -> u64 {
@@ -100,6 +102,10 @@ impl Caller {
 }
 
 impl Probe {
+    pub fn new(view: Arc<View>, now: Now, crypto: Crypto) -> Probe {
+        Probe { view, now, crypto }
+    }
+
     pub fn now_s(&self) -> u64 {
         self.now.wall.seconds()
     }
@@ -117,6 +123,11 @@ impl Probe {
 
     pub fn ask<Q: Question>(&self, question: Q) -> Q::Answer {
         self.ask_with(question, &mut simulated::work)
+    }
+
+    /// The answer to a question that is about to be sent as a real request.
+    pub fn predict<Q: Question>(&self, question: &Q) -> Q::Answer {
+        typed::<Q>(self.decide(question, &mut simulated::work))
     }
 
     /// Asks a question. `outside` does the work that the node delegates meanwhile, such as calls to other servers.

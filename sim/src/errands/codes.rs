@@ -75,7 +75,7 @@ impl Caller {
         flawed.extend(code.has_pkce.then(|| ("without its verifier", right.without("code_verifier"))));
         flawed.extend((app == App::Bank).then(|| ("for another DPoP key", right.by_key_of_thief(&probe))));
         // One flawed attempt is a real request instead of a probe, to check that it does not use up the code.
-        let attempt = flawed[self.below(flawed.len() as u64) as usize].1.sent(&probe);
+        let attempt = flawed[self.below(flawed.len() as u64) as usize].1.clone();
         probe.grants_none("a code", flawed.into_iter().chain(code.terms.exceeded(right)))?;
         probe.grants_none("a code", right.unproven(&probe, app))?;
         if app.uses_dpop() {
@@ -84,7 +84,7 @@ impl Caller {
             ensure!(grants(&first, &first) && !grants(&second, &first), "a DPoP proof does not work exactly once");
             ensure!(app != App::Bank || !grants(&first, &third), "a client assertion works twice");
         }
-        self.replica.pose(IssueToken(attempt)).await.map(drop)
+        self.token_status(&attempt).await.map(drop)
     }
 
     pub async fn redeem_again(&mut self) -> Result<()> {

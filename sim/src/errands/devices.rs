@@ -6,6 +6,8 @@ use super::request::Request;
 use super::*;
 
 pub(super) const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
+/// The network address of devices in core mode.
+pub(super) const ADDRESS: &str = "198.51.100.24";
 const DEVICE_CODE_S: u64 = 10 * MINUTE_S;
 
 impl Caller {
@@ -13,14 +15,13 @@ impl Caller {
         let Some(browser) = self.browser().await? else { return Ok(()) };
         let (who, app, probe, terms) = (self.who, self.app, self.probe(), self.draw_terms(&browser));
         let request = Request::by(&probe, &self.ledger, app, "/device_authorization");
-        let presentation = request.with("scope", format!("{} payroll", terms.scopes.join(" "))).sent(&probe);
-        let begin = AuthorizeDevice { presentation, address: "198.51.100.24".into() };
+        let request = request.with("scope", format!("{} payroll", terms.scopes.join(" ")));
         if app == App::Bank {
+            let begin = AuthorizeDevice { presentation: request.sent(&probe), address: ADDRESS.into() };
             ensure!(probe.ask(begin).is_err(), "{app} begins a grant that its profile does not have");
             return Ok(());
         }
-        let begun = self.ask(begin).await?;
-        let (code, typed, probe) = (begun.device_code, begun.user_code, self.probe());
+        let ((code, typed), probe) = (self.begin_device(&request).await?, self.probe());
         let poll = move |probe: &Probe, ledger: &Ledger, by| {
             Request::grant(probe, ledger, by, GRANT).with("device_code", &code)
         };
@@ -70,20 +71,34 @@ impl Caller {
             );
             return Ok(());
         }
-        let first = self.ask(issue).await?.sign().refresh_token.context("there is no renewal")?;
+        let credentials = json!({ "username": who, "password": self.account().password });
+        // Over HTTP the log-in opens a session of its own, so the renewal does not end with the browser's session.
+        let (first, session) = match self.replica.http() {
+            Some(node) => (node.password_api("/api/login", credentials).await?, None),
+            None => {
+                (self.ask(issue).await?.sign().refresh_token.context("there is no renewal")?, Some(browser.number))
+            }
+        };
         let mut renewal = first.clone();
         for _ in 0..2 {
-            renewal = self.ask(RenewLogin { renewal }).await?.sign().refresh_token.context("there is no renewal")?;
+            renewal = self.renew_login(renewal).await?;
         }
         let credential = Credential::new(format!("a renewal of the log-in of {who}"), move |probe, _| {
             Ok(probe.ask(RenewLogin { renewal: renewal.clone() }).is_ok())
         });
-        let credential = credential.at(who, app).ends_with([Tie::Credential(browser.number)]);
+        let credential = credential.at(who, app).ends_with(session.map(Tie::Credential));
         let number = self.hold(credential.until(self.now_s() + app.access_ttl_s()))?;
         if self.once_in(2) {
-            ensure!(self.ask(RenewLogin { renewal: first }).await.is_err(), "an old renewal works");
+            ensure!(self.renew_login(first).await.is_err(), "an old renewal works");
             self.ledger.end(Tie::Credential(number), "a second holder turned up");
         }
         Ok(())
+    }
+
+    async fn renew_login(&self, renewal: String) -> Result<String> {
+        match self.replica.http() {
+            Some(node) => node.password_api("/api/refresh", json!({ "refresh": renewal })).await,
+            None => self.ask(RenewLogin { renewal }).await?.sign().refresh_token.context("there is no renewal"),
+        }
     }
 }

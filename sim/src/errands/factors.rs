@@ -63,7 +63,7 @@ impl Caller {
         let Some((number, code)) = unused else { return Ok(None) };
         let logged_in = self.ask(ShowSecondFactor { ticket, proof: typed(&code) }).await?;
         self.ledger.end(Tie::Credential(number), "it was used before");
-        if self.once_in(3) {
+        if self.replica.http().map_or_else(|| self.once_in(3), http::HttpNode::is_trusted) {
             self.trust_browser().await?;
         }
         Ok(Some(logged_in))

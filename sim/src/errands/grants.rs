@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use symbolon_core::oauth::{Revoke, TokenReply};
+use symbolon_core::oauth::TokenReply;
 
 use super::apps::{FILES, GROUPS, ORDERS};
 use super::keys::{altered, certificate, claims_of};
@@ -267,14 +267,10 @@ impl Caller {
     pub async fn revoke_token(&mut self, token: &str, tie: Tie) -> Result<()> {
         let (by, probe) = (if self.once_in(4) { App::Stranger } else { self.app }, self.probe());
         let request = Request::by(&probe, &self.ledger, by, "/revoke").with("token", token);
-        let revoke = || Revoke::new(request.sent(&probe));
         if by == App::Stranger {
-            return self.replica.pose(revoke()).await.map(drop);
+            return self.send_revocation(&request, false).await.map(drop);
         }
-        if self.once_in(2) {
-            self.replica.pose_beside(revoke());
-        }
-        self.ask(revoke()).await?;
+        ensure!(self.send_revocation(&request, self.once_in(2)).await?, "a valid revocation is refused");
         self.ledger.end(tie, "it was revoked");
         Ok(())
     }

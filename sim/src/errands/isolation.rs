@@ -3,7 +3,7 @@
 
 use symbolon_core::admin::{CreateGiven, Given, new_client};
 use symbolon_core::login::LogIn;
-use symbolon_core::oauth::{Authorization, Authorize, IssueToken};
+use symbolon_core::oauth::Authorization;
 
 use super::accounts::new_user;
 use super::authorization::parameters;
@@ -21,18 +21,18 @@ impl Caller {
         }
         self.replica.await_agreement().await;
         self.replica.isolate();
-        let (name, probe) = (format!("late{}", self.ledger.errands), self.probe());
+        let name = format!("late{}", self.ledger.errands);
         let given = Given { id: Some(name.clone()), secret: Some(SECRET.to_owned().into()), ..Given::default() };
         self.replica.pose_at_peer(CreateGiven(new_client(&App::Wiki.profile())?, given));
         self.replica.pose_at_peer(new_user(&name, SECRET, json!({})));
         let token = Request::default().with("grant_type", "client_credentials");
         let token = token.with("client_id", &name).with("client_secret", SECRET);
         let log_in = || LogIn { username: name.clone(), password: SECRET.to_owned().into() };
-        let visit = Authorize::new(&parameters(&name, &App::Wiki.address("back"), "openid").query(), None);
+        let visit = parameters(&name, &App::Wiki.address("back"), "openid").query();
         let says_no = match self.below(3) {
             0 => matches!(self.replica.pose(log_in()).await, Ok(Err(_))),
-            1 => matches!(self.replica.pose(visit).await, Ok(Authorization::Broken { .. })),
-            _ => matches!(self.replica.pose(IssueToken(token.sent(&probe))).await, Ok(Err(no)) if no.status != 503),
+            1 => matches!(self.open_authorization(&visit, None).await, Ok(Authorization::Broken { .. })),
+            _ => matches!(self.token_status(&token).await, Ok(status) if status != 200 && status != 503),
         };
         ensure!(!says_no, "a node that is cut off says no to {name}, whom a peer knows");
         self.replica.rejoin().await;

@@ -18,6 +18,7 @@ mod codes;
 mod devices;
 mod factors;
 mod grants;
+mod http;
 mod isolation;
 mod keys;
 mod ledger;
@@ -29,21 +30,27 @@ mod registration;
 mod request;
 mod services;
 mod sessions;
+mod transport;
+
+use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use symbolon_core::config::{Config, Registration};
 use symbolon_core::testkit::ISSUER;
+use tokio::sync::Mutex;
 
 pub use apps::App;
+pub use http::{Browsers, check_route_table};
 pub use ledger::{Ledger, Who};
 pub use providers::directory;
+pub use transport::Transport;
 
 use self::caller::{Caller, Probe};
 use self::ledger::{Credential, Gate, Tie};
 use crate::plan::verb::Errand;
-use crate::worlds::quick::Asker;
+use crate::worlds::Heard;
 
 const MINUTE_S: u64 = 60;
 const HOUR_S: u64 = 60 * MINUTE_S;
@@ -114,6 +121,19 @@ tasks! {
     Register register 1 "an app registers itself, and asks for PERSON",
     Race race 3 "two nodes change PERSON or APP at once",
     CutOff cut_off 1 "newcomers ask a node that is cut off",
+    TryRoutes try_routes 10 "a caller tries every route in one role",
+    FollowPages follow_pages 5 "a browser follows the pages from an app and back",
+    FillInConsole fill_in_console 3 "an administrator fills in forms of the console",
+    Guess guess 3 "an attacker guesses until the rate limit applies",
+    RequestLinkByMail request_link_by_mail 2 "a user gets a password link by mail",
+}
+
+impl Task {
+    /// Whether the task tests the HTTP interface itself, and so runs only in turmoil mode.
+    pub fn needs_http(self) -> bool {
+        use Task::*;
+        matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail)
+    }
 }
 
 /// Turns on the options that errands use.
@@ -126,14 +146,30 @@ pub fn configure(config: &mut Config) {
     config.directory = Some(providers::settings(providers::DIRECTORY));
 }
 
-/// Runs one errand, and returns the ledger for the next one. An error describes a broken promise.
-pub async fn run(replica: Asker, errand: Errand, ledger: Ledger) -> Result<Ledger> {
-    let mut caller = Caller::new(replica, &errand, ledger);
+/// Waits until all nodes agree, and runs one errand with the ledger of the run.
+pub async fn run(transport: Transport, errand: Errand, shared: Arc<Mutex<Ledger>>) -> Result<Heard> {
+    let mut ledger = shared.try_lock().context("another errand is under way")?;
+    transport.await_agreement().await;
+    let outcome = perform(transport.clone(), errand, std::mem::take(&mut ledger)).await;
+    let outcome = transport.http().map_or(Ok(()), http::HttpNode::verdict).and(outcome);
+    Ok(Heard::Errand(outcome.map(|next| *ledger = next).map_err(|broken| format!("{broken:#}"))))
+}
+
+/// Returns the ledger for the next errand. An error describes a broken promise.
+async fn perform(transport: Transport, errand: Errand, ledger: Ledger) -> Result<Ledger> {
+    let mut caller = Caller::new(transport, &errand, ledger);
     caller.look().await?;
     caller.prepare_apps().await?;
     caller.prepare_person().await?;
+    if let Some(node) = caller.replica.http() {
+        node.keep_long_lived_sessions().await?;
+    }
     errand.task.run(&mut caller).await?;
     // This node has acknowledged the changes, so it has to obey them at once.
     caller.ledger.present_just_ended(&caller.probe())?;
+    if let Some(node) = caller.replica.http() {
+        // The node writes some things after its response, and a crash in the following pause would lose them.
+        node.await_agreement().await;
+    }
     Ok(caller.ledger)
 }

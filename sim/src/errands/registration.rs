@@ -27,7 +27,7 @@ impl Caller {
             ensure!(self.probe().ask(Register::new(document.clone(), token)).is_err(), "anybody can register an app");
         }
         let permit = self.tokens(&own.with("scope", "register_clients")).await?.access_token;
-        let answer = self.ask(Register::new(document.clone(), Some(permit))).await?;
+        let answer = self.register_app(&document, permit).await?;
         let [id, secret, token] = ["client_id", "client_secret", "registration_access_token"]
             .map(|name| answer[name].as_str().unwrap_or_default());
         let manage =

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use symbolon_core::oauth::{
-    ClientCertificate, Form, Introspect, IssueToken, KeyProof, Presentation, TokenReply, UserInfo, UserInfoReply,
+    ClientCertificate, Form, Introspect, IssueToken, KeyProof, Presentation, UserInfo, UserInfoReply,
 };
 
 use super::keys::{Jwt, OWN, THIEF, certificate, sha256};
@@ -122,16 +122,27 @@ impl Request {
 
     /// The request as a node reads it, with these values of `jti`.
     pub fn sent_as(&self, assertion_id: &str, proof_id: &str) -> Presentation {
+        let form = Form::parse(self.body(assertion_id).as_bytes()).expect("errands send forms");
+        let presentation = Presentation::new(self.authorization.as_deref(), form);
+        presentation
+            .with_proof(self.signed_proof(proof_id).map(KeyProof::new))
+            .with_certificate(self.certificate.clone())
+    }
+
+    /// The value of the `DPoP` header, with this `jti`.
+    pub fn signed_proof(&self, proof_id: &str) -> Option<String> {
+        self.proof.as_ref().map(|proof| proof.with("jti", proof_id).signed())
+    }
+
+    /// The encoded form, with this `jti` in its client assertion.
+    pub fn body(&self, assertion_id: &str) -> String {
         let mut query = self.query();
         if let Some(assertion) = &self.assertion {
             query +=
                 "&client_assertion_type=urn:ietf:params:oauth:client-assertion-type:jwt-bearer&client_assertion=";
             query += &assertion.with("jti", assertion_id).signed();
         }
-        let form = Form::parse(query.as_bytes()).expect("errands send forms");
-        let proof = self.proof.as_ref().map(|proof| KeyProof::new(proof.with("jti", proof_id).signed()));
-        let presentation = Presentation::new(self.authorization.as_deref(), form);
-        presentation.with_proof(proof).with_certificate(self.certificate.clone())
+        query
     }
 }
 
@@ -164,11 +175,5 @@ impl Probe {
             UserInfoReply::Plain(claims) => claims,
             UserInfoReply::Signed(token) => keys::claims_of(&token.sign()),
         })
-    }
-}
-
-impl Caller {
-    pub async fn tokens(&self, request: &Request) -> Result<TokenReply> {
-        Ok(self.ask(IssueToken(request.sent(&self.probe()))).await?.sign())
     }
 }

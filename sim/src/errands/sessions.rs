@@ -13,7 +13,7 @@ use super::request::Request;
 use super::*;
 use crate::worlds::simulated;
 
-const SESSION_S: u64 = 8 * HOUR_S;
+pub(super) const SESSION_S: u64 = 8 * HOUR_S;
 
 /// A browser in which somebody has signed in.
 #[derive(Clone)]
@@ -25,6 +25,7 @@ pub(super) struct SignedIn {
     /// The session in the decrypted cookie. Requests that manage the account take it as an argument.
     pub session: Session,
     pub since_s: u64,
+    lifetime_s: u64,
     pub factors: u8,
     /// The ID tokens that apps got in this browser's session.
     pub id_tokens: Vec<(App, String)>,
@@ -32,7 +33,7 @@ pub(super) struct SignedIn {
 
 impl SignedIn {
     pub fn expires_s(&self) -> u64 {
-        self.since_s + SESSION_S
+        self.since_s + self.lifetime_s
     }
 }
 
@@ -78,8 +79,9 @@ impl Caller {
         let credential = Credential::new(format!("a session of {who}"), move |probe, _| {
             Ok(probe.ask(OpenSession { cookie: held.clone() }).is_ok())
         });
-        let number = self.hold(credential.of(who).until(since_s + SESSION_S))?;
-        let browser = SignedIn { number, who, cookie, session, since_s, factors, id_tokens: Vec::new() };
+        let lifetime_s = self.replica.http().map_or(SESSION_S, |node| node.adopt_session(&cookie, &session));
+        let number = self.hold(credential.of(who).until(since_s + lifetime_s))?;
+        let browser = SignedIn { number, who, cookie, session, since_s, lifetime_s, factors, id_tokens: Vec::new() };
         self.ledger.sessions.push(browser.clone());
         Ok(browser)
     }
@@ -136,15 +138,19 @@ impl Caller {
             self.ask(EndSession { sid, expires }).await?;
         }
         self.ledger.end(Tie::Credential(browser.number), "the person signed out");
-        self.expect_logout_tokens(&browser)
+        self.expect_logout_tokens(&browser).await
     }
 
-    fn expect_logout_tokens(&self, browser: &SignedIn) -> Result<()> {
-        let tokens = self.probe().logout_tokens(browser);
+    /// Over HTTP the node must send the logout tokens by itself. A bare replica must be ready to send them.
+    async fn expect_logout_tokens(&self, browser: &SignedIn) -> Result<()> {
         for (app, id_token) in &browser.id_tokens {
             let known = claims_of(id_token);
             let fits = |token: &Value| ["iss", "aud", "sub", "sid"].iter().all(|name| token[name] == known[name]);
-            ensure!(tokens.iter().any(fits), "{app} gets no logout token for the session of its ID token");
+            let is_notified = match self.replica.http() {
+                Some(node) => node.sends_logout_token(fits).await,
+                None => self.probe().logout_tokens(browser).iter().any(fits),
+            };
+            ensure!(is_notified, "{app} gets no logout token for the session of its ID token");
         }
         Ok(())
     }
@@ -184,7 +190,8 @@ impl Caller {
         let browser = self.open_session(self.who);
         self.ask(EndSessions { user: self.name() }).await?;
         self.ledger.end(Tie::Sessions(self.who), "the person was signed out everywhere");
-        browser.map_or(Ok(()), |browser| self.expect_logout_tokens(&browser))
+        let Some(browser) = browser else { return Ok(()) };
+        self.expect_logout_tokens(&browser).await
     }
 
     pub async fn end_everything(&mut self) -> Result<()> {

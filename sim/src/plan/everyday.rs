@@ -20,7 +20,7 @@ pub fn draw_everyday(seed: u64) -> Plan {
     // Half of the tasks are left out (swarm testing), and two apps take part, so that errands often work on the same
     // data.
     let is_on = |task: Task| task == Task::Redeem || chance.at(1).at(task as u64).permille(500);
-    let tasks = Task::ALL.iter().filter(|(task, _)| is_on(*task));
+    let tasks = Task::ALL.iter().filter(|(task, _)| !task.needs_http() && is_on(*task));
     let tasks: Vec<Task> = tasks.flat_map(|(task, weight)| std::iter::repeat_n(*task, *weight)).collect();
     let apps = [2, 3].map(|purpose| pick(chance.at(purpose), &App::FOR_PEOPLE));
     let mut steps = vec![step(0, Wait { span: Span::of_ms(MEET_MS) })];
@@ -62,10 +62,10 @@ fn pause(chance: Chance, nodes: u64) -> Vec<Step> {
     }
 }
 
-fn step(on: u64, verb: impl Into<Verb>) -> Step {
+pub(super) fn step(on: u64, verb: impl Into<Verb>) -> Step {
     Step { at: None, on: On::One(name(on)), refused: false, verb: verb.into() }
 }
 
-fn pick<T: Copy>(chance: Chance, all: &[T]) -> T {
+pub(super) fn pick<T: Copy>(chance: Chance, all: &[T]) -> T {
     all[chance.below(all.len() as u64) as usize]
 }

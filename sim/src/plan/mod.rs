@@ -11,6 +11,7 @@ mod busy;
 mod check;
 mod draw;
 mod everyday;
+mod everyday_http;
 mod expect;
 mod invited;
 mod linked;
@@ -33,6 +34,7 @@ use serde::{Deserialize, Serialize};
 pub use busy::{draw_busy, draw_busy_for};
 pub use draw::{draw, draw_for};
 pub use everyday::{MEET_MS, draw_everyday};
+pub use everyday_http::draw_everyday_http;
 pub use expect::{Activity, ClientIs, Expect, Presence, Pulse, ScopeIs, SessionIs, TokenIs};
 pub use names::{On, Vantage};
 pub use orderly::draw_orderly;
@@ -181,6 +183,10 @@ impl Plan {
             What::Step(step) => Some(step),
             What::Expect(_) => None,
         })
+    }
+
+    pub fn has_errands(&self) -> bool {
+        self.steps().any(|step| matches!(step.verb, Verb::Errand(_)))
     }
 
     pub fn place(&self, name: &str) -> Option<usize> {

@@ -16,7 +16,7 @@ use symbolon_core::wire::row;
 
 use super::names::Names;
 use crate::errands;
-use crate::plan::{Chance, ClockError, Plan, Verb};
+use crate::plan::{Chance, ClockError, Plan};
 
 /// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
 /// faults are injected, so that some clocks are stepped across them.
@@ -30,7 +30,7 @@ pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config 
         without: missing_features(plan, place),
         ..testkit::config(cluster, &plan.nodes[place], scheme)
     };
-    if plan.steps().any(|step| matches!(step.verb, Verb::Errand(_))) {
+    if plan.has_errands() {
         errands::configure(&mut config);
     }
     config

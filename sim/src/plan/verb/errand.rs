@@ -1,14 +1,14 @@
 //! Errands: everyday tasks of people and apps, run on nodes that agree. Every answer is checked.
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use serde::{Deserialize, Serialize};
 
 use super::{Action, Describe};
-use crate::errands::{self, App, Task, Who};
+use crate::errands::{self, App, Task, Transport, Who};
 use crate::plan::{On, Plan};
-use crate::worlds::{Ask, Heard, Names};
+use crate::worlds::{Ask, Names};
 
-const QUICK_ONLY: &str = "errands ask what a node would answer days later, which only the quick world can tell";
+const SIMULATED_ONLY: &str = "errands probe what a node would answer days later, which needs a simulated node";
 
 /// Waits until all nodes agree, and does one task. The person and the app are created if they are missing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,24 +28,14 @@ pub struct Errand {
 impl Describe for Errand {
     fn action(&self) -> Action<'_> {
         let title = self.task.title().replace("PERSON", &self.person.to_string());
-        Action::new(title.replace("APP", &self.app.to_string())).unreal(Some(QUICK_ONLY))
+        Action::new(title.replace("APP", &self.app.to_string())).unreal(Some(SIMULATED_ONLY))
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {
         Some(Ask::new(
             (self.clone(), names.ledger.clone()),
-            |replica, (errand, shared)| async move {
-                let mut ledger = shared.try_lock().context("another errand is under way")?;
-                replica.await_agreement().await;
-                Ok(match errands::run(replica, errand, std::mem::take(&mut ledger)).await {
-                    Ok(next) => {
-                        *ledger = next;
-                        Heard::Errand(Ok(()))
-                    }
-                    Err(broken) => Heard::Errand(Err(format!("{broken:#}"))),
-                })
-            },
-            |_, _| async { bail!(QUICK_ONLY) },
+            |replica, (errand, ledger)| errands::run(Transport::Core(replica), errand, ledger),
+            |_, _| async { bail!(SIMULATED_ONLY) },
         ))
     }
 

@@ -31,5 +31,8 @@ const CLUSTER: &str = "quick";
 /// The first thing in a plan that this world cannot do, if there is any. It has no sockets, so it ignores the plan's
 /// port for replica links, and refuses only steps that are about that port.
 pub fn cannot(plan: &Plan) -> Option<Cannot> {
-    super::undone(plan, "quick", |verb| !matches!(verb, Verb::Traffic(_)) && !verb.is_of_the_link())
+    let needs_http = |verb: &Verb| matches!(verb, Verb::Errand(errand) if errand.task.needs_http());
+    super::undone(plan, "quick", |verb| {
+        !matches!(verb, Verb::Traffic(_)) && !needs_http(verb) && !verb.is_of_the_link()
+    })
 }

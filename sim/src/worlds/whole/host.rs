@@ -97,8 +97,8 @@ fn ports(place: Arc<Place>, weather: Arc<NetworkFaults>, net: Arc<dyn Net>) -> P
         clock: Arc::new(SkewedClock(place.clone())),
         entropy: Arc::new(SeededEntropy(place.clone())),
         blocking_pool: Arc::new(AtOnce(place.clone())),
-        directory: None,
-        mail: Arc::new(Smtp::default()),
+        directory: place.has_errands.then(|| place.outside.clone() as _),
+        mail: if place.has_errands { place.outside.clone() } else { Arc::new(Smtp::default()) },
         kerberos: None,
         pods: None,
         crypto: place.crypto.clone(),
@@ -121,6 +121,7 @@ struct AtOnce(Arc<Place>);
 impl BlockingPool for AtOnce {
     fn work(&self, work: Work) -> Pending<Option<Worked>> {
         if let Work::Tell { app, text, .. } = &work {
+            self.0.outside.receive_logout_token(text);
             let (app, token) = (app.clone(), text.clone());
             self.0.record.add(true_ms(), self.0.index, Seen::Told { app, token });
         }

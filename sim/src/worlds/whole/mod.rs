@@ -9,10 +9,12 @@ mod crypto;
 mod desk;
 mod disk;
 mod drawn;
+mod gateway;
 mod host;
 mod keyring;
 mod lies;
 mod network;
+mod outside;
 mod place;
 mod record;
 mod run;
@@ -23,6 +25,7 @@ mod weather;
 mod world;
 
 pub use crypto::crypto;
+pub use gateway::{Gateway, PeerLinks};
 pub use run::{Outcome, play, run, run_planted};
 
 use super::Cannot;
@@ -30,5 +33,5 @@ use crate::plan::{Plan, Verb};
 
 /// The first thing in a plan that this world cannot do, if there is any.
 pub fn cannot(plan: &Plan) -> Option<Cannot> {
-    super::undone(plan, "whole", |verb| !matches!(verb, Verb::Traffic(_) | Verb::Errand(_)))
+    super::undone(plan, "whole", |verb| !matches!(verb, Verb::Traffic(_)))
 }

@@ -18,11 +18,12 @@ use super::crypto;
 use super::disk::WholeDisk;
 use super::drawn::Drawn;
 use super::keyring::Keyring;
+use super::outside::Outside;
 use super::record::Record;
 use super::sessions::{self, Register};
 use crate::plan::{Chance, Plan};
 use crate::worlds::planted::Planted;
-use crate::worlds::quick::crypto::Source;
+use crate::worlds::quick::{self, crypto::Source};
 use crate::worlds::simulated::{self, Clock};
 
 pub(super) struct Place {
@@ -34,6 +35,9 @@ pub(super) struct Place {
     pub record: Arc<Record>,
     pub register: Arc<Register>,
     pub keyring: Keyring,
+    pub outside: Arc<Outside>,
+    /// Whether the plan has errands, for which the node has a mail server and a directory.
+    pub has_errands: bool,
     keys: Mutex<IdentityKeys>,
     disk: Mutex<WholeDisk>,
     clock: Mutex<Clock>,
@@ -73,7 +77,9 @@ impl Place {
     ) -> Place {
         let chance = Chance::of(plan.seed, 500).at(index as u64);
         let source = Arc::new(Source::new(chance.at(100).word()));
-        let crypto = crypto::crypto(source.clone());
+        // Errands sign with the simulated cryptography, and their probes verify thousands of signatures.
+        let has_errands = plan.has_errands();
+        let crypto = if has_errands { quick::crypto::crypto(source.clone()) } else { crypto::crypto(source.clone()) };
         let (keyring, mut config) = (Keyring::new(plan.link, index), simulated::config(plan, index, "whole", "http"));
         if keyring.has_port() {
             config.link_address = sessions::address(&config.name);
@@ -88,6 +94,8 @@ impl Place {
             record,
             register,
             keyring,
+            outside: Arc::default(),
+            has_errands,
             disk: Mutex::new(WholeDisk::new(plan.weather.commit, planted)),
             clock: Mutex::new(Clock::new(plan, index)),
             incarnation: Mutex::default(),

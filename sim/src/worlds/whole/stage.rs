@@ -14,7 +14,7 @@ use super::{disk, sessions};
 use crate::checks::{Moment, Observation};
 use crate::history::Recorder;
 use crate::plan::verb::{LostSecret, TrustFile};
-use crate::plan::{Chance, Plan, Span};
+use crate::plan::{Chance, Plan, Span, Verb};
 use crate::worlds::Heard;
 use crate::worlds::calls::{Questions, Requests};
 use crate::worlds::lies::{Member, Sealed};
@@ -355,8 +355,10 @@ impl Stage for WholeWorld {
         true
     }
 
-    /// Does nothing, because this world polls the plan in every time step.
-    fn wake(&mut self, _at_ms: u64) {}
+    /// This world polls the plan in every time step, and only has to know how much time it may skip.
+    fn wake(&mut self, at_ms: u64) {
+        self.wakes_ms = at_ms;
+    }
 
     fn member(&self, node: usize) -> Member {
         let place = &self.places[node];
@@ -422,6 +424,9 @@ impl Stage for WholeWorld {
     }
 
     fn ask(&mut self, node: usize, number: u64, (_, requests): (Questions, Requests), repeats: bool) {
+        if let Some(Verb::Errand(errand)) = self.run.open.get(&number).map(|open| open.verb.clone()) {
+            return self.begin_errand(node, number, errand);
+        }
         self.send(node, number, |caller| caller.perform(requests, repeats));
     }
 }

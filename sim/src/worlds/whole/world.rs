@@ -13,7 +13,9 @@ use turmoil::Sim;
 
 use super::answers::{Inbox, Uptime};
 use super::caller::HttpCaller;
+use super::clock::SKIPPED_MS;
 use super::desk::{self, DESK, Desk};
+use super::gateway::Errands;
 use super::host;
 use super::lies::LieReplies as Said;
 use super::place::Place;
@@ -43,6 +45,8 @@ const MAX_RUN: Duration = Duration::from_secs(24 * 3600);
 const BEGIN_MS: u64 = 1000;
 /// A process that gave up is restarted after this time.
 const RESPAWN_MS: u64 = 500;
+/// While all nodes are stopped, a wait of at least this length is skipped instead of simulated step by step.
+const SKIP_MS: u64 = 30_000;
 /// The number of frames in an exchange: a request and its reply.
 const EXCHANGE: u64 = 2;
 
@@ -58,6 +62,9 @@ pub(super) struct WholeWorld {
     pub desk: Desk,
     pub callers: Vec<HttpCaller>,
     pub answers: Inbox,
+    pub errands: Errands,
+    /// The time at which the plan's current act continues.
+    pub wakes_ms: u64,
     /// For each open call, the node that was called, and its incarnation at that time.
     pub lives: BTreeMap<u64, (usize, Uptime)>,
     pub said: Said,
@@ -86,6 +93,7 @@ impl WholeWorld {
     ///
     /// The world may have a planted bug. With `How::Told`, it keeps the steps of its trace as well as a history.
     pub(super) fn new(plan: &Plan, planted: Option<Planted>, how: How) -> WholeWorld {
+        SKIPPED_MS.set(0);
         let reseed = if let How::Reseeded(reseed) = how { Some(reseed) } else { None };
         let recording = matches!(how, How::Told | How::Stepwise);
         let (record, register) = (Arc::new(Record::new(recording)), Arc::new(Register::new(plan.nodes.clone())));
@@ -116,6 +124,8 @@ impl WholeWorld {
             desk,
             callers: plan.nodes.iter().map(|name| HttpCaller::new(desk::api(name))).collect(),
             answers: Inbox::default(),
+            errands: Errands::default(),
+            wakes_ms: 0,
             lives: BTreeMap::new(),
             said: Said::default(),
             answered: 0,
@@ -144,6 +154,8 @@ impl WholeWorld {
         if !self.run.healed && self.are_up() {
             acts::go_on(self);
         }
+        self.poll_errands();
+        self.skip_downtime();
         let outcome = self.sim.step();
         self.at_ms += STEP_MS;
         if let Err(problem) = outcome {
@@ -154,6 +166,19 @@ impl WholeWorld {
         self.hear_of_lies();
         self.respawn();
         self.run.holds()
+    }
+
+    /// Advances every clock to shortly before the next event, if the plan waits a long time while no node runs.
+    fn skip_downtime(&mut self) {
+        let next_ms = self.ends.keys().next().map_or(self.wakes_ms, |(at_ms, _)| self.wakes_ms.min(*at_ms));
+        let is_stopped = |place: &Arc<Place>| !place.incarnation().runs;
+        let is_idle = || self.lives.is_empty() && self.respawns.is_empty() && self.places.iter().all(is_stopped);
+        if next_ms >= self.at_ms + SKIP_MS && is_idle() {
+            // The last second is simulated, so the skip never passes the event.
+            let span_ms = ((next_ms - self.at_ms) / 1000 - 1) * 1000;
+            SKIPPED_MS.set(SKIPPED_MS.get() + span_ms);
+            self.at_ms += span_ms;
+        }
     }
 
     /// Whether the plan has begun. It begins once all nodes that run from the beginning are up, or their time for that

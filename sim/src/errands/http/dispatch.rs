@@ -1,0 +1,103 @@
+//! Maps each question of an errand to the HTTP requests that have the same effect.
+
+use std::any::Any;
+
+use symbolon_core::admin::*;
+use symbolon_core::ask::{Actor, AnyAnswer};
+use symbolon_core::login::*;
+use symbolon_core::oauth::{Allow, AnswerDevice, TakeBack};
+
+use super::*;
+
+impl HttpNode {
+    /// Sends the requests for a question. Returns `None` if the question has no HTTP form in the simulation.
+    pub(super) async fn send_question(&self, question: &dyn Any) -> Result<Option<AnyAnswer>> {
+        self.send_to_peer().await;
+        let beside = self.errand.beside.take();
+        let beside = async {
+            for request in beside {
+                request.await;
+            }
+        };
+        let (answer, ()) = tokio::join!(Box::pin(self.dispatch(question)), beside);
+        self.record(answer)
+    }
+
+    async fn dispatch(&self, question: &dyn Any) -> Result<Option<AnyAnswer>> {
+        /// The response contains the answer.
+        macro_rules! answered {
+            ($($kind:ident $method:ident,)*) => {$(
+                if let Some(question) = question.downcast_ref::<$kind>() {
+                    let answer: <$kind as Question>::Answer = Box::pin(self.$method(question)).await?;
+                    return Ok(Some(Box::new(answer)));
+                }
+            )*};
+        }
+        /// The response shows only whether the request was accepted.
+        macro_rules! accepted {
+            ($($kind:ident $method:ident,)*) => {$(
+                if let Some(question) = question.downcast_ref::<$kind>() {
+                    return Ok(Some(Box::new(self.compare(question, Box::pin(self.$method(question))).await?)));
+                }
+            )*};
+        }
+        // A user who makes a link needs a session, which the question does not name.
+        if question.downcast_ref::<MakeLink>().is_some_and(|link| link.maker != Actor::Operator) {
+            return Ok(None);
+        }
+        answered! {
+            LogIn log_in, ShowSecondFactor show_second_factor, TrustBrowser trusted_cookie,
+            LogInWithPasskey log_in_with_passkey, ContinueSession continued_session, ListSession await_listing,
+            SetUpAuthenticator set_up_authenticator, NewAuthenticator confirm_authenticator,
+            NewRecoveryCodes renew_recovery_codes, NewPasskey begin_passkey, ReadLink read_link, MakeLink make_link,
+            AddUser add_user, CreateGiven create_client, RotateSecret rotate_secret, TakeBack revoke_consent,
+            Allow consent, ManageRegistration manage_registration,
+        }
+        accepted! {
+            ChangePassword change_password, StopSecondFactor stop_second_factor, AddPasskey add_passkey,
+            RemovePasskey remove_passkey, UseLink use_link, AnswerDevice answer_device,
+            EndListedSession end_listed_session, EndSessions end_sessions, EndEverything end_everything,
+            EditUser edit_user, DeleteUser delete_user, SetDisabled set_disabled, ResetFactors reset_factors,
+            SetMembership set_membership, EditGroup edit_group, DeleteGroup delete_group, EditClient edit_client,
+            DeleteClient delete_client, SetDenial set_denial, PutPlain put_plain, RemovePlain remove_plain,
+            EndSession end_session, SetWrappingKey set_wrapping_key,
+        }
+        Ok(None)
+    }
+
+    /// Sends a request, and requires that the node accepts it over HTTP exactly if a probe of its core does. Returns
+    /// the probe's answer.
+    pub(super) async fn compare<T, E, Q>(
+        &self,
+        question: &Q,
+        send: impl Future<Output = Result<bool>>,
+    ) -> Result<Q::Answer>
+    where
+        Q: Question<Answer = Result<T, E>>,
+    {
+        let predicted = self.probe().predict(question);
+        match (send.await?, predicted.is_ok()) {
+            (false, true) => bail!("a valid request is refused over HTTP ({})", Q::NAME),
+            (true, false) => bail!("an invalid request is accepted over HTTP ({})", Q::NAME),
+            _ => Ok(predicted),
+        }
+    }
+
+    /// Like [`HttpNode::compare`], for a request whose response contains the answer if it is accepted.
+    pub(super) async fn answer<T, E, Q>(
+        &self,
+        question: &Q,
+        send: impl Future<Output = Result<Option<T>>>,
+    ) -> Result<Q::Answer>
+    where
+        Q: Question<Answer = Result<T, E>>,
+    {
+        let mut received = None;
+        let send = async {
+            received = send.await?;
+            Ok(received.is_some())
+        };
+        let predicted = self.compare(question, send).await?;
+        Ok(received.map_or(predicted, Ok))
+    }
+}

@@ -1,0 +1,83 @@
+//! Rules that every HTTP response must follow, whichever errand caused it: security headers, caching, CORS, escaping,
+//! and redirects.
+
+use super::browser::SetCookie;
+use super::*;
+
+/// The paths that any web page may read (CORS). None of them uses cookies.
+const CROSS_ORIGIN: [&str; 7] = ["/token", "/revoke", "/userinfo", "/par", "/jwks", "/api/pkeys", "/.well-known/"];
+/// Parts of a JSON response that mark it as containing a secret or a user's claims.
+const SECRETS: [&str; 8] = [
+    "\"access_token\":",
+    "\"refresh\":",
+    "\"client_secret\":\"",
+    "\"device_code\":",
+    "\"request_uri\":",
+    "\"link\":\"",
+    "\"active\":",
+    "\"challenge\":",
+];
+/// The HTML that surrounds a secret on a page: a link, recovery codes, a TOTP key, and a client secret.
+const SECRETS_ON_PAGES: [&str; 4] = ["issuer.example/ui/link/", "id=\"codes\"", "otpauth:", "Client secret</dt>"];
+
+pub(super) fn check(request: &HttpRequest, page: &Page, probe: &Probe) -> Result<()> {
+    ensure!(page.status < 500 || page.status == 503, "the node failed");
+    ensure!(!page.header("date").is_empty(), "the Date header is missing");
+    let cookies = SetCookie::all(page)?;
+    cookies.iter().try_for_each(|cookie| cookie.check(probe))?;
+    let markers: &[&str] = if page.is_html() { &SECRETS_ON_PAGES } else { &SECRETS };
+    let has_secret = request.path != "/api/openapi.json" && markers.iter().any(|marker| page.text.contains(marker));
+    let is_private = request.path == "/userinfo" && request.method != Method::OPTIONS;
+    if has_secret || is_private || !cookies.is_empty() || page.header("location").contains("code=") {
+        ensure!(page.header("cache-control") == "no-store", "a cache may store a secret");
+    }
+    check_cors(request, page)?;
+    if let Some(address) = page.next() {
+        check_destination(&address)?;
+    }
+    if page.is_html() {
+        check_page(request, page)?;
+    }
+    Ok(())
+}
+
+fn check_cors(request: &HttpRequest, page: &Page) -> Result<()> {
+    let is_open = CROSS_ORIGIN.iter().any(|path| request.path.starts_with(path));
+    let allowed = page.header("access-control-allow-origin");
+    ensure!(page.header("access-control-allow-credentials").is_empty(), "other sites may send cookies (CORS)");
+    ensure!(is_open || allowed.is_empty(), "other sites may read the response (CORS)");
+    let is_for_apps = is_open && !request.path.contains("change-password") && !request.path.contains("webfinger");
+    ensure!(!is_for_apps || allowed == "*", "apps in a browser cannot read the response (CORS)");
+    Ok(())
+}
+
+/// A browser may be sent only to a page of the node or to a registered address. Errands register no host with `evil`
+/// in its name.
+pub(super) fn check_destination(address: &str) -> Result<()> {
+    let before_query = address.split(['?', '#']).next().unwrap_or_default();
+    let is_allowed = match before_query.strip_prefix('/') {
+        Some(path) => !path.starts_with(['/', '\\', '\t']),
+        None => before_query.starts_with("https://") && !before_query.contains("evil"),
+    };
+    ensure!(is_allowed, "the browser is sent to {before_query}, which is not registered");
+    Ok(())
+}
+
+fn check_page(request: &HttpRequest, page: &Page) -> Result<()> {
+    let policy: Vec<&str> = page.header("content-security-policy").split(';').map(str::trim).collect();
+    for directive in ["default-src 'none'", "script-src 'self'", "base-uri 'none'", "frame-ancestors 'none'"] {
+        ensure!(policy.contains(&directive), "the Content-Security-Policy lacks {directive}");
+    }
+    // The page for `response_mode=form_post` is the only one whose form leads to an app.
+    let posts_to_app = request.path.starts_with("/authorize?") && request.path.contains("response_mode=form_post");
+    ensure!(posts_to_app || policy.contains(&"form-action 'self'"), "the page's forms may lead to other sites");
+    let referrer = page.header("referrer-policy");
+    ensure!(referrer == "same-origin" || posts_to_app && referrer == "strict-origin", "the Referrer-Policy is wrong");
+    ensure!(page.header("x-frame-options") == "DENY", "the page may be framed");
+    ensure!(page.header("x-content-type-options") == "nosniff", "the page lacks X-Content-Type-Options");
+    let caching = page.header("cache-control");
+    let is_form_result = request.method == Method::POST || page.status >= 400;
+    ensure!(caching == "no-store" || is_form_result && caching == "private, no-cache", "a cache may store the page");
+    ensure!(!page.text.contains("<evil"), "the page contains unescaped input");
+    Ok(())
+}

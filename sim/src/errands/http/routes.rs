@@ -1,0 +1,288 @@
+//! The simulator's own table of who may use each route, written from the manual. The node's router only supplies the
+//! list of routes, and a route that is missing here fails the run.
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use self::Access::*;
+use super::*;
+
+/// The least that a caller needs for a route.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Access {
+    /// No session. The route may check credentials of its own, such as a client secret.
+    Public,
+    /// No session, but the request must come from one of the issuer's pages.
+    OwnPage,
+    /// A member of the cluster. The checks of gossip cover these routes.
+    Peer,
+    User,
+    /// A user who signed in within the last 5 minutes.
+    FreshUser,
+    HelpDesk,
+    /// A help desk member or an administrator who signed in within the last 15 minutes.
+    FreshHelpDesk,
+    Admin,
+    FreshAdmin,
+    /// A command on the node's machine.
+    Operator,
+}
+
+/// The methods, the path, the required access, and a valid body: JSON if it starts with a brace, otherwise a form.
+///
+/// `{user}`, `{group}`, `{app}`, `{scope}` and `{sid}` stand for things that the errand creates, `{unknown}` for a name
+/// that does not exist, and `{=text}` for a path parameter with that value. A route has several rows if the required
+/// access depends on the request.
+type Row = (&'static str, &'static str, Access, &'static str);
+
+const PUBLIC: &[Row] = &[
+    ("POST OPTIONS", "/token", Public, ""),
+    ("POST OPTIONS", "/revoke", Public, ""),
+    ("POST OPTIONS", "/par", Public, ""),
+    ("GET POST OPTIONS", "/userinfo", Public, ""),
+    ("GET OPTIONS", "/jwks", Public, ""),
+    ("GET OPTIONS", "/api/pkeys", Public, ""),
+    ("GET OPTIONS", "/.well-known/jwks.json", Public, ""),
+    ("GET OPTIONS", "/.well-known/openid-configuration", Public, ""),
+    ("GET OPTIONS", "/.well-known/oauth-authorization-server", Public, ""),
+    ("GET", "/.well-known/change-password", Public, ""),
+    ("GET", "/.well-known/webfinger", Public, ""),
+    ("POST", "/introspect", Public, ""),
+    ("POST", "/device_authorization", Public, ""),
+    ("POST", "/register", Public, ""),
+    ("GET PUT DELETE", "/register/{app}", Public, ""),
+    ("GET POST", "/authorize", Public, ""),
+    ("POST", "/api/refresh", Public, ""),
+    ("GET", "/livez", Public, ""),
+    ("GET", "/readyz", Public, ""),
+    ("GET", "/metrics", Public, ""),
+    ("GET", "/ca.pem", Public, ""),
+    ("GET", "/api/openapi.json", Public, ""),
+    ("GET", "/api/docs", Public, ""),
+    ("GET", "/api/gossip/kem-info", Public, ""),
+    ("GET", "/api/gossip/stats", Public, ""),
+    ("POST", "/api/gossip/sync", Peer, ""),
+    ("GET", "/api/gossip/wrapping-key", Peer, ""),
+    ("POST", "/api/gossip/query", Peer, ""),
+    ("POST", "/api/gossip/join", Peer, ""),
+    ("POST", "/api/gossip/register-kem", Peer, ""),
+    ("POST", "/api/gossip/pod", Peer, ""),
+    ("GET", "/ui/assets/{=go.js}", Public, ""),
+    ("GET", "/ui/assets/logo", Public, ""),
+    ("GET", "/ui/assets/accent.css", Public, ""),
+    ("GET POST", "/ui/setup", Public, ""),
+    ("GET POST", "/ui/sign-out", Public, ""),
+    ("GET", "/ui/sign-in", Public, ""),
+    ("GET", "/ui/sign-in/second", Public, ""),
+    ("GET", "/ui/sign-in/recovery", Public, ""),
+    ("GET", "/ui/consent", Public, ""),
+    ("GET", "/ui/forgot-password", Public, ""),
+    ("GET", "/ui/link", Public, ""),
+    ("GET", "/ui/link/{unknown}", Public, ""),
+    ("GET", "/ui/upstream/{=partner}", Public, ""),
+    ("GET", "/ui/upstream/{=partner}/back", Public, ""),
+    ("POST", "/api/auth/login", OwnPage, r#"{"username": "alice", "password": "alice123"}"#),
+    ("POST", "/api/login", OwnPage, r#"{"username": "alice", "password": "alice123"}"#),
+    ("POST", "/ui/sign-in", OwnPage, "username=alice&password=alice123"),
+    ("POST", "/ui/sign-in/second", OwnPage, "code=123456"),
+    ("POST", "/ui/sign-in/passkey", OwnPage, ""),
+    ("POST", "/ui/sign-in/passkey/answer", OwnPage, "{}"),
+    ("POST", "/ui/consent", OwnPage, "answer=allow"),
+    ("POST", "/ui/forgot-password", OwnPage, "username={user}"),
+    ("POST", "/ui/link", OwnPage, "new=a+long+new+password"),
+    ("POST", "/ui/link/passkey", OwnPage, ""),
+    ("POST", "/ui/link/passkey/answer", OwnPage, "{}"),
+];
+
+const PASSKEY: &str = r#"{"name": "", "credential": {"rawId": "AA", "response": {"clientDataJSON": "AA"}}}"#;
+
+const ACCOUNT: &[Row] = &[
+    ("GET", "/", User, ""),
+    ("GET", "/ui", User, ""),
+    ("GET", "/ui/", User, ""),
+    ("GET", "/ui/my-apps", User, ""),
+    ("GET", "/api/auth/session", User, ""),
+    ("POST", "/api/auth/logout", User, ""),
+    ("GET", "/ui/device", User, ""),
+    ("POST", "/ui/device/confirm", User, "user_code=BCDF-GHJK"),
+    ("GET", "/ui/account", User, ""),
+    ("GET", "/ui/account/ways-in", User, ""),
+    ("POST", "/ui/account/sign-out", User, ""),
+    ("POST", "/ui/account/sessions/end", User, "end={sid}"),
+    ("POST", "/ui/account/apps/remove", User, "remove={app}"),
+    ("POST", "/ui/account/password", FreshUser, "new=a+long+new+password"),
+    ("POST", "/ui/account/authenticator", FreshUser, ""),
+    ("POST", "/ui/account/authenticator/confirm", FreshUser, "hidden=AA&code=123456"),
+    ("POST", "/ui/account/recovery-codes", FreshUser, ""),
+    ("POST", "/ui/account/second-step/stop", FreshUser, ""),
+    ("POST", "/ui/account/passkeys", FreshUser, ""),
+    ("POST", "/ui/account/passkeys/answer", FreshUser, PASSKEY),
+    ("POST", "/ui/account/passkeys/remove", FreshUser, "remove=AA"),
+    ("POST", "/ui/account/upstreams/remove", FreshUser, "remove=AA"),
+    ("GET", "/ui/upstream/{=partner}/tie", FreshUser, ""),
+    ("POST", "/ui/upstream/{=partner}/tie", User, ""),
+];
+
+const CONSOLE: &[Row] = &[
+    ("GET", "/ui/overview", Admin, ""),
+    ("GET", "/ui/events", Admin, ""),
+    ("GET", "/ui/nodes", Admin, ""),
+    ("GET", "/ui/nodes/invite", Admin, ""),
+    ("POST", "/ui/nodes/invite", FreshAdmin, ""),
+    ("GET", "/ui/nodes/{unknown}/expel", Admin, ""),
+    ("GET", "/ui/audit", Admin, ""),
+    ("GET", "/ui/audit/export", Admin, ""),
+    ("GET", "/ui/advanced", Admin, ""),
+    ("GET", "/ui/advanced/address", Admin, ""),
+    ("POST", "/ui/advanced/scopes", Admin, "scope={scope}&description=changed"),
+    ("GET POST", "/ui/advanced/scopes/{scope}/delete", Admin, ""),
+    ("POST", "/ui/advanced/keys/replace", Admin, ""),
+    ("GET POST", "/ui/advanced/keys/{unknown}/withdraw", Admin, ""),
+    ("GET", "/ui/people", HelpDesk, ""),
+    ("GET POST", "/ui/people/new", FreshAdmin, "username=intruder"),
+    ("GET", "/ui/people/{user}", HelpDesk, ""),
+    ("GET", "/ui/people/{user}/", HelpDesk, ""),
+    ("GET POST", "/ui/people/{user}/edit", Admin, "name=changed"),
+    ("POST", "/ui/people/{user}/edit", FreshAdmin, "email=changed@example.org&email_verified=yes"),
+    ("GET POST", "/ui/people/{user}/groups", Admin, "join={group}"),
+    ("GET POST", "/ui/people/{user}/claims", Admin, "claim=role&value=changed"),
+    ("GET POST", "/ui/people/{user}/end", Admin, "session={sid}"),
+    ("POST", "/ui/people/{user}/end", Admin, "app={app}"),
+    ("GET", "/ui/people/{user}/why", HelpDesk, ""),
+    ("POST", "/ui/people/{user}/why", Admin, "app={app}"),
+    ("GET POST", "/ui/people/{user}/link", FreshHelpDesk, ""),
+    ("GET POST", "/ui/people/{user}/{=disable}", Admin, ""),
+    ("GET POST", "/ui/people/{user}/{=enable}", Admin, ""),
+    ("GET POST", "/ui/people/{user}/{=delete}", Admin, ""),
+    ("GET POST", "/ui/people/{user}/{=sessions}", Admin, ""),
+    ("GET POST", "/ui/people/{user}/{=factors}", Admin, ""),
+    ("GET POST", "/ui/people/{user}/{=administrator}", FreshAdmin, ""),
+    ("GET POST", "/ui/people/{user}/{=dismiss}", Admin, ""),
+    ("GET POST", "/ui/groups", Admin, "name=intruders"),
+    ("GET POST", "/ui/groups/{group}", Admin, "description=changed"),
+    ("GET POST", "/ui/groups/{group}/people", Admin, "add={user}"),
+    ("GET POST", "/ui/groups/{group}/claims", Admin, "claim=role&value=changed"),
+    ("GET POST", "/ui/groups/{group}/delete", Admin, ""),
+    ("GET", "/ui/apps", Admin, ""),
+    ("GET", "/ui/apps/new", Admin, ""),
+    ("GET POST", "/ui/apps/new?recipe=none", FreshAdmin, "kind=service&name=intruder"),
+    ("GET POST", "/ui/apps/{app}", Admin, "name=changed&redirect_uris=https://changed.example/back"),
+    ("GET POST", "/ui/apps/{app}/people", Admin, "end={user}"),
+    ("GET", "/ui/apps/{app}/settings", Admin, ""),
+    ("GET", "/ui/apps/{app}/secret", Admin, ""),
+    ("POST", "/ui/apps/{app}/secret", FreshAdmin, ""),
+    ("GET POST", "/ui/apps/{app}/delete", Admin, "sure=%22%3E%3Cevil%3E"),
+    ("GET POST", "/ui/apps/{app}/access", Admin, "who=nobody"),
+    ("GET POST", "/ui/apps/{app}/use", Admin, "for=nobody"),
+    ("POST", "/ui/apps/{app}/access/denied", Admin, "user={user}"),
+    ("POST", "/ui/apps/{app}/access/allowed", Admin, "user={user}"),
+    ("GET POST", "/ui/apps/{app}/trial", Admin, "address=https://changed.example/back"),
+];
+
+const ADMIN_API: &[Row] = &[
+    ("GET", "/api/admin/users", HelpDesk, ""),
+    ("POST", "/api/admin/users", FreshAdmin, r#"{"username": "intruder"}"#),
+    ("GET", "/api/admin/users/{user}", HelpDesk, ""),
+    ("PUT PATCH DELETE", "/api/admin/users/{user}", FreshAdmin, r#"{"name": "changed"}"#),
+    ("PUT DELETE", "/api/admin/users/{user}/disabled", FreshAdmin, ""),
+    ("DELETE", "/api/admin/users/{user}/factors", FreshAdmin, ""),
+    ("PUT DELETE", "/api/admin/users/{user}/groups/{group}", FreshAdmin, ""),
+    ("POST", "/api/admin/users/{user}/invitation", FreshHelpDesk, ""),
+    ("POST", "/api/admin/users/{user}/reset", FreshHelpDesk, ""),
+    ("GET", "/api/admin/users/{user}/sessions", Admin, ""),
+    ("DELETE", "/api/admin/users/{user}/sessions", FreshAdmin, ""),
+    ("DELETE", "/api/admin/users/{user}/sessions/{sid}", FreshAdmin, ""),
+    ("DELETE", "/api/admin/users/{user}/apps/{app}", FreshAdmin, ""),
+    ("DELETE", "/api/admin/sessions", FreshAdmin, ""),
+    ("DELETE", "/api/admin/sessions/{sid}", FreshAdmin, ""),
+    ("GET", "/api/admin/groups", Admin, ""),
+    ("GET", "/api/admin/groups/{group}", Admin, ""),
+    ("PUT PATCH DELETE", "/api/admin/groups/{group}", FreshAdmin, r#"{"description": "changed"}"#),
+    ("GET", "/api/admin/clients", Admin, ""),
+    ("POST", "/api/admin/clients", FreshAdmin, r#"{"client_name": "intruder"}"#),
+    ("GET", "/api/admin/clients/{app}", Admin, ""),
+    ("PUT PATCH DELETE", "/api/admin/clients/{app}", FreshAdmin, r#"{"client_name": "changed"}"#),
+    ("POST", "/api/admin/clients/{app}/secret", FreshAdmin, ""),
+    ("GET", "/api/admin/clients/{app}/access/{user}", Admin, ""),
+    ("PUT DELETE", "/api/admin/clients/{app}/denied/{user}", FreshAdmin, ""),
+    ("GET", "/api/admin/scopes", Admin, ""),
+    ("GET", "/api/admin/scopes/{scope}", Admin, ""),
+    ("PUT PATCH DELETE", "/api/admin/scopes/{scope}", FreshAdmin, r#"{"description": "changed"}"#),
+    ("GET", "/api/admin/exchange_rules", Admin, ""),
+    ("GET", "/api/admin/exchange_rules/{unknown}", Admin, ""),
+    ("PUT PATCH DELETE", "/api/admin/exchange_rules/{unknown}", FreshAdmin, "{}"),
+    ("GET", "/api/admin/trusted_issuers", Admin, ""),
+    ("GET", "/api/admin/trusted_issuers/{unknown}", Admin, ""),
+    ("PUT PATCH DELETE", "/api/admin/trusted_issuers/{unknown}", FreshAdmin, "{}"),
+    ("GET", "/api/admin/keys", Admin, ""),
+    ("POST", "/api/admin/keys/rotate", FreshAdmin, ""),
+    ("DELETE", "/api/admin/keys/{unknown}", FreshAdmin, ""),
+    ("GET", "/api/admin/keys/cluster", Admin, ""),
+    ("PUT", "/api/admin/keys/cluster", FreshAdmin, r#"{"key": "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"}"#),
+    ("GET", "/api/admin/nodes", Admin, ""),
+    ("POST", "/api/admin/nodes/seed", FreshAdmin, "{}"),
+    ("GET", "/api/admin/status", Admin, ""),
+    ("GET", "/api/admin/audit", Admin, ""),
+    ("GET", "/api/admin/members", Admin, ""),
+    ("POST", "/api/admin/members/found", Operator, r#"{"statement": ""}"#),
+    ("POST", "/api/admin/members/invite", FreshAdmin, ""),
+    ("POST", "/api/admin/members/leave", FreshAdmin, ""),
+    ("POST", "/api/admin/members/statements", FreshAdmin, r#"{"statements": []}"#),
+    ("POST", "/api/admin/mail/test", FreshAdmin, r#"{"to": "intruder@example.org"}"#),
+];
+
+/// One method of one row of the table.
+pub(super) struct Route {
+    pub method: Method,
+    pub path: &'static str,
+    pub access: Access,
+    pub body: &'static str,
+}
+
+pub(super) fn all() -> impl Iterator<Item = Route> {
+    [PUBLIC, ACCOUNT, CONSOLE, ADMIN_API].into_iter().flatten().flat_map(|&(methods, path, access, body)| {
+        let route = move |method: &str| Route { method: method.parse().expect("it is a method"), path, access, body };
+        methods.split(' ').map(route)
+    })
+}
+
+/// A route without its query, and without the names of its path parameters.
+fn pattern(method: &Method, path: &str) -> String {
+    let segments = path.split('?').next().unwrap_or(path).split('/');
+    let segments: Vec<&str> = segments.map(|segment| if segment.starts_with('{') { "{}" } else { segment }).collect();
+    format!("{method} {}", segments.join("/"))
+}
+
+/// Checks that the table lists exactly the routes of the node's router.
+pub fn check_route_table() -> Result<()> {
+    static SERVED: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
+        symbolon_node::http::route_list().iter().map(|(method, path)| pattern(method, path)).collect()
+    });
+    compare(&SERVED)
+}
+
+fn compare(served: &BTreeSet<String>) -> Result<()> {
+    let listed: BTreeSet<String> = all().map(|route| pattern(&route.method, route.path)).collect();
+    let (unlisted, gone): (Vec<_>, Vec<_>) =
+        (served.difference(&listed).collect(), listed.difference(served).collect());
+    ensure!(
+        unlisted.is_empty(),
+        "add {unlisted:?} to sim/src/errands/http/routes.rs, with the roles that may use them"
+    );
+    ensure!(gone.is_empty(), "the node does not serve {gone:?}, which sim/src/errands/http/routes.rs lists");
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn route_table_must_match_the_router_in_both_directions() {
+        let mut served: BTreeSet<String> = all().map(|route| pattern(&route.method, route.path)).collect();
+        served.insert("POST /api/admin/new".into());
+        assert!(compare(&served).unwrap_err().to_string().contains("POST /api/admin/new"));
+        served.retain(|route| !route.contains("/api/admin/new") && route != "GET /livez");
+        assert!(compare(&served).unwrap_err().to_string().contains("GET /livez"));
+    }
+}

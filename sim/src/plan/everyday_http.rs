@@ -1,0 +1,56 @@
+//! Generates a plan of errands for turmoil mode. Simulated time is expensive there while nodes run, so nodes gossip at
+//! short intervals, and all long pauses pass while they are stopped.
+
+use super::everyday::{pick, step};
+use super::names::name;
+use super::verb::*;
+use super::{Act, Chance, ClockError, Codes, On, Plan, Shift, Span, Start, Step, What};
+use crate::errands::{App, Task, Who};
+
+const PURPOSE: u64 = 18;
+const ERRANDS: u64 = 24;
+/// A pause before this errand makes the sessions from the first errand stale.
+const STALE_FROM: u64 = 5;
+const HOUR_S: u64 = 3600;
+/// The time that restarted nodes have before the next errand is sent.
+const BOOT_MS: u64 = 100;
+
+pub fn draw_everyday_http(seed: u64) -> Plan {
+    let chance = Chance::of(seed, PURPOSE);
+    let nodes = pick(chance.at(0), &[2, 2, 3]);
+    // Half of the ledger's tasks are left out (swarm testing), so that errands often work on the same data.
+    let is_on = |task: Task| task.needs_http() || task == Task::Redeem || chance.at(1).at(task as u64).permille(500);
+    let tasks = Task::ALL.iter().filter(|(task, _)| is_on(*task));
+    let tasks: Vec<Task> = tasks.flat_map(|(task, weight)| std::iter::repeat_n(*task, *weight)).collect();
+    let apps = [2, 3].map(|purpose| pick(chance.at(purpose), &App::FOR_PEOPLE));
+    let mut steps = Vec::new();
+    for number in 1..=ERRANDS {
+        let draw = chance.at(100 + number);
+        let task = if number == ERRANDS { Task::Look } else { pick(draw.at(0), &tasks) };
+        let (app, person) = (pick(draw.at(1), &apps), pick(draw.at(2), &[Who::Jan, Who::Jan, Who::Jana]));
+        if number == STALE_FROM {
+            steps.extend(stop_all(pick(draw.at(3), &[930, 930, 2 * HOUR_S, 9 * HOUR_S])));
+        } else if number > 1 && draw.at(4).permille(80) {
+            steps.extend(stop_all(pick(draw.at(3), &[35, 70, 400, 800, 9 * HOUR_S, 40 * HOUR_S, 240 * HOUR_S])));
+        }
+        steps.push(step(draw.at(5).below(nodes), Errand { task, person, app, variant: draw.at(6).below(100_000) }));
+    }
+    let clock = |node| (name(node), ClockError { offset: Shift(chance.at(4).at(node).around(40)), ppm: 0 });
+    let mut plan = Plan {
+        story: format!("The errands over HTTP that seed {seed} generated."),
+        seed,
+        start: Start::Acquainted,
+        clocks: (0..nodes).map(clock).collect(),
+        acts: steps.into_iter().map(|step| Act { line: 0, scene: None, what: What::Step(step) }).collect(),
+        ..Plan::of(nodes as usize)
+    };
+    (plan.gossip.interval, plan.gossip.heartbeat) = (Some(Span::of_ms(100)), Some(Span::of_ms(1000)));
+    plan.tokens.codes = pick(chance.at(5), &[Codes::Eventual, Codes::Eventual, Codes::Strict]);
+    plan
+}
+
+fn stop_all(seconds: u64) -> [Step; 2] {
+    let span = Span::of_ms(1000 * seconds);
+    let kill = Step { on: On::default(), ..step(0, Kill { yes: Yes, lasts: Some(span) }) };
+    [kill, step(0, Wait { span: Span::of_ms(span.ms() + BOOT_MS) })]
+}
