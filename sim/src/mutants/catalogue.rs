@@ -3,7 +3,7 @@
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::{ByPlan, BySeeds, InWhole};
+use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, Directed, bug};
 use crate::worlds::quick::Planted::{self, Core};
 
@@ -198,6 +198,18 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("new-password-ends-nothing", Core(NewPasswordEndsNothing), BySeeds(31))
         .does("Whatever a person had open stays open when they set another password, the link for it included.")
         .breaks("promise: a link that set a password sets none again"),
+    bug("session-always-persistent", Core(SessionAlwaysPersistent), ByTurmoilSeeds(5))
+        .does("Every browser session lasts as long as one with \"Stay signed in\".")
+        .breaks("promise: sessions last 8 hours unless the user chooses otherwise"),
+    bug("cookie-insecure-behind-proxy", Core(CookieInsecureBehindProxy), ByTurmoilSeeds(5))
+        .does("Cookies lack the Secure attribute where a proxy terminates TLS.")
+        .breaks("promise: cookies are Secure under an https issuer"),
+    bug("help-desk-resets-factors", Core(HelpDeskResetsFactors), ByTurmoilSeeds(5))
+        .does("The admin API lets the help desk reset a user's second factors.")
+        .breaks("promise: the help desk only reads users and makes links"),
+    bug("console-deny-all-allows-all", Core(ConsoleDenyAllAllowsAll), ByTurmoilSeeds(5))
+        .does("Closing an app to all users in the console opens it to all users.")
+        .breaks("promise: an app's access rule is enforced"),
     bug("second-factor-unasked", Core(SecondFactorUnasked), BySeeds(40))
         .does("Nobody has to show their second factor.")
         .breaks("promise: a link stands for the password alone"),
