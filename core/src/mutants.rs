@@ -147,6 +147,11 @@ pub enum Mutant {
     LaterPasswordWins,
     LaterAddressWins,
     FactorOutlivesReset,
+    // The node's HTTP interface.
+    SessionAlwaysPersistent,
+    CookieInsecureBehindProxy,
+    HelpDeskResetsFactors,
+    ConsoleDenyAllAllowsAll,
     // Groups of people.
     GroupsToldToAll,
     GroupsUnfiltered,

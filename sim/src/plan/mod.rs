@@ -13,6 +13,7 @@ mod codes;
 mod dependencies;
 mod draw;
 mod everyday;
+mod everyday_http;
 mod expect;
 mod full_disk;
 mod hints;
@@ -43,6 +44,7 @@ pub use busy::{draw_busy, draw_busy_for};
 pub use codes::draw_codes;
 pub use draw::{draw, draw_for};
 pub use everyday::{MEET_MS, draw_everyday};
+pub use everyday_http::draw_everyday_http;
 pub use expect::{Activity, ClientIs, Expect, Presence, Pulse, ScopeIs, SessionIs, TokenIs};
 pub use names::{On, Vantage};
 pub use orderly::draw_orderly;
@@ -206,6 +208,10 @@ impl Plan {
             What::Step(step) => Some(step),
             What::Expect(_) => None,
         })
+    }
+
+    pub fn has_errands(&self) -> bool {
+        self.steps().any(|step| matches!(step.verb, Verb::Errand(_)))
     }
 
     pub fn place(&self, name: &str) -> Option<usize> {

@@ -9,12 +9,14 @@ mod crypto;
 mod desk;
 mod disk;
 mod drawn;
+mod gateway;
 mod host;
 mod join;
 mod keyring;
 mod lies;
 mod liveness;
 mod network;
+mod outside;
 mod place;
 mod record;
 mod run;
@@ -26,6 +28,7 @@ mod weather;
 mod world;
 
 pub use crypto::crypto;
+pub use gateway::{Gateway, PeerLinks};
 pub use join::join;
 pub use run::{Outcome, play, run, run_planted};
 
@@ -34,5 +37,5 @@ use crate::plan::{Plan, Verb};
 
 /// The first thing in a plan that this world cannot do, if there is any.
 pub fn cannot(plan: &Plan) -> Option<Cannot> {
-    super::undone(plan, "turmoil", |verb| !matches!(verb, Verb::Traffic(_) | Verb::Errand(_)))
+    super::undone(plan, "turmoil", |verb| !matches!(verb, Verb::Traffic(_)))
 }
