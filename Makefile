@@ -6,6 +6,7 @@ SHELL := /bin/bash
 MAKEFLAGS += --no-print-directory
 
 CARGO ?= cargo
+MDBOOK_VERSION = 0.5.2
 # `make deps` puts Python packages here, so that nothing of the machine's own Python changes.
 PYTHON_HOME := $(CURDIR)/target/python
 export PATH := $(PYTHON_HOME)/bin:$(PATH)
@@ -90,6 +91,13 @@ fuzz: tools ## look for bytes that break a promise of a parser: make fuzz TIME=6
 .PHONY: replay
 replay: $(if $(SEED),build,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=38`))) ## run one seed again, or a plan, and tell what happened: make replay SEED=38 [WORLD=]
 	$(SIM) replay $(SEED) $(call flag,world,$(WORLD))
+
+.PHONY: docs
+docs: ## build the manual as a searchable site in target/book; installs mdBook into target/mdbook if it is missing
+	@export PATH="$$PATH:$(CURDIR)/target/mdbook/bin"; \
+	command -v mdbook >/dev/null || $(CARGO) install --locked --root target/mdbook --version $(MDBOOK_VERSION) mdbook; \
+	mdbook build
+	@echo 'open target/book/index.html'
 
 .PHONY: clean
 clean: ## remove all that was built, measured or installed here

@@ -89,7 +89,7 @@ tests:
             exp_annotations:
               summary: "n1 and a peer hold different data, and both think that they agree"
               description: "This is a fault of Symbolon or of a disk. Keep the logs, and replace the database of the node that is wrong."
-              runbook: docs/MONITORING.md#data-differ
+              runbook: docs/operate/alerts.md#data-divergence
 
   - name: an invitation that two nodes used rings until one of them is out
     interval: 15s
@@ -104,7 +104,7 @@ tests:
             exp_annotations:
               summary: "two nodes joined through one invitation"
               description: "If you know only one of the two, put the other one out."
-              runbook: docs/MONITORING.md#an-invitation-was-used-twice
+              runbook: docs/operate/alerts.md#invitation-used-twice
       - alertname: SymbolonInvitationUsedTwice
         eval_time: 5m
         exp_alerts: []

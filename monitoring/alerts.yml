@@ -1,5 +1,5 @@
 # Alert rules for Prometheus: name this file in rule_files, and scrape all nodes as the job "symbolon".
-# docs/MONITORING.md says what to do at each alert. `.ci/alerts` breaks clusters and sees that the right one rings.
+# docs/operate/alerts.md says what to do at each alert. `.ci/alerts` breaks clusters and sees that the right one rings.
 groups:
   - name: symbolon
     rules:
@@ -11,7 +11,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: "Start the node again, and read the end of its log. The other nodes serve on."
-          runbook: docs/MONITORING.md#a-node-does-not-answer
+          runbook: docs/operate/alerts.md#node-down
 
       - alert: SymbolonNotReady
         expr: symbolon_ready == 0
@@ -21,7 +21,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} serves nobody ({{ range $i, $is := query (printf `symbolon_not_ready{instance=%q}` $labels.instance) }}{{ if $i }}, {{ end }}{{ $is.Labels.reason }}{{ end }})"
           description: "/readyz of the node says why, in a sentence for each reason."
-          runbook: docs/MONITORING.md#a-node-is-not-ready
+          runbook: docs/operate/alerts.md#node-not-ready
 
       - alert: SymbolonDiskRefuses
         expr: increase(symbolon_persist_errors_total[5m]) > 0
@@ -30,7 +30,7 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} refuses writes"
           description: "Make room, or replace the disk. The node tries again each second, and serves as soon as it can write."
-          runbook: docs/MONITORING.md#a-disk-is-full-or-fails
+          runbook: docs/operate/alerts.md#disk-full-or-failing
 
       - alert: SymbolonDiskFull
         expr: symbolon_disk_free_bytes < clamp_min(symbolon_database_bytes, 100e6)
@@ -40,7 +40,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B left on the disk of its database"
           description: "Make room before the node has to stop: it needs 100 MB, and as much as its database takes."
-          runbook: docs/MONITORING.md#a-disk-is-full-or-fails
+          runbook: docs/operate/alerts.md#disk-full-or-failing
 
       - alert: SymbolonCertificate
         expr: symbolon_alarm{alarm=~"certificate_.*"} == 1
@@ -50,7 +50,7 @@ groups:
         annotations:
           summary: "the certificate of {{ $labels.instance }} needs you: {{ $labels.alarm }}"
           description: "Callers refuse the node, or soon will. Put a new certificate in the place of the old one."
-          runbook: docs/MONITORING.md#a-certificate-ends
+          runbook: docs/operate/alerts.md#certificate-problem
 
       - alert: SymbolonCertificateEnds
         expr: symbolon_certificate_expires_seconds - time() < 86400
@@ -59,7 +59,7 @@ groups:
         annotations:
           summary: "the certificate of {{ $labels.instance }} {{ if lt $value 0.0 }}is over{{ else }}ends in {{ $value | humanizeDuration }}{{ end }}"
           description: "Renew it now. A running node takes the new file up within a minute."
-          runbook: docs/MONITORING.md#a-certificate-ends
+          runbook: docs/operate/alerts.md#certificate-problem
 
       - alert: SymbolonClock
         expr: >-
@@ -71,7 +71,7 @@ groups:
         annotations:
           summary: "the clocks of {{ $labels.instance }} and another node differ"
           description: "Find the node whose clock is wrong with `symbolon status`, and correct its clock. Beyond 10 s nodes refuse each other."
-          runbook: docs/MONITORING.md#a-clock-is-wrong
+          runbook: docs/operate/alerts.md#clock-offset
 
       - alert: SymbolonPeerSilent
         expr: symbolon_peer_info unless on (job, instance, peer) (time() - symbolon_peer_last_exchange_seconds < 120)
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} hears nothing from {{ $labels.name }}"
           description: "Both go on, and agree once they meet again. Look at the network between them, unless {{ $labels.name }} is down."
-          runbook: docs/MONITORING.md#a-peer-is-silent
+          runbook: docs/operate/alerts.md#peer-unreachable-or-behind
 
       - alert: SymbolonPeerBehind
         expr: symbolon_peer_lag_ops * on (job, instance, peer) group_left (name) symbolon_peer_info > 100
@@ -91,7 +91,7 @@ groups:
         annotations:
           summary: "{{ $labels.name }} is {{ $value }} changes behind {{ $labels.instance }}"
           description: "People may be refused there who were let in here. If the two nodes hear each other, the log of {{ $labels.name }} says why it does not take them."
-          runbook: docs/MONITORING.md#a-peer-is-silent
+          runbook: docs/operate/alerts.md#peer-unreachable-or-behind
 
       - alert: SymbolonDiverged
         expr: symbolon_divergences_total > 0
@@ -100,7 +100,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} and a peer hold different data, and both think that they agree"
           description: "This is a fault of Symbolon or of a disk. Keep the logs, and replace the database of the node that is wrong."
-          runbook: docs/MONITORING.md#data-differ
+          runbook: docs/operate/alerts.md#data-divergence
 
       - alert: SymbolonImpersonated
         expr: max_over_time(symbolon_impersonations_total[1h]) > 0
@@ -109,7 +109,7 @@ groups:
         annotations:
           summary: "somebody else signs in the name of {{ $labels.instance }}"
           description: "Its identity was copied. Unless you run it twice by mistake, put the node out with --compromised."
-          runbook: docs/MONITORING.md#an-identity-was-copied
+          runbook: docs/operate/alerts.md#node-impersonated
 
       - alert: SymbolonInvitationUsedTwice
         expr: symbolon_alarm{alarm="invitation_used_twice"} == 1
@@ -118,7 +118,7 @@ groups:
         annotations:
           summary: "two nodes joined through one invitation"
           description: "If you know only one of the two, put the other one out."
-          runbook: docs/MONITORING.md#an-invitation-was-used-twice
+          runbook: docs/operate/alerts.md#invitation-used-twice
 
       - alert: SymbolonGuessing
         expr: >-
@@ -130,7 +130,7 @@ groups:
         annotations:
           summary: "{{ printf `%.0f` $value }} wrong passwords within 10 minutes, more than sign-ins"
           description: "Somebody guesses at passwords. `symbolon audit --since 1` shows from where, and at whom."
-          runbook: docs/MONITORING.md#somebody-guesses-at-passwords
+          runbook: docs/operate/alerts.md#password-guessing
 
       - alert: SymbolonNobodyToAsk
         expr: sum by (job, instance, way) (increase(symbolon_sign_ins_total{outcome=~"directory_silent|provider_silent"}[10m])) > 0
@@ -139,4 +139,4 @@ groups:
         annotations:
           summary: "people cannot sign in at {{ $labels.instance }}, since the {{ $labels.way }} does not answer"
           description: "Look at the directory or the other provider, and at the way to it. Whoever is signed in stays so."
-          runbook: docs/MONITORING.md#directory-or-provider-is-silent
+          runbook: docs/operate/alerts.md#directory-or-provider-unreachable

@@ -21,7 +21,7 @@ services:
     environment:
       SYMBOLON_HTTP__LISTEN: 0.0.0.0:${SYMBOLON_PORT:-443}
       SYMBOLON_HTTP__ADDRESS: ${SYMBOLON_ADDRESS:-}
-      # Proxies in front, with commas between: docs/PROXIES.md.
+      # Proxies in front, with commas between: docs/install/reverse-proxies.md.
       SYMBOLON_HTTP__PROXIES: ${SYMBOLON_PROXIES:-}
       SYMBOLON_JOIN: ${SYMBOLON_JOIN:-}
     volumes:

@@ -1,4 +1,4 @@
-# Every night fresh seeds run, and each new kind of failure opens an issue. docs/TESTING.md says how to go on from there.
+# Every night fresh seeds run, and each new kind of failure opens an issue. See docs/internals/debugging.md.
 name: seeds
 on:
   schedule:

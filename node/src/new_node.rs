@@ -46,7 +46,7 @@ impl Basics<'_> {
             None => String::new(),
         };
         format!(
-            "# One node of a Symbolon cluster. docs/CONFIGURATION.md, or `symbolon config docs`, has every option.\n\
+            "# One node of a Symbolon cluster. docs/reference/configuration.md, or `symbolon config docs`, has every option.\n\
              # Paths are relative to this file. Environment variables such as SYMBOLON_HTTP__LISTEN win.\n\n\
              [cluster]\n# The same on every node: frames of another cluster are refused.\nname = {cluster}\n{issuer}\n\n\
              [node]\n# For people, in logs and statistics.\nname = {name}\n# The database; identity_file is who this node is. Back up both.\n\

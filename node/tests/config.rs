@@ -198,8 +198,11 @@ fn a_directory_that_cannot_work_is_refused_at_once() {
 
 #[test]
 fn the_page_is_what_the_table_says() {
-    let page = include_str!("../../docs/CONFIGURATION.md");
-    assert!(page == docs::markdown(), "run: cargo run -p symbolon-node -- config docs > docs/CONFIGURATION.md");
+    let page = include_str!("../../docs/reference/configuration.md");
+    assert!(
+        page == docs::markdown(),
+        "run: cargo run -p symbolon-node -- config docs > docs/reference/configuration.md"
+    );
     for option in options::all() {
         let (section, key) = option.key.split_once('.').expect("every key has a section");
         assert!(

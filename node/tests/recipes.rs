@@ -110,8 +110,8 @@ fn commands_on_the_page_of_apps_are_whole() {
 
 #[test]
 fn the_page_of_apps_is_what_the_recipes_say() {
-    let page = include_str!("../../docs/APPS.md");
-    assert!(page == docs::markdown(), "run: cargo run -p symbolon-node -- recipe docs > docs/APPS.md");
+    let page = include_str!("../../docs/integrate/apps.md");
+    assert!(page == docs::markdown(), "run: cargo run -p symbolon-node -- recipe docs > docs/integrate/apps.md");
 }
 
 #[test]

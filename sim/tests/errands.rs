@@ -45,8 +45,11 @@ fn other_worlds_refuse_errands_before_they_begin() {
 
 #[test]
 fn every_task_is_documented() {
-    let page = include_str!("../../docs/PLANS.md");
+    let page = include_str!("../../docs/internals/scenario-format.md");
     for name in Task::ALL.iter().map(|(task, _)| name(*task)) {
-        assert!(page.contains(&format!("`{name}`")), "docs/PLANS.md says nothing of the errand `{name}`");
+        assert!(
+            page.contains(&format!("`{name}`")),
+            "docs/internals/scenario-format.md says nothing of the errand `{name}`"
+        );
     }
 }

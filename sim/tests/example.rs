@@ -1,10 +1,10 @@
-//! The worked example of the page on testing: each of its commands runs, and prints what the page says that it prints.
+//! The worked example of the debugging page: each of its commands runs, and prints what the page says that it prints.
 
 use std::path::Path;
 use std::process::Command;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/TESTING.md");
-const HEADING: &str = "\n## A bug, found and mended\n";
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/internals/debugging.md");
+const HEADING: &str = "\n## Example: from failing seed to fix\n";
 /// If this environment variable is set, the test rewrites the page instead of checking it.
 const UPDATE: &str = "SYMBOLON_UPDATE_EXAMPLE";
 
@@ -63,7 +63,9 @@ fn the_example_is_what_its_commands_print() {
     }
     let differing = page[begin..end].lines().zip(told.lines()).find(|(shown, printed)| shown != printed);
     if let Some((shown, printed)) = differing {
-        panic!("docs/TESTING.md shows\n    {shown}\nand it is\n    {printed}\nto write it anew: {UPDATE}=1");
+        panic!(
+            "docs/internals/debugging.md shows\n    {shown}\nand it is\n    {printed}\nto write it anew: {UPDATE}=1"
+        );
     }
     assert_eq!(page[begin..end].lines().count(), told.lines().count(), "to write it anew: {UPDATE}=1");
 }

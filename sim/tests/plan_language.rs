@@ -273,8 +273,9 @@ fn spans_are_written_as_they_are_read() {
 
 #[test]
 fn every_verb_is_documented() {
-    let text = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/PLANS.md")).unwrap();
+    let text = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/internals/scenario-format.md"))
+        .unwrap();
     for key in Verb::KEYS {
-        assert!(text.contains(&format!("`{key}` = ")), "docs/PLANS.md says nothing of `{key}`");
+        assert!(text.contains(&format!("`{key}` = ")), "docs/internals/scenario-format.md says nothing of `{key}`");
     }
 }

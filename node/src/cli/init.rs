@@ -260,7 +260,7 @@ fn lone_issuer(issuer: &str) -> String {
         "Note: the issuer {issuer} is the address of one node. While that node is down, clients cannot read the\n\
          metadata of the cluster. To change this, choose a name that leads to all nodes, such as\n\
          https://id.example.org. Set it as cluster.issuer in the symbolon.toml of every node, give every node a\n\
-         certificate that covers it, and restart the nodes. docs/OPERATING.md shows how, under \"The issuer\".\n"
+         certificate that covers it, and restart the nodes. See docs/operate/issuer-url.md.\n"
     )
 }
 

@@ -86,7 +86,7 @@ enum ConfigCommand {
         #[arg(long, short)]
         config: Option<PathBuf>,
     },
-    /// Print docs/CONFIGURATION.md.
+    /// Print docs/reference/configuration.md.
     Docs,
     /// Print the English words of the pages, as a file to translate: see the option pages.texts.
     Texts,

@@ -1,4 +1,4 @@
-//! Generates docs/CONFIGURATION.md from the table of options, so that the two cannot differ.
+//! Generates docs/reference/configuration.md from the table of options, so that the two cannot differ.
 
 use super::options::{self, OptionKind};
 use super::upstreams;

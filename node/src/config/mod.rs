@@ -1,7 +1,7 @@
 //! The configuration of a node, from one TOML file and the environment. Parsing is a pure function from text to
 //! settings or problems.
 //!
-//! The tables behind [`options::all`] are the only source of names, defaults, checks and docs/CONFIGURATION.md.
+//! The tables behind [`options::all`] are the only source of names, defaults, checks and docs/reference/configuration.md.
 
 mod accent;
 mod directory;

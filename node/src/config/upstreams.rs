@@ -14,7 +14,7 @@ pub const SECTION: &str = "upstream";
 pub const HEAD: &str = "
 ## [[upstream]]
 
-Each of these tables is an OpenID provider at which people may sign in; [OPERATING](OPERATING.md) shows one. In the environment a field is
+Each of these tables is an OpenID provider at which people may sign in; [the manual](../admin/upstream-providers.md) shows one. In the environment a field is
 `SYMBOLON_UPSTREAM__NAME__FIELD`, such as `SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET`, for a provider that the file names; a `-` in its name is
 a `_` there.
 

@@ -1,4 +1,4 @@
-//! Generates docs/APPS.md from the recipes, so that the two cannot differ.
+//! Generates docs/integrate/apps.md from the recipes, so that the two cannot differ.
 
 use super::{Addresses, Recipe, all};
 
@@ -9,9 +9,9 @@ const HEAD: &str = "\
 prints the app's own settings, with id and secret filled in. `symbolon app settings NAME` prints them again, `--as env` or
 `--as compose` in another form. An app without a recipe is connected the same way, by the address to which people come back.
 
-A recipe is a file in [node/recipes](../node/recipes). `symbolon app add NAME ADDRESS recipe=./FILE.toml` takes one of your own.
+A recipe is a file in `node/recipes`. `symbolon app add NAME ADDRESS recipe=./FILE.toml` takes one of your own.
 
-*Tried* names the version of the app with which [.ci/apps](../.ci/apps) signed somebody in, by nothing but the printed settings,
+*Tried* names the version of the app with which `.ci/apps` signed somebody in, by nothing but the printed settings,
 and the day. The others follow the guides of their makers.
 
 This page is printed by `symbolon recipe docs`.

@@ -175,7 +175,7 @@ fn left_over_marks(sources: &[Source]) -> Vec<Finding> {
     for source in sources {
         for mark in MARKS {
             for line in source::lines_with_word(&source.text, mark) {
-                let right = "do it now, or say in docs/STATUS.md what is absent";
+                let right = "do it now, or say in docs/concepts/limitations.md what is absent";
                 findings.push(Finding::new(&source.path, line, format!("a mark `{mark}` was left"), right));
             }
         }

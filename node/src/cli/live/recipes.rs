@@ -27,7 +27,7 @@ pub(in crate::cli) enum RecipeCommand {
         /// The file.
         file: PathBuf,
     },
-    /// Print docs/APPS.md.
+    /// Print docs/integrate/apps.md.
     Docs,
 }
 
