@@ -125,7 +125,7 @@ tests:
             exp_annotations:
               summary: "the database of n1 was lost or restored, and no peer has confirmed it"
               description: "Start a peer with an intact database. If none is left, use `symbolon restore` or `symbolon node accept-database`."
-              runbook: docs/MONITORING.md#a-node-is-not-ready
+              runbook: docs/operate/alerts.md#database-unconfirmed
       - alertname: SymbolonUnconfirmed
         eval_time: 5m
         exp_alerts: []

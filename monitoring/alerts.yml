@@ -31,7 +31,7 @@ groups:
         annotations:
           summary: "the database of {{ $labels.instance }} was lost or restored, and no peer has confirmed it"
           description: "Start a peer with an intact database. If none is left, use `symbolon restore` or `symbolon node accept-database`."
-          runbook: docs/MONITORING.md#a-node-is-not-ready
+          runbook: docs/operate/alerts.md#database-unconfirmed
 
       - alert: SymbolonDiskRefuses
         expr: increase(symbolon_persist_errors_total[5m]) > 0

@@ -48,7 +48,9 @@ use crate::crypto::Crypto;
 use crate::gossip::Gossip;
 use crate::state::View;
 use crate::time::{Now, Tick};
-use parts::{Clock, ForwardedClaims, Frames, Journal, Members, OpenCodes, Questions, Recovery, Signing, Upkeep, Wrapping};
+use parts::{
+    Clock, ForwardedClaims, Frames, Journal, Members, OpenCodes, Questions, Recovery, Signing, Upkeep, Wrapping,
+};
 
 /// The pure state machine. It consists of parts that own their fields: see `parts`.
 pub struct Replica {

@@ -23,7 +23,7 @@ pub struct FactorResets {
 }
 
 /// The number of resets that each replica has made, in the encoding of [`Names`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct ResetCounts(#[n(0)] ByteVec);
 

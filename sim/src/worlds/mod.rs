@@ -13,7 +13,7 @@ mod outages;
 mod planted;
 pub mod quick;
 pub mod simulated;
-mod stage;
+pub(crate) mod stage;
 mod weather;
 pub mod whole;
 

@@ -16,7 +16,7 @@ use symbolon_core::wire::row;
 
 use super::names::Names;
 use crate::errands;
-use crate::plan::{Chance, ClockError, Plan};
+use crate::plan::{Chance, ClockError, Plan, Verb};
 
 /// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
 /// faults are injected, so that some clocks are stepped across them.
