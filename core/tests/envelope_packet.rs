@@ -61,7 +61,7 @@ fn other_versions_and_shapes_are_refused() {
     assert_eq!(with(1, 2), Err(Reject::Version));
     assert_eq!(with(0, 0x88), Err(Reject::Malformed), "a missing field");
     assert_eq!(with(0, 0x9f), Err(Reject::Malformed), "an array of indefinite length");
-    assert_eq!(with(2, 6), Err(Reject::Malformed), "an unknown purpose");
+    assert_eq!(with(2, 8), Err(Reject::Malformed), "an unknown purpose");
     assert_eq!(with(3, 0x4f), Err(Reject::Malformed), "an identifier of 15 bytes");
     let last = bytes().len();
     for length in 0..last {

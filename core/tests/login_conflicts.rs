@@ -100,6 +100,7 @@ fn neither_of_two_concurrent_passwords_works_until_a_new_one_is_set() {
         assert!([LEAKED, safe, stolen].iter().all(|password| log_in(&mut cluster, place, password).is_none()));
     }
     edit(&mut cluster, 0, json!({}), plain(new));
+    cluster.run_ms(2_000);
     assert!(log_in(&mut cluster, 1, new).is_some());
 }
 

@@ -278,6 +278,8 @@ fn an_address_that_changes_leads_where_it_belongs_now() {
     let edit = |name: &str, profile: Json| EditUser { name: name.into(), profile, password: None };
     people.ask(&edit("eva", json!({ "email": " new@example.org " }))).0.expect("blanks do not count");
     assert_eq!(people.0.view.find_user("eva@example.org"), None);
+    assert_eq!(people.0.view.find_user("New@example.org"), None, "a changed address is unverified");
+    people.ask(&edit("eva", json!({ "email_verified": true }))).0.expect("she exists");
     assert_eq!(people.0.view.find_user("New@example.org").as_deref(), Some("eva"));
     people
         .ask(&edit("eva", json!({ "email": "Eva <eva@example.org>" })))

@@ -123,6 +123,8 @@ fn of_nodes_that_begin_together_one_mints_the_wrapping_key() {
         cluster.nodes.iter().map(|node| node.view.wrapping.keys.iter().map(|key| key.id).collect()).collect();
     assert_eq!(minted[0].len(), 1, "all but one waited");
     assert!(minted.iter().all(|held| *held == minted[0]), "and have it by now");
+    // A node with users to import also waits for a round in which it has all of a peer's data.
+    cluster.run_ms(3_000);
     let are_ready = cluster.nodes.iter().all(|node| node.view.readiness.is_ready());
     assert!(are_ready, "{:?}", cluster.nodes.iter().map(|node| &node.view.readiness).collect::<Vec<_>>());
 }
