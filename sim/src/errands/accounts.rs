@@ -45,6 +45,7 @@ impl Caller {
             password: password.clone(),
             email,
             is_email_verified: true,
+            address_number: 0,
             is_disabled: false,
             groups: Default::default(),
             denied: Default::default(),
@@ -94,7 +95,9 @@ impl Caller {
         let credential = Credential::new(format!("an e-mail address of {who}"), move |probe, ledger| {
             Ok(ledger.people.get(&who).is_some_and(|account| probe.log_in(&email, &account.password).is_some()))
         });
-        self.hold(credential.ends_with([Tie::Address(who), Tie::Account(who)]).needs(Gate::Enabled(who))).map(drop)
+        let credential = credential.ends_with([Tie::Address(who), Tie::Account(who)]).needs(Gate::Enabled(who));
+        self.account().address_number = self.hold(credential)?;
+        Ok(())
     }
 
     pub async fn change_address(&mut self) -> Result<()> {

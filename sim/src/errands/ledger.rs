@@ -57,6 +57,8 @@ pub(super) struct Account {
     pub password: String,
     pub email: String,
     pub is_email_verified: bool,
+    /// The number of the credential for the latest verified address.
+    pub address_number: usize,
     pub is_disabled: bool,
     pub groups: BTreeSet<&'static str>,
     pub denied: BTreeSet<App>,
@@ -186,6 +188,11 @@ impl Ledger {
         for credential in self.credentials.iter_mut().filter(|credential| credential.ties.contains(&tie)) {
             credential.ended.get_or_insert((self.errands, why));
         }
+    }
+
+    /// Makes an ended credential valid again, because an administrator has set the same value a second time.
+    pub(super) fn reinstate(&mut self, number: usize) {
+        self.credentials[number].ended = None;
     }
 
     /// Lets a credential expire at this time at the latest.

@@ -34,7 +34,7 @@ impl Caller {
             0 => self.mistype_address().await,
             1 => {
                 self.mistype_address().await?;
-                self.verify_address(account.email).await
+                self.restore_address(account.email).await
             }
             2 if self.account().groups.insert(ADMINS) => {
                 self.ask(SetMembership { user: self.name(), group: ADMINS.into(), belongs: true }).await?;
@@ -56,12 +56,15 @@ impl Caller {
         self.ask(EditUser { name: self.name(), profile: json!({ "email_verified": false }), password: None }).await
     }
 
-    async fn verify_address(&mut self, email: String) -> Result<()> {
+    /// Sets the former address again. It signs the user in as before, but the links that were mailed to it stay invalid.
+    async fn restore_address(&mut self, email: String) -> Result<()> {
         let profile = json!({ "email": email, "email_verified": true });
         self.ask(EditUser { name: self.name(), profile, password: None }).await?;
         self.account().email = email;
         self.account().is_email_verified = true;
-        self.hold_address()
+        let number = self.account().address_number;
+        self.ledger.reinstate(number);
+        self.look().await
     }
 
     /// An administrator creates a link for the user, loses their access, and gets it back. The link must stay invalid.

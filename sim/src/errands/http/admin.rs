@@ -108,11 +108,11 @@ impl HttpNode {
         if let (["email", "email_verified"], None, true) = (&edited(profile)[..], password, self.once_in(2)) {
             let (email, is_verified) =
                 (profile["email"].as_str().unwrap_or_default(), profile["email_verified"] == true);
-            let fields = [("email", email), ("email_verified", if is_verified { "yes" } else { "" })];
-            let is_saved = self.save(&format!("/ui/people/{name}/edit"), &fields).await?;
-            let stored = self.admin_api(Method::GET, &path, &Value::Null).await?.json()?;
-            let is_stored = stored["email"] == email && (stored["email_verified"] == true) == is_verified;
-            ensure!(!is_saved || is_stored, "the console does not store an email address as it was entered");
+            // A box that was ticked for the former address does not verify the new one, so that takes a second step.
+            let mut is_saved = self.save_address(name, &[("email", email)], email, false).await?;
+            if is_saved && is_verified {
+                is_saved = self.save_address(name, &[("email_verified", "yes")], email, true).await?;
+            }
             // An unticked box leaves the flag unset. Only the API sets it to false.
             if is_verified || !is_saved {
                 return Ok(is_saved);
@@ -120,6 +120,21 @@ impl HttpNode {
         }
         let body = with_password(profile.clone(), password.as_ref());
         Ok(self.admin_api(self.edit_method(), &path, &body).await?.is_success())
+    }
+
+    /// Changes some fields of a user's profile in the console, and checks which address is stored afterwards.
+    async fn save_address(
+        &self,
+        user: &str,
+        fields: &[(&str, &str)],
+        email: &str,
+        is_verified: bool,
+    ) -> Result<bool> {
+        let is_saved = self.save(&format!("/ui/people/{user}/edit"), fields).await?;
+        let stored = self.admin_api(Method::GET, &format!("users/{user}"), &Value::Null).await?.json()?;
+        let is_stored = stored["email"] == email && (stored["email_verified"] == true) == is_verified;
+        ensure!(!is_saved || is_stored, "the console stores a wrong email address, or a wrong verification of it");
+        Ok(is_saved)
     }
 
     fn edit_method(&self) -> Method {

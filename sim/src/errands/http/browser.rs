@@ -1,6 +1,6 @@
 //! A browser with a cookie jar. It verifies the attributes of every cookie that a node sets.
 
-use symbolon_core::login::{OpenSession, Session};
+use symbolon_core::login::{OpenLinkSession, OpenSession, Session};
 
 use super::*;
 
@@ -80,7 +80,7 @@ impl<'a> SetCookie<'a> {
             _ if value.is_empty() => 0,
             Some(lifetime_s) => *lifetime_s,
             None => {
-                let session = probe.ask(OpenSession { cookie: (*value).to_owned().into() });
+                let session = probe.ask(OpenLinkSession(OpenSession { cookie: (*value).to_owned().into() }));
                 session.context("a new session cookie is invalid")?.expires.seconds().saturating_sub(probe.now_s())
             }
         };
@@ -112,6 +112,12 @@ impl Browser {
     /// The session in the browser's cookie, if the node accepts it.
     pub fn session(&self, probe: &Probe) -> Option<Session> {
         probe.ask(OpenSession { cookie: self.cookie(SESSION)?.to_owned().into() }).ok()
+    }
+
+    /// The session with which a browser that has opened a link proves the second factor to the link's page.
+    pub fn link_session(&self, probe: &Probe) -> Option<Session> {
+        let cookie = self.cookie(LINK).and(self.cookie(SESSION))?.to_owned().into();
+        probe.ask(OpenLinkSession(OpenSession { cookie })).ok()
     }
 }
 

@@ -81,7 +81,8 @@ impl HttpNode {
 
     /// Stores a browser that must have a valid session, and returns that session.
     pub(super) fn keep_session(&self, browser: &Browser) -> Result<LoggedIn> {
-        let session = browser.session(&self.probe()).context("the browser gets no valid session cookie")?;
+        let session = browser.session(&self.probe()).or_else(|| browser.link_session(&self.probe()));
+        let session = session.context("the browser gets no valid session cookie")?;
         let mut browsers = self.browsers.borrow_mut();
         browsers.signed_in.insert(session.sid, browser.clone());
         browsers.latest = browser.clone();
@@ -140,7 +141,13 @@ impl HttpNode {
             if page.status != 200 {
                 return Ok(None);
             }
-            ensure!(browser.cookie(TRUSTED).is_none() == trust.is_empty(), "\"Don't ask again\" is not respected");
+            if browser.cookie(LINK).is_some() {
+                ensure!(browser.cookie(TRUSTED).is_none(), "a link that is not used up makes a browser trusted");
+                self.browse(&mut browser.clone(), get("/api/auth/session")).await?.expect(401)?;
+            } else {
+                let is_trusted = browser.cookie(TRUSTED).is_some();
+                ensure!(is_trusted != trust.is_empty(), "\"Don't ask again\" is not respected");
+            }
             self.new_session(&browser).map(Some)
         };
         self.answer(question, send).await
