@@ -12,7 +12,8 @@ use crate::worlds::{Nodes, Stage};
 pub(super) struct ClusterFaults {
     /// Some node has had a wrong clock.
     pub clock: bool,
-    /// Some node has lost its database, or had it replaced.
+    /// Some node has lost its database, or had it replaced. Only then can an operator accept a database, which withdraws
+    /// all keys.
     pub data_loss: bool,
     /// A member has sent false messages, or was cloned.
     pub hostile: bool,

@@ -75,7 +75,7 @@ fn required(timeline: &Timeline, from_ms: u64) -> impl Iterator<Item = (&'static
 pub(super) fn check_node(world: &WholeWorld, node: usize) -> Result<()> {
     let timeline = &world.liveness.nodes[node];
     for (reason, _) in timeline.reasons().filter(|(_, period)| period.is_active()) {
-        let is_explained = has_cause(world, timeline, reason)
+        let is_explained = has_cause(world, node, reason)
             .with_context(|| format!("is not ready for the undocumented reason `{reason}`"))?;
         ensure!(is_explained, "is not ready with the reason `{reason}`, which no injected fault explains");
     }
@@ -92,8 +92,8 @@ pub(super) fn check_node(world: &WholeWorld, node: usize) -> Result<()> {
 }
 
 /// Whether an injected fault explains this reason now. `None` if the manual has no such reason.
-fn has_cause(world: &WholeWorld, timeline: &Timeline, reason: &str) -> Option<bool> {
-    let (faults, plan) = (&world.liveness.faults, &world.run.plan);
+fn has_cause(world: &WholeWorld, node: usize, reason: &str) -> Option<bool> {
+    let (timeline, faults, plan) = (&world.liveness.nodes[node], &world.liveness.faults, &world.run.plan);
     // Once the faults have ended, a node has as long to become ready as the cluster has to converge.
     let recent_ms = world.at_ms.saturating_sub(plan.settle_ms());
     let is_recovering = timeline.boot.overlaps(recent_ms) || faults.hindered_gossip(recent_ms);
@@ -102,6 +102,8 @@ fn has_cause(world: &WholeWorld, timeline: &Timeline, reason: &str) -> Option<bo
     let may_lose_keys = is_misled || faults.membership || faults.data_loss;
     // A damaged frame may name an unknown sender.
     let is_garbled = plan.weather.corrupt > 0;
+    // Members refuse a node until they have pinned it, or have received the statement that admits it.
+    let may_be_unknown = plan.start != Start::Acquainted || plan.is_newcomer(node);
     Some(match reason {
         "starting" => timeline.unwritten.overlaps(world.at_ms),
         "catching_up" => is_starting || is_misled,
@@ -112,9 +114,7 @@ fn has_cause(world: &WholeWorld, timeline: &Timeline, reason: &str) -> Option<bo
         "clock_jumped" => timeline.had_wrong_clock,
         "clock_outvoted" | "clock_behind" => is_misled,
         "not_a_member" => faults.membership || faults.hostile,
-        "not_admitted" => {
-            faults.membership || faults.hostile || faults.link_secret || is_garbled || plan.start != Start::Acquainted
-        }
+        "not_admitted" => faults.membership || faults.hostile || faults.link_secret || is_garbled || may_be_unknown,
         "link_secret" => faults.link_secret,
         "not_joined" => is_recovering,
         _ => return None,

@@ -29,8 +29,10 @@ const ENTRY_ID_BYTES: usize = 17;
 /// The query with a write concern that a step sends now, if it sends one.
 pub(in super::super) fn with_concern(plan: &Plan, verb: &Verb, node: usize, at_ms: u64) -> Option<String> {
     let chance = Chance::of(plan.seed, CONCERN).at(at_ms).at(node as u64);
-    // The routes that create password links do not accept a write concern.
-    if matches!(verb, Verb::Invite(_) | Verb::Reset(_)) || !chance.permille(plan.callers.wait_permille) {
+    // The routes that create password links and node invitations return no receipt.
+    if matches!(verb, Verb::Invite(_) | Verb::Reset(_) | Verb::InviteNode(_))
+        || !chance.permille(plan.callers.wait_permille)
+    {
         return None;
     }
     let holders = match chance.at(0).below(6) {
