@@ -75,6 +75,29 @@ fn whoever_is_out_is_heard_by_nobody_and_serves_nobody() {
 }
 
 #[test]
+fn member_that_lost_its_database_unpins_the_invitee_of_an_expelled_node() {
+    let mut world = World::of(3);
+    let invitee = world.grow(2);
+    world.settle();
+    let id = world.id(invitee);
+    assert!(world.cluster.nodes[0].view.pinned.contains_key(&id));
+    world.cluster.kill(0);
+    world.cluster.lose_disk(0);
+    world.gone.insert(invitee);
+    world.expel(1, 2);
+    world.settle();
+    // The node then receives the admission and the expulsion in one message.
+    world.cluster.kill(2);
+    world.cluster.kill(invitee);
+    world.cluster.boot(0).expect("the node boots without its database");
+    world.settle();
+    let view = &world.cluster.nodes[0].view;
+    assert!(view.roster.is_out(world.id(2)));
+    assert_eq!(view.pinned.keys().copied().collect::<Vec<_>>(), [world.id(1)]);
+    assert!(view.token_keys.values().all(|key| key.owner != id));
+}
+
+#[test]
 fn what_was_said_long_ago_can_be_ended() {
     let mut world = World::of(1);
     for _ in 0..3 {

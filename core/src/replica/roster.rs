@@ -170,7 +170,10 @@ impl Replica {
         let after = self.read_roster(&before);
         let own = self.keys.node();
         let fallen = before.members().filter(|node| !after.is_member(*node));
-        let out = self.journal.head().pinned.keys().copied().filter(|node| after.is_out(*node));
+        // Pins outlive the database, so a pinned node can lose its membership without ever having been in `before`.
+        let unvouched: BTreeSet<NodeId> = after.fallen().collect();
+        let is_excluded = |node: &NodeId| after.is_out(*node) || unvouched.contains(node);
+        let out = self.journal.head().pinned.keys().copied().filter(is_excluded);
         let gone: BTreeSet<NodeId> = fallen.chain(out).filter(|node| *node != own).collect();
         if after == *before && gone.is_empty() {
             return self.pin_members();

@@ -81,10 +81,13 @@ impl Check for Keys {
             let Ok(read) = Presented::read(&token.token) else { continue };
             let issuer = end.name(token.issuer);
             let lacks = |one: &FinalState<'_>| {
-                // The keys of an expelled node are no longer trusted.
+                // The keys of an expelled node and of its invitees are no longer trusted.
+                let is_invitee = end.plan.is_newcomer(token.issuer) && end.plan.expels();
+                let is_excluded =
+                    |node| one.view.roster.is_out(node) || (is_invitee && !one.view.roster.is_member(node));
                 let record = one.view.nodes.values().find(|node| *node.name == *issuer);
                 !one.view.key_is_withdrawn(&token.kid)
-                    && !record.is_some_and(|node| one.view.roster.is_out(node.node))
+                    && !record.is_some_and(|node| is_excluded(node.node))
                     && matches!(read.judge(one.view, one.wall, &Proof::default()), Err(Flaw::UnknownKey(_)))
             };
             if let Some(here) = end.find(lacks) {
