@@ -127,8 +127,10 @@ fn intact_member_serves_without_peers_but_defers_new_imports() {
     cluster.split(0, 1, true);
     cluster.reconfigure(0, with_root());
     restart(&mut cluster, 0);
-    cluster.run_ms(ALONE_MS);
-    assert!(cluster.nodes[0].view.readiness.is_ready() && !has_root(&cluster));
+    // A node that restarts without peers signs nothing for two heartbeats.
+    cluster.run_ms(2 * ALONE_MS);
+    assert!(cluster.nodes[0].view.readiness.is_ready(), "{:?}", cluster.nodes[0].view.readiness);
+    assert!(!has_root(&cluster));
     cluster.split(0, 1, false);
     cluster.run_ms(ALONE_MS);
     assert!(cluster.nodes[1].view.is_admin("root"));

@@ -21,8 +21,8 @@ fn percent_without_target(verdicts: impl Iterator<Item = Verdict>) -> u32 {
 #[test]
 fn at_most_15_percent_of_generated_steps_lack_a_target() {
     let core = percent_without_target((0..20).map(|seed| quick::run(&draw(seed))));
-    let turmoil = percent_without_target((0..2).map(|seed| whole::run(&draw_busy_for(seed, 2)).verdict));
-    assert!((1..=15).contains(&core) && turmoil <= 15, "core mode: {core}%, turmoil mode: {turmoil}%");
+    let on_nodes = percent_without_target((0..2).map(|seed| whole::run(&draw_busy_for(seed, 2)).verdict));
+    assert!((1..=15).contains(&core) && on_nodes <= 15, "core mode: {core}%, turmoil mode: {on_nodes}%");
 }
 
 #[test]

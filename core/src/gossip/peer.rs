@@ -60,6 +60,8 @@ pub struct Peer {
     pub(super) has_agreed: bool,
     /// When this replica last had all the data of the peer, at a time when the peer's database was not marked as unconfirmed.
     pub(super) confirmed_at: Option<Tick>,
+    /// True if this replica waits for a confirmation that the peer could give, but its last message did not.
+    pub(super) is_confirmation_due: bool,
     /// Counters.
     pub stats: PeerStats,
 }
@@ -140,6 +142,7 @@ impl Peer {
             unanswered: 0,
             has_agreed: false,
             confirmed_at: None,
+            is_confirmation_due: false,
         }
     }
 

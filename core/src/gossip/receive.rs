@@ -136,6 +136,7 @@ impl Peer {
                 false => self.confirmed_at = Some(local.now),
             }
         }
+        self.is_confirmation_due = local.awaits_confirmation && is_unmarked && !self.has_confirmed(local.now);
         if let Some((vector, root)) = &comparison.root
             && vector == view.cells.vector()
         {

@@ -275,8 +275,8 @@ impl Gossip {
     fn skips(&mut self, node: NodeId, view: &View, record_digest: Digest, now: Tick) -> bool {
         let heartbeat = view.config.gossip.heartbeat;
         let quiet = |peer: &Peer| peer.is_quiet_for(heartbeat, now) && !mutants::on(Mutant::HeartbeatNever);
-        let equal =
-            |peer: &&mut Peer| peer.has_spoken_since_doubt() && peer.is_equal(view, record_digest) && !quiet(peer);
+        let needs_round = |peer: &Peer| quiet(peer) || peer.is_confirmation_due || !peer.has_spoken_since_doubt();
+        let equal = |peer: &&mut Peer| peer.is_equal(view, record_digest) && !needs_round(peer);
         let Some(peer) = self.peers.get_mut(&node).filter(equal).filter(|_| !mutants::on(Mutant::NeverSkips)) else {
             return false;
         };

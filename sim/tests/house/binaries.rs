@@ -13,7 +13,7 @@ fn uncompiled_tests(sources: &[Source], krate: &str) -> Vec<Finding> {
     let find = |path: &str| sources.iter().find(|source| source.path == path);
     let manifest = find(&format!("{krate}/Cargo.toml")).expect("the crate has a manifest");
     let manifest: toml::Table = manifest.text.parse().expect("the manifest is valid TOML");
-    let targets = manifest.get("test").and_then(toml::Value::as_array).into_iter().flatten();
+    let targets = ["test", "example"].into_iter().filter_map(|kind| manifest.get(kind)?.as_array()).flatten();
     let mut pending: Vec<String> = Vec::new();
     for target in targets {
         let name = target["name"].as_str().expect("a test target has a name");

@@ -4,7 +4,7 @@ use crate::source::{self, Source};
 use crate::{Finding, lines, uphold};
 
 /// The code that runs on simulated hosts.
-const SIMULATED: &[&str] = &["node/src/", "sim/src/worlds/", "sim/src/errands/", "sim/src/checks/"];
+const SIMULATED: &[&str] = &["node/src/", "sim/src/worlds/", "sim/src/errands/"];
 /// Parts of it that only run in real processes: commands, and the production side of ports.
 const NOT_SIMULATED: &[&str] = &[
     "node/src/cli/",

@@ -6,7 +6,6 @@ use minicbor::{Decode, Encode};
 
 use super::{Letter, LinkFault, Maker};
 use crate::ask::Stop;
-use crate::crdt::Dot;
 use crate::mutants::{self, Mutant};
 use crate::state::{KnownCutoffs, Names, Subject, Thing, View};
 
@@ -95,9 +94,8 @@ impl Letter {
     pub(super) fn maker_kept_role(&self, view: &View, maker: &str) -> bool {
         let Some(Dependencies { role, .. }) = &self.dependencies else { return true };
         let role = Names::from_bytes(role).unwrap_or_default();
-        let is_recorded = |dot: Dot| role.0.get(dot.replica) == dot.seq;
         let groups = [&view.config.admin_group, &view.config.helper_group];
-        groups.into_iter().any(|group| view.membership_writes(maker, group).any(is_recorded))
-            || mutants::on(Mutant::LinkOutlivesRole)
+        let mut writes = groups.into_iter().flat_map(|group| view.membership_writes(maker, group));
+        writes.any(|dot| role.0.get(dot.replica) == dot.seq) || mutants::on(Mutant::LinkOutlivesRole)
     }
 }

@@ -65,9 +65,6 @@ fn same<T: Member>(bytes: &[u8]) -> bool {
 }
 
 pub fn members() -> Vec<Vec<u8>> {
-    fn of<T: Member>(value: &T) -> Vec<u8> {
-        Value::of(value).expect("within its bounds").raw().to_vec()
-    }
     let client = Client {
         name: "shop".into(),
         auth_method: ClientAuthMethod::SecretBasic,
@@ -131,7 +128,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&SharedSecrets { texts: vec!["secret".into()] }),
         of(&AppRule { groups: crew.clone(), second_factor: Some(SecondFactor::Required), former_groups: crew }),
         of(&AppDenial { user: "eva".into(), by: "user ada".into() }),
-        of(&FactorResets { sub, resets: Default::default() }),
+        of(&FactorResets { sub, resets: minicbor::decode(&[0x40]).expect("an empty byte string") }),
     ];
     values.into_iter().zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }
@@ -245,4 +242,8 @@ pub fn welcomes() -> Vec<Vec<u8>> {
     });
     let code = encode(&[&invitation.fingerprint[..], &invitation.seed[..]].concat());
     vec![told.to_string().into_bytes(), format!("n1.example/{code}").into_bytes()]
+}
+
+fn of<T: Member>(value: &T) -> Vec<u8> {
+    Value::of(value).expect("within its bounds").raw().to_vec()
 }

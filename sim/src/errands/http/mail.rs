@@ -1,10 +1,10 @@
 //! An errand about password links that the node sends by mail: from the help desk, and for a forgotten password.
 
 use symbolon_core::testkit::USER;
-use symbolon_node::mail_message::Message;
 
 use super::roles::{HELP_DESK, OWN_PASSWORD};
 use super::*;
+use crate::worlds::whole::Message;
 
 /// The mails that a user gets in a row for a forgotten password.
 const REMINDERS: usize = 3;

@@ -263,7 +263,7 @@ fn pattern(method: &Method, path: &str) -> String {
 /// Checks that the table lists exactly the routes of the node's router.
 pub fn check_route_table() -> Result<()> {
     static SERVED: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
-        symbolon_node::http::route_list().iter().map(|(method, path)| pattern(method, path)).collect()
+        crate::worlds::whole::route_list().iter().map(|(method, path)| pattern(method, path)).collect()
     });
     compare(&SERVED)
 }

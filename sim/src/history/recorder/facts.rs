@@ -51,14 +51,7 @@ impl Recorder {
             Fact::Joined { node: other } => plain(format!("{} is a member", self.named(*other))),
             Fact::Parted { node: other } => plain(format!("{} is no member any more", self.named(*other))),
             Fact::KeyStage { kid, stage } => return self.key_stage(node, kid, stage),
-            Fact::WrappingKey { id, how } => {
-                let place = self.names.of("wrapping key", id);
-                let what = format!("{} is {how}", self.names.name(place));
-                // A fetched key changes the node's state, and no other entry explains why.
-                let kind = if *how == "fetched" { plain(what) } else { routine(what) };
-                self.book.entry(Some(node), kind, vec![place]);
-                return;
-            }
+            Fact::WrappingKey { id, how } => return self.wrapping_key(node, id, how),
             Fact::Dropped { cells } => routine(format!("drop {cells} empty {}", plural(*cells, "cell", "cells"))),
             Fact::Diverged { with } => {
                 alarm(format!("has the same changes as {}, but another digest", self.named(*with)))
@@ -88,6 +81,14 @@ impl Recorder {
             Fact::Unsound => alarm("the disk does not hold what was written to it".into()),
         };
         self.entry(Some(node), kind);
+    }
+
+    fn wrapping_key(&mut self, node: usize, id: &str, how: &str) {
+        let place = self.names.of("wrapping key", id);
+        let what = format!("{} is {how}", self.names.name(place));
+        // A fetched key changes the node's state, and no other entry explains why.
+        let weight = if how == "fetched" { Weight::News } else { Weight::Routine };
+        self.book.entry(Some(node), Kind::Noted { what, weight }, vec![place]);
     }
 
     fn named(&self, id: NodeId) -> &str {
