@@ -287,7 +287,7 @@ fn an_app_with_the_id_of_a_deleted_one_says_that_it_has_its_rule() {
 }
 
 #[tokio::test]
-async fn the_console_opens_a_new_app_as_its_form_says_and_lets_people_into_all_clients_of_one_again() {
+async fn console_keeps_the_rule_of_a_deleted_app_and_lifts_a_denial_for_all_clients_of_an_app() {
     let world = world().await;
     notes(&world, json!({ "for": ["crew"] })).await;
     world.json("DELETE", "/api/admin/clients/notes", None).await.expect(204);
@@ -301,7 +301,7 @@ async fn the_console_opens_a_new_app_as_its_form_says_and_lets_people_into_all_c
         world.json("GET", &format!("/api/admin/clients/{app}/access/bob"), None).await.expect(200).json()["may_use"]
             == true
     };
-    assert!(may_use("notes").await);
+    assert!(!may_use("notes").await, "the rule of the deleted app stays in force");
 
     let argo = [("recipe", "argo-cd"), ("name", "Argo CD"), ("address", "https://argo.example")];
     alice.post("/ui/apps/new", &argo).await.expect(200);

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Value, json};
 use symbolon_core::ask::{Work, Worked};
+use symbolon_core::config::MIN_CLIENT_SECRET_BYTES;
 use symbolon_node::mail::MAX_WAITING;
 use symbolon_node::mail_message::Message;
 use symbolon_node::ports::{BlockingPool, Mail, Pending, Ports, Unsent};
@@ -211,6 +212,19 @@ async fn secret_sent_as_client_id_does_not_reach_the_audit_log() {
     let fingerprint = subjects[0];
     assert!(fingerprint.starts_with('#'), "{subjects:?}");
     assert_eq!(subjects, [fingerprint, &id, &id, &id, fingerprint, fingerprint, fingerprint]);
+}
+
+#[tokio::test]
+async fn unknown_client_id_stays_readable_only_if_it_is_too_short_for_a_secret() {
+    let world = world(|_| ()).await;
+    let [short, long] =
+        [("a", MIN_CLIENT_SECRET_BYTES - 1), ("b", MIN_CLIENT_SECRET_BYTES)].map(|(c, n)| c.repeat(n));
+    for id in [&short, &long] {
+        let form = format!("grant_type=client_credentials&client_id={id}&client_secret=x");
+        world.form("/token", None, &form).await.error(401, "invalid_client");
+    }
+    let log = get(&world, "/api/admin/audit").await.to_string();
+    assert!(log.contains(&short) && !log.contains(&long), "{log}");
 }
 
 #[tokio::test]
