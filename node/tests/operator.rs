@@ -96,7 +96,9 @@ fn a_command_waits_for_a_node_that_has_only_just_begun() {
     let text = std::fs::read_to_string(&config).expect("init made it");
     std::fs::write(&config, text.replace("[http]\n", "[http]\nplain = true\n")).expect("ours");
     let begun = r#"{"error":"unavailable","message":"this node has only just begun: try again in a moment"}"#;
-    let answers = [("503 Service Unavailable", begun), ("201 Created", r#"{"invitation":"a string"}"#)];
+    // The first request asks whether the issuer URL depends on one node.
+    let answers =
+        [("200 OK", "{}"), ("503 Service Unavailable", begun), ("201 Created", r#"{"invitation":"a string"}"#)];
     let node = std::thread::spawn(move || {
         for (status, body) in answers {
             let (mut stream, _) = listener.accept().expect("a command");
@@ -111,5 +113,5 @@ fn a_command_waits_for_a_node_that_has_only_just_begun() {
     });
     let invited = symbolon(&["--config", &config, "cluster", "invite"]);
     assert_eq!(String::from_utf8_lossy(&invited.stdout), "a string\n", "{invited:?}");
-    node.join().expect("both answers were heard");
+    node.join().expect("all requests were received");
 }

@@ -114,6 +114,9 @@ const VERBS: &[&str] = &[
     "restore-backup = \"b\"",
     "restore = \"b\"",
     "accept-database = true",
+    "app-down = \"c\", for = \"1s\"",
+    "invite-node = \"i\"",
+    "join = \"n4\", invitation = \"i\"",
     "slow-disk = \"400ms\"",
     "fail-disk = true",
     "tear-disk = true",
@@ -134,7 +137,7 @@ fn every_verb_of_the_language_is_read_and_written_back() {
     let made = "[[step]]\ndo = { create-client = \"c\" }\n[[step]]\ndo = { token = \"t\", client = \"c\" }\n\
                 [[step]]\ndo = { login = \"alice\", password = \"p\", as = \"s\" }\n";
     let text: String = VERBS.iter().map(|verb| format!("[[step]]\ndo = {{ {verb} }}\n")).collect();
-    let head = "story = \"s\"\nnodes = 3\nlink = \"required\"\nabsent = [\"n3\"]\nuninvited = [\"n3\"]\nheals = [\"n1\", \"n2\"]\n";
+    let head = "story = \"s\"\nnodes = 4\nnewcomers = [\"n4\"]\nlink = \"required\"\nabsent = [\"n3\"]\nuninvited = [\"n3\"]\nheals = [\"n1\", \"n2\"]\n";
     let clone = "[[step]]\non = \"n3\"\ndo = { clone = \"n1\" }\n";
     let errand = "[[step]]\non = \"n1\"\ndo = { errand = \"sign-in\" }\n";
     let plan = Plan::parse("p.toml", &format!("{head}{made}{text}{errand}{clone}")).unwrap();

@@ -3,7 +3,7 @@
 use symbolon_engine::shrink::{Bound, shrink};
 use symbolon_engine::{How, World as _};
 use symbolon_sim::coverage::Situation;
-use symbolon_sim::plan::{Plan, Verb, draw, draw_busy_for};
+use symbolon_sim::plan::{Plan, Verb, draw, draw_busy};
 use symbolon_sim::simulation::World;
 use symbolon_sim::worlds::quick::{self, Planted, Verdict};
 use symbolon_sim::worlds::whole;
@@ -21,7 +21,7 @@ fn percent_without_target(verdicts: impl Iterator<Item = Verdict>) -> u32 {
 #[test]
 fn at_most_15_percent_of_generated_steps_lack_a_target() {
     let core = percent_without_target((0..20).map(|seed| quick::run(&draw(seed))));
-    let on_nodes = percent_without_target((0..2).map(|seed| whole::run(&draw_busy_for(seed, 2)).verdict));
+    let on_nodes = percent_without_target((0..2).map(|seed| whole::run(&draw_busy(seed)).verdict));
     assert!((1..=15).contains(&core) && on_nodes <= 15, "core mode: {core}%, turmoil mode: {on_nodes}%");
 }
 

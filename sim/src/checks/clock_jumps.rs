@@ -25,8 +25,11 @@ impl Check for ClockJumps {
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
-        let previous = self.trusted.remove(&moment.node);
+        if let Observation::Booted { .. } = observation {
+            self.trusted.remove(&moment.node);
+        }
         let Observation::Published { after, wall, .. } = observation else { return Ok(()) };
+        let previous = self.trusted.remove(&moment.node);
         if reports(after, "clock_jumped") {
             return Ok(());
         }

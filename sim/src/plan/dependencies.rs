@@ -143,7 +143,10 @@ fn named_by(verb: &Verb) -> Objects {
 /// later deadline. Empty if the failure is not that of an act.
 pub(super) fn controls(plan: &Plan, failure: &Failure) -> Vec<Plan> {
     let Some(index) = failed_act(plan, failure) else { return Vec::new() };
-    let mut acts: Vec<Act> = plan.acts[..index].iter().filter_map(without_faults).collect();
+    // Acts before the first fault stay as they are. Replacing their deadlines by waits would hide a race.
+    let is_fault = |act: &Act| step_of(act).is_some_and(|step| step.verb.is_fault());
+    let (before, after) = plan.acts[..index].split_at(plan.acts[..index].iter().position(is_fault).unwrap_or(index));
+    let mut acts: Vec<Act> = before.iter().cloned().chain(after.iter().filter_map(without_faults)).collect();
     acts.push(plan.acts[index].clone());
     let (weather, until) = (Weather::default(), Span::default());
     let mut calm = Plan { acts, weather, until, heals: Vec::new(), ..plan.clone() };

@@ -161,7 +161,7 @@ mod tests {
             ("x, @a", r#""x, '@a""#),
             ("x;\"-1", r#""x;""'-1""#),
             ("x\n+1", "\"x\n'+1\""),
-            ("a-b = c@d; e", r#""a-b = c@d; e""#),
+            ("a-b=c@d;e", r#""a-b=c@d;e""#),
         ] {
             assert_eq!(super::cell(text), expected);
         }
