@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
@@ -21,11 +22,13 @@ fn reports(view: &View, reason: &str) -> bool {
 
 impl Check for ClockJumps {
     fn watches(&self) -> Kinds {
-        Kinds::BOOTED | Kinds::PUBLISHED
+        Kinds::BOOTED | Kinds::NOTED | Kinds::PUBLISHED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
-        if let Observation::Booted { .. } = observation {
+        // Peers may confirm the new time in the same event, so that no published view shows the jump.
+        let is_reported = matches!(observation, Observation::Noted(Fact::Readiness { reasons }) if reasons.contains(&"clock_jumped"));
+        if is_reported || matches!(observation, Observation::Booted { .. }) {
             self.trusted.remove(&moment.node);
         }
         let Observation::Published { after, wall, .. } = observation else { return Ok(()) };
