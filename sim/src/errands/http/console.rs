@@ -119,7 +119,7 @@ impl HttpNode {
         self.edit_and_expect(&format!("{page}/edit"), &[("email_verified", "yes")], &path, verified.clone()).await?;
         self.edit_and_expect(&format!("{page}/edit"), &[("family_name", MARKUP)], &path, verified).await?;
         self.press(&format!("{page}/claims"), &[("claim", "team"), ("value", "blue")]).await?;
-        self.expect_stored(&path, json!({ "claims": { "team": "blue" } })).await
+        self.expect_stored(&path, json!({ "claims": { "team": ["blue"] } })).await
     }
 
     async fn create_group(&self, name: &str) -> Result<()> {
@@ -128,7 +128,7 @@ impl HttpNode {
         ensure!(!self.press("/ui/groups", &[("name", name)]).await?, "a group is created twice");
         self.press(&format!("{page}/claims"), &[("claim", "team"), ("value", "blue")]).await?;
         self.expect_stored(&path, json!({ "description": "first" })).await?;
-        let expected = json!({ "description": MARKUP, "claims": { "team": "blue" } });
+        let expected = json!({ "description": MARKUP, "claims": { "team": ["blue"] } });
         self.edit_and_expect(&page, &[("description", MARKUP)], &path, expected).await
     }
 }
