@@ -282,7 +282,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("help-desk-resets-factors", Core(HelpDeskResetsFactors), ByTurmoilSeeds(5))
         .does("The admin API lets the help desk reset a user's second factors.")
         .breaks("promise: the help desk only reads users and makes links"),
-    bug("console-deny-all-allows-all", Core(ConsoleDenyAllAllowsAll), ByTurmoilSeeds(5))
+    bug("console-deny-all-allows-all", Core(ConsoleDenyAllAllowsAll), ByTurmoilSeeds(35))
         .does("Closing an app to all users in the console opens it to all users.")
         .breaks("promise: an app's access rule is enforced"),
     bug("second-factor-unasked", Core(SecondFactorUnasked), BySeeds(65))
