@@ -60,9 +60,11 @@ fn every_planted_bug_is_caught() {
 }
 
 /// True if a sentence names things as the plan does: it contains no bytes, and no word that is as long as an id.
+/// Long error codes, such as `temporarily_unavailable`, are not ids.
 fn is_plain(sentence: &str) -> bool {
     let words = sentence.split(|other: char| !other.is_ascii_alphanumeric() && other != '_' && other != '-');
-    !sentence.contains("([") && words.into_iter().all(|word| word.len() < 20)
+    let is_error_code = |word: &str| word.contains('_') && word.chars().all(|c| c.is_ascii_lowercase() || c == '_');
+    !sentence.contains("([") && words.into_iter().all(|word| word.len() < 20 || is_error_code(word))
 }
 
 #[test]
