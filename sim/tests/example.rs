@@ -64,10 +64,10 @@ fn the_example_is_what_its_commands_print() {
     let differing = page[begin..end].lines().zip(told.lines()).find(|(shown, printed)| shown != printed);
     if let Some((shown, printed)) = differing {
         panic!(
-            "docs/internals/debugging.md shows\n    {shown}\nand it is\n    {printed}\nto write it anew: {UPDATE}=1"
+            "docs/internals/debugging.md shows\n    {shown}\nand it is\n    {printed}\nto regenerate it: {UPDATE}=1"
         );
     }
-    assert_eq!(page[begin..end].lines().count(), told.lines().count(), "to write it anew: {UPDATE}=1");
+    assert_eq!(page[begin..end].lines().count(), told.lines().count(), "to regenerate it: {UPDATE}=1");
 }
 
 #[test]

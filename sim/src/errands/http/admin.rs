@@ -108,7 +108,7 @@ impl HttpNode {
         if let (["email", "email_verified"], None, true) = (&edited(profile)[..], password, self.once_in(2)) {
             let (email, is_verified) =
                 (profile["email"].as_str().unwrap_or_default(), profile["email_verified"] == true);
-            // A box that was ticked for the former address does not verify the new one, so that takes a second step.
+            // A box that was ticked for the former address does not verify the new one, so the form is saved twice.
             let mut is_saved = self.save_address(name, &[("email", email)], email, false).await?;
             if is_saved && is_verified {
                 is_saved = self.save_address(name, &[("email_verified", "yes")], email, true).await?;

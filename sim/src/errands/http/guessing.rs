@@ -79,7 +79,7 @@ impl HttpNode {
         let codes = self.add_own_authenticator(user).await?;
         let mut browser = Browser::default();
         let page = self.enter_password(&mut browser, "", (user, OWN_PASSWORD)).await?;
-        ensure!(page.leads_to(SECOND_STEP), "{}, expected the second step", page.summary());
+        ensure!(page.leads_to(SECOND_STEP), "{}, expected the second-factor page", page.summary());
         let passwords = self.below(GUESSES / 2);
         self.guess_wrong(&Browser::default(), user, passwords).await?;
         for _ in passwords..GUESSES {

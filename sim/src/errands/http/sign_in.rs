@@ -100,10 +100,10 @@ impl HttpNode {
         self.browsers.borrow().signed_in.get(&sid).cloned().context("the errand uses a session that no browser has")
     }
 
-    /// The ticket of a browser that was sent to the second step.
+    /// The ticket of a browser that was sent to the second-factor page.
     fn keep_ticket(&self, browser: Browser) -> Result<Ticket> {
         ensure!(browser.cookie(SESSION).is_none(), "the browser gets a session cookie before the second factor");
-        let ticket = browser.cookie(TICKET).context("the browser gets no ticket for the second step")?.to_owned();
+        let ticket = browser.cookie(TICKET).context("the browser gets no second-factor ticket")?.to_owned();
         self.browsers.borrow_mut().half_way.insert(ticket.clone(), browser);
         Ok(Ticket(ticket.into()))
     }
