@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use symbolon_engine::World as _;
-use symbolon_engine::fleet::named;
+use symbolon_engine::fleet::{named, quietly};
 use symbolon_engine::shrink::{Bound, Limit};
 use symbolon_sim::hunt::{Catch, hunt};
 use symbolon_sim::mutants::{CATALOGUE, CatalogueEntry, Noticed};
@@ -36,21 +36,19 @@ fn is_rare(member: &CatalogueEntry) -> bool {
 
 #[test]
 fn every_planted_bug_is_caught() {
-    std::panic::set_hook(Box::new(|_| {}));
     let (mut missed, mut obscure) = (Vec::new(), Vec::new());
     for member in CATALOGUE {
-        let hunt = hunt(member, None, BUDGET);
+        let hunt = quietly(|| hunt(member, None, BUDGET));
         let check = hunt.catch.as_ref().map(|catch| catch.failure.check);
         println!("{:<26} {check:?} after {} runs, {:?}", member.name, hunt.runs, hunt.spent);
         match hunt.catch {
             Some(Catch { plan, failure, .. }) => {
-                let named = named(&member.world(), &plan, failure);
+                let named = quietly(|| named(&member.world(), &plan, failure));
                 obscure.extend((!is_plain(&named.what)).then(|| format!("{}: {}", member.name, named.what)));
             }
             None => missed.push(member.name),
         }
     }
-    let _ = std::panic::take_hook();
     assert!(missed.is_empty(), "not caught: {missed:?}; to search longer: make mutants");
     assert!(
         obscure.is_empty(),

@@ -13,6 +13,7 @@ mod failure;
 pub mod fleet;
 pub mod history;
 pub mod hunt;
+pub mod panics;
 pub mod report;
 pub mod shrink;
 mod span;

@@ -333,6 +333,9 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("pin-strangers", Planted::PinStrangers, BySeeds(0))
         .does("Members pin a node that nobody invited.")
         .breaks("promise: an outsider's bytes change nothing"),
+    bug("panic-in-task", Planted::PanicInTask, ByTurmoilSeeds(0))
+        .does("A detached task of a node panics, which the runtime hides.")
+        .breaks("guarantee: a node never panics"),
     bug("digest-of-keys-alone", Core(DigestOfKeysAlone), BySeeds(3))
         .does("The digest covers which keys are live, not what they hold.")
         .breaks("design: digests and scrub"),

@@ -13,6 +13,8 @@ pub enum Planted {
     RewindEntropy,
     /// Members pin a node that nobody invited.
     PinStrangers,
+    /// A detached task of a node panics. Only turmoil mode has tasks.
+    PanicInTask,
     /// The core leaves out one rule. Without the feature `mutants`, it follows all of them.
     Core(Mutant),
 }

@@ -76,7 +76,7 @@ const ENGINE_LAYERS: Layers = &[
     &["shrink"],
     &["world"],
     &["failure", "report"],
-    &["agenda", "chance", "history", "span", "text"],
+    &["agenda", "chance", "history", "panics", "span", "text"],
 ];
 
 /// The only imports that run upwards, all in the testbed. A verb is one file, so it names the calls that it makes in a

@@ -29,5 +29,7 @@ pub use seeds::Seeds;
 pub(crate) use seeds::Shard;
 pub use steps::{STEPS_MISSING_TARGET, STEPS_TOTAL};
 pub(crate) use summary::summary;
+pub use work::named;
 pub(crate) use work::{Done, Order, run, run_one, run_plan};
-pub use work::{named, quietly};
+
+pub use crate::panics::quietly;

@@ -1,7 +1,7 @@
 //! The worker threads of a fleet. Each takes the next seed, runs it to its end and sends the result to the main
 //! thread. Nothing is printed here.
 
-use std::panic::{self, AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
@@ -18,6 +18,7 @@ use super::line::{Sum, Why};
 use super::scenario::{Scenario, plan_of};
 use super::seeds::{Seeds, Shard};
 use crate::failure::Failure;
+use crate::panics::quietly;
 use crate::shrink::Bound;
 use crate::world::{How, Plan, Verdict, World};
 
@@ -92,16 +93,6 @@ pub fn run_plan<W: World>(world: &W, seed: u64, plan: impl FnOnce() -> W::Plan) 
 pub fn named<W: World>(world: &W, plan: &W::Plan, failure: Failure) -> Failure {
     let history = world.run(plan, How::Told).history;
     history.map_or(failure.clone(), |history| failure.in_names(&history))
-}
-
-/// Runs worlds without printing panic messages: a failed assertion of a node is a panic, which the run reports as its
-/// verdict.
-pub fn quietly<T>(run: impl FnOnce() -> T) -> T {
-    let loud = panic::take_hook();
-    panic::set_hook(Box::new(|_| {}));
-    let done = run();
-    panic::set_hook(loud);
-    done
 }
 
 /// Runs all seeds of an order, or as many as its limits allow. `watch` sees each result, and at regular intervals only

@@ -24,6 +24,7 @@ use super::record::Seen;
 use super::sessions::NodeSessions;
 use super::weather::NetworkFaults;
 use crate::checks::Continuity;
+use crate::worlds::planted::Planted;
 use crate::worlds::simulated;
 
 const BOOT: u64 = 202;
@@ -33,9 +34,17 @@ const MAX_CONNECTIONS: usize = 256;
 const SCRUB_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Runs one incarnation of a node. An operator pins its peers each time, as a provisioning tool would.
-pub(super) async fn live(place: Arc<Place>, weather: Arc<NetworkFaults>, peers: Arc<[PeerInfo]>) -> turmoil::Result {
+pub(super) async fn live(
+    place: Arc<Place>,
+    weather: Arc<NetworkFaults>,
+    peers: Arc<[PeerInfo]>,
+    planted: Option<Planted>,
+) -> turmoil::Result {
     if !place.incarnation().runs {
         return Ok(());
+    }
+    if planted == Some(Planted::PanicInTask) {
+        tokio::spawn(async { panic!("a detached task of the node panicked") });
     }
     let outcome = run(&place, weather, &peers).await;
     place.record.add(true_ms(), place.index, Seen::Ended);

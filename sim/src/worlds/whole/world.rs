@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use symbolon_core::admin::PeerInfo;
 use symbolon_core::testkit::{self, pins};
-use symbolon_engine::How;
+use symbolon_engine::{How, panics};
 use symbolon_node::node::NodeError;
 use turmoil::Sim;
 
@@ -96,6 +96,8 @@ impl WholeWorld {
     /// The world may have a planted bug. With `How::Told`, it keeps the steps of its trace as well as a history.
     pub(super) fn new(plan: &Plan, planted: Option<Planted>, how: How) -> WholeWorld {
         SKIPPED_MS.set(0);
+        // Discards a panic of an earlier run on this thread.
+        panics::take();
         let reseed = if let How::Reseeded(reseed) = how { Some(reseed) } else { None };
         let recording = matches!(how, How::Told | How::Stepwise);
         let (record, register) = (Arc::new(Record::new(recording)), Arc::new(Register::new(plan.nodes.clone())));
@@ -164,6 +166,10 @@ impl WholeWorld {
         self.skip_downtime();
         let outcome = self.sim.step();
         self.at_ms += STEP_MS;
+        // Tokio catches the panic of a task, and only passes it on to a caller that awaits the task.
+        if let Some(message) = panics::take() {
+            std::panic::resume_unwind(Box::new(message));
+        }
         if let Err(problem) = outcome {
             self.run.trouble.get_or_insert(problem.to_string());
         }
@@ -346,7 +352,7 @@ fn settle(
     }
     let (place, weather) = (place.clone(), weather.clone());
     let name = place.name().to_owned();
-    sim.host(name, move || host::live(place.clone(), weather.clone(), peers.clone()));
+    sim.host(name, move || host::live(place.clone(), weather.clone(), peers.clone(), planted));
 }
 
 /// Records what happened at a node in the history. This world does not see which node sent which message to whom.
