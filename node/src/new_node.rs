@@ -67,7 +67,9 @@ impl Basics<'_> {
 /// The users file with an administrator.
 pub fn users_toml(name: &str, hash: &str) -> String {
     format!(
-        "# Users who may log in. A hash comes from `symbolon user hash`. After a change, restart the node or send it SIGHUP.\n\n\
+        "# The first users of the cluster. Each is imported once, so editing or removing an entry later has no effect:\n\
+         # use `symbolon user set` or `symbolon user delete` instead. To add a user, append an entry with a hash from\n\
+         # `symbolon user hash`, then restart the node or send it SIGHUP.\n\n\
          [[user]]\nname = {}\npassword_hash = \"{hash}\"\ngroups = [\"admins\"]\n",
         toml::Value::String(name.to_owned())
     )

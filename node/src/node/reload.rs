@@ -1,12 +1,13 @@
 //! Applies changed settings to a running node. All files are read before anything changes, and connections stay open.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use sha2::{Digest, Sha256};
-use symbolon_core::config::Config;
+use symbolon_core::config::{Config, StaticUser};
 
 use super::{Node, NodeError, cluster, users};
 use crate::certificate::Renewal;
@@ -118,10 +119,42 @@ impl Reloader {
         if let Some(links) = &self.links {
             links.change_secrets(secrets);
         }
+        for user in edited_users(&self.handle.view().config.users, &config.users) {
+            tracing::warn!(
+                user,
+                "editing or removing an entry of the users file does not change an imported user; use `symbolon user \
+                 set` or `symbolon user delete`"
+            );
+        }
         // The allowed hosts come from the directory and not from the settings, so a reload keeps them.
         let with_hosts = |before: &Config| Config { directory_hosts: before.directory_hosts.clone(), ..config };
         self.handle.reconfigure(with_hosts).await;
         self.settings = settings;
         Ok(kept)
+    }
+}
+
+/// The names of the entries in `before` that are missing or different in `after`.
+fn edited_users<'a>(before: &'a [StaticUser], after: &[StaticUser]) -> Vec<&'a str> {
+    let after: BTreeMap<&str, &StaticUser> = after.iter().map(|user| (user.name.as_str(), user)).collect();
+    let edited = before.iter().filter(|user| after.get(user.name.as_str()) != Some(user));
+    edited.map(|user| user.name.as_str()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changed_and_removed_entries_are_reported_but_added_ones_are_not() {
+        let user = |name: &str, hash: &str| StaticUser {
+            name: name.into(),
+            password_hash: hash.into(),
+            groups: Default::default(),
+            protected: false,
+        };
+        let before = [user("kept", "a"), user("changed", "a"), user("removed", "a")];
+        let after = [user("added", "a"), user("changed", "b"), user("kept", "a")];
+        assert_eq!(edited_users(&before, &after), ["changed", "removed"]);
     }
 }
