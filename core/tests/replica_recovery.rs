@@ -177,8 +177,8 @@ fn restored_member_is_confirmed_by_an_intact_peer_without_ending_sessions() {
     assert_unconfirmed(&cluster, 0, Unconfirmed::Restored);
     assert!(cluster.ask(0, login("root", "first")).is_err() && cluster.ask(0, alice()).is_err());
     restart(&mut cluster, 1);
-    // The round that confirms the database can take until the next heartbeat.
-    cluster.run_ms(ALONE_MS);
+    // The peer rejects a request from the millisecond of its start as stale, so the confirmation requires a retry.
+    cluster.run_ms(5_000);
     assert_all_serve(&cluster);
     assert!(!has_root(&cluster) && cluster.ask(0, alice()).is_ok());
 }

@@ -62,6 +62,8 @@ pub struct Peer {
     pub(super) confirmed_at: Option<Tick>,
     /// True if this replica waits for a confirmation that the peer could give, but its last message did not.
     pub(super) is_confirmation_due: bool,
+    /// True if that confirmation would clear this node's `unconfirmed` mark.
+    pub(super) can_clear_mark: bool,
     /// Counters.
     pub stats: PeerStats,
 }
@@ -143,6 +145,7 @@ impl Peer {
             has_agreed: false,
             confirmed_at: None,
             is_confirmation_due: false,
+            can_clear_mark: false,
         }
     }
 

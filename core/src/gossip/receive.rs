@@ -137,6 +137,7 @@ impl Peer {
             }
         }
         self.is_confirmation_due = local.awaits_confirmation && is_unmarked && !self.has_confirmed(local.now);
+        self.can_clear_mark = self.is_confirmation_due && view.unconfirmed().is_some();
         if let Some((vector, root)) = &comparison.root
             && vector == view.cells.vector()
         {

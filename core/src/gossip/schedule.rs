@@ -192,7 +192,11 @@ impl Gossip {
     pub fn failed(&mut self, node: NodeId, config: &GossipConfig, now: Tick) {
         self.stats.rounds_failed += 1;
         let failures = self.peers.get(&node).map_or(0, |peer| peer.stats.failures);
-        let pause = config.interval.saturating_mul(1 << failures.min(10)).min(config.heartbeat);
+        // A peer that has just restarted may reject a request as stale. Failures from before its last message must not delay the
+        // confirmation of a marked database.
+        let confirming = self.peers.get(&node).filter(|peer| peer.can_clear_mark);
+        let doublings = confirming.map_or(failures, Peer::failures_unheard);
+        let pause = config.interval.saturating_mul(1 << doublings.min(10)).min(config.heartbeat);
         let endless = mutants::on(Mutant::BackoffWithoutEnd) && failures >= 2;
         let pause = if endless { Duration::from_secs(3600) } else { self.jittered(pause) };
         if let Some(peer) = self.peers.get_mut(&node) {
