@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use symbolon_core::admin::RotateSigningKey;
-use symbolon_core::ask::{Actor, Holders, Receipt, Unavailable, WriteConcern};
+use symbolon_core::ask::{Actor, Change, Context, Holders, Outcome, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_PEERS, PULL_TIMEOUT};
 use symbolon_core::replica::CallId;
-use symbolon_core::state::{Client, Thing, UserCode};
+use symbolon_core::state::{CellId, Client, Thing, UserCode};
 
-use crate::common::cluster::{Cluster, Miss, VoidAll, scope};
+use crate::common::cluster::{Cluster, Miss, VoidAll, scope, shop};
 use crate::common::stall::first_stall;
 
 fn define(cluster: &mut Cluster, holders: Holders, within_ms: u64) -> CallId {
@@ -191,4 +191,44 @@ fn a_majority_is_more_than_half_of_all_nodes() {
         cluster.run_ms(501);
         assert_eq!(self::receipt(&mut cluster, call).expect("its time is over").concern_met, wanted + 1 == nodes);
     }
+}
+
+#[test]
+fn lookup_succeeds_when_the_data_has_arrived_but_is_not_durable_at_the_timeout() {
+    let mut cluster = Cluster::of(2);
+    cluster.nodes[1].disk_blocked = true;
+    let id = cluster.create_client(0);
+    let call = miss(&mut cluster, 1, "10.0.0.1", &id);
+    cluster.run_ms(2 * PULL_TIMEOUT.as_millis() as u64);
+    assert!(!cluster.answers.contains_key(&call), "the answer waits for the disk");
+    cluster.unblock(1);
+    assert!(matches!(cluster.answers.remove(&call), Some((Ok(_), _))));
+}
+
+/// Creates and removes a client, which leaves only a tombstone.
+struct LeaveTombstone(&'static str);
+
+impl Question for LeaveTombstone {
+    type Answer = ();
+
+    const NAME: &'static str = "leave_tombstone";
+
+    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
+        let put = Change::put(self.0, &shop()).expect("a valid client");
+        Outcome::Done { answer: (), changes: vec![put, Change::remove::<Client>(self.0)] }
+    }
+}
+
+#[test]
+fn lookup_is_not_refused_as_busy_while_a_tombstone_is_being_dropped() {
+    let mut cluster = Cluster::of(1);
+    cluster.ask(0, LeaveTombstone("gone"));
+    let has_tombstone = |cluster: &Cluster| cluster.nodes[0].view.cells.get(&CellId::of::<Client>("gone")).is_some();
+    cluster.nodes[0].disk_blocked = true;
+    cluster.run_ms(3_000);
+    assert!(has_tombstone(&cluster), "the write that drops it is not durable");
+    let call = miss(&mut cluster, 0, "10.0.0.1", "gone");
+    cluster.unblock(0);
+    assert!(!has_tombstone(&cluster));
+    assert!(matches!(cluster.answers.remove(&call), Some((Ok(_), _))));
 }

@@ -120,7 +120,7 @@ impl Replica {
 
     /// The newest state: the durable view with the cells and entries that are still being written. Keys and readiness are those of the
     /// durable view, since new keys may not be durable yet. After a disk failure this is the durable view alone.
-    fn newest(&self) -> View {
+    pub(super) fn newest(&self) -> View {
         let durable = View::clone(self.journal.durable());
         if self.journal.has_failed() {
             return durable;

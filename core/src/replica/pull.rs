@@ -16,7 +16,8 @@ impl Replica {
     pub(super) fn look_up(&mut self, call: CallId, wanted: Wanted, asked: OpenQuestion) {
         let now = self.clock.tick();
         let is_bare = !matches!(wanted.thing, Thing::WrappingKey(_));
-        if self.journal.durable().has(&wanted) {
+        // `wanted` refers to the newest state. The durable one may still contain a cell that is being dropped.
+        if self.newest().has(&wanted) {
             return self.looked_up(call, asked, wanted, PullResult::Newer);
         }
         if self.gossip.peers.is_empty() || (is_bare && self.questions.is_nowhere(&wanted, now)) {
@@ -57,9 +58,9 @@ impl Replica {
 
     /// Resumes the questions whose missing data has arrived, whose peers have all answered, or whose time is over.
     pub(super) fn settle_pulls(&mut self) {
-        let (view, now) = (self.journal.durable().clone(), self.clock.tick());
+        let now = self.clock.tick();
         for pull in self.questions.take_looked_up(now) {
-            match pull.found(&view, now) {
+            match pull.found(&self.newest(), now) {
                 None => self.questions.keep_looking(pull),
                 Some(found) if found != PullResult::Newer && mutants::on(Mutant::CallerForgotten) => {}
                 Some(found) => {
