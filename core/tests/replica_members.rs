@@ -8,8 +8,9 @@ use symbolon_core::admin::{Departure, EndEverything, HostFault, JoinByHost, Leav
 use symbolon_core::ask::{Change, Context, Outcome, Question};
 use symbolon_core::config::{Config, Hosts, INVITATION_TTL, MAX_MEMBERS, MAX_STATEMENTS_AT_ONCE};
 use symbolon_core::crdt::NodeId;
-use symbolon_core::replica::Event;
+use symbolon_core::replica::{Event, Table};
 use symbolon_core::state::{EntryId, EntryKind, EntryValue, Statement, Word};
+use symbolon_core::wire::row;
 
 use crate::members_common::{Utter, World, campaign};
 
@@ -95,6 +96,28 @@ fn member_that_lost_its_database_unpins_the_invitee_of_an_expelled_node() {
     assert!(view.roster.is_out(world.id(2)));
     assert_eq!(view.pinned.keys().copied().collect::<Vec<_>>(), [world.id(1)]);
     assert!(view.token_keys.values().all(|key| key.owner != id));
+}
+
+#[test]
+fn member_that_lost_its_database_unpins_invitees_without_receiving_their_admissions_again() {
+    let mut world = World::of(2);
+    let mut invitees = Vec::new();
+    for inviter in [0, 1, 3] {
+        invitees.push(world.grow(inviter));
+        world.settle();
+    }
+    assert_eq!(invitees, [2, 3, 4]);
+    (0..5).for_each(|place| world.cluster.kill(place));
+    world.cluster.lose_disk(0);
+    world.cluster.boot(0).expect("the node boots without its database");
+    assert_eq!(world.cluster.nodes[0].view.pinned.len(), 4);
+    let expulsion = world.by_key(Word::Out, world.id(1));
+    world.cluster.ask(0, TellRoster(vec![expulsion])).expect("the key signed it");
+    let pinned: Vec<NodeId> = world.cluster.nodes[0].view.pinned.keys().copied().collect();
+    assert_eq!(pinned, [world.id(2)], "only the node's own invitee remains");
+    let rows = world.cluster.nodes[0].disk.keys();
+    let stored = rows.filter(|(table, key)| *table == Table::Pinned && row::is_statement_key(key)).count();
+    assert_eq!(stored, 3 + 1, "the statements of the cluster key, and the one admission that is still needed");
 }
 
 #[test]

@@ -49,7 +49,7 @@ pub enum Doubt {
 }
 
 /// The cluster key of a node. It is the given one, or, if that was lost, the one that signed the `statements` on the node's own disk: only
-/// statements of the cluster key itself are kept there. `None` if the node never had one.
+/// the cluster key's own statements verify with their author as the cluster key. `None` if the node never had one.
 ///
 /// # Errors
 /// See [`Doubt`].
@@ -115,6 +115,11 @@ impl Replica {
         let statements =
             self.journal.head().config.cluster_key.clone().map(|(_, statements)| statements).unwrap_or_default();
         let beside = self.members.take_statements();
+        for statement in beside.iter().filter_map(|bytes| Statement::from_bytes(bytes)) {
+            if statement.author != key && statement.is_signed(&self.crypto, &key) {
+                self.members.note_admission(statement.entry().0.id);
+            }
+        }
         for statement in statements.iter().chain(&beside).filter_map(|bytes| Statement::from_bytes(bytes)) {
             if !self.journal.head().entries.contains(&statement.entry().0) && statement.is_signed(&self.crypto, &key)
             {
@@ -164,6 +169,28 @@ impl Replica {
         }
     }
 
+    /// Stores the admissions of this node and its pinned peers with the pins. After the loss of the database they may be the only
+    /// evidence that a pinned peer depends on an inviter, whose expulsion must unpin it.
+    fn keep_admissions(&mut self) {
+        if mutants::on(Mutant::ExpulsionForgotten) {
+            return;
+        }
+        let (own, roster) = (self.keys.node(), self.journal.head().roster.clone());
+        let pinned = self.journal.head().pinned.clone();
+        let mut admissions = roster.admissions(|node| node == own || pinned.contains_key(&node));
+        for id in self.members.take_stale_admissions(|id| admissions.contains_key(id)) {
+            self.journal.put(Table::Pinned, row::statement_key(id), None);
+        }
+        admissions.retain(|id, _| self.members.note_admission(*id));
+        if admissions.is_empty() {
+            return;
+        }
+        // Each chain starts at a statement of the cluster key, which is not stored yet if it arrived before the key was known.
+        for (id, said) in admissions.into_iter().chain(roster.by_key()) {
+            self.journal.put(Table::Pinned, row::statement_key(id), Some(row::statement(&said.to_bytes())));
+        }
+    }
+
     /// Determines the members again after statements changed, and applies the difference.
     pub(super) fn refresh_roster(&mut self) {
         let before = self.journal.head().roster.clone();
@@ -176,7 +203,8 @@ impl Replica {
         let out = self.journal.head().pinned.keys().copied().filter(is_excluded);
         let gone: BTreeSet<NodeId> = fallen.chain(out).filter(|node| *node != own).collect();
         if after == *before && gone.is_empty() {
-            return self.pin_members();
+            self.pin_members();
+            return self.keep_admissions();
         }
         self.keep_beside(&before, &after);
         for node in after.members().filter(|node| !before.is_member(*node) && *node != own) {
@@ -189,6 +217,7 @@ impl Replica {
         gone.into_iter().for_each(|node| self.part_with(node));
         self.journal.touch_keys(); // Whose keys count has changed.
         self.pin_members();
+        self.keep_admissions();
         self.judge_readiness();
     }
 

@@ -4,7 +4,7 @@
 //! A node is a member if a chain of statements leads from the cluster key through members to it, and no statement says that it left or was
 //! expelled. No node has the private cluster key: an operator keeps it, like the key of a CA.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use minicbor::{Decode, Encode};
@@ -306,6 +306,31 @@ impl Roster {
     pub fn by_key(&self) -> impl Iterator<Item = ([u8; 16], &Statement)> {
         let by_key = self.statements.iter().filter(|(_, said)| Some(said.author) == self.key);
         by_key.map(|(id, said)| (*id, &**said))
+    }
+
+    /// The statements of members, by id, that connect the selected members with the cluster key: at most one for each, on a shortest
+    /// chain through selected members.
+    pub(crate) fn admissions(&self, is_selected: impl Fn(NodeId) -> bool) -> BTreeMap<[u8; 16], &Statement> {
+        let Some(key) = &self.key else { return BTreeMap::new() };
+        let mut by_author: BTreeMap<Option<NodeId>, Vec<([u8; 16], &Statement)>> = BTreeMap::new();
+        for (id, said) in &self.statements {
+            if said.word == Word::In && self.is_member(said.subject()) && is_selected(said.subject()) {
+                by_author.entry(said.author(key)).or_default().push((*id, &**said));
+            }
+        }
+        let (mut admissions, mut reached) = (BTreeMap::new(), BTreeSet::new());
+        let mut authors: VecDeque<Option<NodeId>> = VecDeque::from([None]);
+        while let Some(author) = authors.pop_front() {
+            for (id, said) in by_author.remove(&author).unwrap_or_default() {
+                if reached.insert(said.subject()) {
+                    authors.push_back(Some(said.subject()));
+                    if author.is_some() {
+                        admissions.insert(id, said);
+                    }
+                }
+            }
+        }
+        admissions
     }
 
     /// Nodes that were not expelled themselves, but were vouched for only by nodes that are no longer members.

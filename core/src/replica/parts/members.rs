@@ -1,7 +1,7 @@
 //! What this process remembers about members besides the replicated statements: records that somebody else signed in
 //! this node's name, and former members that were notified of their exclusion. Nothing here validates a statement.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::crdt::{Incarnation, NodeId};
@@ -11,6 +11,8 @@ use crate::time::{Tick, Wall};
 pub struct Members {
     /// Statements about members that were stored with the identity, until they are added to the state.
     statements: Vec<Vec<u8>>,
+    /// The ids of the members' statements that are stored with the identity.
+    admissions: BTreeSet<[u8; 16]>,
     /// The incarnation with which the process began. It may have taken another one since.
     first: Incarnation,
     /// The time in the latest record that somebody else signed in this node's name.
@@ -24,12 +26,31 @@ pub struct Members {
 impl Members {
     /// Starts with the statements that were stored with the identity.
     pub fn new(first: Incarnation, statements: Vec<Vec<u8>>) -> Members {
-        Members { statements, first, foreign_record: Wall(0), superseded: 0, told: BTreeMap::new() }
+        Members {
+            statements,
+            admissions: BTreeSet::new(),
+            first,
+            foreign_record: Wall(0),
+            superseded: 0,
+            told: BTreeMap::new(),
+        }
     }
 
     /// Returns the statements that were stored with the identity, once.
     pub fn take_statements(&mut self) -> Vec<Vec<u8>> {
         std::mem::take(&mut self.statements)
+    }
+
+    /// Records that this statement of a member is stored with the identity. Returns false if it already was.
+    pub fn note_admission(&mut self, id: [u8; 16]) -> bool {
+        self.admissions.insert(id)
+    }
+
+    /// Removes and returns the ids of the stored statements of members that are no longer needed.
+    pub fn take_stale_admissions(&mut self, is_needed: impl Fn(&[u8; 16]) -> bool) -> Vec<[u8; 16]> {
+        let stale = self.admissions.iter().copied().filter(|id| !is_needed(id)).collect();
+        self.admissions.retain(is_needed);
+        stale
     }
 
     /// Returns true if the process began with this incarnation.
