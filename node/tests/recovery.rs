@@ -102,6 +102,38 @@ fn lone_node_with_lost_database_needs_acceptance_and_does_not_reimport() {
 }
 
 #[test]
+fn backup_of_unconfirmed_database_replaces_no_earlier_backup() {
+    let dir = directory();
+    let mut node = Member::first(&dir);
+    let config = at(&node.home, "symbolon.toml");
+    let back_up = |file: &str| symbolon(&["--config", &config, "backup", file, "--without-identity", "--force"]);
+    let nightly = at(dir.path(), "nightly.tar");
+    node.serve();
+    node.wait_until_ready();
+    assert!(back_up(&nightly).status.success());
+    let good = fs::read(&nightly).expect("the backup was written");
+
+    node.process = None;
+    fs::remove_dir_all(node.home.join("data")).expect("the node has served");
+    node.serve();
+    let other = at(dir.path(), "other.tar");
+    eventually("a backup under a new name succeeds with a warning", || {
+        fs::remove_file(&other).unwrap_or_default();
+        let made = back_up(&other);
+        made.status.success() && String::from_utf8_lossy(&made.stderr).contains("unconfirmed")
+    });
+    assert!(!back_up(&nightly).status.success(), "the database was lost");
+
+    node.process = None;
+    node.run(&["restore", &nightly, "--force"]).expect("the backup is restored");
+    assert!(!back_up(&nightly).status.success(), "the restored node has not started yet");
+    assert_eq!(fs::read(&nightly).expect("the backup is kept"), good);
+    node.serve();
+    node.wait_until_ready();
+    assert!(back_up(&nightly).status.success(), "the database was accepted");
+}
+
+#[test]
 fn like_node_revives_no_deleted_user_and_its_restore_waits_for_the_peer() {
     let dir = directory();
     let mut one = Member::first(&dir);

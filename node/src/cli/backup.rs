@@ -65,6 +65,9 @@ pub(super) fn run(args: &BackupArgs, reach: &live::Reach) -> Result<(), Failure>
     let (made, auditor) = (SystemClock::default().now().wall, Auditor::new(crypto, keys.clone()));
     let peers =
         store::copy(&settings.database(), &work.database, &auditor).map_err(|problem| work.explained(problem))?;
+    if store::is_unconfirmed(&work.database, keys.node()).map_err(failed)? {
+        check_unconfirmed(&args.file)?;
+    }
     let configuration = std::path::absolute(&place).unwrap_or(place);
     let manifest = Manifest {
         format: FORMAT,
@@ -98,6 +101,20 @@ fn check_free(args: &BackupArgs) -> Result<(), Failure> {
         }
         false => Ok(()),
     }
+}
+
+/// An unconfirmed database may be empty or stale, so a scheduled job must not replace a good backup with it.
+fn check_unconfirmed(target: &Path) -> Result<(), Failure> {
+    let problem = "this node's database was lost, damaged or restored, and is still unconfirmed";
+    if target.symlink_metadata().is_ok() {
+        return Err(Failure::Failed(format!(
+            "{} was not replaced, because {problem}. Recover the node first, or name another file. \
+             See docs/operate/recovery.md.",
+            target.display()
+        )));
+    }
+    eprintln!("symbolon: warning: {problem}, so this backup may lack data. Keep your earlier backups.");
+    Ok(())
 }
 
 fn passphrase(args: &BackupArgs) -> Result<ProtectionKey, Failure> {

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use rusqlite::{Connection, OpenFlags, OptionalExtension};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::{Auditor, Row, Table};
+use symbolon_core::state::Unconfirmed;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
 
@@ -63,6 +64,26 @@ pub fn check(path: &Path, auditor: &Auditor) -> Result<usize, StoreError> {
     }
 }
 
+/// Returns true if a copy of this node's database is marked as lost, damaged or restored.
+///
+/// # Errors
+/// The copy cannot be read.
+pub fn is_unconfirmed(path: &Path, node: NodeId) -> Result<bool, StoreError> {
+    let sqlite = |source| classify(path, source);
+    let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(sqlite)?;
+    // A restored database gets its mark only at the next boot.
+    let metas = values(&connection, Table::Meta).map_err(sqlite)?;
+    let is_restored = metas.iter().any(|value| row::read_meta(value).is_ok_and(|meta| meta.put_back.is_some()));
+    let records = values(&connection, Table::Records).map_err(sqlite)?;
+    let own = records.iter().filter_map(|value| row::read_record(value).ok()).find(|record| record.node == node);
+    Ok(is_restored || own.and_then(|record| record.unconfirmed).is_some_and(Unconfirmed::blocks_serving))
+}
+
+fn values(connection: &Connection, table: Table) -> rusqlite::Result<Vec<Vec<u8>>> {
+    let mut statement = connection.prepare(&format!("SELECT value FROM {}", table.name()))?;
+    statement.query_map([], |row| row.get(0))?.collect()
+}
+
 fn strange(path: &Path, problem: &str) -> StoreError {
     StoreError::Io { path: path.to_owned(), source: io::Error::other(problem) }
 }
@@ -85,10 +106,7 @@ impl Stopped {
     /// The node that last wrote to the database; `None` if the database is missing or unreadable.
     pub fn owner(&self) -> Option<NodeId> {
         let connection = connect(&self.path).ok()?;
-        let values = |table: Table| -> rusqlite::Result<Vec<Vec<u8>>> {
-            let mut statement = connection.prepare(&format!("SELECT value FROM {}", table.name()))?;
-            statement.query_map([], |row| row.get(0))?.collect()
-        };
+        let values = |table: Table| values(&connection, table);
         let meta = row::read_meta(values(Table::Meta).ok()?.first()?).ok()?;
         let mut records = values(Table::Records).ok()?.into_iter().filter_map(|value| row::read_record(&value).ok());
         records.find(|record| record.incarnation == meta.incarnation).map(|record| record.node)

@@ -11,7 +11,7 @@ mod trail_index;
 mod trail_line;
 mod writer;
 
-pub use backup::{Stopped, check, copy};
+pub use backup::{Stopped, check, copy, is_unconfirmed};
 pub use former::keep;
 pub use pins::{has_peers, write as write_peers};
 pub use sqlite::SqliteStorage;
