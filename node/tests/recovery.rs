@@ -134,6 +134,26 @@ fn backup_of_unconfirmed_database_replaces_no_earlier_backup() {
 }
 
 #[test]
+fn restore_without_known_peers_warns_only_on_a_new_machine() {
+    let dir = directory();
+    let mut node = Member::first(&dir);
+    node.serve();
+    node.wait_until_ready();
+    let (config, backup) = (at(&node.home, "symbolon.toml"), at(dir.path(), "full.tar"));
+    let passphrase = "a long enough passphrase\n";
+    assert!(with_input(&["--config", &config, "backup", &backup], passphrase).status.success());
+    node.process = None;
+    let warns = || {
+        let restored = with_input(&["restore", &backup, &at(dir.path(), "node"), "--force"], passphrase);
+        assert!(restored.status.success(), "{restored:?}");
+        String::from_utf8_lossy(&restored.stdout).contains("If other nodes joined")
+    };
+    assert!(!warns(), "identity.peers would list later peers");
+    fs::remove_dir_all(&node.home).expect("our directory");
+    assert!(warns());
+}
+
+#[test]
 fn like_node_revives_no_deleted_user_and_its_restore_waits_for_the_peer() {
     let dir = directory();
     let mut one = Member::first(&dir);

@@ -320,6 +320,10 @@ fn tell(
                  start it and run `symbolon node accept-database`.\n"
             .to_owned(),
     };
+    if plan.is_new && !has_peers {
+        text += "If other nodes joined after this backup, do not start this node yet: it would serve stale data and reject \
+                 them. First restore a backup that was made after they joined.\n";
+    }
     if plan.is_new {
         text += "Two nodes must never run with one identity. If the machine still runs that this backup is of, stop the node there for good.\n";
     }
