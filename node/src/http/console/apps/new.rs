@@ -217,7 +217,7 @@ async fn by_recipe(
     // A recipe with several clients is registered whole, or not at all.
     must_be_free(console, &ids)?;
     let wait = Wait::chosen(form.get("wait"));
-    let (mut notes, mut last) = (Vec::from_iter(inherited_rule(console, &wanted.id, form)), Receipt::default());
+    let (mut notes, mut last) = (Vec::new(), Receipt::default());
     for (suffix, mut profile) in profiles {
         if leave_out_uncallable(&mut profile) {
             notes.push(console.app.text.app_settings.not_told());
@@ -232,7 +232,7 @@ async fn by_recipe(
         last = make_group(console, group, fields, &wait).await?.unwrap_or(last);
     }
     last = make_groups(console, form, &wait).await?.unwrap_or(last);
-    Ok(connected(console, &wanted.id, values, &last, notes))
+    Ok(connected(console, &wanted.id, form, values, &last, notes))
 }
 
 /// Who may use the app, as fields of its profile. Without a group the field is omitted, so that a rule that a deleted app of this id left
@@ -240,12 +240,6 @@ async fn by_recipe(
 fn rule(form: &FormFields) -> Map<String, Value> {
     let groups = names(form.get("for").unwrap_or_default());
     Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
-}
-
-/// The note that a new app is not open to all users, although the form named no groups.
-fn inherited_rule<'a>(console: &'a Console, id: &str, form: &FormFields) -> Option<Words<'a>> {
-    let is_inherited = rule(form).is_empty() && !console.view().app_rules(id).is_empty();
-    is_inherited.then(|| console.app.text.app_settings.rule_kept())
 }
 
 /// Creates the groups with access to the app that do not exist yet. Returns the last receipt.
@@ -305,20 +299,22 @@ async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Probl
     let receipt = make_groups(console, form, &wait).await?.unwrap_or(receipt);
     values.insert("id".into(), id.clone());
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
-    Ok(connected(console, &id, values, &receipt, Vec::from_iter(inherited_rule(console, &id, form))))
+    Ok(connected(console, &id, form, values, &receipt, Vec::new()))
 }
 
 /// The page with the settings of an app that was just registered.
 fn connected<'a>(
     console: &'a Console,
     id: &str,
+    form: &FormFields,
     values: Values,
     receipt: &Receipt,
     notes: Vec<Words<'a>>,
 ) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(id) else { return super::settings::none(console) };
-    let shown = SettingsSource { id, client, values, occasion: Occasion::Connected, notes };
+    let has_inherited_rule = rule(form).is_empty() && !view.app_rules(id).is_empty();
+    let shown = SettingsSource { id, client, values, occasion: Occasion::Connected, notes, has_inherited_rule };
     show(console, &view, shown, &saved(&view, receipt))
 }
 

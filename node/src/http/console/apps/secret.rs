@@ -70,6 +70,7 @@ async fn replace(console: Console, Named(id): Named, request: Request) -> Result
     let mut values = values_of(&console.app, &id, client);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
     let notes = vec![console.app.text.app_secret.former()];
-    let shown = SettingsSource { id: &id, client, values, occasion: Occasion::NewSecret, notes };
+    let shown =
+        SettingsSource { id: &id, client, values, occasion: Occasion::NewSecret, notes, has_inherited_rule: false };
     Ok(show(&console, &view, shown, &saved(&view, &receipt)))
 }

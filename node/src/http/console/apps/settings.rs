@@ -60,6 +60,7 @@ struct SettingsPage<'a> {
     notes: Vec<Words<'a>>,
     /// A short description of who may use the app.
     access: Words<'a>,
+    has_inherited_rule: bool,
     start: Option<String>,
     since: Wall,
 }
@@ -110,6 +111,8 @@ pub(super) struct SettingsSource<'a> {
     pub(super) occasion: Occasion,
     /// Additional notes to show with the settings.
     pub(super) notes: Vec<Words<'a>>,
+    /// Whether the form named no groups, and the access rule of a deleted app with this client ID applies.
+    pub(super) has_inherited_rule: bool,
 }
 
 /// The app's addresses, as they were entered when it was connected.
@@ -148,7 +151,14 @@ async fn again(console: Console, Named(id): Named, RawQuery(query): RawQuery) ->
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return none(&console) };
     let values = values_of(&console.app, &id, client);
-    let shown = SettingsSource { id: &id, client, values, occasion: Occasion::Again, notes: Vec::new() };
+    let shown = SettingsSource {
+        id: &id,
+        client,
+        values,
+        occasion: Occasion::Again,
+        notes: Vec::new(),
+        has_inherited_rule: false,
+    };
     show(&console, &view, shown, &query.unwrap_or_default())
 }
 
@@ -165,7 +175,7 @@ pub(super) fn saved(view: &View, receipt: &Receipt) -> String {
 }
 
 pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, query: &str) -> Response {
-    let SettingsSource { id, client, mut values, occasion, mut notes } = shown;
+    let SettingsSource { id, client, mut values, occasion, mut notes, has_inherited_rule } = shown;
     let app = &console.app;
     let authority = app.office.as_ref().filter(|_| app.callers.proxies.is_empty()).and_then(|one| one.of_authority());
     let authority = authority.and_then(|path| values::authority_in(&path));
@@ -213,6 +223,7 @@ pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, qu
         not_for_reader,
         notes,
         access: access::AccessSummary::of(view, id).in_words(&app.text),
+        has_inherited_rule,
         start: start_of(client, &view.config.issuer),
         since: app.now(),
     };
