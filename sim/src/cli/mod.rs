@@ -1,8 +1,8 @@
 //! The command line of the testbed: it reads the arguments, calls the command and sets the exit code. It runs no plan itself.
 //!
 //! Exit codes: 0 if everything held, 1 if something did not hold, 2 if the arguments or the plan were wrong, 3 if a
-//! failure did not reproduce in a fresh process, and 130 if the command was interrupted before anything failed. If the reader of the output closes it early, as `head` does, the command
-//! ends with 0 and prints no error.
+//! failure did not reproduce in a fresh process, and 130 if the command was interrupted before anything failed. If the
+//! reader of the output closes it early, as `head` does, the command ends with 0 and prints no error.
 
 mod compare;
 mod mutants;
@@ -30,7 +30,7 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Runs a plan, on real processes unless another world is named.
+    /// Runs a plan, on real processes unless `--world` selects a simulated mode.
     Run(run::RunOptions),
     /// Runs many seeds, with generated plans or one scenario, and prints the command that repeats each failure.
     Fuzz(In<Fuzz>),
@@ -46,7 +46,7 @@ enum Verb {
     Explain(In<Explain>),
     /// Finds the smallest plan that fails in the same way as a seed or a plan.
     Shrink(In<Shrink>),
-    /// Runs plans without conflicting changes in both simulated worlds, and compares the final states.
+    /// Runs plans without conflicting changes in core and turmoil mode, and compares the final states.
     Compare(compare::Compare),
     /// Checks that each seed gives the same run alone, after other seeds and on several threads.
     Determinism(In<Determinism>),

@@ -26,7 +26,7 @@ use crate::worlds::{Cannot, quick, whole};
 pub struct RunOptions {
     /// The file of the plan, as in scenarios/demo.toml.
     file: PathBuf,
-    /// The world in which the plan runs.
+    /// The mode in which the plan runs.
     #[arg(long, value_enum, default_value = "live")]
     world: WorldChoice,
     /// Replaces the plan's own seed, which decides latencies, losses and everything else that the plan leaves open.
@@ -35,13 +35,13 @@ pub struct RunOptions {
     /// Plants this known bug (only in simulation); `mutants --list` names them all.
     #[arg(long = "bug", value_name = "NAME")]
     planted: Option<Planted>,
-    /// Makes traffic as short as the plan allows (only in the live world).
+    /// Makes traffic as short as the plan allows (only in live mode).
     #[arg(long)]
     short: bool,
-    /// Keeps the nodes running at the end, until Ctrl-C (only in the live world).
+    /// Keeps the nodes running at the end, until Ctrl-C (only in live mode).
     #[arg(long)]
     interactive: bool,
-    /// The port of the first node; the others take the next ones. `auto` takes free ports (only in the live world).
+    /// The port of the first node; the others take the next ones. `auto` takes free ports (only in live mode).
     #[arg(long, default_value = "8080")]
     ports: Ports,
     /// Prints the result as JSON.
