@@ -91,6 +91,6 @@ class Pair(Server):
         self.programs[name].process.wait()
         try:
             yield
-        except AssertionError as error:
+        except Exception as error:
             raise AssertionError(f"with {name} killed: {error}") from error
         self.serve(name)
