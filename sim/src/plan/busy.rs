@@ -12,6 +12,9 @@ const BUSY: u64 = 10;
 /// Nodes are also polled whenever their readiness should have changed, so the interval can be long.
 const CALLERS: Callers = Callers { wait_permille: 400, poll_readiness: Some(Span::of_ms(5_000)) };
 
+/// The multiples of this seed use real cryptography, which doubles the cost of a run.
+const REAL_CRYPTOGRAPHY_EVERY: u64 = 10;
+
 /// The prefix of the applications' names.
 const APP: &str = "service";
 /// The number of applications. No step deletes them.
@@ -44,6 +47,7 @@ fn with_callers(mut plan: Plan) -> Plan {
     let steps = steps.chain(of_the_link).chain(full_disk(&plan));
     plan.link = link;
     plan.callers = CALLERS;
+    plan.real_cryptography = plan.seed.is_multiple_of(REAL_CRYPTOGRAPHY_EVERY);
     plan.acts.extend(steps.map(|step| Act { line: 0, scene: None, what: What::Step(step) }));
     plan.acts.sort_by_key(|act| match &act.what {
         What::Step(step) => step.at,

@@ -37,6 +37,10 @@ fn head(plan: &Plan) -> Result<(), (String, String)> {
         let problem = "`patterns = true` requires `forgiving = true`, because a pattern may match nothing";
         return Err(("patterns".to_owned(), problem.into()));
     }
+    if plan.real_cryptography && plan.has_errands() {
+        let problem = "`errand` steps require simulated cryptography; remove `real-cryptography`";
+        return Err(("real-cryptography".to_owned(), problem.into()));
+    }
     let lists = [
         ("heals", &plan.heals),
         ("absent", &plan.absent),

@@ -82,6 +82,10 @@ pub struct Plan {
     /// Whether names such as `t*` are [`patterns`], which a step resolves to an existing object when it begins.
     #[serde(default, skip_serializing_if = "is_default")]
     pub patterns: bool,
+    /// Whether nodes in turmoil mode use the real algorithms. Simulated ones have the same sizes and failures, and are
+    /// much faster. Errands require them, because they sign with them and verify thousands of signatures.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub real_cryptography: bool,
     #[serde(skip)]
     pub origin: patterns::Origin,
     #[serde(with = "names::nodes")]
@@ -167,6 +171,7 @@ impl Plan {
             seed: 0,
             forgiving: false,
             patterns: false,
+            real_cryptography: false,
             origin: patterns::Origin::default(),
             nodes: names::numbered(nodes),
             start: Start::default(),

@@ -45,10 +45,10 @@ fn write(text: &mut String, head: &Head, failed: &[Failed], sum: &Sum) -> fmt::R
     write!(text, "  agreement after the heal: p50 {median}, p99 {most}, max {all}, ")?;
     writeln!(text, "of {} runs", converged_ms.count())?;
     if !sum.coverage.is_empty() {
-        writeln!(text, "\n  {:<34} {:>9} {:>11}", "sometimes", "in runs", "times")?;
+        writeln!(text, "\n  {:<36} {:>9} {:>11}", "sometimes", "in runs", "times")?;
         for (situation, Times { runs, times }) in &sum.coverage {
             let runs = if *runs == 0 { "never".into() } else { runs.to_string() };
-            writeln!(text, "  {situation:<34} {runs:>9} {times:>11}")?;
+            writeln!(text, "  {situation:<36} {runs:>9} {times:>11}")?;
         }
         writeln!(text)?;
     }

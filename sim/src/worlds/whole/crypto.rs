@@ -1,4 +1,4 @@
-//! The cryptography of nodes in the whole world: real algorithms, which give the same bytes for the same seed.
+//! The cryptography of plans with `real-cryptography`: real algorithms, which give the same bytes for the same seed.
 //! Encapsulation needs random numbers, so it comes from RustCrypto with a seeded source. Signing comes from `signing`.
 //! Everything that depends on its inputs alone comes from the provider of production, which is faster.
 

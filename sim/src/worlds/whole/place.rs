@@ -81,9 +81,10 @@ impl Place {
     ) -> Place {
         let chance = Chance::of(plan.seed, 500).at(index as u64);
         let source = Arc::new(Source::new(chance.at(100).word()));
-        // Errands sign with the simulated cryptography, and their probes verify thousands of signatures.
-        let has_errands = plan.has_errands();
-        let crypto = if has_errands { quick::crypto::crypto(source.clone()) } else { crypto::crypto(source.clone()) };
+        let crypto = match plan.real_cryptography {
+            true => crypto::crypto(source.clone()),
+            false => quick::crypto::crypto(source.clone()),
+        };
         let (keyring, mut config) = (Keyring::new(plan.link, index), simulated::config(plan, index, "whole", "http"));
         if keyring.has_port() {
             config.link_address = sessions::address(&config.name);
@@ -100,7 +101,7 @@ impl Place {
             keyring,
             app_outages: AppOutages::default(),
             outside: Arc::default(),
-            has_errands,
+            has_errands: plan.has_errands(),
             disk: Mutex::new(WholeDisk::new(plan.weather.commit, planted)),
             clock: Mutex::new(Clock::new(plan, index)),
             incarnation: Mutex::default(),
