@@ -121,6 +121,29 @@ fn member_that_lost_its_database_unpins_invitees_without_receiving_their_admissi
 }
 
 #[test]
+fn member_that_lost_its_database_unpins_a_peer_whose_inviter_it_never_pinned() {
+    let mut world = World::of(2);
+    let (inviter, invitee) = (world.stranger(), world.stranger());
+    (1..4).for_each(|place| world.cluster.kill(place));
+    let (key, now) = (world.key.public(), world.cluster.now(0).wall);
+    for (author, subject) in [(1, inviter), (inviter, invitee)] {
+        let signer = world.cluster.nodes[author].keys.signer();
+        let admission = Statement::sign(signer, &key, (Word::In, world.id(subject)), None, now);
+        world.cluster.ask(0, TellRoster(vec![admission])).expect("a member signed it");
+    }
+    let seed = world.cluster.seed_of(invitee);
+    world.cluster.ask(0, PinPeer(seed)).expect("it can be pinned");
+    world.cluster.kill(0);
+    world.cluster.lose_disk(0);
+    world.cluster.boot(0).expect("the node boots without its database");
+    let pinned = &world.cluster.nodes[0].view.pinned;
+    assert!(pinned.contains_key(&world.id(invitee)) && !pinned.contains_key(&world.id(inviter)));
+    let expulsion = world.by_key(Word::Out, world.id(1));
+    world.cluster.ask(0, TellRoster(vec![expulsion])).expect("the key signed it");
+    assert!(world.cluster.nodes[0].view.pinned.is_empty());
+}
+
+#[test]
 fn what_was_said_long_ago_can_be_ended() {
     let mut world = World::of(1);
     for _ in 0..3 {

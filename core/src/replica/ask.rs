@@ -264,6 +264,7 @@ impl Replica {
             Change::Pin(peer) => {
                 self.gossip.meet(peer.node, &peer.address, self.clock.tick());
                 self.journal.put_pinned(peer);
+                self.journal.touch_roster(); // The peer's admission is stored with its pin.
                 basis.local = true;
             }
             Change::Say(word, node, invitation) => basis.entries |= self.say(word, node, invitation),

@@ -169,8 +169,8 @@ impl Replica {
         }
     }
 
-    /// Stores the admissions of this node and its pinned peers with the pins. After the loss of the database they may be the only
-    /// evidence that a pinned peer depends on an inviter, whose expulsion must unpin it.
+    /// Stores the admissions of this node, its pinned peers and their inviters with the pins. After the loss of the database they may be
+    /// the only evidence that a pinned peer depends on an inviter, whose expulsion must unpin it.
     fn keep_admissions(&mut self) {
         if mutants::on(Mutant::ExpulsionForgotten) {
             return;

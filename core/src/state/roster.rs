@@ -308,26 +308,33 @@ impl Roster {
         by_key.map(|(id, said)| (*id, &**said))
     }
 
-    /// The statements of members, by id, that connect the selected members with the cluster key: at most one for each, on a shortest
-    /// chain through selected members.
+    /// The statements of members, by id, that connect the selected members with the cluster key: a shortest chain for each,
+    /// which may lead through members that are not selected. At most one statement admits each member.
     pub(crate) fn admissions(&self, is_selected: impl Fn(NodeId) -> bool) -> BTreeMap<[u8; 16], &Statement> {
         let Some(key) = &self.key else { return BTreeMap::new() };
         let mut by_author: BTreeMap<Option<NodeId>, Vec<([u8; 16], &Statement)>> = BTreeMap::new();
         for (id, said) in &self.statements {
-            if said.word == Word::In && self.is_member(said.subject()) && is_selected(said.subject()) {
+            if said.word == Word::In && self.is_member(said.subject()) {
                 by_author.entry(said.author(key)).or_default().push((*id, &**said));
             }
         }
-        let (mut admissions, mut reached) = (BTreeMap::new(), BTreeSet::new());
+        let mut reached: BTreeMap<NodeId, ([u8; 16], &Statement)> = BTreeMap::new();
         let mut authors: VecDeque<Option<NodeId>> = VecDeque::from([None]);
         while let Some(author) = authors.pop_front() {
             for (id, said) in by_author.remove(&author).unwrap_or_default() {
-                if reached.insert(said.subject()) {
+                reached.entry(said.subject()).or_insert_with(|| {
                     authors.push_back(Some(said.subject()));
-                    if author.is_some() {
-                        admissions.insert(id, said);
-                    }
-                }
+                    (id, said)
+                });
+            }
+        }
+        let mut admissions = BTreeMap::new();
+        let mut needed: Vec<NodeId> = self.members().filter(|node| is_selected(*node)).collect();
+        while let Some(node) = needed.pop() {
+            let Some((id, said)) = reached.remove(&node) else { continue };
+            if let Some(author) = said.author(key) {
+                admissions.insert(id, said);
+                needed.push(author);
             }
         }
         admissions

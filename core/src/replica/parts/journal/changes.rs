@@ -206,6 +206,11 @@ impl Journal {
         self.pending.rewrite.get_or_insert_default();
     }
 
+    /// Requests that the roster is applied to the pinned peers before this event's write.
+    pub fn touch_roster(&mut self) {
+        self.pending.roster = true;
+    }
+
     /// Pins a peer.
     pub fn put_pinned(&mut self, peer: Arc<PinnedPeer>) {
         self.put(Table::Pinned, peer.node.0.to_vec(), Some(row::pinned(&peer)));

@@ -83,11 +83,14 @@ impl Journal {
     }
 
     /// Sets the roster that was loaded from disk. The process may have stopped after a node was expelled, but before it was removed
-    /// from the pinned peers. So such nodes are ignored from the start.
+    /// from the pinned peers. So such nodes and their invitees are ignored from the start.
     pub fn begin_roster(&mut self, roster: Arc<Roster>) {
         let durable = Arc::make_mut(&mut self.durable);
         for node in self.head.pinned.keys().filter(|node| roster.is_out(**node)) {
             durable.pinned.remove(node);
+        }
+        for node in roster.fallen() {
+            durable.pinned.remove(&node);
         }
         durable.roster = roster.clone();
         self.head.roster = roster;
