@@ -1,10 +1,11 @@
 //! A node that joined by invitation loses its membership when its inviter is expelled. A node that knows of the
 //! expulsion neither exchanges messages with the invitee nor trusts its signing keys, and the invitee stops serving.
+//! An invitee that the cluster key or another member has also admitted remains a member.
 
 use std::collections::BTreeMap;
 
 use symbolon_core::crdt::NodeId;
-use symbolon_core::state::{EntryId, Word};
+use symbolon_core::state::{EntryId, Roster, Word};
 
 use super::{Check, Kinds, Log, Logged, Moment, Observation, Result, ensure};
 use crate::worlds::Call;
@@ -30,6 +31,9 @@ impl Check for Invitees {
         let Observation::Published { after: view, .. } = observation else { return Ok(()) };
         for (invitee, (name, inviter)) in &self.invitees {
             if !self.expulsions.get(inviter).is_some_and(|statement| view.entries.contains(statement)) {
+                continue;
+            }
+            if is_admitted_by_another(&view.roster, *invitee, *inviter) {
                 continue;
             }
             let here = moment.name();
@@ -61,4 +65,12 @@ impl Check for Invitees {
         }
         Ok(())
     }
+}
+
+/// Returns true if the cluster key, or a member other than `inviter`, admitted `invitee`.
+fn is_admitted_by_another(roster: &Roster, invitee: NodeId, inviter: NodeId) -> bool {
+    let Some(key) = roster.key() else { return false };
+    let is_other_member = |author: NodeId| author != inviter && author != invitee && roster.is_member(author);
+    let mut admissions = roster.statements().filter(|said| said.word == Word::In && said.subject() == invitee);
+    admissions.any(|said| said.author(key).is_none_or(is_other_member))
 }
