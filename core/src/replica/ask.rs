@@ -193,6 +193,9 @@ impl Replica {
         for change in changes {
             self.change(change, &mut basis);
         }
+        if basis.changed() && self.recovery.awaited_since().is_some() {
+            self.record_imports(); // The request may have created a user whom the users file also names.
+        }
         self.account_for(asked, &basis, touched);
         let is_hasty = mutants::on(Mutant::ReadsDoNotWait) && !basis.changed();
         let held = Held::Answer { call, answer: Next::Answer(answer), concern, basis };

@@ -45,12 +45,14 @@ impl Replica {
     }
 
     /// Adds the users of the file that the cluster has imported to the import record, and stores the record if it changed.
+    /// A user who was created before the import counts too, since the file must not revive them either.
     pub(super) fn record_imports(&mut self) {
         if !self.supports_recovery() {
             return;
         }
         let view = self.journal.head();
-        for user in view.config.users.iter().filter(|user| view.get::<Origin>(&user.name).is_some()) {
+        let is_known = |name: &str| view.get::<Origin>(name).is_some() || view.user(name).is_some();
+        for user in view.config.users.iter().filter(|user| is_known(&user.name)) {
             self.recovery.note_imported(&user.name);
         }
         if let Some(record) = self.recovery.take_changed_record() {
@@ -65,8 +67,10 @@ impl Replica {
         origins.into_iter().for_each(|origin| self.change(origin, &mut Default::default()));
     }
 
+    /// For a user who already exists, an import writes only the origin, so the import record does not prevent it.
     fn is_importable(&self, user: &StaticUser) -> bool {
         let is_recorded = self.recovery.imported().contains(&user.name) && !mutants::on(Mutant::UsersFileReimported);
-        !is_recorded && self.journal.head().get::<Origin>(&user.name).is_none()
+        let view = self.journal.head();
+        view.get::<Origin>(&user.name).is_none() && (!is_recorded || view.user(&user.name).is_some())
     }
 }
