@@ -39,6 +39,8 @@ struct Loss {
     /// The version vectors of the nodes that have had an intact database at some time since the loss.
     sources: Vec<VersionVector>,
     is_accepted: bool,
+    /// True from a restore until the node's first publication.
+    is_restoring: bool,
 }
 
 impl Recovery {
@@ -52,7 +54,7 @@ impl Recovery {
             let is_detectable = if is_empty { node.published.is_some() } else { node.is_restored };
             // Restoring a lone node implies accepting its database.
             let is_accepted = !is_empty && view.pinned.is_empty();
-            node.loss = is_detectable.then_some(Loss { sources, is_accepted });
+            node.loss = is_detectable.then_some(Loss { sources, is_accepted, is_restoring: !is_empty });
         }
         node.booted = Some(view.clone());
         if node.loss.is_none() {
@@ -77,6 +79,10 @@ impl Recovery {
         node.published = Some(after.clone());
         if moment.plan.is_current(moment.node) {
             node.check_imports(moment.plan, before, after)?;
+        }
+        if let Some(loss) = &mut node.loss {
+            // Expulsions survive a restore. The first write applies them, and may leave the node without peers.
+            loss.is_accepted |= std::mem::take(&mut loss.is_restoring) && after.pinned.is_empty();
         }
         let is_serving = after.readiness.is_ready() || after.is_caught_up;
         let Some(loss) = node.loss.take_if(|_| is_serving || record.unconfirmed.is_none()) else { return Ok(()) };
