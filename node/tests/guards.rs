@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Value, json};
-use symbolon_core::ask::{Work, Worked};
+use symbolon_core::ask::{Unavailable, Work, Worked};
 use symbolon_core::config::MIN_CLIENT_SECRET_BYTES;
 use symbolon_node::mail::MAX_WAITING;
 use symbolon_node::mail_message::Message;
@@ -64,6 +64,16 @@ impl Mail for StalledMail {
     fn send(&self, _: Arc<Message>) -> Pending<Result<String, Unsent>> {
         Box::pin(std::future::pending())
     }
+}
+
+#[tokio::test]
+async fn page_with_status_503_shows_the_cause() {
+    let is_overloaded = Arc::new(AtomicBool::new(false));
+    let flag = is_overloaded.clone();
+    let world = world(|ports| ports.blocking_pool = Arc::new(Overloaded(ports.blocking_pool.clone(), flag))).await;
+    is_overloaded.store(true, Ordering::SeqCst);
+    let page = html(&Browser::new(&world).password("bob").await.expect(503));
+    assert!(page.contains(&Unavailable::Busy.to_string()), "{page}");
 }
 
 #[tokio::test]

@@ -509,11 +509,17 @@ pub(super) fn not_now(app: &Pages, why: &str) -> Response {
     wait(app, app.text.problem.not_now_lead(), why)
 }
 
-/// A page for somebody who can only try again later.
+/// A page for somebody who can only try again later. It shows `why` as a detail for operators.
 fn wait(app: &Pages, lead: Words<'_>, why: &str) -> Response {
     let (site, text) = (app.site(), &app.text.problem);
-    let page =
-        ProblemPage { site, headline: text.not_now(), lead, reader: text.for_makers(), problem: "", received: why };
+    let page = ProblemPage {
+        site,
+        headline: text.not_now(),
+        lead,
+        reader: text.for_operators(),
+        problem: why,
+        received: "",
+    };
     (StatusCode::SERVICE_UNAVAILABLE, render(&page)).into_response()
 }
 
