@@ -39,7 +39,7 @@ const TCP_CAPACITY: usize = 1024;
 const CALL_MS: u64 = 200;
 /// The length of a step of time. In each step the hosts run one after the other, and what they send arrives in a later
 /// step.
-const STEP_MS: u64 = 4;
+pub(super) const STEP_MS: u64 = 4;
 /// The longest run, in simulated time.
 const MAX_RUN: Duration = Duration::from_secs(24 * 3600);
 /// The plan begins at this time at the latest, even if some node is not up yet.

@@ -97,8 +97,7 @@ fn sample_process(world: &mut WholeWorld, node: usize) {
     let disk = place.disk();
     timeline.slow_disk.set(disk.slow_ms > 0, at_ms);
     if std::mem::replace(&mut timeline.disk_failures, disk.failures) != disk.failures {
-        timeline.disk_failed.set(true, at_ms);
-        (timeline.awaits_reboot_since_ms, timeline.failed_process) = (Some(at_ms), process);
+        timeline.write_failed(at_ms, process);
     }
 }
 

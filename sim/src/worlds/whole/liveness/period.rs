@@ -1,8 +1,11 @@
 //! Tracks when a condition was true, so that it can be compared with a request that the node handled at an unknown
 //! instant between sending and answer.
 
-/// Hosts run one after the other within a step of time, so their readings of true time differ by less than this.
-pub(super) const TOLERANCE_MS: u64 = 10;
+use super::super::world::STEP_MS;
+
+/// Hosts run one after the other within a step of time, so their readings of true time differ by up to a step. A node
+/// may react to an event only in the next step, and each of two readings is rounded to a millisecond.
+pub(super) const TOLERANCE_MS: u64 = 2 * STEP_MS + 2;
 
 /// The latest stretch of time in which a condition was true.
 #[derive(Clone, Copy, Default)]

@@ -102,8 +102,9 @@ fn has_cause(world: &WholeWorld, node: usize, reason: &str) -> Option<bool> {
     let may_lose_keys = is_misled || faults.membership || faults.data_loss;
     // A damaged frame may name an unknown sender.
     let is_garbled = plan.weather.corrupt > 0;
-    // Members refuse a node until they have pinned it, or have received the statement that admits it.
-    let may_be_unknown = plan.start != Start::Acquainted || plan.is_newcomer(node);
+    // Members refuse a node until they have pinned it, or have received the statement that admits it. A member
+    // may lose both with its data.
+    let may_be_unknown = plan.start != Start::Acquainted || plan.is_newcomer(node) || faults.data_loss;
     Some(match reason {
         "starting" => timeline.unwritten.overlaps(world.at_ms),
         "catching_up" => is_starting || is_misled,

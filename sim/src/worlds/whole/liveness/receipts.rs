@@ -9,7 +9,7 @@ use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_core::wire::row;
 
-use super::super::world::WholeWorld;
+use super::super::world::{STEP_MS, WholeWorld};
 use super::Exchange;
 use super::period::TOLERANCE_MS;
 use crate::plan::verb::MOST_SLOW;
@@ -172,7 +172,8 @@ fn check_time(world: &WholeWorld, exchange: &Exchange, receipt: &Receipt, timeou
     ensure!(has_waited || has_ended, "after only {took_ms} ms, although too few peers had the change");
     let is_delayed =
         timeline.paused.overlaps(asked_ms) || timeline.slow_disk.overlaps(asked_ms.saturating_sub(MOST_SLOW.ms()));
-    let latest_ms = timeout_ms + LOOKUPS_MS + 6 * weather.latency.max.ms() + 6 * weather.commit.max.ms();
+    // A message arrives only at the beginning of a step.
+    let latest_ms = timeout_ms + LOOKUPS_MS + 6 * (weather.latency.max.ms() + STEP_MS + weather.commit.max.ms());
     ensure!(took_ms <= latest_ms || is_delayed, "only after {took_ms} ms");
     Ok(())
 }

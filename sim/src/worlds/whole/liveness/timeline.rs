@@ -26,6 +26,8 @@ const LOOKUP_REFILL_MS: u64 = 1000;
 pub(super) struct Timeline {
     /// The process does not run, or was asked to stop.
     pub down: Period,
+    /// Whether the process has ended, and no replica has booted since.
+    has_ended: bool,
     pub paused: Period,
     pub slow_disk: Period,
     /// The database was lost, replaced or found damaged.
@@ -82,6 +84,7 @@ impl Timeline {
         match event {
             Seen::Booted { view, disk } => self.booted(at_ms, view, *disk),
             Seen::Ended => {
+                self.has_ended = true;
                 self.down.set(true, at_ms);
                 self.disk_failed.set(false, at_ms);
                 self.awaits_reboot_since_ms = None;
@@ -99,8 +102,21 @@ impl Timeline {
         }
     }
 
+    /// Records a write that failed in the latest step of time. A process that was stopping may have ended in the same
+    /// step, and the next process does not inherit the failure.
+    pub(super) fn write_failed(&mut self, at_ms: u64, process: u64) {
+        self.failed_process = process;
+        if self.has_ended {
+            self.disk_failed.mark(at_ms);
+        } else {
+            self.disk_failed.set(true, at_ms);
+            self.awaits_reboot_since_ms = Some(at_ms);
+        }
+    }
+
     fn booted(&mut self, at_ms: u64, view: &Arc<View>, disk: Continuity) {
         self.forget_replica(at_ms);
+        self.has_ended = false;
         self.boot.mark(at_ms);
         self.unwritten.set(true, at_ms);
         self.startup.set(true, at_ms);
