@@ -71,6 +71,8 @@ impl Member {
         let ready = self.request(("GET", "/readyz"), None, None);
         assert_eq!((ready.status, &ready.body["alarms"][0]["name"]), (503, &json!("unconfirmed")));
         assert_eq!(self.log_in("alice").status, 503);
+        let status = self.run(&["status"]).expect("the node reports its status").to_string();
+        assert!(status.contains("symbolon node accept-database"), "{status}");
         assert_eq!(self.request(("GET", "/jwks"), None, None).status, 503);
     }
 }

@@ -153,7 +153,8 @@ async fn ask_itself(address: &str) -> (String, Value, Value) {
     }
 }
 
-/// Parses a node's readiness response: its state, its version, and what is wrong with its store, such as a full disk.
+/// Parses a node's readiness response: its state, its version, and what is wrong with its store, such as a full disk or
+/// an unconfirmed database.
 fn said(ready: &Value) -> (String, Value, Value) {
     let names = |list: &str| {
         let names = ready[list].as_array().into_iter().flatten().filter_map(|one| one["name"].as_str());
@@ -164,6 +165,7 @@ fn said(ready: &Value) -> (String, Value, Value) {
     if !alarms.is_empty() {
         state += &format!(", ALARM: {alarms}");
     }
-    let store = ready["reasons"].as_array().into_iter().flatten().find(|one| one["name"] == "store");
+    let reason = |name: &str| ready["reasons"].as_array()?.iter().find(|one| one["name"] == name);
+    let store = reason("store").or_else(|| reason("unconfirmed"));
     (state, ready["version"].clone(), store.map_or(Value::Null, |one| one["detail"].clone()))
 }
