@@ -195,7 +195,7 @@ fn callers_come_on_top_of_what_the_seed_draws() {
         let is_callers = |act: &symbolon_sim::plan::Act| !plain.acts.contains(act);
         assert!(busy.acts.iter().filter(|act| is_callers(act)).count() >= 200, "seed {seed}");
         busy.acts.retain(|act| !is_callers(act));
-        (busy.link, busy.callers) = (plain.link, plain.callers);
+        (busy.link, busy.callers, busy.real_cryptography) = (plain.link, plain.callers, false);
         assert_eq!(busy, plain);
     }
 }

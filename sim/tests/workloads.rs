@@ -1,7 +1,7 @@
 //! Tests of generated workloads: steps find their targets, and plans with resolved patterns reproduce their runs.
 
 use symbolon_engine::shrink::{Bound, shrink};
-use symbolon_engine::{How, World as _};
+use symbolon_engine::{Failure, How, Plan as _, World as _};
 use symbolon_sim::coverage::Situation;
 use symbolon_sim::plan::{Plan, Verb, draw, draw_busy};
 use symbolon_sim::simulation::World;
@@ -46,6 +46,19 @@ fn shrunk_plan_has_concrete_names() {
     let shrunk = (0..20).find_map(|seed| shrink(&simulation, &simulation.draw(seed), bound));
     let text = shrunk.expect("a seed detects lost writes").plan.to_toml();
     assert!(text.contains("introspect") && !text.contains(['*', '|']) && !text.contains("patterns"), "{text}");
+}
+
+#[test]
+fn shrinking_never_leaves_nodes_running_through_a_long_wait() {
+    let steps = "[[step]]\ndo = { kill = true, for = \"9h\" }\n[[step]]\ndo = { wait = \"9h\" }";
+    let plan = parse(&format!("story = \"s\"\nnodes = 2\nforgiving = true\n{steps}"));
+    let failure = Failure { check: "promises", at_ms: 0, node: None, what: String::new() };
+    let is_tried_without = |acts| {
+        let mut smaller = plan.clone();
+        smaller.delete(acts);
+        smaller.keeps_dependencies(&plan, &failure)
+    };
+    assert_eq!([0..1, 1..2, 0..2].map(is_tried_without), [false, true, true]);
 }
 
 /// Creates three clients, deletes `c1`, and then requests 100 tokens for `c*`.

@@ -96,7 +96,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("digest-keeps-the-dead", Core(DigestKeepsTheDead), BySeeds(0))
         .does("Values that were replaced stay in the digest.")
         .breaks("design: digests and scrub"),
-    bug("your-incarnation-ignored", Core(YourIncarnationIgnored), BySeeds(102))
+    bug("your-incarnation-ignored", Core(YourIncarnationIgnored), BySeeds(134))
         .does("A node accepts data that was meant for its former incarnation.")
         .breaks("protocol: incarnations"),
     bug("presumed-is-said", Core(PresumedIsSaid), BySeeds(0))

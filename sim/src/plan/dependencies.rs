@@ -13,6 +13,8 @@ use super::{Act, Activity, Expect, On, Plan, Pulse, Span, Step, Verb, Weather, W
 const KINDS: [&str; 5] = ["client", "scope", "token", "session", "user"];
 /// The time that the more lenient control adds to the deadline of the failed expectation.
 const EXTRA_MS: u64 = 10_000;
+/// A wait of this length is cheap to simulate only while all nodes are down.
+const LONG_WAIT_MS: u64 = 300_000;
 
 /// Objects of a plan, each as its kind and name: `token t1`.
 type Objects = BTreeSet<String>;
@@ -41,6 +43,18 @@ pub(super) fn are_kept(smaller: &Plan, original: &Plan, failure: &Failure) -> bo
         && is_kept(failed)
         && required(original, earlier, failed).into_iter().all(is_kept)
         && !earlier.iter().enumerate().any(is_unrepaired)
+}
+
+/// The total length of the long waits during which some node runs. Without the step that kills all nodes before a wait
+/// of several days, a run would simulate each of their heartbeats.
+pub(super) fn long_uptime_ms(plan: &Plan) -> u64 {
+    let kills_all = |step: &Step| matches!(step.verb, Verb::Kill(_)) && step.on == On::default();
+    let previous = std::iter::once(None).chain(plan.steps().map(Some));
+    let waits = previous.zip(plan.steps()).filter_map(|(previous, step)| match &step.verb {
+        Verb::Wait(wait) if !previous.is_some_and(kills_all) => Some(wait.span.ms()),
+        _ => None,
+    });
+    waits.filter(|span_ms| *span_ms >= LONG_WAIT_MS).sum()
 }
 
 /// The earlier acts that decide the outcome of the failed one: the steps that create or change its objects, and the

@@ -117,6 +117,7 @@ impl symbolon_engine::Plan for Plan {
 
     fn keeps_dependencies(&self, original: &Plan, failure: &Failure) -> bool {
         dependencies::are_kept(self, original, failure)
+            && dependencies::long_uptime_ms(self) <= dependencies::long_uptime_ms(original)
     }
 
     fn controls(&self, failure: &Failure) -> Vec<Plan> {
