@@ -1,4 +1,4 @@
-# The verbs of the project. `make help` lists them; options follow in capitals, as in `make demo SHORT=1`.
+# `make help` lists the targets. Options are variables, as in `make demo SHORT=1`.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
@@ -16,51 +16,57 @@ PYTHON_SCRIPTS = .ci core/tests node/tests $(shell grep -sl '^\#!/usr/bin/env py
 on = $(filter-out 0,$(1))
 DEMO_FLAGS = $(if $(call on,$(INTERACTIVE)),--interactive) $(if $(call on,$(SHORT)),--short)
 
-# The cargo profile of the demo: `demo` is built soon, `release` is what everything else uses.
-PROFILE = demo
+# The cargo profile of the demo. The tests use `dev` too, so they reuse its build.
+PROFILE = dev
+TARGET = $(or $(CARGO_TARGET_DIR),target)
+# Naming one small test makes cargo choose the same features of every dependency as it does for `make test`.
+BINARIES = --workspace --bins --test closed_pipe
+MUTANTS = --workspace --features symbolon-core/mutants,symbolon-sim/mutants
 
-SIM = $(CARGO) run --quiet --release --bin symbolon-sim --
+SIM = $(CARGO) run --locked --quiet --release --bin symbolon-sim --
 flag = $(if $(2),--$(1) $(2))
 # What `make sim SEEDS=…` passes on.
 FLEET = $(call flag,world,$(WORLD)) $(call flag,jobs,$(JOBS)) $(call flag,shard,$(SHARD)) $(call flag,budget,$(BUDGET)) $(call flag,keep,$(KEEP))
 
 .PHONY: help
-help: ## list the verbs
+help: ## list the targets
 	@sed -nE 's/^([a-z]+):[^#]*## (.*)/  make \1|\2/p' $(MAKEFILE_LIST) | while IFS='|' read -r verb what; do printf '%-14s %s\n' "$$verb" "$$what"; done
 
 .PHONY: deps
-deps: ## install what the tests can use and is missing: Debian packages such as slapd, a Python reader of our frames
+deps: ## install the optional test dependencies: Debian packages such as slapd, Python packages and linters
 	@PYTHON_HOME='$(PYTHON_HOME)' .ci/deps
 
 .PHONY: build
-build: tools ## build the binaries `symbolon` and `symbolon-sim`, release
-	$(CARGO) build --release --bins
+build: tools ## build `symbolon` and `symbolon-sim` in release mode
+	$(CARGO) build --locked --release --bins
 
 .PHONY: demo
 demo: tools ## run three real nodes through scenarios/demo.toml; SHORT=1 is quick, INTERACTIVE=1 leaves them up, PROFILE=release is optimized
-	$(CARGO) build --profile $(PROFILE) --bins
-	$(CARGO) run --quiet --profile $(PROFILE) --bin symbolon-sim -- run scenarios/demo.toml --world live $(DEMO_FLAGS)
+	$(CARGO) build --locked --profile $(PROFILE) $(BINARIES)
+	$(TARGET)/$(PROFILE:dev=debug)/symbolon-sim run scenarios/demo.toml --world live $(DEMO_FLAGS)
 
 .PHONY: test
-test: lint ## formatting, lints, house rules, every test
+test: tools ## run every test of the default features
 	@if $(CARGO) nextest --version >/dev/null 2>&1; then \
-	    set -x; $(CARGO) nextest run --workspace; \
+	    set -x; $(CARGO) nextest run --locked --workspace; \
 	else \
-	    echo 'cargo-nextest is not here, so cargo test runs instead; to get it: cargo install --locked cargo-nextest'; \
-	    set -x; $(CARGO) test --workspace --lib --bins --tests; \
+	    set -x; $(CARGO) test --locked --workspace --lib --bins --tests; \
 	fi
-	$(CARGO) test --workspace --features symbolon-core/mutants,symbolon-sim/mutants --test mutants --test example
-	$(CARGO) test --workspace --features symbolon-core/mutants,symbolon-sim/mutants --test core mutant
+	$(CARGO) test --locked --workspace --doc
+
+.PHONY: check
+check: lint ## run the lints, and the tests of the features `kerberos` and `mutants`
 	CARGO='$(CARGO)' .ci/kerberos
-	$(CARGO) test --workspace --doc
+	$(CARGO) test --locked $(MUTANTS) --test mutants --test example
+	$(CARGO) test --locked $(MUTANTS) --test core mutant
 
 .PHONY: lint
 lint: tools ## check formatting and lints; warnings are errors
-	@$(CARGO) fmt --all --check || { echo 'formatting differs; to mend it: make fmt' >&2; exit 1; }
-	$(CARGO) clippy --workspace --all-targets -- -D warnings
+	@$(CARGO) fmt --all --check || { echo 'the code is not formatted; run `make fmt`' >&2; exit 1; }
+	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
 	@if python3 -m ruff --version >/dev/null 2>&1; then python3 -m ruff check --quiet --no-cache --select E4,E7,E9,F $(PYTHON_SCRIPTS); \
-	else echo 'ruff is not here, so the Python scripts are not linted; to get it: make deps'; fi
-	@! $(CARGO) tree -p symbolon-core -e no-dev -i getrandom 2>/dev/null | grep . || { echo 'symbolon-core draws randomness of the operating system: turn the feature off that brings getrandom in' >&2; exit 1; }
+	else echo 'ruff is not installed, so the Python scripts were not linted; run `make deps`'; fi
+	@! $(CARGO) tree -p symbolon-core -e no-dev -i getrandom 2>/dev/null | grep . || { echo 'symbolon-core must not depend on getrandom; disable the feature that adds it' >&2; exit 1; }
 
 .PHONY: fmt
 fmt: tools ## format all code
@@ -68,28 +74,28 @@ fmt: tools ## format all code
 
 .PHONY: packages
 packages: PROFILE = release
-packages: tools ## make archives, .deb files and container images for x86-64 and ARM: make packages [VERSION=1.2.3] [ARCHES=amd64] [PROFILE=demo] [PROGRAM=…]
+packages: tools ## build archives, .deb files and container images for x86-64 and ARM: make packages [VERSION=1.2.3] [ARCHES=amd64] [PROFILE=demo] [PROGRAM=…]
 	@VERSION='$(VERSION)' ARCHES='$(ARCHES)' PROFILE='$(PROFILE)' PROGRAM='$(PROGRAM)' packages/all
 
 .PHONY: bench
-bench: build ## measure; the table is printed, and target/bench/summary.json is for programs
-	$(CARGO) bench -p symbolon-core
+bench: build ## run the benchmarks; prints a table and writes target/bench/summary.json
+	$(CARGO) bench --locked -p symbolon-core
 	$(SIM) bench
 
 .PHONY: mutants
-mutants: tools ## hunt every planted bug with fresh seeds, and shrink its plan; ARGS='--only floor-lost --json'
-	$(CARGO) run --quiet --release -p symbolon-sim --features mutants --bin symbolon-sim -- mutants $(ARGS)
+mutants: tools ## search for every mutant with fresh seeds, and shrink its plan; ARGS='--only floor-lost --json'
+	$(CARGO) run --locked --quiet --release -p symbolon-sim --features mutants --bin symbolon-sim -- mutants $(ARGS)
 
 .PHONY: sim
-sim: build ## run many seeds: make sim SEEDS=0..1000 [WORLD=] [JOBS=] [SHARD=1/4] [BUDGET=] [KEEP=]; or anything, ARGS='run …'
+sim: build ## run many seeds: make sim SEEDS=0..1000 [WORLD=] [JOBS=] [SHARD=1/4] [BUDGET=] [KEEP=]; or any simulator command, ARGS='run …'
 	$(SIM) $(if $(SEEDS),fuzz --seeds $(SEEDS) $(FLEET),$(or $(ARGS),--help))
 
 .PHONY: fuzz
-fuzz: tools ## look for bytes that break a promise of a parser: make fuzz TIME=60 [TARGETS="message form"] [KEEP=1]; seconds for each target
+fuzz: tools ## fuzz the parsers: make fuzz TIME=60 [TARGETS="message form"] [KEEP=1]; TIME is in seconds per target
 	@KEEP='$(call on,$(KEEP))' .ci/fuzz $(or $(TIME),60) $(TARGETS)
 
 .PHONY: replay
-replay: $(if $(SEED),build,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=38`))) ## run one seed again, or a plan, and tell what happened: make replay SEED=38 [WORLD=]
+replay: $(if $(SEED),build,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=38`))) ## replay a seed or a scenario and print its timeline: make replay SEED=38 [WORLD=]
 	$(SIM) replay $(SEED) $(call flag,world,$(WORLD))
 
 .PHONY: docs
@@ -100,7 +106,7 @@ docs: ## build the manual as a searchable site in target/book; installs mdBook i
 	@echo 'open target/book/index.html'
 
 .PHONY: clean
-clean: ## remove all that was built, measured or installed here
+clean: ## remove all build output, benchmark results and installed tools
 	$(CARGO) clean
 
 .PHONY: tools
