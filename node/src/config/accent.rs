@@ -23,15 +23,16 @@ impl Accent {
     /// The text is not such a colour, or white text on the colour would be hard to read. In the second case the message
     /// suggests the nearest darker colour.
     pub fn parse(text: &str) -> Result<Accent, String> {
-        let light = Colour::parse(text).ok_or_else(|| format!("{text:?} is no colour such as #0b6a5c"))?;
+        let light = Colour::parse(text)
+            .ok_or_else(|| format!("{text:?} is not a valid color; expected a value such as #0b6a5c"))?;
         let contrast = light.contrast(WHITE);
         if contrast < MIN_CONTRAST {
             let darker = light.until_readable(BLACK, WHITE);
             // The contrast is truncated, not rounded: 4.49 must not read as 4.5.
             let contrast = (contrast * 10.0).floor() / 10.0;
             return Err(format!(
-                "{text:?} is too light: white text on it has a contrast of {contrast} to 1, and it takes {MIN_CONTRAST}; \
-                 {darker} would do"
+                "{text:?} is too light: white text on it has a contrast ratio of {contrast}:1, and {MIN_CONTRAST}:1 \
+                 is required; try {darker}"
             ));
         }
         Ok(Accent { light, dark: light.until_readable(WHITE, DARK) })

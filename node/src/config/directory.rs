@@ -93,15 +93,16 @@ impl DirectorySettings {
         let mut found = Vec::new();
         let is_of_use = !self.people.is_empty() || !self.nodes.is_empty();
         if !self.urls.is_empty() && !is_of_use {
-            let message = "is set, so directory.people must say below which entry people are, or directory.nodes where nodes are named";
+            let message =
+                "requires directory.people (the base DN for users) or directory.nodes (the base DN for node hosts)";
             found.push(("directory.urls", message.into()));
         }
         if self.urls.is_empty() && is_of_use {
-            let message = "must say where the directory is, since directory.people or directory.nodes is set";
+            let message = "is required when directory.people or directory.nodes is set";
             found.push(("directory.urls", message.into()));
         }
         if self.bind_dn.is_empty() != (self.password_file.is_none() && self.password.0.is_empty()) {
-            let message = "belongs together with directory.password_file: set both, or neither";
+            let message = "must be used together with directory.password_file: set both or neither";
             found.push(("directory.bind_dn", message.into()));
         }
         found
@@ -114,14 +115,17 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.urls",
         kind: OptionKind::List,
         default: Some(""),
-        meaning: "LDAP servers with the same entries, such as `ldaps://ldap.example.org`. The next one is asked when one does not answer. With `ldap://` the connection turns to TLS before anything is said (StartTLS). Empty: there is no directory.",
+        meaning: "URLs of the LDAP servers, such as `ldaps://ldap.example.org`. They must be replicas of one \
+                  directory, and are tried in order. `ldap://` connections are upgraded with StartTLS before any \
+                  data is sent. If empty, LDAP is disabled.",
         set: |s, v| urls(v.list()).map(|urls| s.directory.urls = urls),
     },
     Opt {
         key: "directory.ca",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "PEM file of the CAs by which these servers are known; by default those of the system.",
+        meaning: "PEM file with the CA certificates used to verify the LDAP servers. Defaults to the system trust \
+                  store.",
         set: |s, v| {
             s.directory.ca = v.maybe_path();
             Ok(())
@@ -131,7 +135,8 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.bind_dn",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The entry as which this node looks for people. It needs to read their names, and no more. Empty: nobody (anonymous).",
+        meaning: "DN that this node binds as to search for users. It needs only read access. If empty, the node \
+                  binds anonymously.",
         set: |s, v| {
             s.directory.bind_dn = v.text();
             Ok(())
@@ -141,7 +146,8 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.password_file",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "A file with the password of directory.bind_dn. Others may not read it, unless it is a secret that a container gets from outside.",
+        meaning: "File containing the password for `directory.bind_dn`. It must not be world-readable, unless it is \
+                  a secret mounted into a container.",
         set: |s, v| {
             s.directory.password_file = v.maybe_path();
             Ok(())
@@ -151,7 +157,8 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.password",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The password itself, which wins over directory.password_file. Give it as `SYMBOLON_DIRECTORY__PASSWORD`: other users of the machine can often read the configuration.",
+        meaning: "Password for `directory.bind_dn`. Overrides `directory.password_file`. Set it with \
+                  `SYMBOLON_DIRECTORY__PASSWORD`, because the configuration file is often readable by other users.",
         set: |s, v| {
             s.directory.password = Secret::of(&Zeroizing::new(v.text()));
             Ok(())
@@ -161,7 +168,7 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.timeout_ms",
         kind: number("milliseconds", 100, 12_000),
         default: Some("5000"),
-        meaning: "How long somebody waits for the directory who signs in. All servers share this time.",
+        meaning: "Maximum time that a sign-in waits for the directory. It is divided evenly among the servers.",
         set: |s, v| {
             s.directory.timeout = v.millis();
             Ok(())
@@ -171,7 +178,8 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.connections",
         kind: number("connections", 1, 256),
         default: Some("8"),
-        meaning: "Passwords that the directory checks for this node at one time. Others wait in a short line.",
+        meaning: "Maximum number of concurrent password checks against the directory. Further checks wait in a \
+                  short queue.",
         set: |s, v| {
             s.directory.connections = v.count();
             Ok(())
@@ -181,7 +189,7 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.people",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The entry below which people are, such as `ou=people,dc=example,dc=org`.",
+        meaning: "Base DN for user searches, such as `ou=people,dc=example,dc=org`.",
         set: |s, v| {
             s.directory.people = v.text();
             Ok(())
@@ -191,14 +199,16 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.filter",
         kind: OptionKind::Text,
         default: Some("(|(objectClass=person)(objectClass=nsPerson))"),
-        meaning: "Who of them may sign in, as an LDAP filter. Computers never do.",
+        meaning: "LDAP filter that selects the users who may sign in. Computer accounts are always excluded.",
         set: |s, v| filter(v.text()).map(|filter| s.directory.filter = filter),
     },
     Opt {
         key: "directory.login",
         kind: OptionKind::List,
         default: Some(""),
-        meaning: "Attributes that hold what people type as their user name, such as `uid` and `mail`. Who has no `preferred_username` is called by the first one. Empty: `uid`, and in Active Directory `sAMAccountName` and `userPrincipalName`.",
+        meaning: "Attributes that are matched against the username at sign-in, such as `uid` and `mail`. The first \
+                  is the fallback for `preferred_username`. Defaults to `uid`, or to `sAMAccountName` and \
+                  `userPrincipalName` for Active Directory.",
         set: |s, v| {
             s.directory.login = v.list().into_iter().map(attribute).collect::<Result<_, String>>()?;
             Ok(())
@@ -208,7 +218,9 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.id",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The attribute by which a person is known for ever, also under another name. Empty: `entryUUID`, and in Active Directory `objectGUID`. FreeIPA has `ipaUniqueID`, too. Once people signed in, leave it as it is: they would come back as others.",
+        meaning: "Attribute that permanently identifies a user, even after a rename. Defaults to `entryUUID`, or to \
+                  `objectGUID` for Active Directory. FreeIPA also provides `ipaUniqueID`. Do not change it after \
+                  users have signed in: they would be treated as new users.",
         set: |s, v| {
             let name = v.text();
             s.directory.id = if name.is_empty() { name } else { attribute(name)? };
@@ -219,7 +231,8 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.claims",
         kind: OptionKind::List,
         default: Some("preferred_username=uid, name=cn, given_name=givenName, family_name=sn, email=mail"),
-        meaning: "What becomes of attributes when somebody comes for the first time: each a standard claim and its attribute.",
+        meaning: "Mappings from standard claims to LDAP attributes, as `claim=attribute`. They are applied at a \
+                  user's first sign-in.",
         set: |s, v| {
             let claims = v.list().iter().map(|text| claim(text)).collect::<Result<Vec<_>, String>>()?;
             s.directory.claims = claims;
@@ -230,7 +243,8 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.trust_email",
         kind: OptionKind::Flag,
         default: Some("false"),
-        meaning: "Whether apps are told that e-mail addresses of the directory are verified. Leave it off where people change theirs by themselves.",
+        meaning: "Whether email addresses from the directory are reported to apps as verified. Leave this disabled \
+                  if users can change their own address.",
         set: |s, v| {
             s.directory.trusts_email = v.flag();
             Ok(())
@@ -240,14 +254,17 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.groups_attribute",
         kind: OptionKind::Text,
         default: Some("memberOf"),
-        meaning: "The attribute of a person that names their groups. Groups that hold these groups count, too, and so does the primary group of Active Directory.",
+        meaning: "User attribute that lists the user's groups. Nested groups and the Active Directory primary group \
+                  are also resolved.",
         set: |s, v| attribute(v.text()).map(|name| s.directory.groups_attribute = name),
     },
     Opt {
         key: "directory.groups_base",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The entry below which groups are looked for that name their members in `member`, `uniqueMember` or `memberUid`. Empty: the entries that directory.groups names, and those that hold them.",
+        meaning: "Base DN for searching groups that list their members in `member`, `uniqueMember` or `memberUid`. \
+                  If empty, the subtrees in `directory.groups` and the parent entries of the groups mapped there \
+                  are searched.",
         set: |s, v| {
             s.directory.groups_base = v.text();
             Ok(())
@@ -257,7 +274,11 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.groups",
         kind: OptionKind::List,
         default: Some(""),
-        meaning: "Groups here that follow from those. `\"cn=it,ou=groups,dc=example,dc=org = admins\"`: at each sign-in the person enters or leaves `admins`. `\"ou=groups,dc=example,dc=org\"`: all groups below that entry have their own names here, and are made when somebody is in them; what they give, they take away, and nothing else. Such a name never makes administrators. Other groups stay as they are.",
+        meaning: "Mappings from LDAP groups to Symbolon groups. With `\"cn=it,ou=groups,dc=example,dc=org = \
+                  admins\"`, the user is added to or removed from `admins` at each sign-in. With a subtree such as \
+                  `\"ou=groups,dc=example,dc=org\"`, every group in it maps to a group of the same name, which is \
+                  created on demand. A subtree mapping removes only memberships that it added, and never grants \
+                  administrator rights. Other groups are not affected.",
         set: |s, v| {
             let (branches, pairs): (Vec<String>, Vec<String>) =
                 v.list().into_iter().partition(|text| is_branch(text));
@@ -270,7 +291,9 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.nodes",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The entry below which the directory names the hosts that may be nodes, such as `cn=topology,cn=ipa,cn=etc,dc=example,dc=org` of FreeIPA. They count beside gossip.allowed_nodes. Empty: the directory has no say in this.",
+        meaning: "Base DN of the entries that list the hosts allowed to be nodes, such as \
+                  `cn=topology,cn=ipa,cn=etc,dc=example,dc=org` for FreeIPA. These hosts are allowed in addition to \
+                  `gossip.allowed_nodes`. If empty, the directory does not control which nodes are allowed.",
         set: |s, v| {
             s.directory.nodes = v.text();
             Ok(())
@@ -280,21 +303,22 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.nodes_filter",
         kind: OptionKind::Text,
         default: Some("(objectClass=ipaReplTopoSegment)"),
-        meaning: "Which entries name them, as an LDAP filter.",
+        meaning: "LDAP filter that selects the entries under `directory.nodes`.",
         set: |s, v| filter(v.text()).map(|filter| s.directory.nodes_filter = filter),
     },
     Opt {
         key: "directory.nodes_attributes",
         kind: OptionKind::List,
         default: Some("ipaReplTopoSegmentLeftNode, ipaReplTopoSegmentRightNode"),
-        meaning: "The attributes that hold their host names. A node is known by the host of its http.address.",
+        meaning: "Attributes that contain the host names of allowed nodes. They are compared with the host in each \
+                  node's `http.address`.",
         set: |s, v| attributes(v.list()).map(|names| s.directory.nodes_attributes = names),
     },
     Opt {
         key: "directory.nodes_interval_s",
         kind: number("seconds", 1, 24 * 3600),
         default: Some("60"),
-        meaning: "How often the directory is asked for them.",
+        meaning: "Interval at which the list of allowed hosts is refreshed from the directory.",
         set: |s, v| {
             s.directory.nodes_interval = v.seconds();
             Ok(())
@@ -309,7 +333,9 @@ fn urls(urls: Vec<String>) -> Result<Vec<String>, String> {
         authority.is_some_and(|authority| !authority.host().is_empty() && !authority.as_str().contains('@'))
     };
     match urls.iter().find(|url| !is_server(url)) {
-        Some(wrong) => Err(format!("{wrong:?} is no LDAP server such as ldaps://ldap.example.org")),
+        Some(wrong) => {
+            Err(format!("{wrong:?} is not a valid LDAP URL; expected a value such as ldaps://ldap.example.org"))
+        }
         None => Ok(urls),
     }
 }
@@ -317,13 +343,13 @@ fn urls(urls: Vec<String>) -> Result<Vec<String>, String> {
 fn filter(text: String) -> Result<String, String> {
     match text.starts_with('(') && ldap3::parse_filter(&text).is_ok() {
         true => Ok(text),
-        false => Err(format!("{text:?} is no LDAP filter such as (objectClass=person)")),
+        false => Err(format!("{text:?} is not a valid LDAP filter; expected a value such as (objectClass=person)")),
     }
 }
 
 fn attributes(names: Vec<String>) -> Result<Vec<String>, String> {
     match names.is_empty() {
-        true => Err("must name an attribute".to_owned()),
+        true => Err("must contain at least one attribute".to_owned()),
         false => names.into_iter().map(attribute).collect(),
     }
 }
@@ -334,7 +360,7 @@ fn attribute(name: String) -> Result<String, String> {
     let is_of_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-.;".contains(&byte);
     match filled(name)? {
         name if name.bytes().all(is_of_name) => Ok(name),
-        name => Err(format!("{name:?} is no name of an attribute")),
+        name => Err(format!("{name:?} is not a valid LDAP attribute name")),
     }
 }
 
@@ -348,7 +374,12 @@ fn is_branch(text: &str) -> bool {
 fn claim(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').map(|(claim, name)| (claim.trim().to_owned(), name.trim().to_owned()));
     let known = pair.filter(|(claim, _)| CLAIMS.contains(&claim.as_str()));
-    let right = || format!("{text:?} is no pair such as \"name=cn\"; there are {}", CLAIMS.join(", "));
+    let right = || {
+        format!(
+            "{text:?} is not a valid claim mapping such as \"name=cn\"; supported claims are {}",
+            CLAIMS.join(", ")
+        )
+    };
     let (claim, name) = known.ok_or_else(right)?;
     Ok((claim, attribute(name)?))
 }

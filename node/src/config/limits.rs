@@ -9,7 +9,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "limits.password_hashes",
         kind: number("hashes", 1, 64),
         default: Some("1"),
-        meaning: "Password hashes computed at one time; each takes a core and 19 MiB. Others wait in a short line.",
+        meaning: "Maximum number of password hashes computed concurrently. Each uses one CPU core and 19 MiB of \
+                  memory. Further requests wait in a short queue.",
         set: |s, v| {
             s.password_hashes = v.count();
             Ok(())
@@ -19,7 +20,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "limits.connections",
         kind: number("connections", 1, 100_000),
         default: Some("4096"),
-        meaning: "Open connections of callers and peers. When all are taken, a newcomer gets an idle one of the network that holds most.",
+        meaning: "Maximum number of open connections from clients and peers. At the limit, a new connection \
+                  replaces an idle one from the network with the most connections.",
         set: |s, v| {
             s.connections = v.count();
             Ok(())
@@ -29,7 +31,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "limits.scrub_interval_s",
         kind: number("seconds", 1, 365 * DAY_S),
         default: Some("21600"),
-        meaning: "Between two background checks of the database file.",
+        meaning: "Interval between background integrity checks of the database file.",
         set: |s, v| {
             s.scrub_interval = v.seconds();
             Ok(())
@@ -39,10 +41,16 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "health.listen",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "A second IP address and port for `/livez`, `/readyz` and `/metrics` alone, in plain HTTP, so that probes need no certificate: `127.0.0.1:9090`, or `0.0.0.0:9090` in a container. Empty: they are at http.listen only.",
+        meaning: "Additional IP address and port that serves only `/livez`, `/readyz` and `/metrics`, over plain \
+                  HTTP so that probes need no certificate. For example, `127.0.0.1:9090`, or `0.0.0.0:9090` in a \
+                  container. If empty, these endpoints are served only on `http.listen`.",
         set: |s, v| {
             let text = v.text();
-            let address = || text.parse().map_err(|_| format!("{text:?} is no address such as 127.0.0.1:9090"));
+            let address = || {
+                text.parse().map_err(|_| {
+                    format!("{text:?} is not a valid IP address and port; expected a value such as 127.0.0.1:9090")
+                })
+            };
             s.health_listen = if text.is_empty() { None } else { Some(address()?) };
             Ok(())
         },
@@ -51,8 +59,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "log.level",
         kind: OptionKind::Choice(&["error", "warn", "info", "debug", "trace"]),
         default: Some("info"),
-        meaning: "error: broken, needs a person. warn: wrong but handled. info: what an operator wants to have seen. debug, \
-                  trace: for finding out why.",
+        meaning: "Minimum severity of logged messages. `error`: failures that require an operator. `warn`: problems \
+                  that were handled. `info`: notable events. `debug` and `trace`: details for troubleshooting.",
         set: |s, v| {
             s.log_level = v.text();
             Ok(())
@@ -62,7 +70,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "log.format",
         kind: OptionKind::Choice(&["text", "json"]),
         default: Some("text"),
-        meaning: "Lines for people, or one JSON object a line.",
+        meaning: "Log format: human-readable text, or one JSON object per line.",
         set: |s, v| {
             s.log_json = v.text() == "json";
             Ok(())
@@ -72,7 +80,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "record.file",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "The file in which this node records what happens to it, for `symbolon-sim recording`. Former lines are beside it, in a file with `.1` at its end. Empty: nothing is recorded.",
+        meaning: "File in which this node records its events for `symbolon-sim recording`. Older events are rotated \
+                  to a file with the suffix `.1`. If empty, recording is disabled.",
         set: |s, v| {
             s.record_file = v.maybe_path();
             Ok(())
@@ -82,7 +91,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "record.max_mb",
         kind: number("megabytes", 1, 100_000),
         default: Some("64"),
-        meaning: "Both files together take no more than this. The oldest lines go first.",
+        meaning: "Maximum combined size of the two recording files. The oldest events are discarded first.",
         set: |s, v| {
             s.record_max_bytes = v.count() as u64 * 1_000_000;
             Ok(())

@@ -65,7 +65,11 @@ impl LinkSettings {
     }
 
     pub(super) fn set_listen(&mut self, text: &str) -> Result<(), String> {
-        let address = || text.parse().map_err(|_| format!("{text:?} is no address such as 127.0.0.1:8445"));
+        let address = || {
+            text.parse().map_err(|_| {
+                format!("{text:?} is not a valid IP address and port; expected a value such as 127.0.0.1:8445")
+            })
+        };
         self.listen = if text.is_empty() { None } else { Some(address()?) };
         Ok(())
     }
@@ -74,7 +78,7 @@ impl LinkSettings {
         let place = text.parse::<Authority>().ok();
         let is_place = place.is_some_and(|place| place.port_u16().is_some() && !text.contains('@'));
         if !text.is_empty() && !is_place {
-            return Err(format!("{text:?} is no host with a port, such as 10.0.0.1:8445"));
+            return Err(format!("{text:?} is not a valid host and port; expected a value such as 10.0.0.1:8445"));
         }
         self.address = text;
         Ok(())

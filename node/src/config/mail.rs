@@ -13,7 +13,7 @@ const TLS_PORT: u16 = 465;
 /// The port of servers that switch to TLS by STARTTLS (RFC 6409, section 3.1).
 const SUBMISSION_PORT: u16 = 587;
 /// The error message for a malformed mail server address.
-const EXAMPLE: &str = "is no mail server such as smtps://mail.example.org";
+const EXAMPLE: &str = "is not a valid SMTP URL such as smtps://mail.example.org";
 
 /// How mails leave this node.
 #[derive(Clone, Debug, Default)]
@@ -55,7 +55,7 @@ impl MailServer {
     fn parse(text: &str) -> Result<MailServer, String> {
         let text = text.trim().trim_end_matches('/');
         if text.contains('@') {
-            return Err(format!("{EXAMPLE}: the user goes into mail.user, and the password into mail.password_file"));
+            return Err(format!("{EXAMPLE}: set the username in mail.user and the password in mail.password_file"));
         }
         let wrong = || format!("{text:?} {EXAMPLE}");
         let (scheme, place) = text.split_once("://").ok_or_else(wrong)?;
@@ -73,8 +73,8 @@ impl MailServer {
         };
         match (is_tls, port) {
             _ if host.is_empty() => Err(wrong()),
-            (false, TLS_PORT) => Err(format!("port {port} speaks TLS from the start: write smtps://{host}")),
-            (true, SUBMISSION_PORT) => Err(format!("port {port} turns to TLS by itself: write smtp://{host}")),
+            (false, TLS_PORT) => Err(format!("port {port} uses implicit TLS: use smtps://{host}")),
+            (true, SUBMISSION_PORT) => Err(format!("port {port} uses STARTTLS: use smtp://{host}")),
             _ => Ok(MailServer { host, port, is_tls }),
         }
     }
@@ -86,16 +86,16 @@ impl MailSettings {
         let mut found = Vec::new();
         let is_used = self.from.is_some() || !self.user.is_empty();
         if self.server.is_none() && is_used {
-            found.push((
-                "mail.server",
-                "must say where the mail server is, since mail.from or mail.user is set".into(),
-            ));
+            found.push(("mail.server", "is required when mail.from or mail.user is set".into()));
         }
         if self.server.is_some() && self.from.is_none() {
-            found.push(("mail.from", "must say from whom mails are, such as \"login@example.org\"".into()));
+            found.push((
+                "mail.from",
+                "is required when mail.server is set: specify a sender such as \"login@example.org\"".into(),
+            ));
         }
         if self.user.is_empty() != (self.password_file.is_none() && self.password.0.is_empty()) {
-            found.push(("mail.user", "belongs together with mail.password_file: set both, or neither".into()));
+            found.push(("mail.user", "must be used together with mail.password_file: set both or neither".into()));
         }
         found
     }
@@ -107,7 +107,9 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "mail.server",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The mail server, such as `smtps://mail.example.org` (port 465) or `smtp://mail.example.org` (port 587), which turns to TLS before anything is said (STARTTLS). Only to this machine mails go without TLS, unless `mail.ca` is set. Empty: nobody gets mail.",
+        meaning: "URL of the SMTP server, such as `smtps://mail.example.org` (implicit TLS, port 465) or \
+                  `smtp://mail.example.org` (STARTTLS, port 587). TLS is required, except for an `smtp://` server \
+                  on a loopback address when `mail.ca` is not set. If empty, no email is sent.",
         set: |s, v| {
             let text = v.text();
             s.mail.server = if text.trim().is_empty() { None } else { Some(MailServer::parse(&text)?) };
@@ -118,7 +120,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "mail.from",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "From whom mails are: `login@example.org`, or with a name, `Example <login@example.org>`. Without one they have the name of the pages.",
+        meaning: "Sender address, such as `login@example.org` or `Example <login@example.org>`. The display name \
+                  defaults to the site name (`pages.name`).",
         set: |s, v| {
             let text = v.text();
             s.mail.from = if text.trim().is_empty() { None } else { Some(Sender::parse(&text)?) };
@@ -129,7 +132,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "mail.user",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "As whom this node signs in at the mail server. Empty: it does not.",
+        meaning: "Username for SMTP authentication. If empty, the node does not authenticate.",
         set: |s, v| {
             s.mail.user = v.text().trim().to_owned();
             Ok(())
@@ -139,7 +142,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "mail.password_file",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "A file with the password of mail.user. Others may not read it, unless it is a secret that a container gets from outside.",
+        meaning: "File containing the password for `mail.user`. It must not be world-readable, unless it is a \
+                  secret mounted into a container.",
         set: |s, v| {
             s.mail.password_file = v.maybe_path();
             Ok(())
@@ -149,7 +153,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "mail.password",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The password itself, which wins over mail.password_file. Give it as `SYMBOLON_MAIL__PASSWORD`: other users of the machine can often read the configuration.",
+        meaning: "Password for `mail.user`. Overrides `mail.password_file`. Set it with `SYMBOLON_MAIL__PASSWORD`, \
+                  because the configuration file is often readable by other users.",
         set: |s, v| {
             s.mail.password = Secret::of(&zeroize::Zeroizing::new(v.text()));
             Ok(())
@@ -159,7 +164,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "mail.ca",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "PEM file of the CAs by which the mail server is known; by default those of the system.",
+        meaning: "PEM file with the CA certificates used to verify the mail server. Defaults to the system trust \
+                  store.",
         set: |s, v| {
             s.mail.ca = v.maybe_path();
             Ok(())

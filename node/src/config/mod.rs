@@ -12,6 +12,7 @@ mod mail;
 pub mod options;
 mod pages;
 mod read;
+mod tokens;
 pub mod upstreams;
 mod users;
 
@@ -222,14 +223,17 @@ impl Settings {
         let mut found = Vec::new();
         if self.plain && !self.allow_plain && !self.listen.ip().is_loopback() {
             let message = format!(
-                "plain HTTP on {} would show every token and password to the network: set tls.cert and \
-                tls.key, or http.allow_plain = true behind a proxy that speaks TLS",
+                "plain HTTP on {} would expose tokens and passwords to the network: set tls.cert and tls.key, or \
+                 set http.allow_plain = true if a reverse proxy terminates TLS",
                 self.listen
             );
             found.push(("http.plain", message));
         }
         if self.listen.ip().is_unspecified() && self.address.is_empty() {
-            let message = format!("must be given when http.listen is {}: nobody can dial that", self.listen);
+            let message = format!(
+                "is required when http.listen is {}, because peers and browsers cannot connect to a wildcard address",
+                self.listen
+            );
             found.push(("http.address", message));
         }
         if self.gossip.heartbeat < self.gossip.interval {

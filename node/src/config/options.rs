@@ -1,14 +1,9 @@
 //! The table of options: the name, type, default and meaning of each, and the setting that it fills.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use symbolon_core::config::MAX_STAY_TTL;
-use symbolon_core::config::Registration;
-use symbolon_core::crypto::JwsAlgorithm;
-
-use super::{Settings, directory, limits, mail, pages, users};
+use super::{Settings, directory, limits, mail, pages, tokens, users};
 use crate::callers::Network;
 
 /// One option of the configuration.
@@ -73,12 +68,12 @@ impl OptionKind {
     /// For people.
     pub fn describe(self) -> String {
         match self {
-            OptionKind::Text => "text".to_owned(),
+            OptionKind::Text => "string".to_owned(),
             OptionKind::Path => "path".to_owned(),
             OptionKind::Flag => "true or false".to_owned(),
-            OptionKind::Number { unit, min, max } => format!("whole number of {unit}, {min} to {max}"),
+            OptionKind::Number { unit, min, max } => format!("integer from {min} to {max} ({unit})"),
             OptionKind::Choice(words) => format!("one of {}", words.join(", ")),
-            OptionKind::List => "array of text".to_owned(),
+            OptionKind::List => "array of strings".to_owned(),
         }
     }
 
@@ -114,7 +109,7 @@ impl OptionKind {
             | (OptionKind::Flag, given @ Given::Flag(_))
             | (OptionKind::Number { .. }, given @ Given::Number(_))
             | (OptionKind::List, given @ Given::List(_)) => Ok(given),
-            (_, Given::Text(text)) => Err(self.expected(format!("the text {text:?}"))),
+            (_, Given::Text(text)) => Err(self.expected(format!("the string {text:?}"))),
             (_, Given::Flag(flag)) => Err(self.expected(flag)),
             (_, Given::Number(n)) => Err(self.expected(n)),
             (_, Given::List(_)) => Err(self.expected("an array")),
@@ -187,6 +182,7 @@ pub(super) const fn number(unit: &'static str, min: u64, max: u64) -> OptionKind
 pub fn all() -> impl Iterator<Item = &'static Opt> + Clone {
     OPTIONS
         .iter()
+        .chain(tokens::OPTIONS)
         .chain(users::OPTIONS)
         .chain(limits::OPTIONS)
         .chain(pages::OPTIONS)
@@ -200,28 +196,29 @@ const OPTIONS: &[Opt] = &[
         key: "cluster.name",
         kind: OptionKind::Text,
         default: Some("symbolon"),
-        meaning: "The cluster's name, the same on every node. Frames of another cluster are refused.",
+        meaning: "Name of the cluster. It must be the same on every node; messages from other clusters are rejected.",
         set: |s, v| filled(v.text()).map(|text| s.cluster_name = text),
     },
     Opt {
         key: "cluster.issuer",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The issuer identifier (RFC 8414), the same on every node. Empty: http.address, which suits a lone node. In the environment `SYMBOLON_ISSUER` is enough.",
+        meaning: "Issuer URL (RFC 8414). It must be the same on every node. Defaults to `http.address`, which is \
+                  suitable for a single node. The environment variable can be shortened to `SYMBOLON_ISSUER`.",
         set: |s, v| origin(v.text(), true).map(|text| s.issuer = text),
     },
     Opt {
         key: "node.name",
         kind: OptionKind::Text,
         default: Some("n1"),
-        meaning: "A name for people, in logs, statistics and the node's record.",
+        meaning: "Display name of this node, used in logs, statistics and the node's record.",
         set: |s, v| filled(v.text()).map(|text| s.node_name = text),
     },
     Opt {
         key: "node.data_dir",
         kind: OptionKind::Path,
         default: Some("data"),
-        meaning: "Where the database lies. Each node has one of its own.",
+        meaning: "Directory for this node's database. Each node requires its own directory.",
         set: |s, v| {
             s.data_dir = v.path();
             Ok(())
@@ -231,14 +228,17 @@ const OPTIONS: &[Opt] = &[
         key: "node.identity_file",
         kind: OptionKind::Path,
         default: Some("identity.key"),
-        meaning: "The node's private identity, of mode 0600, made by `symbolon init`. Whoever has it is this node.",
+        meaning: "File containing the node's private keys, created by `symbolon init` with mode 0600. Keep it \
+                  secret: a copy is enough to impersonate the node.",
         set: |s, v| filled(v.text()).map(|text| s.identity_file = text.into()),
     },
     Opt {
         key: "node.identity_key_file",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "The key of an identity that `symbolon identity protect` protects, best on another disk. Empty: the systemd credential `symbolon-identity-key`, the variable `SYMBOLON_IDENTITY_KEY`, or the terminal.",
+        meaning: "File containing the key for an identity encrypted with `symbolon identity protect`, preferably on \
+                  a different disk. If empty, the key is read from the systemd credential `symbolon-identity-key`, \
+                  the environment variable `SYMBOLON_IDENTITY_KEY`, or the terminal.",
         set: |s, v| {
             s.identity_key_file = v.maybe_path();
             Ok(())
@@ -251,7 +251,9 @@ const OPTIONS: &[Opt] = &[
         meaning: "The IP address and port to listen on.",
         set: |s, v| {
             let text = v.text();
-            s.listen = text.parse().map_err(|_| format!("{text:?} is no address such as 127.0.0.1:8080"))?;
+            s.listen = text.parse().map_err(|_| {
+                format!("{text:?} is not a valid IP address and port; expected a value such as 127.0.0.1:8080")
+            })?;
             Ok(())
         },
     },
@@ -259,14 +261,16 @@ const OPTIONS: &[Opt] = &[
         key: "http.address",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The origin at which peers and browsers reach this node. Empty: made of http.listen, unless that is 0.0.0.0.",
+        meaning: "Origin at which peers and browsers reach this node. Derived from `http.listen` by default, and \
+                  required if that is a wildcard address such as `0.0.0.0`.",
         set: |s, v| origin(v.text(), false).map(|text| s.address = text),
     },
     Opt {
         key: "http.plain",
         kind: OptionKind::Flag,
         default: Some("false"),
-        meaning: "Plain HTTP instead of TLS: on loopback only, unless http.allow_plain is set.",
+        meaning: "Serve plain HTTP instead of HTTPS. Allowed only on a loopback address, unless `http.allow_plain` \
+                  is set.",
         set: |s, v| {
             s.plain = v.flag();
             Ok(())
@@ -276,7 +280,7 @@ const OPTIONS: &[Opt] = &[
         key: "http.allow_plain",
         kind: OptionKind::Flag,
         default: Some("false"),
-        meaning: "Allows plain HTTP on other addresses, for a proxy in front that speaks TLS.",
+        meaning: "Allow plain HTTP on non-loopback addresses, for use behind a reverse proxy that terminates TLS.",
         set: |s, v| {
             s.allow_plain = v.flag();
             Ok(())
@@ -286,21 +290,26 @@ const OPTIONS: &[Opt] = &[
         key: "http.balancers",
         kind: OptionKind::List,
         default: Some(""),
-        meaning: "The load balancers in front, as addresses or networks such as `10.0.0.0/8`. Each of their connections has to begin with a PROXY header (version 1 or 2) that names the caller. Connections of others must not.",
+        meaning: "Trusted load balancers, as IP addresses or networks such as `10.0.0.0/8`. Their connections must \
+                  start with a PROXY protocol header (version 1 or 2) containing the client address. Other \
+                  connections must not send this header.",
         set: |s, v| networks(v).map(|networks| s.callers.balancers = networks),
     },
     Opt {
         key: "http.proxies",
         kind: OptionKind::List,
         default: Some(""),
-        meaning: "The proxies in front that end TLS, as addresses or networks. Callers are those whom they name in `X-Forwarded-For`. Whoever is in such a network can name anybody, so it holds proxies alone.",
+        meaning: "Trusted reverse proxies that terminate TLS, as IP addresses or networks. The client address is \
+                  read from their `X-Forwarded-For` header. Any host in these networks can spoof client addresses, \
+                  so list only proxies.",
         set: |s, v| networks(v).map(|networks| s.callers.proxies = networks),
     },
     Opt {
         key: "http.direct",
         kind: OptionKind::Flag,
         default: Some("false"),
-        meaning: "Whether all callers reach this node without a proxy. With this, with `balancers` or with `proxies`, wrong passwords are also counted by the address of the caller.",
+        meaning: "Whether all clients connect to this node directly, without a proxy. If this option, `balancers` \
+                  or `proxies` is set, failed password attempts are also rate-limited by client address.",
         set: |s, v| {
             s.callers.are_direct = v.flag();
             Ok(())
@@ -310,7 +319,8 @@ const OPTIONS: &[Opt] = &[
         key: "http.drain_s",
         kind: number("seconds", 0, 3600),
         default: Some("0"),
-        meaning: "On SIGTERM, `/readyz` says 503 for so long before the node stops to take connections, so that load balancers send callers elsewhere first.",
+        meaning: "Time after SIGTERM during which `/readyz` returns 503 while the node still accepts connections, \
+                  so that load balancers can move traffic to other nodes.",
         set: |s, v| {
             s.drain = v.seconds();
             Ok(())
@@ -320,7 +330,7 @@ const OPTIONS: &[Opt] = &[
         key: "tls.cert",
         kind: OptionKind::Path,
         default: Some("tls/server.pem"),
-        meaning: "The certificate chain, PEM, the server's own first.",
+        meaning: "PEM file with the certificate chain, starting with the server certificate.",
         set: |s, v| {
             s.tls_cert = v.path();
             Ok(())
@@ -330,7 +340,7 @@ const OPTIONS: &[Opt] = &[
         key: "tls.key",
         kind: OptionKind::Path,
         default: Some("tls/server.key"),
-        meaning: "The private key of the certificate, PEM (PKCS#8).",
+        meaning: "PEM file with the certificate's private key (PKCS#8).",
         set: |s, v| {
             s.tls_key = v.path();
             Ok(())
@@ -340,10 +350,15 @@ const OPTIONS: &[Opt] = &[
         key: "mtls.listen",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The IP address and port at which clients may show a certificate (RFC 8705), beside http.listen; the certificate of the server is the same. Empty: nowhere.",
+        meaning: "Additional IP address and port on which clients can authenticate with a certificate (mutual TLS, \
+                  RFC 8705). It uses the same server certificate as `http.listen`. If empty, mutual TLS is disabled.",
         set: |s, v| {
             let text = v.text();
-            let address = || text.parse().map_err(|_| format!("{text:?} is no address such as 127.0.0.1:8444"));
+            let address = || {
+                text.parse().map_err(|_| {
+                    format!("{text:?} is not a valid IP address and port; expected a value such as 127.0.0.1:8444")
+                })
+            };
             s.mtls_listen = if text.is_empty() { None } else { Some(address()?) };
             Ok(())
         },
@@ -352,14 +367,15 @@ const OPTIONS: &[Opt] = &[
         key: "mtls.address",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The origin at which clients reach that port, the same on every node. Empty: the host of the issuer, with the port of mtls.listen.",
+        meaning: "Origin at which clients reach the mutual TLS port. It must be the same on every node. Defaults to \
+                  the issuer's host with the port of `mtls.listen`.",
         set: |s, v| origin(v.text(), false).map(|text| s.mtls_address = text),
     },
     Opt {
         key: "mtls.ca",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "PEM file of the CAs that vouch for the names in certificates of clients, for `tls_client_auth`.",
+        meaning: "PEM file with the CA certificates used to verify client certificates for `tls_client_auth`.",
         set: |s, v| {
             s.mtls_ca = v.maybe_path();
             Ok(())
@@ -369,7 +385,8 @@ const OPTIONS: &[Opt] = &[
         key: "mtls.revoked",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "PEM file of the revocation lists (X509 CRL) of those CAs. It is taken up as soon as it changes, also for connections that are open.",
+        meaning: "PEM file with the certificate revocation lists (CRLs) of the CAs in `mtls.ca`. It is reloaded \
+                  automatically when it changes, and also applies to open connections.",
         set: |s, v| {
             s.mtls_revoked = v.maybe_path();
             Ok(())
@@ -379,7 +396,9 @@ const OPTIONS: &[Opt] = &[
         key: "gossip.ca",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "The certificates, PEM, that sign the TLS certificates of peers. Empty: any certificate counts, since frames between nodes are signed and encrypted by themselves.",
+        meaning: "PEM file with the CA certificates used to verify peers' TLS certificates. If empty, any \
+                  certificate is accepted, because messages between nodes are signed and encrypted independently of \
+                  TLS.",
         set: |s, v| {
             s.gossip_ca = v.maybe_path();
             Ok(())
@@ -389,7 +408,8 @@ const OPTIONS: &[Opt] = &[
         key: "gossip.interval_ms",
         kind: number("milliseconds", 50, 3_600_000),
         default: Some("2000"),
-        meaning: "Between two rounds of the idle schedule. Local changes do not wait for it.",
+        meaning: "Interval between scheduled gossip rounds. Local changes are pushed without waiting for the next \
+                  round.",
         set: |s, v| {
             s.gossip.interval = v.millis();
             Ok(())
@@ -399,7 +419,7 @@ const OPTIONS: &[Opt] = &[
         key: "gossip.heartbeat_ms",
         kind: number("milliseconds", 50, 3_600_000),
         default: Some("30000"),
-        meaning: "A peer that is known to be equal is still asked this often.",
+        meaning: "Maximum interval between rounds with a peer that is already in sync.",
         set: |s, v| {
             s.gossip.heartbeat = v.millis();
             Ok(())
@@ -409,7 +429,7 @@ const OPTIONS: &[Opt] = &[
         key: "gossip.fanout",
         kind: number("peers", 1, 64),
         default: Some("3"),
-        meaning: "Peers spoken to in one round of the schedule.",
+        meaning: "Number of peers contacted in each scheduled round.",
         set: |s, v| {
             s.gossip.fanout = v.count();
             Ok(())
@@ -419,7 +439,7 @@ const OPTIONS: &[Opt] = &[
         key: "gossip.debounce_ms",
         kind: number("milliseconds", 0, 10_000),
         default: Some("5"),
-        meaning: "A local change waits this long for company before it is pushed.",
+        meaning: "Delay before a local change is pushed, so that several changes can be sent together.",
         set: |s, v| {
             s.gossip.debounce = v.millis();
             Ok(())
@@ -429,7 +449,7 @@ const OPTIONS: &[Opt] = &[
         key: "gossip.round_timeout_ms",
         kind: number("milliseconds", 100, 600_000),
         default: Some("5000"),
-        meaning: "How long a round may take before it counts as failed.",
+        meaning: "Timeout for a gossip round.",
         set: |s, v| {
             s.gossip.round_timeout = v.millis();
             Ok(())
@@ -439,7 +459,7 @@ const OPTIONS: &[Opt] = &[
         key: "gossip.max_clock_drift_ms",
         kind: number("milliseconds", 100, 600_000),
         default: Some("10000"),
-        meaning: "Peers whose clocks differ by more are refused.",
+        meaning: "Maximum clock difference between nodes. Messages from peers that exceed it are rejected.",
         set: |s, v| {
             s.gossip.max_clock_drift = v.millis();
             Ok(())
@@ -449,7 +469,8 @@ const OPTIONS: &[Opt] = &[
         key: "gossip.remove_horizon_s",
         kind: number("seconds", 60, 3650 * DAY_S),
         default: Some("2592000"),
-        meaning: "A removed entry that not every peer acknowledged is forgotten after this; nothing comes back by it.",
+        meaning: "Time after which a tombstone is dropped even if some peers have not acknowledged it. This never \
+                  causes deleted entries to reappear.",
         set: |s, v| {
             s.gossip.remove_horizon = v.seconds();
             Ok(())
@@ -459,7 +480,8 @@ const OPTIONS: &[Opt] = &[
         key: "gossip.allowed_nodes",
         kind: OptionKind::List,
         default: Some(""),
-        meaning: "Nodes that may speak, by their ids, their names, or the hosts of their addresses. Empty: every pinned peer.",
+        meaning: "Allowlist of nodes, by node ID, name or the host in their address. If empty, every pinned peer is \
+                  allowed.",
         set: |s, v| {
             s.allowed_nodes = v.list().into_iter().collect();
             Ok(())
@@ -469,7 +491,9 @@ const OPTIONS: &[Opt] = &[
         key: "gossip.kerberos_realm",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The Kerberos realm whose tickets bring new nodes in, from hosts that gossip.allowed_nodes or the directory names. Only in builds with the feature `kerberos`. Empty: none does.",
+        meaning: "Kerberos realm whose tickets allow new nodes to join from hosts listed in `gossip.allowed_nodes` \
+                  or the directory. Requires a binary compiled with the `kerberos` feature. If empty, joining with \
+                  Kerberos is disabled.",
         set: |s, v| {
             s.gossip.kerberos_realm = v.text();
             Ok(())
@@ -479,12 +503,14 @@ const OPTIONS: &[Opt] = &[
         key: "kubernetes.account",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The service account, as NAMESPACE/NAME, whose pods may join this cluster by a token of theirs. Every pod also needs link.secret_file. Empty: none may.",
+        meaning: "Kubernetes service account, as NAMESPACE/NAME, whose pods may join the cluster with a service \
+                  account token. Every pod also requires `link.secret_file`. If empty, joining with a token is \
+                  disabled.",
         set: |s, v| {
             let account = v.text();
             let parts: Vec<&str> = account.split('/').collect();
             if !account.is_empty() && (parts.len() != 2 || parts.contains(&"")) {
-                return Err(format!("takes NAMESPACE/NAME, such as auth/symbolon, not {account:?}"));
+                return Err(format!("expected NAMESPACE/NAME, such as auth/symbolon, found {account:?}"));
             }
             s.kubernetes_account = account;
             Ok(())
@@ -494,7 +520,8 @@ const OPTIONS: &[Opt] = &[
         key: "kubernetes.token_file",
         kind: OptionKind::Path,
         default: Some("/var/run/secrets/symbolon/token"),
-        meaning: "The token with which this node joins as a pod, from a projected volume with the audience `symbolon`.",
+        meaning: "File containing the service account token that this pod uses to join, from a projected volume \
+                  with the audience `symbolon`.",
         set: |s, v| {
             s.kubernetes_token_file = v.path();
             Ok(())
@@ -504,21 +531,26 @@ const OPTIONS: &[Opt] = &[
         key: "link.listen",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The IP address and port of the replica link, on which members alone speak with each other. Empty: nobody can call this node there. It still calls members that have such a port, and speaks over HTTP with all others.",
+        meaning: "IP address and port of the replica link, which carries only traffic between members. If empty, \
+                  this node accepts no link connections. It still connects to members that have a link port, and \
+                  uses HTTP for the others.",
         set: |s, v| s.link.set_listen(&v.text()),
     },
     Opt {
         key: "link.address",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The host and port at which other members reach that port. Empty: the host of http.address, with the port of link.listen.",
+        meaning: "Host and port at which other members reach the replica link. Defaults to the host of \
+                  `http.address` with the port of `link.listen`.",
         set: |s, v| s.link.set_address(v.text()),
     },
     Opt {
         key: "link.mode",
         kind: OptionKind::Choice(&["off", "permissive", "required"]),
         default: Some("off"),
-        meaning: "Whether members prove a secret that they share, beside their identities. off: no. permissive: they do, and take members that show none. required: they take nobody without it.",
+        meaning: "Whether members authenticate with a shared link secret in addition to their identities. `off`: \
+                  the secret is not used. `permissive`: the secret is used, but members without one are accepted. \
+                  `required`: members without the secret are rejected.",
         set: |s, v| {
             s.link.set_mode(&v.text());
             Ok(())
@@ -528,7 +560,8 @@ const OPTIONS: &[Opt] = &[
         key: "link.secret_file",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "The file with that secret, of mode 0600: what `symbolon cluster secret` prints. The secret itself can be given in the environment, as `SYMBOLON_LINK__SECRET`, and never here.",
+        meaning: "File containing the link secret, with mode 0600. Generate a secret with `symbolon cluster \
+                  secret`. The secret can also be set in `SYMBOLON_LINK__SECRET`, but not in the configuration file.",
         set: |s, v| {
             s.link.secret_file = v.maybe_path();
             Ok(())
@@ -538,120 +571,10 @@ const OPTIONS: &[Opt] = &[
         key: "link.previous_secret_file",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "The file with another secret that is taken too, while the secret changes. In the environment: `SYMBOLON_LINK__PREVIOUS_SECRET`.",
+        meaning: "File containing a second link secret that is also accepted during rotation. The secret can also \
+                  be set in `SYMBOLON_LINK__PREVIOUS_SECRET`.",
         set: |s, v| {
             s.link.previous_secret_file = v.maybe_path();
-            Ok(())
-        },
-    },
-    Opt {
-        key: "tokens.access_ttl_s",
-        kind: number("seconds", 1, DAY_S),
-        default: Some("600"),
-        meaning: "Lifetime of access tokens, unless the client has one of its own.",
-        set: |s, v| {
-            s.tokens.access_ttl = v.seconds();
-            Ok(())
-        },
-    },
-    Opt {
-        key: "tokens.session_ttl_s",
-        kind: number("seconds", 60, 30 * DAY_S),
-        default: Some("28800"),
-        meaning: "Lifetime of sessions.",
-        set: |s, v| {
-            s.tokens.session_ttl = v.seconds();
-            Ok(())
-        },
-    },
-    Opt {
-        key: "tokens.stay_ttl_s",
-        kind: number("seconds", 0, MAX_STAY_TTL.as_secs()),
-        default: Some("2505600"),
-        meaning: "Lifetime of the sessions of people who tick \"Stay signed in\". With 0 the sign-in page has no such box.",
-        set: |s, v| {
-            s.tokens.stay_ttl = v.seconds();
-            Ok(())
-        },
-    },
-    Opt {
-        key: "tokens.key_lifetime_s",
-        kind: number("seconds", 60, 3650 * DAY_S),
-        default: Some("2592000"),
-        meaning: "Age at which a signing key is succeeded by the next.",
-        set: |s, v| {
-            s.tokens.key_lifetime = v.seconds();
-            Ok(())
-        },
-    },
-    Opt {
-        key: "tokens.jwks_max_age_s",
-        kind: number("seconds", 0, DAY_S),
-        default: Some("60"),
-        meaning: "How long others may cache the JWKS. A rotated key waits this long before it signs.",
-        set: |s, v| {
-            s.tokens.jwks_max_age = v.seconds();
-            Ok(())
-        },
-    },
-    Opt {
-        key: "tokens.password_login",
-        kind: OptionKind::Text,
-        default: Some(""),
-        meaning: "The id of the client whose tokens people get at /api/login, for user name and password alone. Empty: they get none.",
-        set: |s, v| {
-            s.tokens.password_login = v.text();
-            Ok(())
-        },
-    },
-    Opt {
-        key: "tokens.id_token_algorithms",
-        kind: OptionKind::List,
-        default: Some("ES256,RS256"),
-        meaning: "Algorithms that ID tokens can be signed with. ES256 is always there. RS256 and EdDSA are for clients that know no ES256, and ML-DSA-44 for those who prepare for quantum computers.",
-        set: |s, v| algorithms(&v.list()).map(|algorithms| s.tokens.id_token_algorithms = algorithms),
-    },
-    Opt {
-        key: "tokens.codes",
-        kind: OptionKind::Choice(&["eventual", "strict"]),
-        default: Some("eventual"),
-        meaning: "How a code is used once. eventual: any node gives tokens at once, and two uses void each other when their nodes hear of them. strict: only once a majority of all nodes knows of the use.",
-        set: |s, v| {
-            s.tokens.strict_codes = v.text() == "strict";
-            Ok(())
-        },
-    },
-    Opt {
-        key: "clients.registration",
-        kind: OptionKind::Choice(&["off", "token", "open"]),
-        default: Some("off"),
-        meaning: "Who may register apps beside administrators: nobody, whoever has an access token with the scope `register_clients`, or anybody.",
-        set: |s, v| {
-            s.registration = match v.text().as_str() {
-                "open" => Registration::Open,
-                "token" => Registration::Token,
-                _ => Registration::Off,
-            };
-            Ok(())
-        },
-    },
-    Opt {
-        key: "outgoing.ca",
-        kind: OptionKind::Path,
-        default: Some(""),
-        meaning: "PEM file of the CAs by which servers of others are known, such as those where apps publish their keys; by default those of the system.",
-        set: |s, v| {
-            s.outgoing_ca = v.maybe_path();
-            Ok(())
-        },
-    },
-    Opt {
-        key: "outgoing.private_addresses",
-        kind: OptionKind::Flag,
-        default: Some("false"),
-        meaning: "Whether the node also calls private and loopback addresses that apps name. Only where no app registers itself, or for tests: whoever registers one could reach your network.",
-        set: |s, v| {
-            s.calls_private_addresses = v.flag();
             Ok(())
         },
     },
@@ -666,21 +589,9 @@ pub(super) fn filled(text: String) -> Result<String, String> {
     if text.is_empty() { Err("must not be empty".to_owned()) } else { Ok(text) }
 }
 
-/// Parses the names of signing algorithms, which must include ES256.
-fn algorithms(names: &[String]) -> Result<BTreeSet<JwsAlgorithm>, String> {
-    let known = || JwsAlgorithm::ALL.map(JwsAlgorithm::name).join(", ");
-    let parse = |name: &String| {
-        JwsAlgorithm::parse(name).ok_or_else(|| format!("{name:?} is no algorithm here; there are {}", known()))
-    };
-    let algorithms = names.iter().map(parse).collect::<Result<BTreeSet<_>, _>>()?;
-    match algorithms.contains(&JwsAlgorithm::Es256) {
-        true => Ok(algorithms),
-        false => Err("must name ES256, which signs for all clients that ask for nothing else".to_owned()),
-    }
-}
-
 fn networks(given: Given) -> Result<Vec<Network>, String> {
-    let wrong = |text: &str| format!("{text:?} is no address, and no network such as 10.0.0.0/8");
+    let wrong =
+        |text: &str| format!("{text:?} is not a valid IP address or network; expected a value such as 10.0.0.0/8");
     given.list().into_iter().map(|text| Network::parse(&text).ok_or_else(|| wrong(&text))).collect()
 }
 
@@ -689,7 +600,7 @@ fn origin(text: String, path: bool) -> Result<String, String> {
     if text.is_empty() {
         return Ok(text);
     }
-    let wrong = || format!("{text:?} is no origin such as https://10.0.0.1:8443");
+    let wrong = || format!("{text:?} is not a valid origin; expected a value such as https://10.0.0.1:8443");
     let uri: hyper::Uri = text.parse().map_err(|_| wrong())?;
     let is_http = matches!(uri.scheme_str(), Some("http" | "https"));
     if !is_http || uri.authority().is_none() || uri.query().is_some() || (!path && uri.path() != "/") {

@@ -18,14 +18,15 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "pages.name",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "What people call this place, on every page. At most 60 characters. Empty: the host of the issuer.",
+        meaning: "Site name shown on every page, at most 60 characters. Defaults to the issuer's host.",
         set: |s, v| line(v.text(), MAX_NAME_CHARS).map(|text| s.pages_name = text),
     },
     Opt {
         key: "pages.logo",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "A picture beside the name: PNG, JPEG, WebP or SVG, at most 64 KiB. It is 28 pixels high there, and at most 192 wide.",
+        meaning: "Logo shown next to the site name: a PNG, JPEG, WebP or SVG file of at most 64 KiB. It is \
+                  displayed 28 pixels high and at most 192 pixels wide.",
         set: |s, v| {
             s.pages_logo = v.maybe_path();
             Ok(())
@@ -35,7 +36,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "pages.accent",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "The colour of the main button, such as `#0b6a5c`. White text on it must be readable: a contrast of 4.5 to 1. Dark pages get a lighter one.",
+        meaning: "Color of the primary button, such as `#0b6a5c`. It must have a contrast ratio of at least 4.5:1 \
+                  with white text. Dark mode uses a lighter shade.",
         set: |s, v| {
             let text = v.text();
             s.pages_accent = if text.is_empty() { None } else { Some(Accent::parse(&text)?) };
@@ -46,11 +48,15 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "pages.texts",
         kind: OptionKind::List,
         default: Some(""),
-        meaning: "Files with the words of the pages in further languages, each named after its language: `it.toml`, `pt-BR.toml`. English, German and French are there without one; a file for them replaces words. People read the language of their browser, or the one that an app asks for (`ui_locales`), and English where there is no other. `symbolon config texts` prints the English words, to begin with.",
+        meaning: "Translation files for additional languages, each named after its language, such as `it.toml` or \
+                  `pt-BR.toml`. English, German and French are built in; a file for one of these overrides \
+                  individual texts. Pages use the browser's language or the one that the app requests \
+                  (`ui_locales`), and fall back to English. `symbolon config texts` prints the English texts as a \
+                  template.",
         set: |s, v| {
             let files = v.list();
             if files.len() > MAX_LANGUAGES {
-                return Err(format!("{} files are too many: at most {MAX_LANGUAGES}", files.len()));
+                return Err(format!("lists {} files, but at most {MAX_LANGUAGES} are allowed", files.len()));
             }
             s.pages_texts = files.into_iter().map(PathBuf::from).collect();
             Ok(())
@@ -60,7 +66,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "pages.help",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "Whom people ask who cannot sign in: an e-mail address, a web address, or a few words such as `the help desk in room 12`. The sign-in page says so.",
+        meaning: "Support contact shown on the sign-in page: an email address, a URL, or a short text such as `the \
+                  help desk in room 12`.",
         set: |s, v| line(v.text(), MAX_HELP_CHARS).map(|text| s.pages_help = text),
     },
 ];

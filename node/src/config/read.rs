@@ -43,7 +43,7 @@ pub fn read(path: &Path, environment: impl IntoIterator<Item = (String, String)>
     };
     let length = std::fs::metadata(path).map_err(|e| cannot(format!("cannot be read: {e}")))?.len();
     if length > MAX_FILE_BYTES {
-        return Err(cannot(format!("is longer than {MAX_FILE_BYTES} bytes")));
+        return Err(cannot(format!("is larger than {MAX_FILE_BYTES} bytes")));
     }
     let text = text(path).map_err(|e| cannot(format!("cannot be read: {e}")))?;
     parse(path, &text, environment)
@@ -54,7 +54,7 @@ pub fn read(path: &Path, environment: impl IntoIterator<Item = (String, String)>
 /// # Errors
 /// The file cannot be read, or has an unsupported encoding.
 pub fn text(path: &Path) -> std::io::Result<String> {
-    let other = |_| std::io::Error::other("its text is not in UTF-8: save it as UTF-8 in your editor");
+    let other = |_| std::io::Error::other("the file is not valid UTF-8: save it as UTF-8 in your editor");
     String::from_utf8(secret_text::meant(&std::fs::read(path)?).to_vec()).map_err(other)
 }
 
@@ -146,8 +146,11 @@ impl ConfigReader<'_> {
             let set = upstreams::find(key.get_ref()).and_then(|field| {
                 let given = given(field.kind, value.get_ref());
                 // The message must not repeat the value, which may be the secret itself.
-                let given =
-                    if field.key == "client_secret" { given.map_err(|_| "expected text".to_owned()) } else { given };
+                let given = if field.key == "client_secret" {
+                    given.map_err(|_| "expected a string".to_owned())
+                } else {
+                    given
+                };
                 (field.set)(&mut upstream, given?)
             });
             if let Err(message) = set {
@@ -164,7 +167,7 @@ impl ConfigReader<'_> {
     fn upstream_variable(&mut self, name: &str, field: &str, value: &str) -> Result<(), String> {
         let name = name.to_lowercase().replace('_', "-");
         let upstream = self.settings.upstreams.iter_mut().find(|upstream| upstream.name == name);
-        let upstream = upstream.ok_or_else(|| format!("no [[upstream]] has the name {name:?}"))?;
+        let upstream = upstream.ok_or_else(|| format!("no [[upstream]] is named {name:?}"))?;
         let field = upstreams::find(&field.to_lowercase())?;
         (field.set)(upstream, field.kind.parse(value)?)
     }
@@ -196,7 +199,7 @@ impl ConfigReader<'_> {
         }
         if let Some(other) = other.filter(|_| self.settings.given.get(option.key) != before.as_ref()) {
             let place = ProblemLocation::Environment { variable };
-            self.problem(place, &key, format!("{other} says something else: give one of the two"));
+            self.problem(place, &key, format!("conflicts with {other}: set only one of the two"));
         }
     }
 
@@ -206,7 +209,9 @@ impl ConfigReader<'_> {
         let is_meant = |option: &&Opt| option.key.replace('.', "_").eq_ignore_ascii_case(name);
         if let Some((section, key)) = options::all().find(is_meant).and_then(|option| option.key.split_once('.')) {
             let right = format!("{PREFIX}{section}__{key}").to_uppercase();
-            self.settings.notices.push(format!("the variable {variable} counts for nothing: its name is {right}"));
+            self.settings
+                .notices
+                .push(format!("the environment variable {variable} is ignored; did you mean {right}?"));
         }
     }
 
@@ -273,7 +278,7 @@ fn given(kind: OptionKind, value: &DeValue<'_>) -> Result<Given, String> {
         DeValue::Array(items) => {
             let texts: Option<Vec<String>> =
                 items.iter().map(|item| item.get_ref().as_str().map(str::to_owned)).collect();
-            kind.check(Given::List(texts.ok_or_else(|| kind.expected("an array of something else"))?))
+            kind.check(Given::List(texts.ok_or_else(|| kind.expected("an array with non-string values"))?))
         }
         DeValue::Float(_) | DeValue::Datetime(_) | DeValue::Table(_) => {
             Err(kind.expected(format!("a {}", value.type_str())))
@@ -294,6 +299,6 @@ fn unknown(key: &str) -> String {
     let nearest = candidates.into_iter().map(|candidate| (likeness(candidate), candidate));
     match nearest.max_by(|a, b| a.0.total_cmp(&b.0)).filter(|(likeness, _)| *likeness >= MIN_LIKENESS) {
         Some((_, candidate)) => format!("unknown key; did you mean {candidate}?"),
-        None => "unknown key; `symbolon config docs` lists all of them".to_owned(),
+        None => "unknown key; run `symbolon config docs` to list the valid keys".to_owned(),
     }
 }

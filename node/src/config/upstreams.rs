@@ -14,11 +14,12 @@ pub const SECTION: &str = "upstream";
 pub const HEAD: &str = "
 ## [[upstream]]
 
-Each of these tables is an OpenID provider at which people may sign in; [the manual](../admin/upstream-providers.md) shows one. In the environment a field is
-`SYMBOLON_UPSTREAM__NAME__FIELD`, such as `SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET`, for a provider that the file names; a `-` in its name is
-a `_` there.
+Each of these tables defines an upstream OpenID provider that users can sign in with. See
+[the manual](../admin/upstream-providers.md) for an example. To override a field of a provider defined in the file,
+set `SYMBOLON_UPSTREAM__NAME__FIELD`, such as `SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET`. Replace each `-` in the
+provider's name with `_`.
 
-| key | takes | default | meaning |
+| Key | Type | Default | Description |
 |---|---|---|---|
 ";
 
@@ -40,14 +41,15 @@ pub const FIELDS: &[UpstreamField] = &[
         key: "name",
         kind: OptionKind::Text,
         default: None,
-        meaning: "A short name that stands in addresses: lower-case letters, digits and `-`. The provider sends people back to `{cluster.issuer}/ui/upstream/{name}/back`.",
+        meaning: "Short name used in URLs, consisting of lowercase letters, digits and `-`. The redirect URI to \
+                  register with the provider is `{cluster.issuer}/ui/upstream/{name}/back`.",
         set: |upstream, given| name(given.text()).map(|name| upstream.name = name),
     },
     UpstreamField {
         key: "title",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "What the button on the sign-in page says, such as `Example Workspace account`. Empty: the name.",
+        meaning: "Label of the button on the sign-in page, such as `Example Workspace account`. Defaults to `name`.",
         set: |upstream, given| {
             upstream.title = given.text();
             Ok(())
@@ -57,21 +59,22 @@ pub const FIELDS: &[UpstreamField] = &[
         key: "issuer",
         kind: OptionKind::Text,
         default: None,
-        meaning: "The issuer identifier, letter by letter as the provider's metadata have it. Its addresses are found by it.",
+        meaning: "The provider's issuer URL, exactly as it appears in the provider's metadata. It is used to \
+                  discover the provider's endpoints.",
         set: |upstream, given| issuer(given.text().trim().to_owned()).map(|issuer| upstream.issuer = issuer),
     },
     UpstreamField {
         key: "client_id",
         kind: OptionKind::Text,
         default: None,
-        meaning: "The client id that the provider gave this server.",
+        meaning: "Client ID that the provider assigned to this server.",
         set: |upstream, given| filled(plain(&given.text())).map(|id| upstream.client_id = id),
     },
     UpstreamField {
         key: "client_secret",
         kind: OptionKind::Text,
         default: None,
-        meaning: "The secret that belongs to it, sent as `client_secret_basic`.",
+        meaning: "Client secret, sent using `client_secret_basic`.",
         set: |upstream, given| {
             let secret = filled(plain(&Zeroizing::new(given.text())))?;
             upstream.client_secret = Zeroizing::new(secret);
@@ -82,7 +85,8 @@ pub const FIELDS: &[UpstreamField] = &[
         key: "new_users",
         kind: OptionKind::Flag,
         default: Some("true"),
-        meaning: "Whether people whom nobody knows here get a user of their own. Turn it off where everybody can have an account at the provider.",
+        meaning: "Whether to create an account when an unknown user signs in. Disable this if the provider allows \
+                  public sign-up.",
         set: |upstream, given| {
             upstream.adds_users = given.flag();
             Ok(())
@@ -92,7 +96,7 @@ pub const FIELDS: &[UpstreamField] = &[
         key: "trust_email",
         kind: OptionKind::Flag,
         default: Some("false"),
-        meaning: "Whether apps are told that an e-mail address is verified when this provider says so.",
+        meaning: "Whether email addresses that this provider marks as verified are reported to apps as verified.",
         set: |upstream, given| {
             upstream.trusts_email = given.flag();
             Ok(())
@@ -102,14 +106,15 @@ pub const FIELDS: &[UpstreamField] = &[
         key: "groups_claim",
         kind: OptionKind::Text,
         default: Some("groups"),
-        meaning: "The claim that names the groups of a person there.",
+        meaning: "Claim that lists the user's groups at the provider.",
         set: |upstream, given| filled(given.text()).map(|claim| upstream.groups_claim = claim),
     },
     UpstreamField {
         key: "groups",
         kind: OptionKind::List,
         default: Some(""),
-        meaning: "Groups here that follow from that claim, such as `\"it-admins = admins\"`: at each sign-in the person enters or leaves `admins`. Other groups stay as they are.",
+        meaning: "Mappings from the provider's groups to Symbolon groups. With `\"it-admins = admins\"`, the user \
+                  is added to or removed from `admins` at each sign-in. Other groups are not affected.",
         set: |upstream, given| {
             let groups = given.list().iter().map(|text| group(text)).collect::<Result<Vec<_>, String>>()?;
             upstream.groups = groups;
@@ -120,7 +125,7 @@ pub const FIELDS: &[UpstreamField] = &[
 
 pub(super) fn find(key: &str) -> Result<&'static UpstreamField, String> {
     let names = || FIELDS.iter().map(|field| field.key).collect::<Vec<_>>().join(", ");
-    FIELDS.iter().find(|field| field.key == key).ok_or_else(|| format!("unknown key; there are {}", names()))
+    FIELDS.iter().find(|field| field.key == key).ok_or_else(|| format!("unknown key; valid keys are {}", names()))
 }
 
 /// A provider with the defaults of all fields.
@@ -142,9 +147,9 @@ pub(super) fn flaws(upstreams: &[Upstream]) -> Vec<(usize, String)> {
         let Upstream { name, issuer, client_id, client_secret, .. } = upstream;
         let needed = [("name", name), ("issuer", issuer), ("client_id", client_id), ("client_secret", client_secret)];
         let missing = needed.into_iter().filter(|(_, value)| value.is_empty());
-        flaws.extend(missing.map(|(key, _)| (at, format!("{key} must be given"))));
+        flaws.extend(missing.map(|(key, _)| (at, format!("{key} is required"))));
         if !name.is_empty() && !names.insert(name) {
-            flaws.push((at, format!("the name {name:?} is there twice")));
+            flaws.push((at, format!("the name {name:?} is used by more than one provider")));
         }
     }
     flaws
@@ -159,7 +164,7 @@ fn name(name: String) -> Result<String, String> {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     match !name.is_empty() && name.len() <= 32 && name.bytes().all(is_plain) {
         true => Ok(name),
-        false => Err(format!("{name:?} is no name of 1 to 32 lower-case letters, digits and -")),
+        false => Err(format!("{name:?} is not a valid name; use 1 to 32 lowercase letters, digits or hyphens")),
     }
 }
 
@@ -168,12 +173,18 @@ fn issuer(issuer: String) -> Result<String, String> {
     let is_issuer = uri.is_some_and(|uri| {
         matches!(uri.scheme_str(), Some("https" | "http")) && uri.authority().is_some() && uri.query().is_none()
     });
-    if is_issuer { Ok(issuer) } else { Err(format!("{issuer:?} is no issuer such as https://accounts.example.com")) }
+    if is_issuer {
+        Ok(issuer)
+    } else {
+        Err(format!("{issuer:?} is not a valid issuer URL; expected a value such as https://accounts.example.com"))
+    }
 }
 
 pub(super) fn group(text: &str) -> Result<(String, String), String> {
     let parts = text.rsplit_once('=').map(|(value, group)| (value.trim().to_owned(), group.trim().to_owned()));
     parts
         .filter(|(value, group)| !value.is_empty() && symbolon_core::state::text::check_name("group", group).is_ok())
-        .ok_or_else(|| format!("{text:?} is no pair such as \"their-group = our-group\""))
+        .ok_or_else(|| {
+            format!("{text:?} is not a valid group mapping; expected a value such as \"their-group = our-group\"")
+        })
 }

@@ -38,7 +38,9 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "users.helper_group",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "Members of this group see people, and make links by which somebody gets in again who forgot their password: at `/ui/`, and by command. They change nothing else, and help neither administrators nor each other. Empty: nobody.",
+        meaning: "Members of this group have the help desk role. They can view users and create invitation and \
+                  password reset links, in the console or with the CLI. They cannot make other changes, or create \
+                  links for administrators or other help desk members. If empty, the role is disabled.",
         set: |s, v| {
             s.helper_group = v.text();
             Ok(())
@@ -84,7 +86,7 @@ pub fn parse_users(path: &Path, text: &str) -> Result<Vec<StaticUser>, UsersErro
     let users: Users =
         toml::from_str(text).map_err(|e| error(e.span().map(|span| span.start), e.message().to_owned()))?;
     if users.user.len() > MAX_USERS {
-        return Err(error(None, format!("holds more than {MAX_USERS} users")));
+        return Err(error(None, format!("contains more than {MAX_USERS} users")));
     }
     let mut names = BTreeSet::new();
     let mut all = Vec::with_capacity(users.user.len());
@@ -93,7 +95,7 @@ pub fn parse_users(path: &Path, text: &str) -> Result<Vec<StaticUser>, UsersErro
         let User { name, password_hash, groups, protected } = user.into_inner();
         check_name("name", &name).map_err(|invalid| error(Some(start), invalid.to_string()))?;
         if !names.insert(name.clone()) {
-            return Err(error(Some(start), format!("name: {name:?} is there twice")));
+            return Err(error(Some(start), format!("name: {name:?} is used by more than one user")));
         }
         if let Err(problem) = password::check_form(&password_hash) {
             return Err(error(Some(start), format!("password_hash of {name:?}: {problem}")));
@@ -116,6 +118,9 @@ pub fn tell_of_admin_group(state: &View) {
     let in_file = state.config.users.iter().flat_map(|user| &user.groups);
     let mut groups = state.all::<Group>("").map(|(name, _)| &**name).chain(in_file.map(String::as_str)).peekable();
     if !wanted.is_empty() && groups.peek().is_some() && !groups.any(|group| group == wanted) {
-        tracing::warn!(group = wanted, "nobody is an administrator: no group has the name in users.admin_group");
+        tracing::warn!(
+            group = wanted,
+            "there are no administrators: the group set in users.admin_group does not exist"
+        );
     }
 }
