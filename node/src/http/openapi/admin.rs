@@ -29,27 +29,33 @@ fn sessions() -> Vec<Operation> {
         "client_id": "", "client_name": "", "since": 0, "scopes": ["openid"], "device": false, "stays_connected": false,
     });
     vec![
-        post("/api/auth/login", "Logs somebody in: the answer sets the cookie that all other calls need.")
-            .json(json!({ "username": "", "password": "", "code?": maybe(&json!("")) }), credentials)
-            .fails(&[401, 403, 429, 503])
-            .gives(200, session.clone()),
-        get("/api/auth/session", "Tells who is logged in.").by(Session).gives(200, session),
+        post(
+            "/api/auth/login",
+            "Signs a user in. The response sets the session cookie that the other operations require.",
+        )
+        .json(json!({ "username": "", "password": "", "code?": maybe(&json!("")) }), credentials)
+        .fails(&[401, 403, 429, 503])
+        .gives(200, session.clone()),
+        get("/api/auth/session", "Returns the signed-in user.").by(Session).gives(200, session),
         post("/api/auth/logout", "Ends the session.").by(Session).says(&[204]),
-        delete("/api/admin/sessions", "Ends everything that anybody has open, and replaces the keys that sealed it.")
+        delete("/api/admin/sessions", "Revokes all sessions and tokens of all users, and rotates the wrapping keys.")
             .by(Admin)
             .waits()
             .gives(200, all(&[json!({ "administrators": [""] }), a("Receipt")])),
-        delete("/api/admin/sessions/{sid}", "Ends a session by its id, 32 hexadecimal digits.").by(Admin).done(),
-        get(of_user, "Lists the browsers in which a user is signed in, and the apps that have access.")
+        delete("/api/admin/sessions/{sid}", "Ends a session by its ID (32 hexadecimal digits).").by(Admin).done(),
+        get(of_user, "Lists a user's browser sessions and the apps that have access to the account.")
             .by(Admin)
             .fails(&[404])
             .gives(200, json!({ "sessions": [listed], "apps": [with_access] })),
         delete(of_user, "Ends all sessions of a user.").by(Admin).fails(&[404]).done(),
-        delete("/api/admin/users/{user}/sessions/{sid}", "Ends one session of a user. All others go on.")
-            .by(Admin)
-            .fails(&[400, 404])
-            .done(),
-        delete("/api/admin/users/{user}/apps/{client}", "Takes away all that an app has of a user.")
+        delete(
+            "/api/admin/users/{user}/sessions/{sid}",
+            "Ends one session of a user. Other sessions are not affected.",
+        )
+        .by(Admin)
+        .fails(&[400, 404])
+        .done(),
+        delete("/api/admin/users/{user}/apps/{client}", "Revokes an app's access to a user's account.")
             .by(Admin)
             .fails(&[404])
             .done(),
@@ -61,8 +67,8 @@ fn collection(name: &str, id: &str, noun: &str, sent: &str, told: &str, example:
     let (all_of, one) = (format!("/api/admin/{name}"), format!("/api/admin/{name}/{id}"));
     // A new client needs a secret, so only POST makes one.
     let (about, missing): (_, &[u16]) = match name {
-        "clients" => ("Changes the fields that are sent; `null` takes one away.".to_owned(), &[404]),
-        _ => (format!("Makes a {noun}, or changes the fields that are sent; `null` takes one away."), &[]),
+        "clients" => ("Updates the specified fields. A `null` value removes a field.".to_owned(), &[404]),
+        _ => (format!("Creates the {noun}, or updates the specified fields. A `null` value removes a field."), &[]),
     };
     let edit = |operation: Operation| {
         operation
@@ -77,15 +83,15 @@ fn collection(name: &str, id: &str, noun: &str, sent: &str, told: &str, example:
             .by(Admin)
             .paged()
             .gives(200, json!({ name: [a(told)] })),
-        get(&one, &format!("Shows a {noun}.")).by(Admin).fails(&[404]).gives(200, a(told)),
+        get(&one, &format!("Returns the {noun}.")).by(Admin).fails(&[404]).gives(200, a(told)),
         edit(put(&one, &about)),
-        edit(patch(&one, "Does the same as PUT.")),
-        delete(&one, &format!("Deletes a {noun}.")).by(Admin).fails(&[404, 409]).done(),
+        edit(patch(&one, "Equivalent to PUT.")),
+        delete(&one, &format!("Deletes the {noun}.")).by(Admin).fails(&[404, 409]).done(),
     ]
 }
 
 fn mail() -> Vec<Operation> {
-    let test = post("/api/admin/mail/test", "Sends a test mail, and tells what the mail server says.").by(Admin);
+    let test = post("/api/admin/mail/test", "Sends a test email and returns the mail server's response.").by(Admin);
     let test = test.json(json!({ "to": "" }), json!({ "to": "eva@example.org" })).fails(&[404, 502]);
     vec![test.gives(200, json!({ "to": "", "answer": "" }))]
 }
@@ -97,7 +103,7 @@ fn clients() -> Vec<Operation> {
     operations.push(
         post(
             "/api/admin/clients",
-            "Creates a client. Its id and its secret can be given. The secret is shown this once.",
+            "Creates a client, optionally with a given ID and secret. The secret is returned only once.",
         )
         .by(Admin)
         .waits()
@@ -108,7 +114,7 @@ fn clients() -> Vec<Operation> {
     operations.push(
         post(
             "/api/admin/clients/{id}/secret",
-            "Gives a client another secret. The former one stays good for an hour.",
+            "Rotates the client secret. The previous secret remains valid for one hour.",
         )
         .by(Admin)
         .waits()
@@ -117,12 +123,18 @@ fn clients() -> Vec<Operation> {
     );
     let denied = "/api/admin/clients/{id}/denied/{user}";
     operations.extend([
-        get("/api/admin/clients/{id}/access/{user}", "Tells whether somebody may use an app, and why.")
+        get("/api/admin/clients/{id}/access/{user}", "Returns whether a user may access an app, and why.")
             .by(Admin)
             .fails(&[404])
             .gives(200, access()),
-        put(denied, "Shuts one person out of one app, whatever its rule says.").by(Admin).fails(&[404]).done(),
-        delete(denied, "Lets them in again, if the rule of the app does.").by(Admin).fails(&[404]).done(),
+        put(denied, "Denies a user access to an app, regardless of the app's access rule.")
+            .by(Admin)
+            .fails(&[404])
+            .done(),
+        delete(denied, "Removes a denial, so that the app's access rule applies to the user again.")
+            .by(Admin)
+            .fails(&[404])
+            .done(),
     ]);
     operations
 }
@@ -153,39 +165,44 @@ fn users() -> Vec<Operation> {
     let created = all(&[json!({ "username": "ada", "sub": "a UUID" }), a("Receipt")]);
     let mailed_to = maybe(&json!("ada@example.org"));
     let link = json!({ "username": "ada", "link": maybe(&json!("https://…/ui/link/…")), "expires": 0, "mailed_to": mailed_to });
-    let by_mail = ("mail?", "`false`: the person does not get it by mail, either.", json!(false));
+    let by_mail = ("mail?", "Set to `false` to return the link without emailing it to the user.", json!(false));
     let makes_link = |operation: Operation| {
         operation.by(Admin).asks(std::slice::from_ref(&by_mail)).fails(&[400, 404]).gives(201, link.clone())
     };
     let (disabled, member) = ("/api/admin/users/{name}/disabled", "/api/admin/users/{name}/groups/{group}");
     vec![
         get("/api/admin/users", "Lists users.").by(Admin).paged().gives(200, json!({ "users": [a("User")] })),
-        post("/api/admin/users", "Adds a user, with a password or the Argon2id hash of one.")
+        post("/api/admin/users", "Creates a user with a password or an Argon2id password hash.")
             .by(Admin)
             .waits()
             .json(a("NewUser"), json!({ "username": "ada", "password": "…", "groups": ["staff"] }))
             .fails(&[404, 409])
             .gives(201, created),
-        get(one, "Shows a user.").by(Admin).fails(&[404]).gives(200, a("User")),
-        edit(put(one, "Changes the fields that are sent; `null` takes one away. A new password ends all sessions.")),
-        edit(patch(one, "Does the same as PUT.")),
-        changes(delete(one, "Deletes a user, and ends all that they have.")).fails(&[409]),
-        changes(put(disabled, "Shuts a user out, and ends their sessions and tokens.")),
-        changes(delete(disabled, "Lets a user in again.")),
+        get(one, "Returns a user.").by(Admin).fails(&[404]).gives(200, a("User")),
+        edit(put(
+            one,
+            "Updates the specified fields. A `null` value removes a field. Changing the password ends all of the \
+             user's sessions.",
+        )),
+        edit(patch(one, "Equivalent to PUT.")),
+        changes(delete(one, "Deletes a user, and revokes their sessions and tokens.")).fails(&[409]),
+        changes(put(disabled, "Disables a user, and revokes their sessions and tokens.")),
+        changes(delete(disabled, "Enables a disabled user.")),
         changes(delete(
             "/api/admin/users/{name}/factors",
-            "Takes away a user's second factors and passkeys, which they lost.",
+            "Removes a user's second factors and passkeys, for example after a device is lost.",
         )),
         makes_link(post(
             "/api/admin/users/{name}/invitation",
-            "Makes a link by which a user who cannot sign in yet sets a password, once, within 7 days.",
+            "Creates a single-use invitation link, valid for 7 days, with which a new user sets a password.",
         )),
         makes_link(post(
             "/api/admin/users/{name}/reset",
-            "Makes a link by which a user sets a new password, once, within a day. Until then the former one counts.",
+            "Creates a single-use password reset link, valid for one day. The current password remains valid until \
+             the link is used.",
         )),
         changes(put(member, "Adds a user to a group.")),
-        changes(delete(member, "Takes a user out of a group.")),
+        changes(delete(member, "Removes a user from a group.")),
     ]
 }
 
@@ -201,16 +218,19 @@ fn keys() -> Vec<Operation> {
     let wrapping = json!({ "id": "", "created": 0, "held": true, "sealing": true });
     let cluster = "/api/admin/keys/cluster";
     vec![
-        get("/api/admin/keys", "Lists the keys that sign tokens.").by(Admin).gives(200, json!({ "keys": [key] })),
-        post("/api/admin/keys/rotate", "Gives this node another key.").by(Admin).waits().gives(202, a("Receipt")),
-        delete("/api/admin/keys/{kid}", "Withdraws a key that leaked: no token under it is good any more.")
-            .by(Admin)
-            .fails(&[404])
-            .done(),
-        get(cluster, "Lists the keys under which nodes keep secrets for each other.")
+        get("/api/admin/keys", "Lists the signing keys.").by(Admin).gives(200, json!({ "keys": [key] })),
+        post("/api/admin/keys/rotate", "Rotates this node's signing key.").by(Admin).waits().gives(202, a("Receipt")),
+        delete(
+            "/api/admin/keys/{kid}",
+            "Revokes a compromised signing key. All tokens signed with it become invalid.",
+        )
+        .by(Admin)
+        .fails(&[404])
+        .done(),
+        get(cluster, "Lists the wrapping keys, which encrypt cookies, codes and refresh tokens.")
             .by(Admin)
             .gives(200, json!({ "keys": [wrapping] })),
-        put(cluster, "Sets such a key: 32 bytes as base64url.")
+        put(cluster, "Sets the wrapping key (32 bytes, base64url-encoded).")
             .by(Admin)
             .json(json!({ "key": text("^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$") }), json!({ "key": "…" }))
             .done(),
@@ -241,47 +261,47 @@ fn nodes() -> Vec<Operation> {
     });
     vec![
         get("/api/admin/nodes", "Lists the nodes of the cluster.").by(Admin).gives(200, json!({ "nodes": [node] })),
-        get("/api/admin/status", "Tells how this node and its peers are doing, as it sees them.")
+        get("/api/admin/status", "Returns the status of this node and its peers, as seen by this node.")
             .by(Admin)
             .gives(200, json!({ "now": 0.5, "issuer": "", "nodes": [seen] })),
-        post("/api/admin/nodes/seed", "Pins a peer by hand: what its `/api/gossip/kem-info` tells.")
+        post("/api/admin/nodes/seed", "Pins a peer manually, using the response from its `/api/gossip/kem-info`.")
             .by(Admin)
             .json(peer, example)
             .done(),
         get(
             "/api/admin/members",
-            "Lists the members of the cluster, who brought them in, and which nodes left or were put out.",
+            "Lists the cluster's members and their inviters, and the nodes that left or were expelled.",
         )
         .by(Admin)
         .gives(200, json!({ "cluster_key": maybe(&json!("")), "members": [member.clone()], "left": [member.clone()], "put_out": [member] })),
         founding(),
         accept_database(),
-        post("/api/admin/members/invite", "Invites one node, within an hour.")
+        post("/api/admin/members/invite", "Creates a single-use invitation for a node, valid for one hour.")
             .by(Admin)
             .waits()
             .fails(&[400])
             .gives(201, json!({ "invitation": "" })),
-        post("/api/admin/members/leave", "Lets this node leave the cluster, for ever.")
+        post("/api/admin/members/leave", "Permanently removes this node from the cluster.")
             .by(Admin)
             .waits()
             .fails(&[400])
             .gives(200, json!({ "state": one_of(["left", "waits", "needs_key"]), "resting_on_it?": [""] })),
         post(
             "/api/admin/members/statements",
-            "Takes what the cluster key says of members: each statement is signed.",
+            "Adds membership statements signed with the cluster key.",
         )
         .by(Admin)
         .json(json!({ "statements": [""] }), json!({ "statements": [] }))
         .done(),
-        get("/api/admin/audit", "The audit trail of this node, of another one, or of all: the latest line first.")
+        get("/api/admin/audit", "Returns the audit log of this node, another node or all nodes, newest entry first.")
             .by(Admin)
             .asks(&[
-                ("before?", "Only lines before the one with this id.", whole(i64::MIN, i64::MAX as u64)),
-                ("since?", "Only lines since this time, in seconds since 1970.", whole(i64::MIN, i64::MAX as u64)),
-                ("actor?", "Only lines of this actor, such as `user ada`.", json!("")),
-                ("subject?", "Only lines whose subject has this text in it.", json!("")),
-                ("limit?", "At most so many: 100 unless said, and 1000 at most.", whole(0, u64::MAX)),
-                ("nodes?", "`all`, for the lines of all nodes, each once; or the name or id of a node. Without it, this one answers alone.", json!("")),
+                ("before?", "Returns only entries before the one with this ID.", whole(i64::MIN, i64::MAX as u64)),
+                ("since?", "Returns only entries since this Unix time, in seconds.", whole(i64::MIN, i64::MAX as u64)),
+                ("actor?", "Returns only entries with this actor, such as `user ada`.", json!("")),
+                ("subject?", "Returns only entries whose subject contains this text.", json!("")),
+                ("limit?", "Maximum number of entries. The default is 100 and the limit is 1000.", whole(0, u64::MAX)),
+                ("nodes?", "A node's name or ID, or `all` for every node. Defaults to this node.", json!("")),
             ])
             .fails(&[400, 404])
             .gives(200, json!({ "lines": [line], "silent?": [{ "node": "", "name": "", "why": "" }] })),
@@ -291,7 +311,7 @@ fn nodes() -> Vec<Operation> {
 fn founding() -> Operation {
     post(
         "/api/admin/members/found",
-        "Gives a lone node its cluster key. Only `symbolon node invite` can, on the machine of the node.",
+        "Sets the cluster key of a standalone node. Available only to `symbolon node invite` on the node's host.",
     )
     .by(Admin)
     .json(json!({ "statement": "" }), json!({ "statement": "" }))
@@ -302,7 +322,8 @@ fn founding() -> Operation {
 fn accept_database() -> Operation {
     post(
         "/api/admin/database/accept",
-        "Accepts this node's unconfirmed database as the truth, and revokes all sessions, grants, links and keys.",
+        "Accepts this node's unconfirmed database as authoritative, and revokes all sessions, grants, links and \
+         keys.",
     )
     .by(Admin)
     .waits()

@@ -11,12 +11,13 @@ const HTML: &str = "text/html";
 
 /// The operations for apps that sign people in, and for clients that request tokens.
 pub(super) fn apps() -> Vec<Operation> {
-    let sent = "Takes the same request as a form.";
+    let sent = "Accepts the same parameters as GET, in a form-encoded body.";
     let pushed = json!({ "request_uri": "urn:ietf:params:oauth:request_uri:…", "expires_in": 60 });
     vec![
         get(
             "/authorize",
-            "Where an app sends people to sign in. They come back to its redirect address with a code.",
+            "Authorization endpoint. Signs the user in, then redirects to the app's redirect URI with an \
+             authorization code.",
         )
         .asks(&wishes())
         .gives_as(200, HTML, json!(""))
@@ -28,7 +29,7 @@ pub(super) fn apps() -> Vec<Operation> {
             HTML,
             json!(""),
         ),
-        post("/par", "Takes the parameters of an authorization request in advance (RFC 9126).")
+        post("/par", "Accepts a pushed authorization request (RFC 9126).")
             .of_oauth()
             .by(Client)
             .form(with_client(json!({ "*": null })), wish())
@@ -38,38 +39,44 @@ pub(super) fn apps() -> Vec<Operation> {
             .by(Client)
             .form(with_client(grant()), json!({ "grant_type": "client_credentials" }))
             .gives(200, a("Token")),
-        post("/device_authorization", "Gives a device a code that a person types elsewhere (RFC 8628).")
-            .of_oauth()
-            .by(Client)
-            .form(with_client(json!({ "scope?": "", "*": null })), json!({ "scope": "openid" }))
-            .fails(&[429])
-            .gives(200, device()),
-        post("/revoke", "Takes a token back (RFC 7009).")
+        post(
+            "/device_authorization",
+            "Starts the device authorization flow, and returns a code for the user to enter in a browser (RFC 8628).",
+        )
+        .of_oauth()
+        .by(Client)
+        .form(with_client(json!({ "scope?": "", "*": null })), json!({ "scope": "openid" }))
+        .fails(&[429])
+        .gives(200, device()),
+        post("/revoke", "Revokes a token (RFC 7009).")
             .of_oauth()
             .by(Client)
             .form(with_client(json!({ "token": "", "token_type_hint?": "" })), json!({ "token": "eyJ…" }))
             .says(&[200]),
-        userinfo(get("/userinfo", "Tells an app who signed in.")),
-        userinfo(post("/userinfo", "Tells an app who signed in. The access token may also come as a form.")),
-        get("/ui/sign-out", "Where an app sends people to sign out (OpenID Connect RP-Initiated Logout).")
+        userinfo(get("/userinfo", "Returns claims about the signed-in user.")),
+        userinfo(post(
+            "/userinfo",
+            "Returns claims about the signed-in user. The access token may also be sent in a form-encoded body.",
+        )),
+        get("/ui/sign-out", "Signs the user out at an app's request (OpenID Connect RP-Initiated Logout).")
             .asks(&[
-                ("id_token_hint?", "An ID token of the person.", json!("")),
-                ("client_id?", "The app.", json!("")),
-                ("post_logout_redirect_uri?", "Where they go afterwards.", json!("")),
-                ("state?", "Comes back with them.", json!("")),
+                ("id_token_hint?", "An ID token previously issued for the user.", json!("")),
+                ("client_id?", "The app's client ID.", json!("")),
+                ("post_logout_redirect_uri?", "URI to redirect to after sign-out.", json!("")),
+                ("state?", "Opaque value that is returned in the redirect.", json!("")),
             ])
             .gives_as(200, HTML, json!(""))
             .says(&[303])
             .gives_as(503, HTML, json!("")),
-        post("/ui/sign-out", "Takes the same request as a form.")
+        post("/ui/sign-out", "Accepts the same parameters as GET, in a form-encoded body.")
             .takes(FORM, json!({ "*": null }), json!({ "id_token_hint": "eyJ…" }))
             .fails(&[400, 408, 413])
             .gives_as(200, HTML, json!(""))
             .says(&[303])
             .gives_as(503, HTML, json!("")),
-        get("/.well-known/openid-configuration", "All that an OpenID Connect library has to know.")
+        get("/.well-known/openid-configuration", "Returns the OpenID Connect discovery document.")
             .gives(200, metadata()),
-        get("/.well-known/oauth-authorization-server", "All that an OAuth library has to know (RFC 8414).")
+        get("/.well-known/oauth-authorization-server", "Returns the OAuth authorization server metadata (RFC 8414).")
             .gives(200, metadata()),
     ]
 }
@@ -80,22 +87,27 @@ pub(super) fn registration() -> Vec<Operation> {
     let manage = |operation: Operation| operation.of_oauth().by(Token);
     let id = "/register/{id}";
     vec![
-        post("/register", "Registers an app (RFC 7591). Whether this needs a token is the operator's choice.")
-            .of_oauth()
-            .by(TokenOrAnybody)
-            .json(document(), json!({ "redirect_uris": ["https://app.example.org/back"] }))
-            .fails(&[429])
-            .gives(201, record()),
-        manage(get(id, "Shows a registration, for the token that came with it (RFC 7592).")).gives(200, record()),
-        manage(put(id, "Puts another registration in its place."))
+        post(
+            "/register",
+            "Registers a client (RFC 7591). The `clients.registration` option determines whether a token is \
+             required.",
+        )
+        .of_oauth()
+        .by(TokenOrAnybody)
+        .json(document(), json!({ "redirect_uris": ["https://app.example.org/back"] }))
+        .fails(&[429])
+        .gives(201, record()),
+        manage(get(id, "Returns a client registration. Requires its registration access token (RFC 7592)."))
+            .gives(200, record()),
+        manage(put(id, "Replaces a client registration."))
             .json(document(), json!({ "client_id": "…", "redirect_uris": ["https://app.example.org/back"] }))
             .gives(200, record()),
-        manage(delete(id, "Ends a registration.")).says(&[204]),
-        post("/api/login", "Gives tokens for a password, if the operator turned this on.")
+        manage(delete(id, "Deletes a client registration.")).says(&[204]),
+        post("/api/login", "Issues tokens for a username and password, if `tokens.password_login` is set.")
             .json(password(), json!({ "username": "ada", "password": "…" }))
             .fails(&[401, 403, 404, 429, 503])
             .gives(200, json!({ "username": "ada", "token": "", "refresh": "" })),
-        post("/api/refresh", "Gives new tokens for those of /api/login.")
+        post("/api/refresh", "Exchanges a refresh token from /api/login for new tokens.")
             .json(json!({ "refresh": "" }), json!({ "refresh": "…" }))
             .fails(&[401, 404, 503])
             .gives(200, json!({ "token": "", "refresh": "" })),
@@ -104,20 +116,23 @@ pub(super) fn registration() -> Vec<Operation> {
 
 /// The operations for resource servers, which receive tokens and must validate them.
 pub(super) fn resource_servers() -> Vec<Operation> {
-    let local = "Leaves out the keys of other nodes.";
+    let local = "Omits the keys of other nodes.";
     let keys = |path, about| {
         get(path, about).of_oauth().fails(&[503]).gives_as(200, "application/jwk-set+json", a("KeySet"))
     };
     vec![
-        keys("/jwks", "The keys with which tokens are verified. Cache-Control tells how long they may be kept."),
-        keys("/.well-known/jwks.json", "The keys of /jwks."),
-        get("/api/pkeys", "The keys of /jwks, with the time after which they should be fetched again.")
+        keys(
+            "/jwks",
+            "Returns the public keys for verifying tokens. Cache-Control specifies how long they may be cached.",
+        ),
+        keys("/.well-known/jwks.json", "Returns the same keys as /jwks."),
+        get("/api/pkeys", "Returns the same keys as /jwks, with the time after which they should be fetched again.")
             .of_oauth()
             .asks(&[("local?", local, json!(false))])
             .fails(&[503])
             .gives(400, a("Error"))
             .gives(200, all(&[a("KeySet"), json!({ "exp": "2026-12-17T21:00:00Z" })])),
-        post("/introspect", "Tells whether a token is good now, and for what (RFC 7662).")
+        post("/introspect", "Returns whether a token is active, and its metadata (RFC 7662).")
             .of_oauth()
             .by(Client)
             .form(with_client(json!({ "token": "", "token_type_hint?": "" })), json!({ "token": "eyJ…" }))
@@ -135,21 +150,21 @@ fn userinfo(operation: Operation) -> Operation {
 fn wishes() -> Vec<(&'static str, &'static str, Value)> {
     let text = || json!("");
     vec![
-        ("client_id", "The app.", text()),
-        ("response_type?", "What the app gets: `code`.", text()),
-        ("redirect_uri?", "Where people come back: one of those that the app registered.", text()),
-        ("scope?", "What the app asks for, with spaces between: `openid profile email`.", text()),
-        ("state?", "Comes back with the code.", text()),
-        ("nonce?", "Comes back in the ID token.", text()),
-        ("code_challenge?", "The hash of a secret that the app shows with the code (RFC 7636).", text()),
-        ("code_challenge_method?", "How it was hashed: `S256`.", text()),
-        ("response_mode?", "How the code comes back: `query` or `form_post`.", text()),
+        ("client_id", "The app's client ID.", text()),
+        ("response_type?", "The response type: `code`.", text()),
+        ("redirect_uri?", "One of the app's registered redirect URIs.", text()),
+        ("scope?", "Space-separated scopes, such as `openid profile email`.", text()),
+        ("state?", "Opaque value that is returned with the authorization code.", text()),
+        ("nonce?", "Value that is included in the ID token.", text()),
+        ("code_challenge?", "PKCE code challenge, derived from the code verifier (RFC 7636).", text()),
+        ("code_challenge_method?", "PKCE code challenge method: `S256`.", text()),
+        ("response_mode?", "How the authorization response is delivered: `query` or `form_post`.", text()),
         ("prompt?", "`none`, `login`, `consent` or `select_account`.", text()),
-        ("max_age?", "Seconds since the last sign-in after which people sign in again.", text()),
-        ("login_hint?", "The user name, if the app knows it.", text()),
-        ("claims?", "Single claims that the app asks for, as JSON.", text()),
-        ("request?", "All of this as a signed object.", text()),
-        ("request_uri?", "The name of a request that was pushed.", text()),
+        ("max_age?", "Maximum time since the last sign-in, in seconds, before the user must sign in again.", text()),
+        ("login_hint?", "The expected username, if available.", text()),
+        ("claims?", "Individual claims to request, as JSON.", text()),
+        ("request?", "The request parameters as a signed JWT (request object).", text()),
+        ("request_uri?", "The URI of a pushed authorization request.", text()),
     ]
 }
 

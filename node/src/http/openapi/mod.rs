@@ -30,19 +30,23 @@ fn document(app: &App) -> Value {
     let parts = [
         (
             "Apps",
-            "Sign people in, and get tokens. Most apps leave all of this to their OpenID Connect library.",
+            "Sign users in and obtain tokens. Most apps use an OpenID Connect library for these operations.",
             apps::apps(),
         ),
         (
             "Registration",
-            "Apps that register themselves, and programs that cannot open a browser.",
+            "Dynamic client registration, and sign-in for programs that cannot open a browser.",
             apps::registration(),
         ),
-        ("Resource servers", "Judge the tokens that clients show.", apps::resource_servers()),
-        ("Administrators", "Log in first, and keep the cookie.", admin::operations()),
-        ("Well-known addresses", "What programs look for at any server.", ops::well_known()),
-        ("Monitoring", "Tells how a node is doing.", ops::monitoring()),
-        ("Nodes", "What the nodes of a cluster say to each other.", ops::nodes()),
+        ("Resource servers", "Validate the tokens that clients present.", apps::resource_servers()),
+        (
+            "Administrators",
+            "Manage the cluster. Sign in first, and send the session cookie with each request.",
+            admin::operations(),
+        ),
+        ("Well-known URIs", "Resources that clients look up at standard locations.", ops::well_known()),
+        ("Monitoring", "Health checks, metrics and statistics for a node.", ops::monitoring()),
+        ("Nodes", "Communication between the nodes of a cluster.", ops::nodes()),
     ];
     let config = &app.handle.view().config;
     let mut document = json!({
@@ -50,14 +54,14 @@ fn document(app: &App) -> Value {
         "info": {
             "title": "Symbolon",
             "version": env!("CARGO_PKG_VERSION"),
-            "summary": "OAuth 2.0 and OpenID Connect by nodes without a master",
+            "summary": "Leaderless OAuth 2.0 and OpenID Connect provider",
         },
         "servers": [{ "url": config.issuer.trim_end_matches('/') }],
         "tags": parts.iter().map(|(tag, about, _)| json!({ "name": tag, "description": about })).collect::<Vec<_>>(),
         "components": {
             "schemas": shape::named(),
             "securitySchemes": {
-                "client": { "type": "http", "scheme": "basic", "description": "The id and the secret of a client." },
+                "client": { "type": "http", "scheme": "basic", "description": "The client ID and client secret." },
                 "token": { "type": "http", "scheme": "bearer" },
                 "session": { "type": "apiKey", "in": "cookie", "name": cookie_name(app.over_tls) },
             },

@@ -157,8 +157,9 @@ impl Operation {
 
     /// Marks the operation as a change. Callers may choose how many nodes must hold it before the answer.
     pub(super) fn waits(self) -> Operation {
-        let holders = "Answers when so many peers hold the change: a number, `majority` or `all`.";
-        let time = "Waits so long at most; the answer says how far it came.";
+        let holders =
+            "Number of peers that must store the change before the response: a number, `majority` or `all`.";
+        let time = "Maximum time to wait for replication. The response lists the peers that stored the change.";
         self.asks(&[
             ("wait?", holders, text("^(all|majority|[0-9]{1,3})$")),
             ("timeout_ms?", time, whole(0, u64::MAX)),
@@ -173,9 +174,12 @@ impl Operation {
 
     /// Marks the operation as returning one page of a sorted collection.
     pub(super) fn paged(self) -> Operation {
-        let limit = "At most so many: 100 unless said, and 1000 at most.";
-        self.asks(&[("after?", "Those after this id.", json!("")), ("limit?", limit, whole(0, u64::MAX))])
-            .fails(&[400])
+        let limit = "Maximum number of results. The default is 100 and the limit is 1000.";
+        self.asks(&[
+            ("after?", "Returns only results after this ID.", json!("")),
+            ("limit?", limit, whole(0, u64::MAX)),
+        ])
+        .fails(&[400])
     }
 
     /// Writes the operation into the OpenAPI document, under its path and method.
@@ -213,24 +217,24 @@ fn answer(status: u16, content: &Map<String, Value>) -> (String, Value) {
 
 fn meaning(status: u16) -> &'static str {
     match status {
-        200 => "Done.",
+        200 => "Success.",
         201 => "Created.",
-        202 => "Begun.",
-        204 => "Done; there is nothing to say.",
-        303 => "Go on at the address in Location.",
-        400 => "Something in the request is wrong; the answer names it.",
-        401 => "The caller did not prove who they are, or the proof is no good any more.",
-        403 => "The caller may not do this.",
-        404 => "There is no such thing.",
-        408 => "The body did not arrive in time.",
-        409 => "It exists already, or is protected.",
-        413 => "The body is too large.",
-        415 => "The body has another content type.",
-        421 => "The frame is for another node.",
-        426 => "The other node speaks another version.",
-        429 => "Too many requests: wait.",
-        502 => "Another server refuses, or does not answer; the answer has its words.",
-        503 => "This node cannot tell now: ask again, or another node.",
+        202 => "Accepted.",
+        204 => "Success, with no response body.",
+        303 => "Redirect to the URL in the Location header.",
+        400 => "The request is invalid. The response describes the problem.",
+        401 => "Credentials are missing, invalid or expired.",
+        403 => "The caller is not permitted to perform this operation.",
+        404 => "The resource does not exist.",
+        408 => "The request body was not received in time.",
+        409 => "The resource already exists or is protected.",
+        413 => "The request body is too large.",
+        415 => "The request body has an unsupported content type.",
+        421 => "The frame is addressed to a different node.",
+        426 => "The nodes use incompatible protocol versions.",
+        429 => "Too many requests. Retry later.",
+        502 => "An upstream server rejected the request or did not respond. The response includes its error.",
+        503 => "This node is temporarily unable to handle the request. Retry, or use another node.",
         _ => "",
     }
 }
@@ -238,16 +242,14 @@ fn meaning(status: u16) -> &'static str {
 /// Who may call, in words.
 fn who(caller: AllowedCaller) -> &'static str {
     match caller {
-        AllowedCaller::Anybody => "For everybody.",
-        AllowedCaller::Client => {
-            "For clients, which prove who they are. A public client sends its `client_id` alone."
-        }
-        AllowedCaller::Token => "For whoever has the token.",
+        AllowedCaller::Anybody => "No authentication is required.",
+        AllowedCaller::Client => "Requires client authentication. A public client sends only its `client_id`.",
+        AllowedCaller::Token => "Requires a token.",
         AllowedCaller::TokenOrAnybody => {
-            "For whoever has an access token with the scope `register_clients`, or for everybody."
+            "Requires an access token with the scope `register_clients`, unless registration is open."
         }
-        AllowedCaller::Session => "For people who are logged in.",
-        AllowedCaller::Admin => "For administrators who are logged in.",
+        AllowedCaller::Session => "Requires a user session.",
+        AllowedCaller::Admin => "Requires an administrator session.",
     }
 }
 

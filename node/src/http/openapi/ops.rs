@@ -15,17 +15,25 @@ pub(super) fn monitoring() -> Vec<Operation> {
         "kem_enrolled": true, "gossip_signing_enrolled": true, "digest": "", "unconfirmed": false, "*": null,
     });
     vec![
-        get("/livez", "Answers for as long as the process runs.").gives(200, json!({ "alive": true })),
-        get("/readyz", "Tells whether this node serves, and if not, why.")
+        get("/livez", "Liveness probe. Succeeds as long as the process is running.")
+            .gives(200, json!({ "alive": true })),
+        get("/readyz", "Readiness probe. Returns whether this node can serve requests and, if not, why.")
             .gives(200, ready.clone())
             .gives(503, ready),
-        get("/metrics", "Metrics for Prometheus.").gives_as(200, "text/plain", json!("")),
-        get("/api/gossip/stats", "What this node holds, and how gossip goes. Administrators hear more than others.")
-            .fails(&[503])
-            .gives(200, stats),
-        get("/api/openapi.json", "This interface, as OpenAPI 3.1.")
+        get("/metrics", "Returns metrics in the Prometheus text format.").gives_as(200, "text/plain", json!("")),
+        get(
+            "/api/gossip/stats",
+            "Returns data and gossip statistics for this node. Administrators receive additional detail.",
+        )
+        .fails(&[503])
+        .gives(200, stats),
+        get("/api/openapi.json", "Returns the OpenAPI 3.1 description of this API.")
             .gives(200, json!({ "openapi": "3.1.0", "*": null })),
-        get("/api/docs", "This interface, as a page.").gives_as(200, "text/html", json!("")),
+        get("/api/docs", "Returns the documentation of this API as an HTML page.").gives_as(
+            200,
+            "text/html",
+            json!(""),
+        ),
     ]
 }
 
@@ -34,17 +42,17 @@ pub(super) fn monitoring() -> Vec<Operation> {
 pub(super) fn well_known() -> Vec<Operation> {
     let found = json!({ "subject": "", "links": [{ "rel": "", "href": "" }] });
     vec![
-        get("/.well-known/change-password", "Leads people to where they change their password.").says(&[303]),
+        get("/.well-known/change-password", "Redirects to the page where users change their password.").says(&[303]),
         get(
             "/ca.pem",
-            "The certificate of the authority that signed the one of this server, for apps that have to know it.",
+            "Returns the CA certificate that signed this server's certificate, for apps that need to trust it.",
         )
         .fails(&[404])
         .gives_as(200, "application/x-pem-file", json!("")),
-        get("/.well-known/webfinger", "Tells which server signs somebody in (RFC 7033): this one.")
+        get("/.well-known/webfinger", "Returns this server as the OpenID Connect issuer for an account (RFC 7033).")
             .asks(&[
-                ("resource", "Whom it is about.", json!("acct:eva@example.org")),
-                ("rel?", "Which links are wanted.", json!("http://openid.net/specs/connect/1.0/issuer")),
+                ("resource", "The account to look up.", json!("acct:eva@example.org")),
+                ("rel?", "The link relation to return.", json!("http://openid.net/specs/connect/1.0/issuer")),
             ])
             .fails(&[400])
             .gives_as(200, "application/jrd+json", found),
@@ -55,18 +63,18 @@ pub(super) fn nodes() -> Vec<Operation> {
     let key = json!({ "registered": true, "*": null });
     let joining = json!({ "node": { "*": null }, "invitation": "", "by_invitation": "", "by_newcomer": "" });
     vec![
-        post("/api/gossip/sync", "Takes a sealed message of a peer, and answers with another.")
+        post("/api/gossip/sync", "Exchanges encrypted replication messages with a peer.")
             .takes(FRAME, json!(""), json!("@frame"))
             .fails(&[400, 401, 403, 408, 409, 413, 415, 421, 426, 429, 503])
             .gives_as(200, FRAME, json!("")),
-        get("/api/gossip/wrapping-key", "Hands a peer the keys under which nodes keep secrets for each other.")
+        get("/api/gossip/wrapping-key", "Returns the wrapping keys to a peer.")
             .fails(&[400, 401, 403, 409, 413, 421, 426, 429, 503])
             .gives_as(200, FRAME, json!("")),
-        post("/api/gossip/query", "Answers a sealed question of another member about what is no part of the shared state.")
+        post("/api/gossip/query", "Handles a member's encrypted query for data that is not replicated.")
             .takes(FRAME, json!(""), json!("@frame"))
             .fails(&[400, 401, 403, 404, 408, 409, 413, 415, 421, 426, 429, 503])
             .gives_as(200, FRAME, json!("")),
-        post("/api/gossip/join", "Takes in a node that shows an invitation, and tells it who the others are.")
+        post("/api/gossip/join", "Admits a node that presents an invitation, and returns the list of members.")
             .json(
                 joining,
                 json!({ "node": { "*": null }, "invitation": "…", "by_invitation": "…", "by_newcomer": "…" }),
@@ -75,7 +83,7 @@ pub(super) fn nodes() -> Vec<Operation> {
             .gives(200, json!({ "welcome": "", "signature": "" })),
         post(
             "/api/gossip/register-kem",
-            "Takes in a node whose host has a ticket of Kerberos, and tells it who the others are.",
+            "Admits a node whose host presents a Kerberos ticket, and returns the list of members.",
         )
         .json(
             json!({ "node_id": "", "by_newcomer": "", "*": null }),
@@ -83,11 +91,11 @@ pub(super) fn nodes() -> Vec<Operation> {
         )
         .fails(&[400, 401, 403, 404, 429, 503])
         .gives(200, json!({ "welcome": "", "signature": "" })),
-        post("/api/gossip/pod", "Invites a pod of Kubernetes that shows a token of its service account.")
+        post("/api/gossip/pod", "Issues an invitation to a Kubernetes pod that presents a service account token.")
             .json(json!({ "token": "" }), json!({ "token": "…" }))
             .fails(&[400, 403, 404, 429, 503])
             .gives(201, json!({ "invitation": "" })),
-        get("/api/gossip/kem-info", "The public keys with which a peer can speak to this node.")
+        get("/api/gossip/kem-info", "Returns the public keys that peers use to communicate with this node.")
             .fails(&[429])
             .gives(200, key.clone())
             .gives(404, key),
