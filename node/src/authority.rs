@@ -71,7 +71,10 @@ impl Authority {
         let point = signed.as_ref().map(|signed| signed.tbs_certificate().subject_public_key_info());
         match point.is_none_or(|key| key.subject_public_key.as_bytes() == Some(pair.public_key_raw())) {
             true => Ok(Authority { certificate, pair }),
-            false => Err(format!("{}: is not the key of {CERTIFICATE} beside it", directory.join(KEY).display())),
+            false => Err(format!(
+                "{}: the key does not match {CERTIFICATE} in the same directory",
+                directory.join(KEY).display()
+            )),
         }
     }
 

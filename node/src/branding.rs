@@ -76,9 +76,10 @@ impl Logo {
         let mut bytes = Vec::new();
         std::fs::File::open(path)?.take(MAX_LOGO_BYTES + 1).read_to_end(&mut bytes)?;
         if bytes.len() as u64 > MAX_LOGO_BYTES {
-            return Err(wrong(format!("is longer than {} KiB", MAX_LOGO_BYTES >> 10)));
+            return Err(wrong(format!("is larger than {} KiB", MAX_LOGO_BYTES >> 10)));
         }
-        let content_type = picture(&bytes).ok_or_else(|| wrong("is no PNG, JPEG, WebP or SVG".to_owned()))?;
+        let content_type =
+            picture(&bytes).ok_or_else(|| wrong("is not a PNG, JPEG, WebP or SVG image".to_owned()))?;
         Ok(Logo { content_type, bytes: bytes.into() })
     }
 }

@@ -113,7 +113,7 @@ fn address_of(text: &str) -> Option<SocketAddr> {
 
 /// Reads the PROXY header from a stream, and no byte after it.
 async fn header(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, &'static str> {
-    const BROKEN: &str = "the connection ended within the header";
+    const BROKEN: &str = "the connection closed before the PROXY header was complete";
     let mut header = vec![0; SIGNATURE.len()];
     stream.read_exact(&mut header).await.map_err(|_| BROKEN)?;
     if header == SIGNATURE {
@@ -121,7 +121,7 @@ async fn header(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, &'stat
         stream.read_exact(&mut header[12..]).await.map_err(|_| BROKEN)?;
         let rest = usize::from(u16::from_be_bytes([header[14], header[15]]));
         if rest > MAX_REST_BYTES {
-            return Err("the header is too long");
+            return Err("the PROXY header is too long");
         }
         header.resize(16 + rest, 0);
         stream.read_exact(&mut header[16..]).await.map_err(|_| BROKEN)?;
@@ -129,7 +129,7 @@ async fn header(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, &'stat
     }
     while header.starts_with(b"PROXY ") && !header.ends_with(b"\r\n") {
         if header.len() == MAX_LINE_BYTES {
-            return Err("the header is too long");
+            return Err("the PROXY header is too long");
         }
         header.push(stream.read_u8().await.map_err(|_| BROKEN)?);
     }
@@ -142,8 +142,8 @@ async fn header(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, &'stat
 /// The bytes are no PROXY header.
 pub fn named(header: &[u8]) -> Result<Option<SocketAddr>, &'static str> {
     match header.strip_prefix(SIGNATURE) {
-        Some(binary) => in_binary(binary).ok_or("the header of version 2 is damaged"),
-        None => in_words(header).ok_or("there is no PROXY header"),
+        Some(binary) => in_binary(binary).ok_or("the PROXY version 2 header is malformed"),
+        None => in_words(header).ok_or("the PROXY header is missing or malformed"),
     }
 }
 

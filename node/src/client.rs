@@ -94,10 +94,10 @@ impl Client {
         match target.is_loopback() || self.is_open || (self.knows_nodes && target.is_secure()) {
             true => Ok(target),
             false if target.is_secure() => Err(format!(
-                "{origin} is not on this machine: name the CA of its certificate with --ca, such as {}",
-                "/etc/ssl/certs/ca-certificates.crt for one that browsers trust"
+                "{origin} is a remote host: specify its CA certificate with --ca, such as {}",
+                "/etc/ssl/certs/ca-certificates.crt for a publicly trusted certificate"
             )),
-            false => Err(format!("{origin} is not on this machine, so it has to be an https address")),
+            false => Err(format!("{origin} is a remote host, so the URL must use https")),
         }
     }
 
@@ -155,7 +155,7 @@ impl Client {
             let body = Limited::new(body, MAX_ANSWER_BYTES).collect().await.map_err(|e| e.to_string())?;
             Ok(Response::from_parts(head, body.to_bytes()))
         };
-        let timeout = format!("{origin}: no answer within {TIMEOUT:?}");
+        let timeout = format!("{origin}: no response within {TIMEOUT:?}");
         tokio::time::timeout(TIMEOUT, answer).await.map_err(|_| timeout)?
     }
 }
@@ -169,7 +169,7 @@ impl Client {
         let target = Target::parse(origin)?;
         let anybody = tls::for_peers(None).map_err(|e| e.to_string())?;
         let shown = tokio::time::timeout(TIMEOUT, self.dialler.certificates(&target, anybody)).await;
-        shown.map_err(|_| format!("{origin}: no answer within {TIMEOUT:?}"))?
+        shown.map_err(|_| format!("{origin}: no response within {TIMEOUT:?}"))?
     }
 }
 

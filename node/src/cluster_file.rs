@@ -40,7 +40,7 @@ impl ClusterFile {
     /// # Errors
     /// The file cannot be read, or is damaged.
     pub fn read(path: &Path) -> io::Result<Option<ClusterFile>> {
-        let damaged = || io::Error::new(io::ErrorKind::InvalidData, "damaged: restore it from a backup");
+        let damaged = || io::Error::new(io::ErrorKind::InvalidData, "the file is damaged: restore it from a backup");
         let text = match std::fs::metadata(path) {
             Ok(metadata) if metadata.len() > MAX_FILE_BYTES => return Err(damaged()),
             Ok(_) => std::fs::read_to_string(path)?,

@@ -114,7 +114,7 @@ impl Dialler {
         let (sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|e| e.to_string())?;
         task::spawn(async move {
             if let Err(problem) = connection.await {
-                tracing::debug!(%problem, "a connection to a peer ended");
+                tracing::debug!(%problem, "connection to a peer closed");
             }
         });
         Ok(sender)
@@ -136,7 +136,7 @@ impl Target {
     /// # Errors
     /// A message with an example of a valid origin.
     pub fn parse(origin: &str) -> Result<Target, String> {
-        let wrong = || format!("{origin:?} is not an origin such as https://10.0.0.1:8443");
+        let wrong = || format!("{origin:?} is not a valid origin; expected a value such as https://10.0.0.1:8443");
         let uri: Uri = origin.parse().map_err(|_| wrong())?;
         let (scheme, authority) = (uri.scheme_str().ok_or_else(wrong)?, uri.authority().ok_or_else(wrong)?);
         let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_owned();

@@ -140,7 +140,7 @@ impl Driver {
 
     async fn finish(mut self) -> End {
         if tokio::time::timeout(MAX_CLOSE, self.store.close()).await.is_err() {
-            tracing::error!("the disk did not take the last writes; nobody was told that they are durable");
+            tracing::error!("timed out flushing the last writes to disk; they were not acknowledged as durable");
         }
         while let Ok(report) = self.reports.try_recv() {
             let Report::Written(id) = report else { continue };

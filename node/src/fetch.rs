@@ -78,11 +78,11 @@ impl Fetcher {
         let text = match self.send("GET", &address, None).await {
             Ok((StatusCode::OK, body)) => String::from_utf8(body.to_vec()).ok().map(Arc::from),
             Ok((status, _)) => {
-                tracing::info!(address, %status, "an address that a client names gives no document");
+                tracing::info!(address, %status, "a client-supplied URL returned an unexpected status");
                 None
             }
             Err(problem) => {
-                tracing::info!(address, problem, "an address that a client names cannot be read");
+                tracing::info!(address, problem, "cannot fetch a client-supplied URL");
                 None
             }
         };
@@ -114,11 +114,11 @@ impl Fetcher {
             }
             Ok((head, body)) => {
                 let (status, error) = (head.status, error_name(&body));
-                tracing::warn!(address, %status, error, "an upstream provider refuses what it was asked for");
+                tracing::warn!(address, %status, error, "an upstream provider rejected a request");
                 None
             }
             Err(problem) => {
-                tracing::warn!(address, problem, "an upstream provider cannot be reached");
+                tracing::warn!(address, problem, "cannot reach an upstream provider");
                 None
             }
         };
@@ -139,12 +139,12 @@ impl Fetcher {
         match self.send("POST", address, Some(format!("logout_token={token}"))).await {
             Ok((status, _)) if status.is_success() => true,
             Ok((status, _)) => {
-                tracing::info!(address, %status, "an app does not take a logout token");
+                tracing::info!(address, %status, "an app rejected a back-channel logout token");
                 // With status 400 the app says that it will never accept this token.
                 status == StatusCode::BAD_REQUEST
             }
             Err(problem) => {
-                tracing::info!(address, problem, "an app cannot be told that somebody signed out");
+                tracing::info!(address, problem, "cannot deliver a back-channel logout token to an app");
                 false
             }
         }
@@ -171,9 +171,9 @@ impl Fetcher {
         authorization: Option<&str>,
         form: Option<String>,
     ) -> Result<(Parts, Bytes), String> {
-        let uri: Uri = address.parse().map_err(|_| "it is no address".to_owned())?;
+        let uri: Uri = address.parse().map_err(|_| "invalid URL".to_owned())?;
         let (Some(scheme), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
-            return Err("it is no address".to_owned());
+            return Err("invalid URL".to_owned());
         };
         let target = Target::parse(&format!("{scheme}://{authority}"))?;
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
@@ -197,7 +197,7 @@ impl Fetcher {
             let body = Limited::new(body, MAX_BYTES).collect().await.map_err(|e| e.to_string())?;
             Ok((head, body.to_bytes()))
         };
-        tokio::time::timeout(TIMEOUT, exchange).await.unwrap_or_else(|_| Err("no answer in time".to_owned()))
+        tokio::time::timeout(TIMEOUT, exchange).await.unwrap_or_else(|_| Err("the request timed out".to_owned()))
     }
 }
 
@@ -233,7 +233,7 @@ impl Dial for PublicDial {
             let allowed: Vec<SocketAddr> =
                 found.into_iter().filter(|address| allows_private || is_public(address.ip())).collect();
             if allowed.is_empty() {
-                return Err(io::Error::other("it has no public address (see outgoing.private_addresses)"));
+                return Err(io::Error::other("the host has no public IP address (see outgoing.private_addresses)"));
             }
             Ok(Box::new(TcpStream::connect(&allowed[..]).await?) as Box<dyn Stream>)
         })

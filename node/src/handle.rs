@@ -166,11 +166,11 @@ impl Handle {
             reasons.clone_from(&self.view().readiness.reasons);
         }
         if self.is_down() {
-            reasons.push(("store_failed", "the store failed; the replica boots anew from it".into()));
+            reasons
+                .push(("store_failed", "the store failed; the replica is restarting from the data on disk".into()));
         }
         if self.shared.leaving.load(Ordering::Relaxed) {
-            reasons
-                .push(("stopping", "the node was told to stop, and serves until callers have gone elsewhere".into()));
+            reasons.push(("stopping", "the node is shutting down and draining connections".into()));
         }
         reasons
     }
@@ -208,11 +208,11 @@ impl Handle {
         // The question is refused at once, so that the caller turns to another node. An answer after the next boot
         // could contradict what the caller did at that node.
         if self.shared.is_down() {
-            return Err(down("the node lost its store"));
+            return Err(down("the node's store is unavailable"));
         }
         let (answer, answered) = oneshot::channel();
         let (answer, receipt) = match self.inputs.try_send(Input::Ask { actor, question, concern, answer }) {
-            Ok(()) => answered.await.map_err(|_| down("the node lost its store or is stopping"))?,
+            Ok(()) => answered.await.map_err(|_| down("the node's store is unavailable, or the node is stopping"))?,
             Err(mpsc::error::TrySendError::Full(_)) => return Err(Unavailable::Busy),
             Err(mpsc::error::TrySendError::Closed(_)) => return Err(down("the node is stopping")),
         };

@@ -38,7 +38,10 @@ pub enum IdentityError {
         source: io::Error,
     },
     /// Other users may access the file.
-    #[error("node.identity_file: {path} has mode {mode:03o}: it is a private key, run chmod 600 on it", path = path.display())]
+    #[error(
+        "node.identity_file: {path} has mode {mode:03o} but contains private keys: run chmod 600 on it",
+        path = path.display()
+    )]
     Mode {
         path: PathBuf,
         /// Its permission bits.
@@ -53,17 +56,17 @@ pub enum IdentityError {
     Damaged { path: PathBuf },
     /// The file is protected, and nobody gave its key.
     #[error(
-        "node.identity_file: {path} is protected by a key, and there is none: name the file that holds it in \
-         node.identity_key_file, or give it as the systemd credential symbolon-identity-key, in the variable \
-         SYMBOLON_IDENTITY_KEY, or at a terminal",
+        "node.identity_file: {path} is encrypted, but no key was provided: set node.identity_key_file, the systemd \
+         credential symbolon-identity-key or the environment variable SYMBOLON_IDENTITY_KEY, or enter the key at a \
+         terminal",
         path = path.display()
     )]
     Locked { path: PathBuf },
     /// The file is protected by another key.
-    #[error("node.identity_file: {path} is protected by another key than this one", path = path.display())]
+    #[error("node.identity_file: {path} cannot be decrypted with the provided key", path = path.display())]
     WrongKey { path: PathBuf },
     /// A key that protects nothing.
-    #[error("the key of the identity: {0}")]
+    #[error("invalid key or passphrase: {0}")]
     Key(String),
 }
 
@@ -89,7 +92,7 @@ impl ProtectionKey {
         let saved = Some(bytes).filter(|saved| *saved != meant);
         match (1..=MAX_PASSWORD_BYTES).contains(&meant.len()) {
             true => Ok(ProtectionKey { meant, saved }),
-            false => Err(IdentityError::Key(format!("it has 1 to {MAX_PASSWORD_BYTES} bytes"))),
+            false => Err(IdentityError::Key(format!("must be 1 to {MAX_PASSWORD_BYTES} bytes long"))),
         }
     }
 

@@ -36,7 +36,7 @@ use crate::store::write_peers;
 use crate::tls::ExpectedCertificate;
 use crate::{crypto, directory, identity, kubernetes, secret_text};
 
-const UNREAD: &str = "its answer cannot be read";
+const UNREAD: &str = "the response cannot be parsed";
 /// Where a member takes newcomers.
 const JOIN: &str = "/api/gossip/join";
 /// The endpoint for new nodes whose hosts prove themselves by a Kerberos ticket.
@@ -86,16 +86,16 @@ pub async fn join(settings: &Settings, string: &str) -> Result<(), String> {
 fn take_certificate(settings: &Settings, issued: Option<&Issued>) {
     let Some(office) = CertificateFiles::of(settings).filter(|office| office.wish().is_some()) else { return };
     let Some(issued) = issued else {
-        tracing::info!("the member that was asked has no authority for certificates: the others are asked next");
+        tracing::info!("the contacted member did not issue a TLS certificate; requesting one from the other members");
         return;
     };
     let now = SystemClock::default().now().wall;
     match office.take(issued, &ExpectedCertificate::of(settings), now).and_then(|()| office.adopt(&issued.authority))
     {
         Ok(()) => {
-            tracing::info!("the cluster's authority signed the certificate of this node, and renews it in time")
+            tracing::info!("the cluster CA issued this node's TLS certificate, which will be renewed automatically")
         }
-        Err(problem) => tracing::warn!(problem, "the certificate of the cluster's authority is not used"),
+        Err(problem) => tracing::warn!(problem, "cannot install the TLS certificate issued by the cluster CA"),
     }
 }
 
@@ -203,7 +203,7 @@ impl<'a> Newcomer<'a> {
     /// A message: the invitation is malformed or refused, or the response is not authentic.
     pub async fn show_invitation(&self, string: &str) -> Result<Welcome, String> {
         let (origin, invitation) =
-            read(string).ok_or("that is no invitation: `symbolon cluster invite` prints one")?;
+            read(string).ok_or("the invitation is invalid: create one with `symbolon cluster invite`")?;
         let key = invitation.key(&self.crypto);
         let mut node = self.introduction();
         node["inviter"] = json!(encode(&invitation.fingerprint));
@@ -224,7 +224,7 @@ impl<'a> Newcomer<'a> {
     async fn ask_for_invitation(&self, origin: &str, token_file: &Path) -> Result<Zeroizing<String>, String> {
         let place = Place { to: NO_NAME, path: POD };
         if self.secrets.asks(place, b"").is_none() {
-            return Err("pods join only where all have the same link.secret_file".into());
+            return Err("joining as a pod requires the same link secret on all nodes: set link.secret_file".into());
         }
         let token = kubernetes::read_token(token_file)?;
         let (_, answer) = self.ask(origin, place, None, json!({ "token": *token })).await?;
@@ -235,7 +235,8 @@ impl<'a> Newcomer<'a> {
     /// Joins by a Kerberos ticket, which proves this host to the member, and the member to this host.
     async fn show_ticket(&self, origin: &str) -> Result<Welcome, String> {
         let kerberos = directory::kerberos::of_this_build();
-        let kerberos = kerberos.ok_or("this build knows no Kerberos: it takes the feature `kerberos`")?;
+        let kerberos =
+            kerberos.ok_or("this binary has no Kerberos support: compile it with the `kerberos` feature")?;
         let failed = |problem: String| format!("Kerberos: {problem}");
         let ticket = kerberos.ask(host_of(&self.info.address), host_of(origin), self.said.clone());
         let Ticket { token, check } = ticket.await.map_err(failed)?;
@@ -281,9 +282,9 @@ impl<'a> Newcomer<'a> {
         let shown = response.headers().get(SECRET_HEADER).and_then(|value| URL_SAFE_NO_PAD.decode(value).ok());
         match proof.map_or(Ok(()), |proof| proof.check(shown.as_deref(), response.body())) {
             Ok(()) => Ok((response.into_parts().0.headers, answer.body)),
-            Err(status) => {
-                Err(format!("{origin}: {status}: the answer does not prove the secret of link.secret_file"))
-            }
+            Err(status) => Err(format!(
+                "{origin}: {status}: the response was not authenticated with the secret in link.secret_file"
+            )),
         }
     }
 }
@@ -334,8 +335,8 @@ fn decoded(text: &Value) -> Option<Vec<u8>> {
 fn is_same(option: &str, theirs: &Value, ours: &str) -> Result<(), String> {
     match theirs.as_str() {
         Some(theirs) if theirs == ours => Ok(()),
-        Some(theirs) => Err(format!("{option} is {theirs:?} in that cluster, and {ours:?} here")),
-        None => Err(format!("the answer says nothing of {option}")),
+        Some(theirs) => Err(format!("{option} is {theirs:?} in the cluster, but {ours:?} on this node")),
+        None => Err(format!("the response does not include {option}")),
     }
 }
 
@@ -415,11 +416,14 @@ impl Welcome {
     ) -> Result<(), &'static str> {
         let key = &self.file.key;
         let inviter = self.peers.iter().find(|peer| fingerprint(key, &peer.gossip_key) == invitation.fingerprint);
-        let inviter = inviter.ok_or("the node that invited this one is not in that cluster")?;
+        let inviter =
+            inviter.ok_or("the node that created the invitation is not a member of the responding cluster")?;
         let signer = crypto.ecdsa.verifying_key(&inviter.gossip_key);
         match signer.is_some_and(|signer| signer.verify(&welcoming(newcomer, told), signature)) {
             true => Ok(()),
-            false => Err("another node answered than the one that invited: the address has to lead to that one"),
+            false => Err(
+                "the response was not signed by the inviting node: the invitation's address must point to that node",
+            ),
         }
     }
 
@@ -430,7 +434,9 @@ impl Welcome {
         let roster = Roster::of(*key, statements, crypto);
         match roster.is_member(keys.node()) && self.peers.iter().all(|peer| roster.is_member(peer.node)) {
             true => Ok(()),
-            false => Err("it is no member of that cluster itself"),
+            false => {
+                Err("the response does not prove that this node and all listed peers are members of the cluster")
+            }
         }
     }
 

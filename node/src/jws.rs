@@ -124,7 +124,9 @@ impl AwsJws {
                 });
                 match thread {
                     Ok(_) => *next = NextRsaKey::UnderWay,
-                    Err(problem) => tracing::warn!(%problem, "no thread for making an RSA key; trying again"),
+                    Err(problem) => {
+                        tracing::warn!(%problem, "cannot start a thread to generate an RSA key; will retry")
+                    }
                 }
             }
         }

@@ -50,7 +50,9 @@ impl Sender {
         let name = Some(name).filter(|name| !name.is_empty()).map(str::to_owned);
         match is_address(address) && !text.chars().any(char::is_control) {
             true => Ok(Sender { name, address: address.to_owned() }),
-            false => Err(format!("{text:?} is no sender such as \"Example <login@example.org>\"")),
+            false => Err(format!(
+                "{text:?} is not a valid sender; expected a value such as \"Example <login@example.org>\""
+            )),
         }
     }
 }

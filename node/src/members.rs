@@ -39,7 +39,7 @@ pub struct Members {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Silence {
     /// The member runs an older build.
-    #[error("it cannot say that yet: its version is older")]
+    #[error("the node runs an older version that does not support this query")]
     Older,
     /// The member refuses to answer, with a message.
     #[error("{0}")]
@@ -69,7 +69,7 @@ impl Members {
     /// # Errors
     /// Why there is no answer.
     pub async fn ask(&self, member: NodeId, kind: &str, question: &[u8]) -> Result<Vec<u8>, Silence> {
-        let lost = |reject: Reject| Silence::Lost(format!("refused: {reject}"));
+        let lost = |reject: Reject| Silence::Lost(format!("rejected: {reject}"));
         let view = self.handle.view();
         let (frame, asked) = self.party(&view).ask(member, kind, question).map_err(lost)?;
         let address = view.nodes.get(&member).map(|record| record.address.clone());
@@ -122,7 +122,7 @@ impl Silence {
     fn of(fault: NetFault) -> Silence {
         match (fault.status, fault.reason) {
             (Some(404), _) => Silence::Older,
-            (_, Some(reason)) => Silence::Lost(format!("refused: {reason}")),
+            (_, Some(reason)) => Silence::Lost(format!("rejected: {reason}")),
             (_, None) => Silence::Lost(fault.problem),
         }
     }

@@ -57,7 +57,7 @@ impl Net for HttpNet {
         Box::pin(async move {
             match tokio::time::timeout(request.timeout, inner.exchange(&request)).await {
                 Ok(outcome) => outcome,
-                Err(_) => Err(fault(format!("no answer within {:?}", request.timeout))),
+                Err(_) => Err(fault(format!("no response within {:?}", request.timeout))),
             }
         })
     }
@@ -101,10 +101,10 @@ impl Inner {
                 Err(status) => Err(NetFault {
                     status: None,
                     reason: Some(Reject::LinkSecret),
-                    problem: format!("{status}: the answer does not prove the secret of the link"),
+                    problem: format!("{status}: the response was not authenticated with the link secret"),
                 }),
             },
-            Err(problem) if success => Err(fault(format!("the reply could not be read: {problem}"))),
+            Err(problem) if success => Err(fault(format!("cannot read the response: {problem}"))),
             body => Err(NetFault {
                 status: Some(head.status.as_u16()),
                 reason: body.ok().as_deref().and_then(reason),

@@ -12,7 +12,8 @@ use crate::config::Settings;
 /// The default name of a cluster.
 pub const CLUSTER: &str = "symbolon";
 /// The users file of a node that will join.
-pub const NO_USERS: &str = "# The users of the cluster count on this node, too. Those that stand here are added to them when the node starts.\n";
+pub const NO_USERS: &str =
+    "# This node receives its users from the cluster. Users listed here are imported when the node starts.\n";
 
 /// Values for the configuration of a new node.
 pub struct Basics<'a> {
@@ -35,27 +36,49 @@ impl Basics<'_> {
         let text = |value: &str| toml::Value::String(value.to_owned()).to_string();
         let issuer = match self.issuer {
             Some(issuer) => format!("issuer = {}", text(issuer)),
-            None => {
-                "# One name for all nodes. Without it, this node's own address is the issuer, which suits a lone node.\n\
-                     # issuer = \"https://id.example.org\""
-                    .to_owned()
-            }
+            None => "# The issuer URL shared by all nodes. Defaults to this node's address, for a single node.\n\
+                 # issuer = \"https://id.example.org\""
+                .to_owned(),
         };
         let address = match self.address {
-            Some(address) => format!("# Where peers and browsers reach this node.\naddress = {}\n", text(address)),
+            Some(address) => {
+                format!("# The URL at which peers and browsers reach this node.\naddress = {}\n", text(address))
+            }
             None => String::new(),
         };
         format!(
-            "# One node of a Symbolon cluster. docs/reference/configuration.md, or `symbolon config docs`, has every option.\n\
-             # Paths are relative to this file. Environment variables such as SYMBOLON_HTTP__LISTEN win.\n\n\
-             [cluster]\n# The same on every node: frames of another cluster are refused.\nname = {cluster}\n{issuer}\n\n\
-             [node]\n# For people, in logs and statistics.\nname = {name}\n# The database; identity_file is who this node is. Back up both.\n\
-             data_dir = \"data\"\nidentity_file = \"identity.key\"\n\n\
-             [http]\nlisten = {listen}\n{address}{http}\n\
-             [tls]\n# For development. Put a certificate of your own here.\ncert = \"tls/server.pem\"\nkey = \"tls/server.key\"\n\n\
-             [gossip]\n# The CA that signs the certificates of all nodes, if there is one. Frames between nodes protect themselves.\n\
-             # ca = \"tls/ca.pem\"\n\n\
-             [users]\nfile = \"users.toml\"\nadmin_group = \"admins\"\n",
+            "# Symbolon node configuration. For all options, see docs/reference/configuration.md or `symbolon \
+             config docs`.\n\
+             # Paths are relative to this file. Environment variables such as SYMBOLON_HTTP__LISTEN override it.\n\
+             \n\
+             [cluster]\n\
+             # Must be the same on every node. Messages from other clusters are rejected.\n\
+             name = {cluster}\n\
+             {issuer}\n\
+             \n\
+             [node]\n\
+             # Display name, used in logs and statistics.\n\
+             name = {name}\n\
+             # The database directory and the node's private keys. Back up both.\n\
+             data_dir = \"data\"\n\
+             identity_file = \"identity.key\"\n\
+             \n\
+             [http]\n\
+             listen = {listen}\n\
+             {address}{http}\n\
+             [tls]\n\
+             # Signed by a private CA by default. Replace these files to use your own certificate.\n\
+             cert = \"tls/server.pem\"\n\
+             key = \"tls/server.key\"\n\
+             \n\
+             [gossip]\n\
+             # Optional CA certificate for verifying peers. Messages between nodes are always signed and \
+             encrypted.\n\
+             # ca = \"tls/ca.pem\"\n\
+             \n\
+             [users]\n\
+             file = \"users.toml\"\n\
+             admin_group = \"admins\"\n",
             cluster = text(self.cluster),
             name = text(self.name),
             listen = text(&self.listen.to_string()),

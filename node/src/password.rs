@@ -35,7 +35,7 @@ const RESERVED_KIB: usize = 33 * 1024;
 /// Hashes a password in its [form](password_form), which all keyboards share. Returns a PHC string.
 pub fn hash(password: &str, crypto: &Crypto) -> Result<String, String> {
     if password.is_empty() || password.len() > MAX_PASSWORD_BYTES {
-        return Err(format!("a password has 1 to {MAX_PASSWORD_BYTES} bytes"));
+        return Err(format!("the password must be 1 to {MAX_PASSWORD_BYTES} bytes long"));
     }
     let params = Params::new(MEMORY_KIB, PASSES, 1, Some(OUTPUT_BYTES)).expect("the parameters are within RFC 9106");
     let salt = crypto.bytes::<SALT_BYTES>();
@@ -117,7 +117,7 @@ fn read(phc: &str) -> Result<(Params, Salt, Option<Output>), String> {
     }
     let params = Params::try_from(&parsed).map_err(|_| wrong())?;
     if params.m_cost() > MAX_MEMORY_KIB || params.t_cost() > MAX_PASSES || params.p_cost() > MAX_LANES {
-        return Err(format!("costs more than m={MAX_MEMORY_KIB}, t={MAX_PASSES}, p={MAX_LANES}"));
+        return Err(format!("exceeds the Argon2 cost limits m={MAX_MEMORY_KIB}, t={MAX_PASSES}, p={MAX_LANES}"));
     }
     Ok((params, parsed.salt.ok_or_else(wrong)?, parsed.hash))
 }

@@ -26,14 +26,14 @@ const OTHER_FORMS: &[OtherForm] = &[
     OtherForm {
         is_it: is_pfx,
         name: "a PFX (PKCS#12) file",
-        mend: "`openssl pkcs12 -nodes -in FILE -out both.pem`, and name that file for certificate and key",
+        mend: "`openssl pkcs12 -nodes -in FILE -out both.pem`, and use the result as both certificate and key",
     },
     OtherForm {
         is_it: is_der_certificate,
-        name: "a certificate in DER",
+        name: "a DER-encoded certificate",
         mend: "`openssl x509 -inform der -in FILE -out server.pem`",
     },
-    OtherForm { is_it: is_der, name: "in DER", mend: "`openssl pkey -inform der -in FILE -out server.key`" },
+    OtherForm { is_it: is_der, name: "DER-encoded", mend: "`openssl pkey -inform der -in FILE -out server.key`" },
     OtherForm {
         is_it: |text| has(text, "BEGIN PKCS7"),
         name: "a PKCS#7 file",
@@ -51,9 +51,9 @@ pub(crate) fn certificates_in(text: &[u8]) -> Result<Vec<CertificateDer<'static>
     match found {
         Ok(found) if !found.is_empty() => Ok(found),
         Ok(_) if has(text, "BEGIN CERTIFICATE REQUEST") => {
-            Err("contains a request for a certificate: the authority answers it with the certificate".to_owned())
+            Err("contains a certificate signing request: use the certificate that the CA issued for it".to_owned())
         }
-        Ok(_) if has(text, "PRIVATE KEY") => Err("contains a private key and no PEM certificate".to_owned()),
+        Ok(_) if has(text, "PRIVATE KEY") => Err("contains a private key but no PEM certificate".to_owned()),
         Ok(_) => Err("contains no PEM certificate".to_owned()),
         Err(problem) => Err(format!("contains a damaged PEM certificate: {problem}")),
     }
@@ -63,7 +63,7 @@ pub(crate) fn certificates_in(text: &[u8]) -> Result<Vec<CertificateDer<'static>
 pub(crate) fn revocations(path: &Path) -> Result<Vec<CertificateRevocationListDer<'static>>, String> {
     let found: Result<Vec<_>, _> = CertificateRevocationListDer::pem_slice_iter(&read(path)?).collect();
     match found {
-        Ok(lists) if lists.is_empty() => Err("contains no revocation list in PEM (X509 CRL)".to_owned()),
+        Ok(lists) if lists.is_empty() => Err("contains no PEM certificate revocation list (X509 CRL)".to_owned()),
         Ok(lists) => Ok(lists),
         Err(problem) => Err(problem.to_string()),
     }
@@ -72,12 +72,12 @@ pub(crate) fn revocations(path: &Path) -> Result<Vec<CertificateRevocationListDe
 pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
     let text = read(path)?;
     if has(&text, "BEGIN ENCRYPTED PRIVATE KEY") || has(&text, "Proc-Type: 4,ENCRYPTED") {
-        let right = "`openssl pkey -in FILE -out server.key` asks for the passphrase, and writes it without one";
-        return Err(format!("is encrypted under a passphrase: {right}"));
+        let right = "decrypt it with `openssl pkey -in FILE -out server.key`";
+        return Err(format!("is encrypted with a passphrase: {right}"));
     }
     PrivateKeyDer::from_pem_slice(&text).map_err(|_| match has(&text, "BEGIN CERTIFICATE") {
-        true => "contains a certificate and no private key".to_owned(),
-        false => "contains no private key in PEM".to_owned(),
+        true => "contains a certificate but no private key".to_owned(),
+        false => "contains no PEM private key".to_owned(),
     })
 }
 
@@ -105,12 +105,12 @@ pub(crate) fn chain(
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     let length = std::fs::metadata(path).map_err(|e| e.to_string())?.len();
     if length > MAX_BYTES {
-        return Err(format!("is longer than {MAX_BYTES} bytes"));
+        return Err(format!("is larger than {MAX_BYTES} bytes"));
     }
     let bytes = Zeroizing::new(std::fs::read(path).map_err(|e| e.to_string())?);
     if let Some(form) = OTHER_FORMS.iter().find(|form| (form.is_it)(&bytes)) {
         let mend = form.mend.replace("FILE", &path.display().to_string());
-        return Err(format!("is {}, and contains no PEM certificate or key: {mend}", form.name));
+        return Err(format!("is {}, but PEM is required: convert it with {mend}", form.name));
     }
     Ok(secret_text::meant(&bytes))
 }

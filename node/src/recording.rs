@@ -60,12 +60,16 @@ impl Recording {
         let done = written.clone();
         let write = move || {
             if let Err(problem) = Files::write(&path, max_bytes / 2, &queue) {
-                tracing::warn!(path = %path.display(), %problem, "the recording has ended; the node goes on without it");
+                tracing::warn!(
+                    path = %path.display(),
+                    %problem,
+                    "recording stopped after an error; the node continues to run"
+                );
             }
             done.notify_one();
         };
         if let Err(problem) = thread::Builder::new().name("recording".into()).spawn(write) {
-            tracing::warn!(%problem, "nothing is recorded, since there is no thread for it");
+            tracing::warn!(%problem, "recording is disabled because its thread could not be started");
         }
         let (digest, stranger_ms, is_over) = (Mutex::default(), AtomicU64::new(0), AtomicBool::new(false));
         Arc::new(Recording { lines, clock, digest, stranger_ms, is_over, written })
@@ -79,7 +83,7 @@ impl Recording {
         if let Err(problem) = outcome {
             self.is_over.store(true, Ordering::Relaxed);
             if let TrySendError::Full(_) = problem {
-                tracing::warn!("the recording has ended, since its disk is too slow; the node goes on without it");
+                tracing::warn!("recording stopped because the disk is too slow; the node continues to run");
             }
         }
     }
@@ -184,7 +188,7 @@ fn open(path: &Path) -> io::Result<(File, u64)> {
     if !first.is_empty() {
         if !first.contains(&format!("\"recording\":{{\"version\":{VERSION},")) {
             let problem =
-                "this file is there already, and is no recording of this version: move it, or name another one";
+                "the file exists and is not a recording in the current format: move it, or change record.file";
             return Err(io::Error::new(ErrorKind::AlreadyExists, problem));
         }
         file.set_permissions(Permissions::from_mode(0o600))?;

@@ -21,10 +21,10 @@ pub enum SecretFileError {
     #[error("{0}")]
     Io(#[from] std::io::Error),
     /// Everybody on this machine may read the secret's file.
-    #[error("has mode {0:03o}: others can read the secret, run chmod 600 on it")]
+    #[error("has mode {0:03o}, so other users can access the secret: run chmod 600 on it")]
     Mode(u32),
     /// The file is too long to be a secret.
-    #[error("is longer than {0} bytes")]
+    #[error("is larger than {0} bytes")]
     Long(u64),
 }
 
@@ -68,7 +68,7 @@ pub fn password(path: &Path) -> Result<Zeroizing<String>, String> {
     match std::str::from_utf8(&secret) {
         Ok("") => Err("is empty".to_owned()),
         Ok(password) => Ok(Zeroizing::new(password.to_owned())),
-        Err(_) => Err("is no text in UTF-8".to_owned()),
+        Err(_) => Err("is not valid UTF-8".to_owned()),
     }
 }
 

@@ -114,7 +114,7 @@ impl<L: Listen> Server<L> {
             let (stream, peer) = match accepted {
                 Ok(accepted) => accepted,
                 Err(problem) => {
-                    tracing::warn!(%problem, "a connection could not be accepted");
+                    tracing::warn!(%problem, "cannot accept a connection");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                     continue;
                 }
@@ -125,7 +125,10 @@ impl<L: Listen> Server<L> {
                 slot = limits.take(peer.ip()) => slot,
             };
             let Some(slot) = slot else {
-                tracing::debug!(%peer, "a connection was closed at once: its network holds half of all connections, and sends its requests too slowly");
+                tracing::debug!(
+                    %peer,
+                    "connection rejected: its network uses half of all connections and sends requests too slowly"
+                );
                 continue;
             };
             let inbound = Inbound {
@@ -140,7 +143,7 @@ impl<L: Listen> Server<L> {
         drop(self.listener);
         drop(connections);
         if tokio::time::timeout(DRAIN, limits.empty()).await.is_err() {
-            tracing::warn!("some requests did not end in time and were cut off");
+            tracing::warn!("some requests did not finish before the shutdown timeout and were aborted");
         }
     }
 }
@@ -157,7 +160,7 @@ pub fn affordable(connections: usize, spare: usize) -> usize {
         tracing::warn!(
             connections,
             room,
-            "limits.connections is beyond the limit on open files (ulimit -n) and was reduced"
+            "limits.connections exceeds the open file limit (ulimit -n) and was reduced"
         );
     }
     connections.min(room)
@@ -186,18 +189,23 @@ impl Inbound {
             found = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.callers.find(&mut stream, peer)) => found,
             () = slot.is_needed() => return,
         };
-        let caller = match found.unwrap_or(Err("the header did not come in time")) {
+        let caller = match found.unwrap_or(Err("timed out waiting for the PROXY header")) {
             Ok(caller) => caller,
-            Err(problem) => return tracing::warn!(%peer, problem, "a balancer does not say for whom it speaks"),
+            Err(problem) => {
+                return tracing::warn!(%peer, problem, "a load balancer did not send a valid PROXY header");
+            }
         };
         if caller.ip() != peer.ip() && !slot.belongs_to(caller.ip()) {
-            return tracing::debug!(%caller, "a connection was closed at once: its network holds half of all connections, and sends its requests too slowly");
+            return tracing::debug!(
+                %caller,
+                "connection rejected: its network uses half of all connections and sends requests too slowly"
+            );
         }
         let slot = Arc::new(slot);
         tokio::select! {
             biased;
             () = self.shake_hands(stream, caller, slot.clone()) => {}
-            () = slot.is_needed() => tracing::debug!(%caller, "an idle connection was closed for a newcomer"),
+            () = slot.is_needed() => tracing::debug!(%caller, "closed an idle connection to make room for a new one"),
         }
     }
 
@@ -256,7 +264,7 @@ impl Inbound {
             }
         };
         if let Err(problem) = outcome {
-            tracing::debug!(%caller, %problem, "a connection ended early");
+            tracing::debug!(%caller, %problem, "connection closed with an error");
         }
     }
 }
@@ -273,7 +281,7 @@ pub(crate) async fn route(mut router: Router, request: Request<Incoming>) -> Res
 #[derive(Debug, thiserror::Error)]
 pub enum ListenError {
     /// Another process listens on the address.
-    #[error("{address} is already in use{holder}; choose another with {key}")]
+    #[error("{address} is already in use{holder}; set {key} to a different address")]
     InUse {
         /// The configuration key that sets the address.
         key: &'static str,

@@ -77,7 +77,7 @@ impl Manager {
     fn tell(&self, what: &str) {
         let Some(way) = &self.0 else { return };
         if let Err(problem) = way.0.send_to_addr(what.as_bytes(), &way.1) {
-            tracing::debug!(%problem, "the service manager could not be told");
+            tracing::debug!(%problem, "cannot notify the service manager");
         }
     }
 }
@@ -108,11 +108,14 @@ pub fn socket() -> Result<Option<TcpListener>, String> {
     let mut given = ListenFd::from_env();
     if given.len() > 1 {
         return Err(format!(
-            "the socket unit opens {} sockets, and a node takes one, that of http.listen: keep one ListenStream",
+            "the socket unit opens {} sockets, but a node accepts only one, for http.listen: keep a single \
+             ListenStream",
             given.len()
         ));
     }
-    given.take_tcp_listener(0).map_err(|problem| format!("the socket of the service manager: {problem}"))
+    given
+        .take_tcp_listener(0)
+        .map_err(|problem| format!("cannot use the socket passed by the service manager: {problem}"))
 }
 
 /// Whether callers who connect to the address `listen` reach this socket.

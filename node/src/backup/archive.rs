@@ -84,7 +84,7 @@ impl<'a, W: Write> ArchiveWriter<'a, W> {
         let mut content = Hashing { content, hash: Sha256::new(), length: 0 };
         self.tar.append_data(header, name, &mut content)?;
         if content.length != length {
-            return Err(io::Error::other("it became shorter while it was read: try again"));
+            return Err(io::Error::other("the file was truncated while it was being read: try again"));
         }
         self.sums += &line(&content.hash.finalize(), name);
         Ok(())
@@ -162,7 +162,7 @@ impl Backup {
         for entry in archive.entries().map_err(io)? {
             // A file that does not begin with a manifest is no backup. An error after the manifest means that the backup is damaged.
             let fault =
-                |_| if manifest.is_some() { damaged("it ends too early, or is no archive there") } else { strange() };
+                |_| if manifest.is_some() { damaged("the archive is truncated or malformed") } else { strange() };
             let mut entry = entry.map_err(fault)?;
             let member = member(&entry).map_err(fault)?;
             let mut content = Hashing { content: &mut entry, hash: Sha256::new(), length: 0 };
@@ -171,7 +171,7 @@ impl Backup {
                 manifest = Some(self::manifest(path, &text.ok_or_else(strange)?)?);
             } else if member.name == SUMS {
                 if text(&mut content).map_err(fault)? != sums.as_bytes() {
-                    return Err(damaged("a file in it is not as it was written"));
+                    return Err(damaged("a file does not match its checksum"));
                 }
                 members.push(member);
                 continue;
@@ -179,7 +179,7 @@ impl Backup {
                 let signature = STANDARD.decode(text(&mut content).map_err(fault)?.trim_ascii());
                 members.pop();
                 let manifest = manifest.ok_or_else(strange)?;
-                let signature = signature.map_err(|_| damaged("its signature"))?;
+                let signature = signature.map_err(|_| damaged("the signature is malformed"))?;
                 return Ok(Backup { path: path.to_owned(), manifest, members, sums, signature });
             } else {
                 io::copy(&mut content, &mut io::sink()).map_err(fault)?;
@@ -187,7 +187,7 @@ impl Backup {
             }
             sums += &line(&content.hash.finalize(), &member.name);
         }
-        Err(if manifest.is_some() { damaged("it ends too early") } else { strange() })
+        Err(if manifest.is_some() { damaged("the archive is truncated") } else { strange() })
     }
 
     /// Whether the node with this key signed the backup.
@@ -223,7 +223,7 @@ impl Backup {
             if !self.sums.split_inclusive('\n').any(|line| line == signed) {
                 return Err(BackupError::Damaged {
                     path: self.path.clone(),
-                    what: "it changed while it was read".into(),
+                    what: "the file changed while it was being read".into(),
                 });
             }
             return Ok(true);

@@ -59,18 +59,21 @@ pub enum BackupError {
         source: io::Error,
     },
     /// Another program wrote the file.
-    #[error("{0} is no backup that `symbolon backup` made")]
+    #[error("{0} is not a backup created by `symbolon backup`")]
     Strange(PathBuf),
     /// A newer build wrote the file.
-    #[error("{path} was made by a newer build, symbolon {build}: restore it with that one", path = path.display())]
+    #[error(
+        "{path} was created by a newer version, symbolon {build}: restore it with that version",
+        path = path.display()
+    )]
     Newer { path: PathBuf, build: String },
     /// The backup file has changed since it was written.
-    #[error("{path} is damaged ({what}): take another copy of it, or another backup", path = path.display())]
+    #[error("{path} is damaged ({what}): use another copy or a different backup", path = path.display())]
     Damaged {
         path: PathBuf,
         /// Where it shows.
         what: String,
     },
-    #[error("{0} was sealed under another passphrase or key file")]
+    #[error("{0} was encrypted with a different passphrase or key file")]
     WrongKey(PathBuf),
 }

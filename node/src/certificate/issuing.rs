@@ -94,7 +94,7 @@ impl CertificateFiles {
         let own = JudgedCertificate::of(&chain, &ExpectedCertificate::default());
         match own.is_some_and(|own| own.authority().is_some() && own.authority() == authority.key_id().as_deref()) {
             true => Ok(authority),
-            false => Err(format!("{} did not sign this node's own certificate", self.directory().display())),
+            false => Err(format!("the CA in {} did not sign this node's certificate", self.directory().display())),
         }
     }
 
@@ -125,19 +125,20 @@ impl CertificateFiles {
         further: &[String],
         now: Wall,
     ) -> Result<Issued, String> {
-        let authority = self.authority().map_err(|_| "this node has no authority that signed its own certificate")?;
+        let authority =
+            self.authority().map_err(|_| "this node does not have the key of the CA that signed its certificate")?;
         let decoded = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
         let is_other = |id: &String| decoded(id) != authority.key_id();
         if wanted.authority.as_ref().is_some_and(is_other) {
-            return Err("this node has another authority".to_owned());
+            return Err("this node has a different CA than the one requested".to_owned());
         }
         let key = decoded(&wanted.key).and_then(|der| p256_from_spki_der(&der));
-        let key = P256(key.ok_or("the key is no SubjectPublicKeyInfo of a P-256 key in base64url")?);
+        let key = P256(key.ok_or("the key is not a base64url-encoded P-256 SubjectPublicKeyInfo")?);
         let mut hosts = authority::hosts_of([owner.address, owner.issuer]);
         hosts.extend(further.iter().filter(|host| !hosts.contains(host)).cloned().collect::<Vec<_>>());
         let certificate = authority.issue(owner.name, hosts, &key, authority::from_now(now, VALIDITY));
         let certificate =
-            certificate.map_err(|e| format!("no certificate can be made for {}: {e}", owner.address))?;
+            certificate.map_err(|e| format!("cannot issue a certificate for {}: {e}", owner.address))?;
         Ok(Issued { certificate, authority: authority.certificate })
     }
 
@@ -151,13 +152,12 @@ impl CertificateFiles {
         let shown = pem::certificates_in(issued.certificate.as_bytes())?;
         let at = UnixTime::since_unix_epoch(Duration::from_secs(now.seconds()));
         let is_signed = tls::is_signed_at(&shown, pem::certificates_in(issued.authority.as_bytes())?, at);
-        let chain: Vec<CertificateDer<'_>> = pem::chain(shown, &key, &tls::provider())
-            .filter(|_| is_signed)
-            .ok_or("the certificate that came back is for another key, or its authority did not sign it")?;
-        let judged =
-            JudgedCertificate::of(&chain, expected).ok_or("the certificate that came back cannot be read")?;
+        let chain: Vec<CertificateDer<'_>> = pem::chain(shown, &key, &tls::provider()).filter(|_| is_signed).ok_or(
+            "the issued certificate does not match this node's key, or was not signed by the accompanying CA",
+        )?;
+        let judged = JudgedCertificate::of(&chain, expected).ok_or("the issued certificate cannot be parsed")?;
         if expected.authority.is_some_and(|known| judged.authority() != Some(known)) {
-            return Err("another authority signed the certificate that came back".to_owned());
+            return Err("the issued certificate was signed by an unexpected CA".to_owned());
         }
         if let Some((_, problem)) = judged.flaws(now).first() {
             return Err(problem.clone());

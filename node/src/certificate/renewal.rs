@@ -62,17 +62,18 @@ impl Renewal {
         self.looked = Some(now);
         let Some(due) = Due::of(settings, is_new, now) else { return };
         match due.renew(settings, members).await {
-            Ok(by) => tracing::info!(by, "this node has a new certificate"),
+            Ok(by) => tracing::info!(by, "obtained a new TLS certificate"),
             Err(_) if self.looks < PATIENT_LOOKS => {}
             Err(problem) if self.told.is_none_or(|at| now.distance(at) >= DAY) => {
                 self.told = Some(now);
                 match due.is_first {
                     true => tracing::warn!(
                         problem,
-                        "no member signed this node's certificate yet: until then, apps that trust the others have to trust tls/ca.pem of this one, too"
+                        "no member has signed this node's certificate yet; until one does, apps must also trust \
+                         this node's tls/ca.pem"
                     ),
                     false => {
-                        tracing::warn!(problem, "the certificate could not be renewed yet; this node goes on trying")
+                        tracing::warn!(problem, "cannot renew the TLS certificate; will retry")
                     }
                 }
             }
@@ -107,15 +108,15 @@ impl Due {
             // The new certificate also covers the names of the former one, so that callers can go on using them.
             expected
                 .hosts
-                .extend(former.hosts().iter().map(|host| (host.clone(), "a name of the former certificate")));
+                .extend(former.hosts().iter().map(|host| (host.clone(), "a name in the previous certificate")));
         }
         expected.authority = former.authority().filter(|_| !is_first);
         let take = |issued: &Issued| office.take(issued, &expected, members.now());
-        let wanted = office.wanted(expected.authority).ok_or("members sign only for keys of P-256")?;
+        let wanted = office.wanted(expected.authority).ok_or("members can issue certificates only for P-256 keys")?;
         let owner =
             CertificateOwner { name: &settings.node_name, address: &settings.address, issuer: &settings.issuer };
         if !is_first && let Ok(issued) = office.issue(&wanted, &owner, former.hosts(), members.now()) {
-            return take(&issued).map(|()| "the authority on this node".to_owned());
+            return take(&issued).map(|()| "the CA on this node".to_owned());
         }
         let question = serde_json::to_vec(&wanted).map_err(|e| e.to_string())?;
         let mut problems = Vec::new();
@@ -132,7 +133,7 @@ impl Due {
             }
         }
         Err(match problems.is_empty() {
-            true => "the authority that signed it is not on this node, and there is no other member".to_owned(),
+            true => "the key of the issuing CA is not on this node, and the cluster has no other members".to_owned(),
             false => problems.join("; "),
         })
     }

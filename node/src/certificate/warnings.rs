@@ -25,7 +25,8 @@ pub async fn keep_warning(serving: Arc<ArcSwap<ServerTls>>, clock: Arc<dyn Clock
     if let Some(name) = serving.load().certificate.as_ref().and_then(|certificate| certificate.stranger()) {
         tracing::info!(
             authority = name,
-            "neither tls.cert nor this machine has the authority that signed the certificate: callers have to know it"
+            "the CA that signed the TLS certificate is not in tls.cert or the system trust store; clients must be \
+             configured to trust it"
         );
     }
     let mut pause = FIRST;

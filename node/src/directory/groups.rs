@@ -134,7 +134,7 @@ impl FoundGroups {
                 return Err(too_many());
             }
         }
-        Err(format!("groups hold each other in more than {MAX_STEPS} steps"))
+        Err(format!("groups are nested more than {MAX_STEPS} levels deep"))
     }
 
     fn meaning(&self, settings: &config::DirectorySettings) -> Groups {
@@ -148,7 +148,7 @@ impl FoundGroups {
         let own = below.filter_map(|(_, name)| {
             let group = dn::common_name(name).filter(|group| check_name("group", group).is_ok());
             if group.is_none() {
-                tracing::warn!(group = name, "this group of the directory has no name that a group can have here");
+                tracing::warn!(group = name, "ignoring an LDAP group whose name is not a valid group name");
             }
             group
         });
@@ -163,7 +163,7 @@ async fn search(session: &mut LdapSession, base: &str, filter: &str) -> Result<V
 }
 
 fn too_many() -> String {
-    format!("somebody is in more than {MAX_GROUPS} groups")
+    format!("the user is a member of more than {MAX_GROUPS} groups")
 }
 
 /// A filter for the groups that have one of these entries as a member, or a person by their `uid` (RFC 2307).

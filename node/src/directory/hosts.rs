@@ -27,12 +27,17 @@ pub(super) async fn read(
 ) -> Result<BTreeSet<String>, String> {
     let wanted: Vec<&str> = settings.nodes_attributes.iter().map(String::as_str).collect();
     let found = session.search(&settings.nodes, &settings.nodes_filter, &wanted, MAX_ENTRIES).await?;
-    let found = found.ok_or_else(|| format!("more than {MAX_ENTRIES} entries name nodes"))?;
+    let found =
+        found.ok_or_else(|| format!("the search for allowed hosts returned more than {MAX_ENTRIES} entries"))?;
     let names = found.iter().flat_map(|entry| wanted.iter().flat_map(|attribute| values(entry, attribute)));
     let names = names.map(|name| name.trim().trim_end_matches('.').to_ascii_lowercase());
     let names: BTreeSet<String> = names.filter(|name| !name.is_empty()).collect();
     // Directories hide entries that this node may not read. So an empty answer is an error, and does not shut out the whole cluster.
-    if names.is_empty() { Err("it names no nodes: may this node read them?".to_owned()) } else { Ok(names) }
+    if names.is_empty() {
+        Err("the search returned no hosts: check that this node has read access to directory.nodes".to_owned())
+    } else {
+        Ok(names)
+    }
 }
 
 /// The hosts that are allowed until the directory answers: those saved from its last answer. No new node can join until
@@ -63,7 +68,7 @@ pub async fn keep_asking(
         if let Err(problem) = answer.as_ref()
             && !is_silent
         {
-            tracing::warn!(problem, "the directory does not say which hosts are nodes, so nobody new joins");
+            tracing::warn!(problem, "cannot fetch the allowed hosts from the directory; new nodes cannot join");
         }
         is_silent = answer.is_err();
         let hosts = match answer {
@@ -71,9 +76,13 @@ pub async fn keep_asking(
             Err(_) => Hosts { is_current: false, ..known.clone() },
         };
         if hosts.names != known.names {
-            tracing::info!(hosts = ?hosts.names, "the directory names other nodes than before");
+            tracing::info!(hosts = ?hosts.names, "the directory's list of allowed hosts changed");
             if let Err(problem) = keep(&file, &hosts.names) {
-                tracing::error!(%problem, file = %file.display(), "the directory's answer cannot be kept for the next start");
+                tracing::error!(
+                    %problem,
+                    file = %file.display(),
+                    "cannot save the directory's list of allowed hosts for the next start"
+                );
             }
         }
         if hosts != known {

@@ -52,7 +52,7 @@ mod gss {
             let places = self.0.clone();
             Box::pin(async move {
                 let _place = places.acquire_owned().await.expect("the semaphore is never closed");
-                tokio::task::spawn_blocking(work).await.map_err(|_| "it failed".to_owned())?
+                tokio::task::spawn_blocking(work).await.map_err(|_| "the GSSAPI call failed".to_owned())?
             })
         }
     }
@@ -77,19 +77,19 @@ mod gss {
 
     fn ask(from: &str, to: &str, message: &[u8]) -> Result<Ticket, String> {
         let own = Name::new(format!("HTTP/{from}").as_bytes(), Some(GSS_NT_USER_NAME)).map_err(told)?;
-        let right = |problem| format!("{problem}: KRB5_CLIENT_KTNAME has to name a keytab with HTTP/{from}");
+        let right = |problem| format!("{problem}: set KRB5_CLIENT_KTNAME to a keytab that contains HTTP/{from}");
         let own = keys(Some(&own), CredUsage::Initiate).map_err(right)?;
         // As the name of a service, the host could be replaced by its canonical name in DNS, which can be forged.
         let other = Name::new(format!("HTTP/{to}").as_bytes(), Some(GSS_NT_USER_NAME)).map_err(told)?;
         let flags = CtxFlags::GSS_C_MUTUAL_FLAG | CtxFlags::GSS_C_INTEG_FLAG;
         let mut context = ClientCtx::new(Some(own), other, flags, Some(GSS_MECH_SPNEGO));
         let message = Sha256::digest(message);
-        let token = context.step(None, Some(&message)).map_err(told)?.ok_or("it gives no ticket")?;
+        let token = context.step(None, Some(&message)).map_err(told)?.ok_or("GSSAPI returned no ticket")?;
         let check = Box::new(move |TicketReply { answer, text, signature }: TicketReply<'_>| {
             context.step(Some(answer), Some(&message)).map_err(told)?;
             match context.is_complete() {
                 true => context.verify_mic(text, signature).map_err(told),
-                false => Err("the answer of that node is only the beginning of one".to_owned()),
+                false => Err("the member's response did not complete mutual authentication".to_owned()),
             }
         });
         Ok(Ticket { token: token.to_vec(), check })
@@ -100,14 +100,15 @@ mod gss {
         let mut context = ServerCtx::new(Some(keys(None, CredUsage::Accept)?));
         let answer = context.step(ticket, Some(&Sha256::digest(message))).map_err(told)?;
         if !context.is_complete() {
-            return Err("the ticket is only the beginning of one".to_owned());
+            return Err("the ticket did not complete authentication".to_owned());
         }
         // Without channel bindings, an on-path attacker could present the ticket with a message of its own.
         if context.flags().map_err(told)?.bits() & BOUND == 0 {
-            return Err("the ticket is not made for this message".to_owned());
+            return Err("the ticket's channel bindings do not match this request".to_owned());
         }
         let principal = context.source_name().and_then(|name| name.display_name()).map_err(told)?;
-        let principal = String::from_utf8(principal.to_vec()).map_err(|_| "its name is no text".to_owned())?;
+        let principal =
+            String::from_utf8(principal.to_vec()).map_err(|_| "the principal name is not valid UTF-8".to_owned())?;
         let answer = answer.map_or_else(Vec::new, |answer| answer.to_vec());
         let sign = Box::new(move |text: &[u8]| Ok(context.get_mic(text).map_err(told)?.to_vec()));
         Ok(Accepted { principal, answer, sign })

@@ -88,7 +88,7 @@ impl ports::Directory for Ldap {
                 servers.ask(|session| people::attest(session, &settings, &inquiry, now)).await
             };
             let attested = within(settings.timeout, asked).await.unwrap_or_else(|problem| {
-                tracing::warn!(problem, "the directory cannot be asked about somebody");
+                tracing::warn!(problem, "LDAP user lookup failed");
                 Attested::Silent
             });
             Some(attested)
@@ -106,7 +106,7 @@ impl ports::Directory for Ldap {
 /// The time limit includes the wait for a connection, so that all callers get an error after the same time when the directory is down.
 async fn within<T>(timeout: Duration, asked: impl Future<Output = Result<T, String>>) -> Result<T, String> {
     let in_time = tokio::time::timeout(timeout, asked).await;
-    in_time.unwrap_or_else(|_| Err("it does not answer within directory.timeout_ms".to_owned()))
+    in_time.unwrap_or_else(|_| Err("no response within directory.timeout_ms".to_owned()))
 }
 
 /// Counts a directory query from its arrival until it was answered or given up.

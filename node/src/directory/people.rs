@@ -40,7 +40,7 @@ pub(super) async fn attest(
     let is_over = account_status::is_over(&person, now);
     match (verdict, inquiry) {
         (BindVerdict::Refused, _) => {
-            tracing::debug!(person = person.dn, "the directory refuses a password");
+            tracing::debug!(person = person.dn, "the directory rejected a password");
             Ok(Attested::Nobody)
         }
         (_, Inquiry::Person { .. }) if is_over => Ok(Attested::Nobody),
@@ -79,7 +79,7 @@ async fn find(
     let names = |attribute: &String| (attribute.clone(), ldap_escape(username).into_owned());
     let filter = filter(settings, settings.login.iter().map(names));
     let Some(mut found) = session.search(&settings.people, &filter, &wanted(settings), 1).await? else {
-        tracing::warn!(username, "several people in the directory have this name, so none of them is let in");
+        tracing::warn!(username, "sign-in rejected: the username matches more than one directory entry");
         return Ok(None);
     };
     // Directories find people by many spellings of a name. Only upper and lower case may differ here, since wrong passwords are counted for such
@@ -126,7 +126,7 @@ fn filter(settings: &config::DirectorySettings, any: impl Iterator<Item = (Strin
 
 /// The permanent identifier of a person in the directory: text as it is, and anything else in hexadecimal digits.
 fn subject(person: &SearchEntry, attribute: &str) -> Result<String, String> {
-    let missing = || format!("the entry {:?} shows no {attribute}, see directory.id", person.dn);
+    let missing = || format!("the entry {:?} has no readable {attribute} attribute; check directory.id", person.dn);
     let is_text = |text: &&str| !text.is_empty() && !text.chars().any(char::is_control);
     if let Some(text) = values(person, attribute).next().filter(is_text) {
         return Ok(text.to_owned());

@@ -85,7 +85,7 @@ impl Servers {
             match tokio::time::timeout(self.timeout, asked).await {
                 Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(problem)) => problems.push(format!("{url}: {problem}")),
-                Err(_) => problems.push(format!("{url}: it does not answer in time")),
+                Err(_) => problems.push(format!("{url}: the request timed out")),
             }
         }
         Err(problems.join("; "))
@@ -97,7 +97,7 @@ impl Servers {
         let (connection, ldap) = LdapConnAsync::with_settings(settings, url).await.map_err(|e| e.to_string())?;
         let _driving = Driving(task::spawn(async move {
             if let Err(problem) = connection.drive().await {
-                tracing::debug!(%problem, "a connection to the directory broke");
+                tracing::debug!(%problem, "LDAP connection failed");
             }
         }));
         let mut session = LdapSession { ldap, kind: ServerKind::Usual, _driving };
@@ -105,7 +105,7 @@ impl Servers {
         if !name.is_empty() {
             match session.bind(name, password).await? {
                 BindVerdict::Right => {}
-                other => return Err(format!("it refuses directory.bind_dn with its password: {other}")),
+                other => return Err(format!("cannot bind as directory.bind_dn: {other}")),
             }
         }
         session.kind = *self.kind.get_or_try_init(|| session.find_kind()).await?;
@@ -119,7 +119,7 @@ impl LdapSession {
         // The server would treat an empty name or password as an anonymous bind, and report success (RFC 4513, section
         // 5.1).
         if name.is_empty() || password.is_empty() {
-            return Err("an empty name or password proves nothing".to_owned());
+            return Err("cannot bind with an empty DN or password".to_owned());
         }
         let policy = RawControl { ctype: PASSWORD_POLICY.to_owned(), crit: false, val: None };
         let said = self.ldap.with_controls(policy).simple_bind(name, password).await.map_err(|e| e.to_string())?;
@@ -155,7 +155,7 @@ impl LdapSession {
         match found.1.rc {
             0 if found.0.len() <= most => Ok(Some(found.0.into_iter().map(SearchEntry::construct).collect())),
             0 | SIZE_LIMIT_EXCEEDED => Ok(None),
-            _ => Err(format!("it does not search below {base:?}: {}", found.1)),
+            _ => Err(format!("the search under {base:?} failed: {}", found.1)),
         }
     }
 }

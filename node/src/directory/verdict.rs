@@ -15,16 +15,16 @@ const REFUSALS: &[u32] = &[19, 48, 49, 50, 53];
 /// What a server says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum BindVerdict {
-    #[error("it is right")]
+    #[error("the password is correct")]
     Right,
     /// The password is right, and has to be changed before it is used.
-    #[error("the password has to be changed first")]
+    #[error("the password must be changed")]
     MustChange,
     /// The password is right, and the account is disabled or has expired.
-    #[error("the account is disabled, or has ended")]
+    #[error("the account is disabled or has expired")]
     Ended,
     /// The password is wrong, or the server does not say whether it is right.
-    #[error("name or password is wrong")]
+    #[error("invalid credentials")]
     Refused,
 }
 
@@ -45,7 +45,7 @@ pub(super) fn verdict(said: &LdapResult) -> Result<BindVerdict, String> {
         0 => Ok(BindVerdict::Right),
         49 => Ok(by_text(&said.text)),
         code if REFUSALS.contains(&code) => Ok(BindVerdict::Refused),
-        code => Err(format!("it does not check a password (LDAP result {code})")),
+        code => Err(format!("the bind failed with LDAP result code {code}")),
     }
 }
 

@@ -51,7 +51,7 @@ impl Vacant {
         if !are_usual || tls_cert.exists() || tls_key.exists() {
             return Ok(are_usual && tls.join(KEY).exists());
         }
-        let failed = |problem: rcgen::Error| format!("the certificate could not be made: {problem}");
+        let failed = |problem: rcgen::Error| format!("cannot create the certificate: {problem}");
         let ca = Authority::generate().map_err(failed)?;
         let pems = Pems::make(&ca, &self.settings.node_name, &self.settings).map_err(failed)?;
         let aside = self.dir.join("tls.new");
@@ -126,7 +126,7 @@ impl Vacant {
         if !is_ours || hosts(settings).iter().all(|host| known.contains(host)) {
             return Ok(None);
         }
-        let failed = |problem: rcgen::Error| format!("the certificate could not be made: {problem}");
+        let failed = |problem: rcgen::Error| format!("cannot create the certificate: {problem}");
         let key = Zeroizing::new(fs::read_to_string(&settings.tls_key).map_err(at(&settings.tls_key))?);
         let pair = KeyPair::from_pem(&key).map_err(failed)?;
         let ca = Authority::read(&tls)?;

@@ -47,7 +47,10 @@ impl SetupLock {
         match file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
-                return Err(format!("{}: another process waits for its first start there", dir.display()));
+                return Err(format!(
+                    "{}: another process is already waiting for setup in this directory",
+                    dir.display()
+                ));
             }
             Err(TryLockError::Error(problem)) => return Err(failed(problem)),
         }
@@ -77,7 +80,7 @@ impl LinkKey {
         let mut lines = text.lines();
         let secret = lines.next().and_then(unhex);
         let key = secret.zip(lines.next()).map(|(secret, origin)| LinkKey { secret, origin: origin.to_owned() });
-        key.map(Some).ok_or_else(|| format!("{} is not whole: try again in a moment", path.display()))
+        key.map(Some).ok_or_else(|| format!("{} is incomplete: try again in a moment", path.display()))
     }
 
     /// A new setup link, whose lifetime starts now.

@@ -84,7 +84,8 @@ pub fn look_at(dir: &Path, environment: Environment) -> Result<NodeDirectory, St
         (true, Some(_)) => return Ok(NodeDirectory::Node),
         (false, Some(found)) => {
             return Err(format!(
-                "{} has no {CONFIG}, and there is {}: put the configuration of that node back, or name an empty directory for a new one",
+                "{} has no {CONFIG}, but {} exists: restore the node's configuration file, or use an empty \
+                 directory for a new node",
                 dir.display(),
                 found.display()
             ));
@@ -162,13 +163,15 @@ impl Vacant {
             None => {
                 let config = config.display();
                 return Err(format!(
-                    "{config}: users.file: a first start puts the administrator there: write file = \"users.toml\" into the section [users]"
+                    "{config}: users.file: is required to store the first administrator: add file = \"users.toml\" \
+                     to the [users] section"
                 ));
             }
             Some(users) if users.exists() => {
                 let (users, identity) = (users.display(), self.settings.identity_file.display());
                 return Err(format!(
-                    "{users} is there, and {identity} is not: put the identity back, or move the users file away for a new node"
+                    "{users} exists, but {identity} is missing: restore the identity file, or move the users file \
+                     elsewhere to set up a new node"
                 ));
             }
             Some(_) => {}

@@ -36,7 +36,7 @@ pub(super) async fn accept(room: &Arc<LinkContext>, mut stop: watch::Receiver<bo
                 connections.spawn(connection(room.clone(), stream, from, slots.clone()));
             }
             Err(problem) => {
-                tracing::warn!(%problem, "a replica link could not be accepted");
+                tracing::warn!(%problem, "cannot accept a replica link connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
         }
@@ -49,9 +49,9 @@ async fn connection(room: Arc<LinkContext>, stream: Box<dyn Stream>, from: IpAdd
     let broken = |problem: &str| Err((None, HandshakeError::Broken(problem.to_owned())));
     let outcome = tokio::select! {
         biased;
-        _ = ended => broken("others needed its place"),
+        _ = ended => broken("the handshake was dropped to make room for other connections"),
         outcome = tokio::time::timeout(HANDSHAKE_TIMEOUT, room.welcome(stream, from)) => {
-            outcome.unwrap_or_else(|_| broken("it took too long"))
+            outcome.unwrap_or_else(|_| broken("the handshake timed out"))
         }
     };
     lock(&slots).leave(slot);

@@ -145,14 +145,14 @@ impl Link {
             Ok(Ok(answer)) => Some(answer.map_err(|reason| NetFault {
                 status: reason.map(Reject::status),
                 reason,
-                problem: format!("refused: {}", reason.map_or("for a reason that is not known here", Reject::name)),
+                problem: format!("rejected: {}", reason.map_or("unknown reason", Reject::name)),
             })),
             Ok(Err(_)) => None,
             Err(_) => {
                 // The peer may have disappeared without closing the connection. If it is still running, a new link
                 // opens soon.
                 self.end();
-                let problem = format!("no answer within {:?}", request.timeout);
+                let problem = format!("no response within {:?}", request.timeout);
                 Some(Err(NetFault { status: None, reason: None, problem }))
             }
         }
@@ -211,7 +211,7 @@ impl Link {
                     self.part();
                     self.settle();
                 }
-                _ => return Err(io::Error::new(io::ErrorKind::InvalidData, "neither question nor answer")),
+                _ => return Err(io::Error::new(io::ErrorKind::InvalidData, "unknown frame type")),
             }
         }
     }
@@ -261,7 +261,7 @@ async fn write(mut writer: impl AsyncWrite + Unpin, outbox: &mut mpsc::Receiver<
 /// Reads a frame of this length. Memory is allocated as the bytes arrive, not by the announced length.
 async fn frame(reader: &mut (impl AsyncRead + Unpin), length: u32) -> io::Result<Vec<u8>> {
     if length as usize > MAX_FRAME_BYTES {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "a frame is too long"));
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "the frame exceeds the size limit"));
     }
     let mut frame = Vec::new();
     match reader.take(u64::from(length)).read_to_end(&mut frame).await? {

@@ -63,7 +63,7 @@ pub(super) async fn keep(room: &Arc<LinkContext>, mut stop: watch::Receiver<bool
 async fn call(room: Arc<LinkContext>, peer: Arc<PinnedPeer>, place: Arc<str>) -> (NodeId, Duration) {
     let outcome = tokio::time::timeout(HANDSHAKE_TIMEOUT, room.call(peer.clone(), place)).await;
     let begun = Instant::now();
-    match outcome.unwrap_or_else(|_| Err(HandshakeError::Broken("it took too long".to_owned()))) {
+    match outcome.unwrap_or_else(|_| Err(HandshakeError::Broken("the handshake timed out".to_owned()))) {
         Ok(opened) => room.carry(Side::Calling, opened).await,
         Err(failed) => room.meetings.failed(Side::Calling, Some(peer.node), &failed),
     }

@@ -104,10 +104,11 @@ impl Links {
             Status::MacMismatch => {
                 tracing::warn!(
                     reason,
-                    "a node with another secret of the replica link was refused: link.secret_file has to be the same on all nodes"
+                    "rejected a node with a different link secret: link.secret_file must contain the same secret on \
+                     all nodes"
                 );
             }
-            _ => tracing::info!(reason, "a request without the secret of the replica link was refused"),
+            _ => tracing::info!(reason, "rejected a request without the link secret"),
         }
     }
 

@@ -25,7 +25,7 @@ pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The log message when a caller closes the connection without accepting this side's proof.
 const HUNG_UP: &str =
-    "the caller hung up before its first message: its log says why, and it may require the secret of the link";
+    "the peer disconnected before sending its first message: it may require the link secret, so check its log";
 
 /// A link that is open, and carries nothing yet.
 pub(super) struct Opened {
@@ -137,7 +137,7 @@ impl LinkContext {
             }
         };
         let why = outcome.err().map(|problem| problem.to_string());
-        debug!(%peer, why, "a replica link ended");
+        debug!(%peer, why, "replica link closed");
     }
 }
 
@@ -169,7 +169,7 @@ impl Meetings {
     pub fn opened(&self, side: Side, peer: NodeId, Met { incarnation, proof }: Met) {
         self.count(side, Status::Ok.name());
         self.told().remove(&(side, peer));
-        info!(%peer, incarnation = incarnation.0, ?proof, "a replica link is open");
+        info!(%peer, incarnation = incarnation.0, ?proof, "replica link established");
     }
 
     pub fn failed(&self, side: Side, peer: Option<NodeId>, failed: &HandshakeError) {
@@ -182,13 +182,13 @@ impl Meetings {
         let peer = peer.map(|peer| peer.to_string());
         match failed {
             HandshakeError::Refused(_) if is_new => {
-                warn!(peer, ?side, reason, "a replica link was refused; HTTP serves")
+                warn!(peer, ?side, reason, "replica link rejected; falling back to HTTP")
             }
             HandshakeError::Broken(_) if is_new => {
-                info!(peer, ?side, problem, "a replica link did not open; HTTP serves")
+                info!(peer, ?side, problem, "cannot establish replica link; falling back to HTTP")
             }
             HandshakeError::Refused(_) | HandshakeError::Broken(_) => {
-                debug!(peer, ?side, reason, problem, "no replica link")
+                debug!(peer, ?side, reason, problem, "replica link handshake failed")
             }
         }
     }

@@ -63,7 +63,7 @@ impl Sessions for TlsSessions {
         Box::pin(async move {
             let stream = tls.accept(stream).await?;
             let session = stream.get_ref().1;
-            let peer = tls::peer(session).ok_or_else(|| io::Error::other("no identity was shown"))?;
+            let peer = tls::peer(session).ok_or_else(|| io::Error::other("the peer presented no identity key"))?;
             let exporter = tls::exporter(session).map_err(io::Error::other)?;
             Ok(Session { peer, exporter, stream: Box::new(stream) })
         })

@@ -111,7 +111,7 @@ impl rustls::sign::SigningKey for GossipKey {
 
 impl Signer for GossipKey {
     fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
-        signature_to_der(&self.0.sign(message)).ok_or(Error::General("the identity key does not sign".into()))
+        signature_to_der(&self.0.sign(message)).ok_or(Error::General("cannot sign with the identity key".into()))
     }
 
     fn scheme(&self) -> SignatureScheme {
@@ -238,5 +238,5 @@ fn stranger() -> Error {
 }
 
 fn only_tls13() -> Error {
-    Error::General("only TLS 1.3 is spoken".into())
+    Error::General("only TLS 1.3 is supported".into())
 }

@@ -61,7 +61,7 @@ impl Mailer {
     pub fn post(&self, mail: Message) -> bool {
         let waiting = QueuedMail { to: masked(&mail.to), meters: self.meters.clone(), is_over: false };
         let Ok(place) = self.room.clone().try_acquire_owned() else {
-            waiting.end("dropped", &format!("{MAX_WAITING} mails are waiting already"));
+            waiting.end("dropped", &format!("the mail queue is full ({MAX_WAITING} messages)"));
             return false;
         };
         let (server, ways, pauses, mail) =
@@ -82,7 +82,7 @@ impl Mailer {
                 };
                 let Some(pause) = pauses.next() else { return waiting.end("failed", &problem) };
                 let (to, problem, again_in) = (&waiting.to, blurred(&problem), pause.as_secs());
-                tracing::info!(to, problem, again_in, "a mail is not sent yet");
+                tracing::info!(to, problem, again_in, "email delivery failed; will retry");
                 tokio::time::sleep(*pause).await;
             }
         });
@@ -103,8 +103,8 @@ impl QueuedMail {
         self.meters.mail(outcome);
         let to = &self.to;
         match outcome {
-            "sent" => tracing::info!(to, "a mail was sent"),
-            _ => tracing::warn!(to, problem = blurred(problem), "a mail was not sent"),
+            "sent" => tracing::info!(to, "email sent"),
+            _ => tracing::warn!(to, problem = blurred(problem), "email not sent"),
         }
     }
 }
@@ -112,7 +112,7 @@ impl QueuedMail {
 impl Drop for QueuedMail {
     fn drop(&mut self) {
         if !self.is_over {
-            tracing::warn!(to = self.to, "this node stops before a mail was sent");
+            tracing::warn!(to = self.to, "queued email discarded because the node is stopping");
         }
     }
 }
@@ -130,7 +130,7 @@ fn blurred(text: &str) -> String {
     let is_end = |char: char| char.is_whitespace() || "<>()[]\"',;".contains(char);
     let word = |word: &str| match word {
         _ if word.contains('@') => masked(word),
-        _ if word.starts_with("http") || word.contains("/ui/") => "(a link)".to_owned(),
+        _ if word.starts_with("http") || word.contains("/ui/") => "(link redacted)".to_owned(),
         _ => word.to_owned(),
     };
     text.split_inclusive(is_end)

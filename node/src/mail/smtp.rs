@@ -78,7 +78,7 @@ impl SmtpRelay {
     /// Sends one mail. Returns the last reply of the server.
     async fn deliver(&self, mail: &Message) -> Result<String, Unsent> {
         if !is_address(&mail.to) {
-            return Err(Unsent { is_final: true, problem: "this is no address to which mails can go".to_owned() });
+            return Err(Unsent { is_final: true, problem: "the recipient is not a valid email address".to_owned() });
         }
         let (host, port) = (self.at.host.as_str(), self.at.port);
         let connecting = tokio::time::timeout(COMMAND_TIMEOUT, TcpStream::connect((host, port)));
@@ -103,13 +103,13 @@ impl SmtpRelay {
         &self,
         mut client: SmtpClient<Box<dyn Stream>>,
     ) -> Result<SmtpClient<Box<dyn Stream>>, Unsent> {
-        let offered = client.ehlo(&self.name).await.map_err(|e| self.refused("does not say what it can do", e))?;
+        let offered = client.ehlo(&self.name).await.map_err(|e| self.refused("rejected EHLO", e))?;
         if !offered.has_capability(EXT_START_TLS) {
-            let why = "offers no TLS (STARTTLS), and mails with links that let people in do not go over a network without it";
+            let why = "does not offer STARTTLS, which is required because emails can contain sign-in links";
             return Err(Unsent { is_final: true, problem: format!("{} {why}", self.at) });
         }
         let turned = client.cmd(b"STARTTLS\r\n").await.and_then(AssertReply::assert_positive_completion);
-        turned.map_err(|e| self.refused("does not turn to TLS", e))?;
+        turned.map_err(|e| self.refused("rejected STARTTLS", e))?;
         self.secure(client).await
     }
 
@@ -121,13 +121,13 @@ impl SmtpRelay {
         let shaken = tokio::time::timeout(COMMAND_TIMEOUT, handshake).await;
         let stream = shaken.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|problem| {
             let hint = match problem.to_string() {
-                text if text.contains("UnknownIssuer") => "; name the CA of its certificate in mail.ca",
+                text if text.contains("UnknownIssuer") => "; set mail.ca to the server's CA certificate",
                 text if text.contains("InvalidContentType") => {
-                    "; if it turns to TLS later, write smtp:// in mail.server"
+                    "; if the server uses STARTTLS, use smtp:// in mail.server"
                 }
                 _ => "",
             };
-            self.away(&format!("speaks no TLS that can be trusted: {problem}{hint}"))
+            self.away(&format!("failed the TLS handshake: {problem}{hint}"))
         })?;
         Ok(self::client(Box::new(stream)))
     }
@@ -136,33 +136,32 @@ impl SmtpRelay {
         let greeting = tokio::time::timeout(COMMAND_TIMEOUT, client.read()).await;
         let greeting = greeting.unwrap_or(Err(mail_send::Error::Timeout));
         let heard = greeting.and_then(AssertReply::assert_positive_completion);
-        heard.map_err(|e| self.refused("does not greet this node", e))
+        heard.map_err(|e| self.refused("did not send a valid greeting", e))
     }
 
     async fn hand_over(&self, mut client: SmtpClient<Box<dyn Stream>>, mail: &Message) -> Result<String, Unsent> {
-        let mut offered =
-            client.ehlo(&self.name).await.map_err(|e| self.refused("does not say what it can do", e))?;
+        let mut offered = client.ehlo(&self.name).await.map_err(|e| self.refused("rejected EHLO", e))?;
         if !self.user.is_empty() {
             // All other mechanisms need credentials that this node does not have, or are made for connections without TLS.
             offered.auth_mechanisms &= AUTH_PLAIN | AUTH_LOGIN;
             let credentials = Credentials::new(self.user.as_str(), self.password.as_str());
             let known = client.authenticate(&credentials, &offered).await.map(drop);
-            known.map_err(|e| self.refused("refuses mail.user with its password", e))?;
+            known.map_err(|e| self.refused("rejected the credentials of mail.user", e))?;
         }
         let mut parameters = Parameters::new();
         if !(mail.to.is_ascii() && self.from.address.is_ascii()) {
             if !offered.has_capability(EXT_SMTP_UTF8) {
-                let problem = format!("{} takes no addresses with such characters (SMTPUTF8)", self.at);
+                let problem = format!("{} does not support non-ASCII addresses (SMTPUTF8)", self.at);
                 return Err(Unsent { is_final: true, problem });
             }
             parameters.add("SMTPUTF8");
         }
         let begun = client.mail_from(&self.from.address, &parameters).await;
-        begun.map_err(|e| self.refused("refuses the sender, mail.from", e))?;
+        begun.map_err(|e| self.refused("rejected the sender address in mail.from", e))?;
         let known = client.rcpt_to(&mail.to, &Parameters::new()).await;
-        known.map_err(|e| self.refused("refuses the address of the person", e))?;
+        known.map_err(|e| self.refused("rejected the recipient address", e))?;
         let taken = client.data(mail.bytes(&self.from)).await;
-        let taken = taken.map_err(|e| self.refused("refuses the mail", e))?;
+        let taken = taken.map_err(|e| self.refused("rejected the message", e))?;
         tokio::time::timeout(GOODBYE_TIMEOUT, client.quit()).await.ok();
         Ok(words_of(&taken))
     }
@@ -178,15 +177,17 @@ impl SmtpRelay {
             mail_send::Error::UnexpectedReply(reply) | mail_send::Error::AuthenticationFailed(reply) => {
                 (reply.code >= 500, words_of(reply))
             }
-            mail_send::Error::Timeout => (false, format!("no answer within {} s", COMMAND_TIMEOUT.as_secs())),
-            mail_send::Error::UnparseableReply => (false, "it hung up, or speaks no SMTP".to_owned()),
+            mail_send::Error::Timeout => (false, format!("no response within {} s", COMMAND_TIMEOUT.as_secs())),
+            mail_send::Error::UnparseableReply => {
+                (false, "the server closed the connection or sent an invalid SMTP response".to_owned())
+            }
             mail_send::Error::UnsupportedAuthMechanism => {
-                (true, "it takes no passwords here (AUTH PLAIN, LOGIN)".to_owned())
+                (true, "the server does not offer password authentication (AUTH PLAIN or LOGIN)".to_owned())
             }
             other => (false, other.to_string()),
         };
         let hint = match words.contains("STARTTLS") && !self.has_ca {
-            true => "; on this machine TLS is spoken once mail.ca names the CA of its certificate",
+            true => "; to use STARTTLS with a local server, set mail.ca to its CA certificate",
             false => "",
         };
         Unsent { is_final, problem: format!("{} {what}: {words}{hint}", self.at) }
@@ -243,7 +244,9 @@ impl Mail for Smtp {
         Box::pin(async move {
             match server {
                 Some(server) => server.send(mail).await,
-                None => Err(Unsent { is_final: true, problem: "no mail server is set (mail.server)".to_owned() }),
+                None => {
+                    Err(Unsent { is_final: true, problem: "no mail server is configured (mail.server)".to_owned() })
+                }
             }
         })
     }

@@ -76,7 +76,7 @@ pub enum NodeError {
     Listen(#[from] ListenError),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("the replica does not boot: {0}")]
+    #[error("cannot start the replica: {0}")]
     Boot(#[from] BootError),
     /// A problem with a file that records the node's cluster or its peers.
     #[error("node.identity_file: {path}: {doubt}", path = path.display())]
@@ -99,9 +99,7 @@ pub enum NodeError {
     #[error("kubernetes.account: {0}")]
     NoPod(String),
     /// Another process has this identity.
-    #[error(
-        "a clone of this node runs under the same identity: stop one of the two, and give it an identity of its own"
-    )]
+    #[error("another process is running with this node's identity: stop one of them and give it a new identity")]
     Superseded,
 }
 
@@ -410,12 +408,12 @@ fn write_cluster_again(settings: &Settings, roster: &Roster) {
     match file.write(&path) {
         Ok(()) => tracing::info!(
             path = %path.display(),
-            "the file that names the cluster key was missing, and was written again from what lies on this disk"
+            "the cluster file was missing and has been recreated from local data"
         ),
         Err(problem) => tracing::warn!(
             %problem,
             path = %path.display(),
-            "the file that names the cluster key is missing, and cannot be written"
+            "the cluster file is missing and cannot be recreated"
         ),
     }
 }
@@ -466,7 +464,7 @@ async fn boot(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incarn
             tracing::error!(
                 %problem,
                 lies,
-                "the data cannot be trusted and was moved aside; this node comes back empty"
+                "the database is damaged and was moved aside; starting with an empty database"
             );
             begin(ports, config, keys).await
         }
@@ -485,7 +483,11 @@ async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incar
             tell_of_admin_group(&replica.view());
             if is_restored && replica.view().pinned.is_empty() {
                 let Review { administrators, providers } = Review::of(&replica.view());
-                tracing::warn!(?administrators, ?providers, "review these: changes made after the backup are lost");
+                tracing::warn!(
+                    ?administrators,
+                    ?providers,
+                    "review these administrators and providers: changes made after the backup are lost"
+                );
             }
             Ok(Incarnation { replica, first, store, reports })
         }

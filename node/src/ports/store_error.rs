@@ -8,11 +8,12 @@ use rusqlite::ErrorCode;
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// Another process uses the database.
-    #[error("{0} is in use by another process: give each node a node.data_dir of its own")]
+    #[error("{0} is in use by another process: give each node its own node.data_dir")]
     Locked(PathBuf),
     /// A newer build has written the database.
     #[error(
-        "{path} has schema version {found}, this build knows up to {known}: run the newer build again, or restore a backup"
+        "{path} has schema version {found}, but this version of Symbolon supports only up to {known}: run the newer \
+         version, or restore a backup"
     )]
     Newer {
         path: PathBuf,
@@ -22,9 +23,7 @@ pub enum StoreError {
         known: u32,
     },
     /// An earlier build has written the database, and it cannot be brought up to date.
-    #[error(
-        "{path} was written by an earlier build, and stays as it is, since it cannot be brought up to date: {problem}"
-    )]
+    #[error("{path} was written by an earlier version and cannot be migrated, so it was left unchanged: {problem}")]
     Former {
         path: PathBuf,
         /// The reason why the migration failed, and how to fix it.
@@ -32,11 +31,12 @@ pub enum StoreError {
     },
     /// The node may not write to the database file or to its directory.
     #[error(
-        "{0} cannot be written: file and directory have to belong to the user of the node, and the file needs mode 600"
+        "{0} is not writable: the file and its directory must be owned by the user that runs the node, and the file \
+         must have mode 600"
     )]
     ReadOnly(PathBuf),
     /// Other users may access the file.
-    #[error("{path} has mode {mode:03o}: it holds secrets, run chmod 600 on it")]
+    #[error("{path} has mode {mode:03o} but contains secrets: run chmod 600 on it")]
     Mode {
         path: PathBuf,
         /// Its permission bits.

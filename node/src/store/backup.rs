@@ -30,10 +30,10 @@ pub fn copy(database: &Path, to: &Path, auditor: &Auditor) -> Result<usize, Stor
     if is_former(&connection).map_err(sqlite)? {
         return Err(strange(
             database,
-            "an earlier build wrote it: start the node once with this one, and then back it up",
+            "the database was written by an earlier version: start the node once to migrate it, then back it up",
         ));
     }
-    let name = to.to_str().ok_or_else(|| strange(to, "its name is not in UTF-8"))?;
+    let name = to.to_str().ok_or_else(|| strange(to, "the path is not valid UTF-8"))?;
     remove(to).map_err(|source| StoreError::Io { path: to.to_owned(), source })?;
     create_private(to)?;
     // An error here is about the new file, unless the database cannot be read.
@@ -60,7 +60,7 @@ pub fn check(path: &Path, auditor: &Auditor) -> Result<usize, StoreError> {
     outcome.map_err(|problem| strange(path, &problem.to_string()))?;
     match verdict == "ok" && audit.is_sound() {
         true => Ok(peers),
-        false => Err(strange(path, "its data does not match its own digest")),
+        false => Err(strange(path, "the data does not match its stored digest")),
     }
 }
 

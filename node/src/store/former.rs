@@ -46,7 +46,7 @@ pub(super) fn bring_up(path: &Path, peers: &Path, former: Connection) -> Result<
         .map_err(|problem| StoreError::Former { path: path.to_owned(), problem: problem.to_string() })?;
     tracing::info!(
         former = %kept.display(),
-        "the database had rows of version 1 and was brought up to date; its former file is kept: to run the former build again, put it back"
+        "migrated the database from format version 1; the old file was kept, and must be restored to downgrade"
     );
     Ok(())
 }
@@ -54,11 +54,13 @@ pub(super) fn bring_up(path: &Path, peers: &Path, former: Connection) -> Result<
 /// Why a database cannot be brought up to date.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Obstacle {
-    #[error("the disk is full: the new database needs as much space as the former one")]
+    #[error("the disk is full: the new database requires as much space as the old one")]
     Full,
-    #[error("another program has it open: close that program")]
+    #[error("the database is open in another program: close that program")]
     Busy,
-    #[error("{0}: put a backup in its place, or move it away, and the node gets its data back from its peers")]
+    #[error(
+        "{0}: restore a backup, or move the database elsewhere so that the node recovers its data from its peers"
+    )]
     Damaged(String),
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -132,7 +134,7 @@ fn write_new(former: &Connection, path: &Path) -> Result<(), Obstacle> {
     })?;
     outcome.map_err(|problem| Obstacle::Damaged(problem.to_string()))?;
     if !audit.is_sound() {
-        return Err(Obstacle::Damaged("its data does not match its own digest".into()));
+        return Err(Obstacle::Damaged("the data does not match its stored digest".into()));
     }
     drop(new);
     Ok(File::open(path)?.sync_all()?)

@@ -56,10 +56,10 @@ fn write_again(path: &Path, connection: &Connection) -> io::Result<()> {
     if has_any.map_err(io::Error::other)? {
         match keep(path, connection) {
             Ok(()) => {
-                tracing::info!(path = %path.display(), "the copy of the pinned peers was missing, and was written again")
+                tracing::info!(path = %path.display(), "the pinned peers file was missing and has been recreated")
             }
             Err(problem) => {
-                tracing::warn!(%problem, path = %path.display(), "the copy of the pinned peers could not be written")
+                tracing::warn!(%problem, path = %path.display(), "cannot write the pinned peers file")
             }
         }
     }
@@ -95,6 +95,6 @@ pub fn write(path: &Path, rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) ->
 fn damaged() -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
-        "damaged: restore it from a backup, or remove it and pin the peers again",
+        "the file is damaged: restore it from a backup, or remove it and pin the peers again",
     )
 }

@@ -77,10 +77,10 @@ impl Store for StoreWriter {
         let (path, reports) = (self.path.clone(), self.reports.clone());
         let check = move || match check(&path, &auditor) {
             Ok(sound) => reports.send(Report::Scrubbed { sound }).unwrap_or_default(),
-            Err(problem) => tracing::warn!(%problem, "the database could not be checked"),
+            Err(problem) => tracing::warn!(%problem, "cannot check the database's integrity"),
         };
         if let Err(problem) = thread::Builder::new().name("scrub".into()).stack_size(STACK_BYTES).spawn(check) {
-            tracing::warn!(%problem, "the database could not be checked");
+            tracing::warn!(%problem, "cannot check the database's integrity");
         }
     }
 
@@ -150,7 +150,7 @@ fn write(
                     reports.send(Report::Failed(problem.to_string())).ok();
                 }
                 (Ok(()), None) => {}
-                (Err(problem), None) => tracing::warn!(%problem, "lines of the audit trail were lost"),
+                (Err(problem), None) => tracing::warn!(%problem, "cannot write to the audit log; entries were lost"),
             }
         }
         for written in waiting {
@@ -192,7 +192,7 @@ fn commit(
     }
     let pinned = group.iter().flat_map(|(_, batch)| batch).any(|row| row.table == Table::Pinned);
     if pinned && let Err(problem) = pins::keep(peers, connection) {
-        tracing::warn!(%problem, path = %peers.display(), "the copy of the pinned peers could not be written");
+        tracing::warn!(%problem, path = %peers.display(), "cannot write the pinned peers file");
     }
     Ok(())
 }

@@ -85,8 +85,8 @@ impl Facts {
                 self.merged_cells.increment(*cells as u64);
                 debug!(%from, cells, full, "merged");
             }
-            Fact::PutOff { from } => debug!(%from, "a delta was put off until the records of its authors arrive"),
-            Fact::BrokenOff { from, parts, after_ms } => debug!(%from, parts, after_ms, "a delta was given up"),
+            Fact::PutOff { from } => debug!(%from, "delta deferred until the records of its authors arrive"),
+            Fact::BrokenOff { from, parts, after_ms } => debug!(%from, parts, after_ms, "incomplete delta discarded"),
             Fact::Learned { from, entries } => {
                 self.learned.increment(*entries as u64);
                 debug!(%from, entries, "received revocations");
@@ -95,27 +95,27 @@ impl Facts {
             Fact::RoundFailed { with, reason } => debug!(%with, reason = why(*reason), "exchange failed"),
             Fact::PeerLost { peer, name, reason, silent_ms } => {
                 let silent_s = silent_ms / 1000;
-                warn!(%peer, %name, reason = why(*reason), silent_s, "peer lost");
+                warn!(%peer, %name, reason = why(*reason), silent_s, "peer is unreachable");
             }
             Fact::PeerBack { peer, name, away_ms } => {
-                info!(%peer, %name, away_s = away_ms / 1000, "peer is back");
+                info!(%peer, %name, away_s = away_ms / 1000, "peer is reachable again");
             }
             Fact::Joined { node } => info!(%node, "a node joined the cluster"),
-            Fact::Parted { node } => warn!(%node, "a node left the cluster, or was put out"),
+            Fact::Parted { node } => warn!(%node, "a node left the cluster or was expelled"),
             Fact::InvitedTwice { one, other } => {
-                error!(%one, %other, "two nodes joined through one invitation: if you know only one, put the other out");
+                error!(%one, %other, "two nodes joined with the same invitation: expel any you do not recognize");
             }
-            Fact::KeyStage { kid, stage } => info!(%kid, stage, "signing key"),
-            Fact::WrappingKey { id, how } => info!(id, how, "wrapping key"),
-            Fact::Dropped { cells } => debug!(cells, "empty cells dropped"),
+            Fact::KeyStage { kid, stage } => info!(%kid, stage, "signing key changed stage"),
+            Fact::WrappingKey { id, how } => info!(id, how, "wrapping key updated"),
+            Fact::Dropped { cells } => debug!(cells, "tombstones dropped"),
             Fact::Diverged { with } => {
                 self.divergences.increment(1);
-                error!(%with, "equal vectors, different digests: state has diverged from this peer");
+                error!(%with, "state has diverged from this peer: the version vectors match but the digests differ");
             }
             Fact::Restored { from, ops } => {
                 self.restored.increment(*ops);
-                let words = "peers hold changes of this node that its database does not: they come back now";
-                let why = "the database was put back to an older copy; if nobody did that, somebody else has this node's identity";
+                let words = "recovering this node's changes from peers, because its database lacks them";
+                let why = "the database was replaced with an older copy, or this node's identity is compromised";
                 warn!(%from, ops, why, "{words}");
             }
             Fact::PutBack { made, is_alone } => begun_from_backup(*made, *is_alone),
@@ -123,23 +123,23 @@ impl Facts {
             Fact::Confirmed { by } => info!(peer = %by, "a peer has confirmed this node's database"),
             Fact::Impersonated { from, what } => {
                 self.impersonations.increment(1);
-                let right = "put this node out: symbolon cluster expel NAME --compromised";
-                error!(%from, what, right, "somebody else signs in this node's name: its identity was copied");
+                let right = "expel this node: symbolon cluster expel NAME --compromised";
+                error!(%from, what, right, "this node's identity is compromised: a copy was used to sign data");
             }
             Fact::Superseded { by, stops: false } => {
-                let why = "its clock went back before this start, or another process has its identity";
-                warn!(by = by.0, why, "a newer incarnation of this node is known; continuing under a new one")
+                let why = "the clock was set back before this start, or another process uses this identity";
+                warn!(by = by.0, why, "found a newer incarnation of this node; continuing with a new incarnation")
             }
             Fact::Superseded { by, .. } => {
-                error!(by = by.0, "another process runs with the identity of this node; this one stops");
+                error!(by = by.0, "another process is running with this node's identity; stopping");
             }
             Fact::Readiness { .. } if self.outage.is_on() => {}
             Fact::Readiness { reasons } if reasons.is_empty() => info!("ready"),
             Fact::Readiness { reasons } => warn!(reasons = reasons.join(", "), "not ready"),
             Fact::Apart { reason: Some(reason) } => {
-                warn!(reason, "not part of the cluster; /readyz keeps callers away")
+                warn!(reason, "this node is isolated from the cluster; /readyz reports it as not ready")
             }
-            Fact::Apart { reason: None } => info!("no longer apart from the cluster"),
+            Fact::Apart { reason: None } => info!("this node is no longer isolated from the cluster"),
             Fact::StoreFailed { reason } => self.store_failed(reason),
             Fact::Unsound => error!("the data on disk does not match its digest; starting with an empty database"),
         }
@@ -151,7 +151,8 @@ fn begun_from_backup(made: Wall, is_alone: bool) {
     match is_alone {
         true => warn!(
             since,
-            "restored from a backup, and no other node knows what changed since: that is lost, and everybody signs in anew"
+            "restored from a backup with no peers to sync from: later changes are lost, and all users must sign in \
+             again"
         ),
         false => info!(since, "restored from a backup: waiting for a peer with an intact database"),
     }
@@ -160,7 +161,8 @@ fn begun_from_backup(made: Wall, is_alone: bool) {
 fn log_unconfirmed(cause: Unconfirmed, is_alone: bool) {
     let remedy = match (cause, is_alone) {
         (Unconfirmed::Joining, _) => {
-            let remedy = "introduce it with `symbolon cluster bootstrap`, or start a new cluster with `symbolon node accept-database`";
+            let remedy = "connect it to its peers with `symbolon cluster bootstrap`, or start a new cluster with \
+                 `symbolon node accept-database`";
             return warn!(remedy, "this node has no users until it has synchronized with its cluster");
         }
         (_, true) => {
@@ -170,7 +172,7 @@ fn log_unconfirmed(cause: Unconfirmed, is_alone: bool) {
             "start a peer with an intact database; if there is none, run `symbolon node accept-database` on the node with the best data"
         }
     };
-    error!(?cause, remedy, "this node does not serve until its database is confirmed");
+    error!(?cause, remedy, "this node will not serve requests until its database is confirmed");
 }
 
 /// The reason why an exchange failed.

@@ -41,8 +41,8 @@ impl StoreOutage {
         };
         state.told = Some(LoggedFailure { problem: problem.to_owned(), at: now, left_out: 0 });
         match left_out {
-            0 => error!(problem, "the store failed; changes are refused until it works"),
-            _ => error!(problem, attempts = left_out, "the store still fails"),
+            0 => error!(problem, "the store failed; changes are rejected until it recovers"),
+            _ => error!(problem, attempts = left_out, "the store is still failing"),
         }
     }
 
@@ -51,7 +51,7 @@ impl StoreOutage {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if std::mem::replace(&mut state.is_on, is_on) && !is_on {
             state.told = None;
-            info!("the store works again");
+            info!("the store has recovered");
         }
     }
 

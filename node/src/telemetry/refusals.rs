@@ -32,8 +32,8 @@ impl LoggedRefusals {
         logged.insert((from, reason), Logged { at: Instant::now(), left_out: 0 });
         match from {
             // Anyone can send unauthenticated frames. The metrics show how many there are.
-            None => debug!(%reason, "unproven frame refused"),
-            Some(from) => warn!(%from, %reason, "frame refused"),
+            None => debug!(%reason, "unauthenticated frame rejected"),
+            Some(from) => warn!(%from, %reason, "frame rejected"),
         }
     }
 
@@ -47,8 +47,8 @@ impl LoggedRefusals {
             let Logged { left_out, .. } = std::mem::replace(logged, Logged { at: now, left_out: 0 });
             match from {
                 _ if left_out == 0 => return false,
-                None => debug!(%reason, left_out, "more unproven frames refused"),
-                Some(from) => warn!(%from, %reason, left_out, "more frames refused"),
+                None => debug!(%reason, left_out, "more unauthenticated frames rejected"),
+                Some(from) => warn!(%from, %reason, left_out, "more frames rejected"),
             }
             true
         });

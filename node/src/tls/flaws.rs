@@ -62,9 +62,9 @@ pub struct JudgedCertificate {
 impl<'a> ExpectedCertificate<'a> {
     /// What callers expect of a node with these settings. Behind a proxy people see the proxy's certificate, so this one need not cover the issuer.
     pub fn of(settings: &'a Settings) -> ExpectedCertificate<'a> {
-        let mut hosts = vec![(bare_host(&settings.address), "this node's own address")];
+        let mut hosts = vec![(bare_host(&settings.address), "this node's address")];
         if settings.callers.proxies.is_empty() {
-            hosts.push((bare_host(&settings.issuer), "the host of the issuer"));
+            hosts.push((bare_host(&settings.issuer), "the issuer's host"));
         }
         hosts.dedup_by(|one, other| one.0 == other.0);
         ExpectedCertificate { hosts, ca: settings.gossip_ca.as_deref(), authority: None }
@@ -81,8 +81,10 @@ impl JudgedCertificate {
         let mut lasting: Vec<CertificateFlaw> = uncovered(own, &expected.hosts).into_iter().collect();
         let standing = standing(&read, others, expected.ca);
         if let ChainStatus::Incomplete(name) = &standing {
-            let right = "put the certificate of that authority behind the node's own in tls.cert";
-            let problem = format!("the chain is incomplete, so many callers refuse it: {name} signed it; {right}");
+            let right = "append that CA's certificate to tls.cert";
+            let problem = format!(
+                "the certificate chain lacks the intermediate CA {name}, so many clients will reject it: {right}"
+            );
             lasting.push(("certificate_chain", problem));
         }
         let key = told.get_extension::<AuthorityKeyIdentifier>().ok().flatten();
@@ -145,16 +147,19 @@ impl JudgedCertificate {
         let notice = NOTICE.min(self.ends.distance(self.begins) / SHARE);
         let (begins, ends) = (date(self.begins), date(self.ends));
         let of_time = if now >= self.ends {
-            Some(("certificate_expired", format!("the certificate ended on {ends}, and callers refuse it: renew it")))
+            Some((
+                "certificate_expired",
+                format!("the certificate expired on {ends}, so clients will reject it: renew it"),
+            ))
         } else if now < self.begins {
-            let right = "look at the clock of the machine that made it";
+            let right = "check the clock of the machine that issued it";
             Some((
                 "certificate_not_valid_yet",
-                format!("the certificate begins on {begins}, and callers refuse it: {right}"),
+                format!("the certificate is not valid until {begins}, so clients will reject it: {right}"),
             ))
         } else if now >= self.ends.before(notice) {
             let days = self.ends.distance(now).as_secs() / (24 * 3600);
-            Some((ENDS_SOON, format!("the certificate ends on {ends}, in {days} days: renew it")))
+            Some((ENDS_SOON, format!("the certificate expires on {ends}, in {days} days: renew it")))
         } else {
             None
         };
@@ -218,7 +223,7 @@ fn uncovered(own: &CertificateDer<'_>, hosts: &[(String, &'static str)]) -> Opti
     let lacking: BTreeSet<String> =
         hosts.iter().filter(|(host, _)| !is_covered(host)).map(|(host, whose)| format!("{host} ({whose})")).collect();
     let lacking = Vec::from_iter(lacking).join(" and ");
-    let problem = format!("the certificate does not cover {lacking}, and callers who come there refuse it");
+    let problem = format!("the certificate is not valid for {lacking}, so clients that connect there will reject it");
     (!lacking.is_empty()).then_some((NAME, problem))
 }
 
@@ -229,5 +234,5 @@ pub(crate) fn bare_host(origin: &str) -> String {
 
 fn date(time: Wall) -> String {
     let time = DateTime::from_unix_duration(Duration::from_secs(time.seconds()));
-    time.map_or_else(|_| "an unknown day".to_owned(), |time| time.to_string().chars().take(10).collect())
+    time.map_or_else(|_| "an unknown date".to_owned(), |time| time.to_string().chars().take(10).collect())
 }

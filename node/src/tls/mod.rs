@@ -40,7 +40,7 @@ pub enum TlsError {
     },
     /// The key belongs to none of the certificates.
     #[error(
-        "tls.cert and tls.key cannot be used: {key} is the key of no certificate in {cert}",
+        "tls.cert and tls.key cannot be used: the key {key} does not match any certificate in {cert}",
         cert = cert.display(), key = key.display()
     )]
     Strangers {
@@ -241,7 +241,8 @@ fn of_system(key: &'static str) -> RootCertStore {
         let problem = found.errors.first().map(ToString::to_string).unwrap_or_default();
         tracing::warn!(
             problem,
-            "this system has no certificates of authorities, so no server of others can be trusted: install ca-certificates, or set {key}"
+            "the system trust store is empty, so external servers cannot be verified: install ca-certificates, or \
+             set {key}"
         );
     }
     roots
@@ -272,8 +273,7 @@ pub(crate) fn is_signed_at(
 fn refused(problem: &rustls::Error) -> String {
     let text = problem.to_string();
     match text.contains("UnsupportedCertVersion") {
-        true => "contains a certificate of version 1: only version 3 says that it is an authority, so make it anew"
-            .to_owned(),
+        true => "contains an X.509 version 1 certificate: reissue the CA certificate as version 3".to_owned(),
         false => text,
     }
 }
@@ -338,9 +338,9 @@ impl ClientCertVerifier for AnyClient {
     ) -> Result<ClientCertVerified, rustls::Error> {
         match own.len() <= MAX_CERTIFICATE_BYTES && others.len() <= MAX_INTERMEDIATES {
             true => Ok(ClientCertVerified::assertion()),
-            false => {
-                Err(rustls::Error::General("a client shows 4 KiB and four intermediate certificates at most".into()))
-            }
+            false => Err(rustls::Error::General(
+                "a client certificate must not exceed 4 KiB or have more than four intermediate certificates".into(),
+            )),
         }
     }
 
@@ -369,7 +369,7 @@ impl ClientCertVerifier for AnyClient {
 }
 
 fn only_tls13() -> rustls::Error {
-    rustls::Error::General("only TLS 1.3 is spoken".into())
+    rustls::Error::General("only TLS 1.3 is supported".into())
 }
 
 /// Whether both certificates have the same key, which the handshake proves. A renewed certificate may be on disk before
