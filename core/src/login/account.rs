@@ -39,7 +39,7 @@ const SET_UP: &[u8] = b"symbolon new authenticator v1";
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccountFault {
     /// The sign-in is too old, or was made without the second factor.
-    #[error("sign in again first, with all your factors")]
+    #[error("sign in again to make this change, with your second factor if you have one")]
     SignInAgain,
     /// A value cannot be taken.
     #[error(transparent)]
@@ -197,7 +197,7 @@ fn another_way(state: &View, user: &str, what: &'static str) -> Result<(), Inval
     if state.passkeys(user).len() + accounts.count() > 1 || state.credential(user).is_some_and(has_password) {
         return Ok(());
     }
-    Err(Invalid::new(what, "another way to sign in: set a password or add a passkey first"))
+    Err(Invalid::new(what, "you cannot remove your only sign-in method: set a password or add a passkey first"))
 }
 
 impl Decision for ChangePassword {
@@ -223,12 +223,12 @@ pub(super) fn set_password(
 ) -> Decided<(), AccountFault> {
     session.permit(on)?;
     if on.state.credential(&session.user).is_some_and(Credential::is_in_directory) {
-        let right = "yours is kept in the directory of your organisation: change it there";
+        let right = "your password is managed by your organization's directory: change it there";
         return Err(Invalid::new("password", right).into());
     }
     // The length is that of the normal form, in which a letter and its accent are one character.
     if password_form(password).chars().count() < MIN_PASSWORD_CHARS {
-        let right = format!("at least {MIN_PASSWORD_CHARS} characters");
+        let right = format!("the new password must have at least {MIN_PASSWORD_CHARS} characters");
         return Err(Invalid::new("password", right).into());
     }
     let hash = on.known.hashed().ok_or_else(|| Stop::Work(Work::HashPassword { password: password.clone() }))?;
@@ -328,7 +328,7 @@ impl Decision for NewRecoveryCodes {
         self.session.permit(on)?;
         let user = &self.session.user;
         if on.state.authenticator(user).is_none() && on.state.passkeys(user).is_empty() {
-            let right = "recovery codes replace an authenticator app or a passkey: add one of them first";
+            let right = "recovery codes require a second factor: add an authenticator app or a passkey first";
             return Err(Invalid::new("codes", right).into());
         }
         let mut changes = self.session.and_end_all(on, Vec::new());
@@ -398,13 +398,17 @@ impl Decision for AddPasskey {
         let party = passkey::party(on)?;
         let made = party.made(&self.answer).map_err(LoginFault::Passkey)?;
         if on.state.passkeys(user).len() >= MAX_PASSKEYS {
-            return Err(Invalid::new("passkeys", format!("at most {MAX_PASSKEYS}: remove one first")).into());
+            return Err(Invalid::new(
+                "passkeys",
+                format!("you can have at most {MAX_PASSKEYS} passkeys: remove one first"),
+            )
+            .into());
         }
         if on.state.passkey(&self.answer.id).is_some() {
-            return Err(LoginFault::Passkey("it was added before").into());
+            return Err(LoginFault::Passkey("it is already registered").into());
         }
         if on.crypto.jws_verifier(&made.key).is_none() {
-            return Err(LoginFault::Passkey("its key is damaged").into());
+            return Err(LoginFault::Passkey("its public key is invalid").into());
         }
         let name = if self.name.trim().is_empty() { "Passkey" } else { self.name.trim() };
         let passkey = Passkey {

@@ -195,16 +195,16 @@ pub struct AddPasskeyByLink {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LinkFault {
     /// The link was not made by this cluster, or is incomplete.
-    #[error("the link is not whole, or it is too old")]
+    #[error("the link is incomplete or no longer valid")]
     Damaged,
     /// Its time is over.
-    #[error("the link has ended")]
+    #[error("the link has expired")]
     Ended,
     /// The link was used, or what it was made for has changed since.
-    #[error("the link was used before, or something changed since it was made")]
+    #[error("the link has already been used or was invalidated by an account change")]
     Void,
     /// The second factor comes first.
-    #[error("show your second factor first")]
+    #[error("complete two-factor authentication first")]
     SecondFactorFirst,
     /// This node does not yet have the state that it needs to check the link.
     #[error("this node is not ready")]
@@ -371,13 +371,15 @@ impl MakeLink {
         };
         let refused = |why: String| Err(Refusal::invalid("link", why).into());
         if user.is_disabled {
-            return refused(format!("{name} is disabled: enable them first"));
+            return refused(format!("{name} is disabled: enable the user first"));
         }
         if self.purpose == LinkPurpose::Invitation && has_a_way_in(view, name) {
-            return refused(format!("{name} can sign in already; for a new password: symbolon user reset {name}"));
+            return refused(format!(
+                "{name} already has a sign-in method; to reset the password, run: symbolon user reset {name}"
+            ));
         }
         if view.credential(name).is_some_and(Credential::is_in_directory) {
-            return refused(format!("{name} has their password in the directory: it is changed there"));
+            return refused(format!("the password for {name} is managed by the directory: change it there"));
         }
         let maker = match &self.maker {
             Actor::Operator => Some(Maker::Operator),
@@ -389,7 +391,7 @@ impl MakeLink {
         };
         match maker {
             Some(maker) => Ok((Letter::write(on, name, user.sub, self.purpose, maker, mailed_to), Vec::new())),
-            None => refused(format!("only administrators make one for {name}")),
+            None => refused(format!("only an administrator can create a link for {name}")),
         }
     }
 }

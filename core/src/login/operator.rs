@@ -59,7 +59,7 @@ pub fn verify(
     key: &dyn VerifyingKey,
     now: Wall,
 ) -> Result<OperatorProof, &'static str> {
-    let malformed = "the operator's proof is malformed";
+    let malformed = "the operator request's signature is malformed";
     let encoded = header.strip_prefix(SCHEME).and_then(|rest| rest.strip_prefix(' ')).ok_or(malformed)?;
     let bytes = URL_SAFE_NO_PAD.decode(encoded).map_err(|_| malformed)?;
     let (time, rest) = bytes.split_first_chunk::<8>().ok_or(malformed)?;
@@ -67,10 +67,10 @@ pub fn verify(
     let signature: [u8; SIGNATURE_BYTES] = signature.try_into().map_err(|_| malformed)?;
     let proof = OperatorProof { signed: Wall(u64::from_be_bytes(*time)), nonce: *nonce };
     if !key.verify(&signed(request, &proof), &signature) {
-        return Err("the operator's proof was made with another identity file than this node's");
+        return Err("the operator request was not signed with this node's identity file");
     }
     if proof.signed.0.abs_diff(now.0) > WINDOW_MS {
-        return Err("the operator's proof is too old, or this node has another time than the machine that made it");
+        return Err("the operator request has expired, or the sender's clock differs from this node's");
     }
     Ok(proof)
 }

@@ -76,23 +76,23 @@ pub(super) fn answered(
     answer: &Answer,
 ) -> Result<Change, Stop<LoginFault>> {
     let refused = LoginFault::Passkey;
-    let shown = answer.challenge().ok_or(refused("the client data are damaged"))?;
+    let shown = answer.challenge().ok_or(refused("the browser's client data is malformed"))?;
     let opened = sealed::show_value(on, purpose.label(), &shown).map_err(|flaw| match flaw {
-        UnsealFault::Void => refused("nobody asked for it").into(),
+        UnsealFault::Void => refused("the challenge is invalid").into(),
         UnsealFault::Missing(thing) => {
-            Stop::Missing(on.state.newer(thing), refused("no node knows who asked for it"))
+            Stop::Missing(on.state.newer(thing), refused("no reachable node has the key to verify the challenge"))
         }
     })?;
     let Challenge { to: meant, expires } = opened;
     if meant != Sha256::digest(to)[..] {
-        return Err(refused("another browser was asked for it").into());
+        return Err(refused("the challenge was issued to another browser").into());
     }
     if on.state.has_expired(expires, on.now.wall) {
-        return Err(refused("it took too long").into());
+        return Err(refused("the challenge has expired").into());
     }
     let entry = used(&[b"passkey", shown.as_bytes()]);
     if on.state.entries.contains(&entry) {
-        return Err(refused("it was used before").into());
+        return Err(refused("the challenge has already been used").into());
     }
     let expiry = expires.after(on.state.config.gossip.max_clock_drift * 2);
     Ok(Change::Void { entry, expiry, owner: None })
@@ -100,7 +100,7 @@ pub(super) fn answered(
 
 /// The relying party of this cluster.
 pub(super) fn party(on: &Context<'_>) -> Result<RelyingParty, LoginFault> {
-    let why = "the issuer of this cluster has no host name, and passkeys need one";
+    let why = "passkeys require an issuer URL with a host name, not an IP address";
     RelyingParty::of(&on.state.config.issuer).ok_or(LoginFault::Passkey(why))
 }
 
@@ -151,7 +151,9 @@ impl Decision for LogInWithPasskey {
                 DirectoryStatus::Known(groups) => changes.extend(groups),
                 DirectoryStatus::Ask(work) => return Err(Stop::Work(work)),
                 DirectoryStatus::Gone => {
-                    return Err(LoginFault::Passkey("the directory does not know its owner").into());
+                    return Err(
+                        LoginFault::Passkey("its owner's directory account is disabled or no longer exists").into()
+                    );
                 }
                 DirectoryStatus::Silent => return Err(LoginFault::DirectorySilent.into()),
             }
@@ -169,22 +171,24 @@ impl LogInWithPasskey {
         let answered = answered(on, Ceremony::SignIn, self.browser.as_bytes(), &self.answer)?;
         let passkey = on.state.passkey(&self.answer.id).ok_or_else(|| {
             let thing = Thing::Passkey(Passkey::finder(&self.answer.id));
-            Stop::Missing(on.state.newer(thing), refused("nobody here has it"))
+            Stop::Missing(on.state.newer(thing), refused("it is not registered to an active user"))
         })?;
         let Passkey { owner, sub, is_synced, key, .. } = passkey;
         let shown = party(on)?.shown(on.crypto, &self.answer, key).map_err(refused)?;
         let handle = &self.answer.response.user_handle;
         if !handle.is_empty() && *handle != sub.0 || on.state.user(owner).is_none_or(|user| user.is_disabled) {
-            return Err(refused("nobody here has it").into());
+            return Err(refused("it is not registered to an active user").into());
         }
         let way = if *is_synced { amr::SOFTWARE_KEY } else { amr::HARDWARE_KEY };
         let opened = match Halfway::read(on, &self.browser) {
-            Ok(halfway) if halfway.user != *owner => return Err(refused("it belongs to somebody else").into()),
+            Ok(halfway) if halfway.user != *owner => return Err(refused("it belongs to another user").into()),
             Ok(halfway) => second::open(on, owner, *sub, &[&halfway.first, way, amr::SEVERAL])?,
             // A passkey alone counts as two factors: the device, and the PIN or fingerprint that its owner presented to
             // it.
             Err(_) if shown.is_verified => second::open(on, owner, *sub, &[way, amr::SEVERAL])?,
-            Err(_) => return Err(refused("the device did not make sure who you are").into()),
+            Err(_) => {
+                return Err(refused("the authenticator did not verify your identity with a PIN or biometrics").into());
+            }
         };
         Ok((opened, vec![answered]))
     }

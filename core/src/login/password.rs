@@ -37,25 +37,25 @@ pub struct LoggedIn {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LoginFault {
     /// User name or password is wrong, or the user is disabled; the answer does not tell which.
-    #[error("wrong user name or password")]
+    #[error("incorrect username or password")]
     BadCredentials,
     /// The second factor is wrong, or was used before.
-    #[error("the code is wrong, or it was used before: take the next one")]
+    #[error("the code is incorrect or has already been used: enter a new code")]
     WrongCode,
     /// Too much time went by since the first factor, or the user changed meanwhile.
-    #[error("begin anew with the password: it was given too long ago, or something changed since")]
+    #[error("this attempt has timed out or your account has changed: sign in again")]
     TooLate,
     /// A passkey was not accepted.
     #[error("the passkey was not accepted: {0}")]
     Passkey(&'static str),
     /// The directory, in which this user would have a password, does not answer.
-    #[error("the directory cannot be asked now, so nobody can tell whether the password is right")]
+    #[error("your account cannot be verified because the directory is unreachable: try again later")]
     DirectorySilent,
     /// The password is right, but has to be changed in the directory first.
-    #[error("change your password in the directory first: this one has expired, or somebody else gave it to you")]
+    #[error("your password has expired or was reset: change it in the directory first")]
     MustChange,
     /// The password is right, but the account in the directory is locked, or has ended.
-    #[error("your account in the directory is locked, or has ended")]
+    #[error("your directory account is locked or has expired")]
     Ended,
     /// This node opens no sessions now.
     #[error("this node is not ready")]

@@ -106,7 +106,7 @@ pub enum SessionFault {
     #[error("{0}")]
     Void(&'static str),
     /// This node does not know yet which sessions ended while it was away.
-    #[error("this node has just begun, and does not know yet which sessions ended")]
+    #[error("this node is still starting and has not yet synced session revocations")]
     NotYet,
 }
 
@@ -202,7 +202,7 @@ impl OpenSession {
         }
         let Some(sealed) = Cookie::parse(&self.cookie) else { return void("the session cookie is malformed") };
         let Some(key) = on.state.wrapping.get(sealed.key) else {
-            let why = "the session was sealed under a key that the cluster does not have";
+            let why = "the session cookie's wrapping key is unknown or unavailable";
             return match on.state.wrapping_keys().any(|(id, _)| id == sealed.key) {
                 true => {
                     Outcome::Missing(on.state.newer(Thing::WrappingKey(sealed.key)), Err(SessionFault::Void(why)))
@@ -213,7 +213,7 @@ impl OpenSession {
         let aad = aad(&sealed.bytes[..KEY_ID_END], &on.state.config.cluster);
         let opened = on.crypto.aead.open(key.session(), &sealed.nonce, &aad, &sealed.bytes[NONCE_END..]);
         let Some(session) = opened.and_then(|plaintext| read(&plaintext)) else {
-            return void("the session cookie is not genuine");
+            return void("the session cookie failed verification");
         };
         if let Some(flaw) = flaw(on.state, &session, on.now.wall) {
             return void(flaw);
@@ -221,9 +221,9 @@ impl OpenSession {
         match on.state.user(&session.user) {
             None => Outcome::Missing(
                 on.state.newer(Thing::User(session.user)),
-                Err(SessionFault::Void("the user does not exist any more")),
+                Err(SessionFault::Void("the session's user no longer exists")),
             ),
-            Some(user) if user.sub != session.sub => void("the login name belongs to somebody else now"),
+            Some(user) if user.sub != session.sub => void("the session's username now belongs to another user"),
             Some(user) if user.is_disabled => void("the user is disabled"),
             Some(_) => Outcome::answer(Ok(session)),
         }
@@ -268,12 +268,12 @@ pub(super) fn flaw(view: &View, session: &Session, now: Wall) -> Option<&'static
         return Some("the session has expired");
     }
     if session.authenticated > now.after(view.config.gossip.max_clock_drift) {
-        return Some("the session begins in the future");
+        return Some("the session's start time is in the future");
     }
     let subjects = [Subject::Everybody, Subject::User(&session.user)];
     let is_cut = view.voids(&subjects, &session.known) && !mutants::on(Mutant::CutoffUnread);
     let is_ended = view.entries.contains(&EntryId::session(session.sid)) && !mutants::on(Mutant::EndedSessionServed);
-    (is_cut || is_ended).then_some("the session was ended")
+    (is_cut || is_ended).then_some("the session was signed out or revoked")
 }
 
 fn aad(version_and_key: &[u8], cluster: &str) -> Vec<u8> {

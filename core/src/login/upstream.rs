@@ -59,51 +59,52 @@ pub struct TieUpstream {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UpstreamFault {
     /// No provider has this name.
-    #[error("People do not sign in that way here.")]
+    #[error("This sign-in method is not available.")]
     Unknown,
     /// The request that should continue after the sign-in cannot be read.
-    #[error("The address of this page is damaged. Begin anew at the app.")]
+    #[error("This page's URL is invalid. Return to the app and sign in again.")]
     Damaged,
     /// The provider's response belongs to no sign-in that this browser began, or came too late.
-    #[error("This sign-in was begun in another browser, or too long ago. Begin anew.")]
+    #[error("This sign-in has expired or was started in another browser. Sign in again.")]
     Stale,
     /// The provider reports that the person did not sign in.
-    #[error("You were not signed in there.")]
+    #[error("Sign-in with the identity provider was canceled or denied.")]
     Declined,
     /// The provider cannot be reached, or refuses this server.
-    #[error("That provider does not answer as it should. Try again, or sign in another way.")]
+    #[error("The identity provider is unreachable or returned an error. Try again, or use another sign-in method.")]
     Unreachable,
     /// The provider's response is invalid, or not meant for this server.
-    #[error("The answer of that provider cannot be trusted: {0}.")]
+    #[error("The identity provider's response was rejected: {0}.")]
     Untrue(&'static str),
     /// No local user is linked to the upstream account, and the provider is not configured to add new users.
-    #[error("Nobody here has that account yet. Ask an administrator, or sign in another way.")]
+    #[error("That account is not linked to a user. Contact an administrator, or use another sign-in method.")]
     Stranger,
     /// The user is disabled.
-    #[error("This user is disabled.")]
+    #[error("Your account is disabled. Contact an administrator.")]
     Disabled,
     /// The user belongs to the directory, which does not know them any more.
-    #[error("The directory of your organisation does not know you any more.")]
+    #[error("Your account is no longer active in your organization's directory.")]
     Gone,
     /// The password is right, but has to be changed in the directory first.
-    #[error(
-        "Change your password in the directory of your organisation first. This one has expired, or somebody else gave it to you."
-    )]
+    #[error("Your password has expired or was reset. Change it in your organization's directory first.")]
     MustChange,
     /// The password is right, but the account in the directory is locked, or has ended.
-    #[error("Your account in the directory of your organisation is locked, or has ended.")]
+    #[error("Your account in your organization's directory is locked or has expired.")]
     Ended,
     /// A fresh sign-in is required, and the provider does not report when the person signed in.
-    #[error("That provider cannot prove when you signed in, and this takes a fresh sign-in. Sign in another way.")]
+    #[error(
+        "A recent sign-in is required, but the identity provider did not report when you signed in. \
+         Use another sign-in method."
+    )]
     Unproven,
     /// Somebody else has this account.
-    #[error("That account belongs to another user here.")]
+    #[error("That account is already linked to another user.")]
     Taken,
     /// The user has already linked the maximum number of upstream accounts.
-    #[error("You have {MAX_ACCOUNTS} accounts: remove one first.")]
+    #[error("You can link at most {MAX_ACCOUNTS} accounts. Unlink one first.")]
     TooMany,
     /// A user has to have signed in lately to add a way to sign in.
-    #[error("Sign in here again, with your second factor if you have one, and then add the account.")]
+    #[error("Sign in again, with your second factor if you have one, and then link the account.")]
     TooLate,
     /// This node opens no sessions now.
     #[error("This server is not ready. Try again in a few seconds.")]
@@ -162,7 +163,7 @@ pub(super) fn let_in(
         None if !upstream.adds_users => return Err(UpstreamFault::Stranger.into()),
         None => match who.become_user(on, upstream, &id) {
             Ok(added) => added,
-            Err(_) => return Err(UpstreamFault::Untrue("it names nobody").into()),
+            Err(_) => return Err(UpstreamFault::Untrue("a user cannot be created from its claims").into()),
         },
     };
     let standing = if is_directory(on.state, upstream) { DirectoryStatus::Free } else { standing(on, &user) };

@@ -111,21 +111,21 @@ impl RelyingParty {
     /// Reads the answer to [`super::NewPasskey`].
     pub(super) fn made(&self, answer: &Answer) -> Result<Made, Problem> {
         self.check_client(answer, "webauthn.create")?;
-        let broken = "the attestation object is damaged";
+        let broken = "the attestation object is malformed";
         let data = authenticator_data(&answer.response.attestation_object).ok_or(broken)?;
         let flags = self.flags(data)?;
         if flags & ATTESTED == 0 {
-            return Err("there is no credential in it");
+            return Err("the attestation object contains no credential");
         }
         let length = data.get(CREDENTIAL_AT - 2..CREDENTIAL_AT).ok_or(broken)?;
         let end = CREDENTIAL_AT + usize::from(u16::from_be_bytes([length[0], length[1]]));
         if data.get(CREDENTIAL_AT..end) != Some(answer.id.as_slice()) {
-            return Err("it is about another credential");
+            return Err("the credential ID does not match the attestation object");
         }
         let key = data
             .get(end..)
             .and_then(public_key)
-            .ok_or("its key is none for ES256, EdDSA with Ed25519, or RS256 with 2048 to 4096 bits")?;
+            .ok_or("its key must use ES256, EdDSA (Ed25519) or RS256 (2048 to 4096 bits)")?;
         Ok(Made { key, is_synced: flags & BACKUP_ELIGIBLE != 0 })
     }
 
@@ -153,28 +153,28 @@ impl RelyingParty {
         if is_genuine {
             Ok(AuthenticatorData { is_verified: flags & VERIFIED != 0 })
         } else {
-            Err("its signature is wrong")
+            Err("its signature is invalid")
         }
     }
 
     /// Checks the kind and the origin of an answer. The caller checks the challenge.
     fn check_client(&self, answer: &Answer, kind: &str) -> Result<(), Problem> {
-        let data = answer.client_data().ok_or("the client data are damaged")?;
+        let data = answer.client_data().ok_or("the browser's client data is malformed")?;
         if data.r#type != kind {
-            return Err("it answers another kind of question");
+            return Err("the response is for a different WebAuthn operation");
         }
         match data.origin == self.origin && !data.cross_origin {
             true => Ok(()),
-            false => Err("it was made on another site than that of the issuer"),
+            false => Err("the page's origin does not match the issuer URL"),
         }
     }
 
     fn flags(&self, data: &[u8]) -> Result<u8, Problem> {
-        let head = data.get(..HEAD_BYTES).ok_or("the authenticator data are cut short")?;
+        let head = data.get(..HEAD_BYTES).ok_or("the authenticator data is truncated")?;
         if !bool::from(head[..32].ct_eq(&Sha256::digest(&self.id)[..])) {
-            return Err("it is for another site");
+            return Err("it is registered for a different site (relying party ID)");
         }
-        if head[32] & PRESENT != 0 { Ok(head[32]) } else { Err("nobody was there") }
+        if head[32] & PRESENT != 0 { Ok(head[32]) } else { Err("the authenticator did not confirm user presence") }
     }
 }
 
