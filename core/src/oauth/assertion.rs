@@ -34,14 +34,13 @@ impl<'a> Assertion<'a> {
     pub fn read(kind: Option<&str>, text: Option<&'a str>) -> Result<Assertion<'a>, OAuthError> {
         let wrong = |problem: &str| OAuthError::invalid_client(&format!("client_assertion: {problem}"));
         if kind != Some(TYPE) {
-            return Err(wrong(&format!("its client_assertion_type is {TYPE}")));
+            return Err(wrong(&format!("client_assertion_type must be {TYPE}")));
         }
-        let jws = text
-            .and_then(Jws::read_any)
-            .ok_or_else(|| wrong("a JWT is needed, signed with ES256, PS256 or EdDSA"))?;
+        let jws =
+            text.and_then(Jws::read_any).ok_or_else(|| wrong("expected a JWT signed with ES256, PS256 or EdDSA"))?;
         match (jws.text("sub"), jws.text("iss")) {
             (Some(client), Some(issuer)) if client == issuer => Ok(Assertion(jws)),
-            _ => Err(wrong("iss and sub are both the client's id")),
+            _ => Err(wrong("iss and sub must both be the client ID")),
         }
     }
 

@@ -160,7 +160,7 @@ fn credentials(presentation: &Presentation) -> Result<Credentials<'_>, OAuthErro
     let has_assertion = form.get("client_assertion").or_else(|| form.get("client_assertion_type")).is_some();
     let methods = [authorization.is_some(), secret.is_some(), has_assertion];
     if methods.into_iter().filter(|is_used| *is_used).count() > 1 {
-        return Err(OAuthError::invalid_request("more than one way of client authentication was used"));
+        return Err(OAuthError::invalid_request("the request uses more than one client authentication method"));
     }
     let credentials = match authorization {
         _ if has_assertion => asserted(form)?,
@@ -183,20 +183,21 @@ fn asserted(form: &Form) -> Result<Credentials<'_>, OAuthError> {
     let assertion = Assertion::read(form.get("client_assertion_type"), form.get("client_assertion"))?;
     let id = assertion.client().to_owned();
     if form.get("client_id").is_some_and(|other| other != id) {
-        return Err(OAuthError::invalid_request("client_id differs from the client assertion"));
+        return Err(OAuthError::invalid_request("client_id does not match the client assertion"));
     }
     Ok(Credentials { id: id.into(), secret: None, assertion: Some(assertion) })
 }
 
 /// `client_secret_basic`: both halves are form-encoded before they are joined (RFC 6749, section 2.3.1).
 fn basic<'a>(header: &str, form: &Form) -> Result<Credentials<'a>, OAuthError> {
-    let malformed = || OAuthError::invalid_client("the Authorization header is not well-formed Basic");
+    let malformed =
+        || OAuthError::invalid_client("the Authorization header does not contain valid Basic credentials");
     if header.len() > MAX_AUTHORIZATION_BYTES {
         return Err(malformed());
     }
     let (scheme, encoded) = header.split_once(' ').ok_or_else(malformed)?;
     if !scheme.eq_ignore_ascii_case("basic") {
-        return Err(OAuthError::invalid_client("the only scheme of the Authorization header here is Basic"));
+        return Err(OAuthError::invalid_client("the Authorization header must use the Basic scheme"));
     }
     let joined = Zeroizing::new(STANDARD.decode(encoded.trim_matches(' ')).map_err(|_| malformed())?);
     let colon = joined.iter().position(|byte| *byte == b':').ok_or_else(malformed)?;
@@ -205,7 +206,7 @@ fn basic<'a>(header: &str, form: &Form) -> Result<Credentials<'a>, OAuthError> {
     let as_it_came = Zeroizing::new(as_it_came.to_owned());
     let secret = half(as_it_came.as_bytes()).unwrap_or_else(|| as_it_came.clone());
     if form.get("client_id").is_some_and(|other| *other != **id) {
-        return Err(OAuthError::invalid_request("client_id differs from the Authorization header"));
+        return Err(OAuthError::invalid_request("client_id does not match the Authorization header"));
     }
     // Libraries of apps without a secret send an empty one.
     let secret = Some([secret, as_it_came]).filter(|[_, as_it_came]| !as_it_came.is_empty());

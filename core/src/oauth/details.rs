@@ -22,17 +22,17 @@ const TURNING: [char; 12] = [
 pub(super) fn read(client: &Client, form: &Form) -> Result<Vec<Value>, &'static str> {
     let Some(text) = form.get(NAME) else { return Ok(Vec::new()) };
     if text.len() > MAX_BYTES {
-        return Err("authorization_details has more than 2048 bytes");
+        return Err("authorization_details must not exceed 2048 bytes");
     }
     let Ok(Value::Array(details)) = serde_json::from_str(text) else {
-        return Err("authorization_details is a JSON array");
+        return Err("authorization_details must be a JSON array");
     };
     if serde_json::to_string(&details).is_ok_and(|text| text.contains(TURNING)) {
-        return Err("authorization_details has characters that turn text around");
+        return Err("authorization_details must not contain bidirectional control characters");
     }
     match details.len() <= MAX_ENTRIES && details.iter().all(|entry| is_allowed(client, entry)) {
         true => Ok(details),
-        false => Err("authorization_details names more than 16 things, or a type that is not for this client"),
+        false => Err("authorization_details has more than 16 entries, or a type that is not allowed for this client"),
     }
 }
 
@@ -42,7 +42,7 @@ pub(super) fn own(client: &Client, form: &Form) -> Result<Vec<Value>, &'static s
     let asks_people = client.grants.iter().any(|name| Grant::parse(name).is_some_and(|grant| grant.for_people));
     match read(client, form)? {
         details if details.is_empty() || !asks_people => Ok(details),
-        _ => Err("this client asks people for authorization_details, so it cannot have them of its own"),
+        _ => Err("a client that signs users in cannot request authorization_details on its own behalf"),
     }
 }
 
@@ -56,7 +56,7 @@ fn is_allowed(client: &Client, entry: &Value) -> bool {
 pub(super) fn narrowed(client: &Client, form: &Form, granted: &[Value]) -> Result<Vec<Value>, OAuthError> {
     let named = read(client, form).map_err(refused)?;
     if !named.iter().all(|entry| granted.contains(entry)) {
-        return Err(refused("authorization_details goes beyond what was granted"));
+        return Err(refused("authorization_details exceeds what was granted"));
     }
     let is_named = |entry: &&Value| form.get(NAME).is_none() || named.contains(entry);
     Ok(granted.iter().filter(|entry| is_allowed(client, entry)).filter(is_named).cloned().collect())

@@ -97,16 +97,16 @@ pub struct AnswerDevice {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DeviceFault {
     /// No device has this user code, or it has expired.
-    #[error("no device shows this code, or its time is over")]
+    #[error("the code is invalid or has expired: check the code on your device")]
     Unknown,
     /// The device's request was allowed or refused before.
-    #[error("this code was answered already")]
+    #[error("this device request has already been approved or denied")]
     Answered,
     /// The person may not use the app.
-    #[error("you may not use this app")]
+    #[error("you do not have access to this app")]
     Barred,
     /// The request and the person's sign-in do not fit into one entry together.
-    #[error("the app asks for too much at once")]
+    #[error("the app requested too many scopes or resources")]
     TooLong,
 }
 
@@ -133,10 +133,16 @@ impl Decision for AuthorizeDevice {
         let signer = signer(on.state, on.now)?;
         let caller = authenticate(on, &self.presentation)?;
         if !caller.client.grants.contains(GRANT.name) {
-            return Err(OAuthError::unauthorized_client("this client may not use the device grant").into());
+            return Err(OAuthError::unauthorized_client(
+                "this client is not allowed to use the device authorization grant",
+            )
+            .into());
         }
         if on.state.entries.count(EntryKind::USER_CODE.0) >= MAX_USER_CODES {
-            return Err(OAuthError::temporarily_unavailable("too many devices wait for an answer").into());
+            return Err(OAuthError::temporarily_unavailable(
+                "too many device authorization requests are pending: try again later",
+            )
+            .into());
         }
         let form = &self.presentation.form;
         let scope = granted(on, caller.client, form.get("scope"));
@@ -144,7 +150,7 @@ impl Decision for AuthorizeDevice {
             return Err(OAuthError::invalid_scope(UNKNOWN_SCOPES).into());
         }
         if scope.len() > MAX_SCOPE_BYTES {
-            return Err(OAuthError::invalid_scope("the scopes have more than 1024 bytes together").into());
+            return Err(OAuthError::invalid_scope("the requested scopes must not exceed 1024 bytes in total").into());
         }
         let device = *on.crypto.bytes();
         let asked = DeviceParams {
@@ -157,8 +163,9 @@ impl Decision for AuthorizeDevice {
         };
         let asked = codec::bytes_of(&asked);
         let value = DeviceRequest::Pending(&asked).write().filter(|_| asked.len() <= MAX_ASKED_BYTES);
-        let value = value.ok_or_else(|| OAuthError::invalid_target("the resources are too long together"))?;
-        let unavailable = || OAuthError::temporarily_unavailable("this node cannot make a code now");
+        let value = value.ok_or_else(|| OAuthError::invalid_target("the list of requested resources is too long"))?;
+        let unavailable =
+            || OAuthError::temporarily_unavailable("this node cannot issue a device code right now: try again later");
         let drawn = std::iter::repeat_with(|| UserCode::random(*on.crypto.bytes())).take(MAX_DRAWS);
         let user_code = drawn.into_iter().find(|code| !on.state.entries.contains(&code.entry()));
         let user_code = user_code.ok_or_else(unavailable)?;

@@ -59,9 +59,9 @@ impl KeyProof {
     pub(super) fn key(&self, on: &Context<'_>, shown: &ProofTarget<'_>) -> Result<String, BadProof> {
         let wrong = BadProof::Invalid;
         let jws = Jws::read(&self.text).filter(|jws| STRONG_ALGORITHMS.contains(&jws.algorithm));
-        let jws = jws.ok_or(wrong("a JWT is needed, signed with ES256, PS256 or EdDSA"))?;
+        let jws = jws.ok_or(wrong("expected a JWT signed with ES256, PS256 or EdDSA"))?;
         if jws.header.get("typ").and_then(Value::as_str) != Some("dpop+jwt") {
-            return Err(wrong("its typ is dpop+jwt"));
+            return Err(wrong("the typ header must be dpop+jwt"));
         }
         let name = jws.text("jti").filter(|name| !name.is_empty() && name.len() <= MAX_NAME_BYTES);
         let name = name.ok_or(wrong("jti is missing"))?;
@@ -69,18 +69,20 @@ impl KeyProof {
         let is_here = |origin: &String| plain(&format!("{}{}", origin.trim_end_matches('/'), shown.path)) == named;
         let mut origins = [&on.state.config.issuer].into_iter().chain(&on.state.config.certificates_at);
         if jws.text("htm") != Some(shown.method) || named.is_none() || !origins.any(is_here) {
-            return Err(wrong("htm and htu name another request"));
+            return Err(wrong("htm and htu must match the request's method and URL"));
         }
         let hash = |token: &str| URL_SAFE_NO_PAD.encode(Sha256::digest(token));
         if shown.token.is_some_and(|token| jws.text("ath") != Some(&hash(token))) {
-            return Err(wrong("ath is not the hash of the access token"));
+            return Err(wrong("ath does not match the hash of the access token"));
         }
         let ends = ends(on, &jws)?;
         let key = jws.header.get("jwk").filter(|key| jws.is_signed_with(on, key));
-        let key = key.and_then(thumbprint).ok_or(wrong("the key in its header did not sign it"))?;
+        let key = key
+            .and_then(thumbprint)
+            .ok_or(wrong("the signature cannot be verified with the key in the jwk header"))?;
         match self.once.is_first(on, &key, name, Wall::from_seconds(ends)) {
             Ok(true) => Ok(key),
-            Ok(false) => Err(wrong("it was used before")),
+            Ok(false) => Err(wrong("it has already been used")),
             Err(_) => Err(BadProof::Full),
         }
     }
@@ -94,11 +96,15 @@ fn ends(on: &Context<'_>, jws: &Jws<'_>) -> Result<u64, BadProof> {
     let is_over = jws.date("exp").is_some_and(|ends| ends.is_none_or(|ends| ends <= now_s));
     let is_early = jws.date("nbf").is_some_and(|begins| begins.is_none_or(|begins| begins > now_s + AGE_S));
     if is_over || is_early {
-        return Err(BadProof::Invalid("it is not good now, by exp or nbf"));
+        return Err(BadProof::Invalid("it has expired or is not yet valid (check exp and nbf)"));
     }
     let Some(nonce) = jws.claims.get("nonce") else {
         let is_now = made.abs_diff(now_s) <= AGE_S;
-        return if is_now { Ok(made + AGE_S) } else { Err(BadProof::Invalid("iat is not now")) };
+        return if is_now {
+            Ok(made + AGE_S)
+        } else {
+            Err(BadProof::Invalid("iat must be within 60 seconds of the server's time"))
+        };
     };
     let drift_s = on.state.config.gossip.max_clock_drift.as_secs();
     let opened = nonce.as_str().and_then(|nonce| sealed::show(on, SealedKind::Nonce, nonce).ok());
@@ -130,9 +136,13 @@ fn plain(address: &str) -> Option<String> {
 impl From<BadProof> for OAuthError {
     fn from(bad: BadProof) -> OAuthError {
         match bad {
-            BadProof::Invalid(why) => OAuthError::of("invalid_dpop_proof", &format!("the DPoP proof: {why}")),
-            BadProof::StaleNonce => OAuthError::of("use_dpop_nonce", "use the nonce in the header DPoP-Nonce"),
-            BadProof::Full => OAuthError::temporarily_unavailable("too many proofs are remembered here"),
+            BadProof::Invalid(why) => OAuthError::of("invalid_dpop_proof", &format!("invalid DPoP proof: {why}")),
+            BadProof::StaleNonce => {
+                OAuthError::of("use_dpop_nonce", "retry with the nonce from the DPoP-Nonce header")
+            }
+            BadProof::Full => {
+                OAuthError::temporarily_unavailable("this node's replay cache is full: try again later")
+            }
         }
     }
 }

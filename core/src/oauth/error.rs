@@ -51,7 +51,7 @@ impl OAuthError {
 
     /// The person has not answered yet, and the device has to poll again (RFC 8628, section 3.5).
     pub fn authorization_pending() -> OAuthError {
-        OAuthError::new(PENDING, 400, "nobody has answered yet")
+        OAuthError::new(PENDING, 400, "the user has not yet approved or denied the request")
     }
 
     /// Whether this is [`OAuthError::authorization_pending`].
@@ -61,7 +61,7 @@ impl OAuthError {
 
     /// The person has not answered yet, and the device polls too often.
     pub fn slow_down() -> OAuthError {
-        OAuthError::new("slow_down", 400, "nobody has answered yet: wait 5 seconds longer between two polls")
+        OAuthError::new("slow_down", 400, "the request is still pending: increase the polling interval by 5 seconds")
     }
 
     /// A person refused what a device asked for.

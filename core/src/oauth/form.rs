@@ -37,7 +37,7 @@ impl Form {
     pub fn parse(body: &[u8]) -> Result<Form, OAuthError> {
         let form = Form::read(body)?;
         if form.repeated(|_| true).next().is_some() {
-            return Err(OAuthError::invalid_request("the form has a parameter twice"));
+            return Err(OAuthError::invalid_request("the form contains a duplicate parameter"));
         }
         Ok(form)
     }
@@ -46,7 +46,7 @@ impl Form {
     /// parameters.
     pub(super) fn read(body: &[u8]) -> Result<Form, OAuthError> {
         if body.len() > MAX_FORM_BYTES {
-            return Err(OAuthError::invalid_request("the form is longer than 16384 bytes"));
+            return Err(OAuthError::invalid_request("the form must not exceed 16384 bytes"));
         }
         let mut decoded = Zeroizing::new(Vec::with_capacity(body.len()));
         let mut spans = [PairOffsets::default(); MAX_PARAMETERS];
@@ -54,9 +54,9 @@ impl Form {
         for pair in body.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
             let span = spans
                 .get_mut(len)
-                .ok_or_else(|| OAuthError::invalid_request("the form has more than 32 parameters"))?;
+                .ok_or_else(|| OAuthError::invalid_request("the form must not have more than 32 parameters"))?;
             *span = read_pair(pair, &mut decoded)
-                .ok_or_else(|| OAuthError::invalid_request("the form has a broken percent-encoding"))?;
+                .ok_or_else(|| OAuthError::invalid_request("the form contains invalid percent-encoding"))?;
             len += 1;
         }
         let form = Form { text: into_utf8(decoded)?, spans, len };
@@ -185,7 +185,7 @@ fn into_utf8(mut bytes: Zeroizing<Vec<u8>>) -> Result<Zeroizing<String>, OAuthEr
 }
 
 fn not_utf8() -> OAuthError {
-    OAuthError::invalid_request("the form is not UTF-8")
+    OAuthError::invalid_request("the form is not valid UTF-8")
 }
 
 impl fmt::Debug for Form {

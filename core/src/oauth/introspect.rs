@@ -27,41 +27,41 @@ pub enum Introspection {
     Inactive,
 }
 
-/// What is told of a token that is good.
+/// The introspection response for an active token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ActiveToken {
     /// Always true.
     pub active: bool,
-    /// Its scopes, with spaces between.
+    /// The token's scopes, separated by spaces.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<String>,
-    /// The client.
+    /// The client to which the token was issued.
     pub client_id: String,
-    /// The login name of the person whose token it is.
+    /// The username, if the token was issued for a user.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub username: Option<String>,
-    /// How it is used.
+    /// The token type: `Bearer` or `DPoP`.
     pub token_type: &'static str,
-    /// When it expires, a NumericDate.
+    /// The expiration time, in seconds since the Unix epoch.
     pub exp: u64,
-    /// When it was issued, a NumericDate.
+    /// The time of issue, in seconds since the Unix epoch.
     pub iat: u64,
-    /// The subject.
+    /// The subject identifier.
     pub sub: String,
-    /// For whom it is.
+    /// The token's audience.
     pub aud: Audience,
-    /// The issuer.
+    /// The issuer URL.
     pub iss: String,
-    /// Its name.
+    /// The token's unique ID.
     pub jti: String,
-    /// Who acts for the subject.
+    /// The party that acts on behalf of the subject (RFC 8693, section 4.1).
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Map<String, Value>>")]
     pub act: Option<ActClaim>,
     /// The key or certificate to which the token is bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cnf: Option<Confirmation>,
-    /// The things that it is for, one by one.
+    /// The granted authorization details (RFC 9396).
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<Map<String, Value>>")]
     pub authorization_details: Vec<Value>,
@@ -127,12 +127,12 @@ impl Introspect {
     fn answer(&self, on: &Context<'_>) -> Result<Outcome<Result<Introspection, OAuthError>>, Stop<OAuthError>> {
         let caller = authenticate(on, &self.presentation)?;
         if !caller.client.is_confidential() {
-            return Err(OAuthError::invalid_client("introspection is for confidential clients").into());
+            return Err(OAuthError::invalid_client("only confidential clients can introspect tokens").into());
         }
         let token = self.presentation.form.get("token");
         let token = token.ok_or_else(|| OAuthError::invalid_request("token is missing"))?;
         if !on.state.is_caught_up && !mutants::on(Mutant::AnswersBehind) {
-            let error = "this node has just begun, and does not know yet which tokens were revoked";
+            let error = "this node is still starting and has not yet synced token revocations";
             return Err(OAuthError::temporarily_unavailable(error).into());
         }
         let told = |told| Ok(Outcome::answer(Ok(told)));

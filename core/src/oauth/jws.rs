@@ -37,7 +37,9 @@ pub(super) fn chosen<'a>(client: &Client, named: &'a Option<String>) -> Option<&
 pub(super) fn signer_for(view: &View, wanted: Option<&str>) -> Result<JwsSigner, OAuthError> {
     let name = wanted.unwrap_or(JwsAlgorithm::Es256.name());
     let signer = JwsAlgorithm::parse(name).and_then(|algorithm| view.jws_signer(algorithm));
-    signer.ok_or_else(|| OAuthError::temporarily_unavailable(&format!("this node has no active key for {name}")))
+    signer.ok_or_else(|| {
+        OAuthError::temporarily_unavailable(&format!("this node has no active signing key for {name}"))
+    })
 }
 
 impl UnsignedJwt {

@@ -85,13 +85,13 @@ pub struct ActClaim {
     pub act: Option<Box<ActClaim>>,
 }
 
-/// Whose key a token is bound to (RFC 7800).
+/// The key or certificate to which a token is bound (RFC 7800).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Confirmation {
-    /// The thumbprint of a key that is shown by proofs (RFC 9449, section 6.1).
+    /// The JWK thumbprint of the DPoP key (RFC 9449, section 6.1).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub jkt: Option<String>,
-    /// The thumbprint of the certificate of a connection (RFC 8705, section 3.1).
+    /// The SHA-256 thumbprint of the client certificate (RFC 8705, section 3.1).
     #[serde(default, rename = "x5t#S256", skip_serializing_if = "Option::is_none")]
     pub certificate: Option<String>,
 }
@@ -103,13 +103,13 @@ impl Confirmation {
     }
 }
 
-/// `aud` (RFC 7519, section 4.1.3).
+/// The token's audience, `aud` (RFC 7519, section 4.1.3).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Audience {
-    /// One.
+    /// A single audience.
     One(String),
-    /// Several.
+    /// Multiple audiences.
     Many(Vec<String>),
 }
 

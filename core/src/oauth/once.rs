@@ -26,7 +26,9 @@ impl Once {
         match self.0.get_or_init(show) {
             Seen::First => Ok(true),
             Seen::Again => Ok(false),
-            Seen::Full => Err(OAuthError::temporarily_unavailable("too many proofs are remembered here")),
+            Seen::Full => {
+                Err(OAuthError::temporarily_unavailable("this node's replay cache is full: try again later"))
+            }
         }
     }
 }

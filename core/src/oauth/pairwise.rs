@@ -20,7 +20,9 @@ pub(super) fn subject(view: &View, client: &Client, sub: Sub) -> Result<String, 
     }
     let (salt, sector) = (view.get::<SubjectSalt>(SubjectSalt::ID), sector(client));
     let (Some(salt), Some(sector)) = (salt, sector) else {
-        return Err(OAuthError::temporarily_unavailable("this node does not know yet how the app calls people"));
+        return Err(OAuthError::temporarily_unavailable(
+            "this node cannot compute pairwise subject identifiers for this client yet",
+        ));
     };
     let hash = Sha256::new().chain_update(salt.salt).chain_update(sector).chain_update([0]).chain_update(sub.0);
     Ok(URL_SAFE_NO_PAD.encode(hash.finalize()))

@@ -106,16 +106,15 @@ impl Decision for RenewLogin {
         let invalid = OAuthError::invalid_grant;
         let id = client_id(on.state)?;
         let renewal = Renewal::open(on, &self.renewal)?;
-        let renewal =
-            renewal.ok_or_else(|| invalid("the refresh token is not one of ours, or it is no good any more"))?;
+        let renewal = renewal.ok_or_else(|| invalid("the refresh token is invalid or has expired"))?;
         if renewal.client != id || on.state.has_expired(renewal.expires, on.now.wall) || renewal.turn >= MAX_TURNS {
-            return Err(invalid("the refresh token is over: log in again").into());
+            return Err(invalid("the refresh token has expired: sign in again").into());
         }
         if on.state.is_over(GrantId(renewal.grant)) {
-            return Err(invalid("the log-in was ended: log in again").into());
+            return Err(invalid("the session has been revoked: sign in again").into());
         }
         if renewal.has_two_holders(on.state) {
-            let why = invalid("somebody else used the same refresh token, so the log-in was ended: log in again");
+            let why = invalid("the refresh token was reused, so the session has been revoked: sign in again");
             return Err(Stop::Punished(why, vec![renewal.end()]));
         }
         let client = client(on, id)?;
@@ -148,7 +147,7 @@ impl Renewal {
             Ok(renewal) => Ok(Some(renewal)),
             Err(UnsealFault::Void) => Ok(None),
             Err(UnsealFault::Missing(thing)) => {
-                let nowhere = OAuthError::invalid_grant("no node can read the refresh token");
+                let nowhere = OAuthError::invalid_grant("no reachable node has the key to verify the refresh token");
                 Err(Stop::Missing(on.state.newer(thing), nowhere))
             }
         }
@@ -197,7 +196,7 @@ impl Renewal {
 fn issue(on: &Context<'_>, client: &Client, mut next: Renewal) -> Result<Issued, Stop<OAuthError>> {
     if client.binds_tokens() {
         return Err(OAuthError::unauthorized_client(
-            "its tokens are bound to a key: it signs people in with a browser",
+            "this client requires sender-constrained tokens, so users must sign in with a browser",
         )
         .into());
     }
@@ -215,7 +214,7 @@ fn issue(on: &Context<'_>, client: &Client, mut next: Renewal) -> Result<Issued,
     issued.id_token = None;
     issued.more = next.wish.chosen(&claims);
     if issued.more.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > MAX_CLAIMS_BYTES {
-        let right = "the user's claims have more than 2048 bytes: name those that are needed in filter_claims";
+        let right = "the user's claims exceed 2048 bytes: use filter_claims to select the claims you need";
         return Err(OAuthError::invalid_request(right).into());
     }
     next.expires = Wall(on.now.wall.0.saturating_add(issued.expires_in() * 1000)).min(next.sign_in.ends);
@@ -244,12 +243,13 @@ impl ClaimWish {
 
 fn client_id(state: &View) -> Result<&str, OAuthError> {
     let id = state.config.tokens.password_login.as_str();
-    let off = "tokens by password are off: the option tokens.password_login turns them on";
+    let off = "issuing tokens for a password is disabled: set tokens.password_login to enable it";
     if id.is_empty() { Err(OAuthError::unauthorized_client(off)) } else { Ok(id) }
 }
 
 fn client<'a>(on: &Context<'a>, id: &str) -> Result<&'a Client, Stop<OAuthError>> {
-    let unknown = || OAuthError::temporarily_unavailable("tokens.password_login names a client that does not exist");
+    let unknown =
+        || OAuthError::temporarily_unavailable("the client specified in tokens.password_login does not exist");
     let missing = || Stop::Missing(on.state.newer(Thing::Client(id.to_owned())), unknown());
     on.state.get::<Client>(id).ok_or_else(missing)
 }

@@ -49,28 +49,28 @@ struct AllClaims<'a> {
     more: &'a BTreeMap<String, String>,
 }
 
-/// The answer. It serialises to the JSON of RFC 6749, section 5.1.
+/// A successful token response (RFC 6749, section 5.1).
 #[derive(Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct TokenReply {
-    /// The token.
+    /// The access token.
     pub access_token: String,
-    /// What kind of token it is (RFC 8693, section 2.2.1); absent unless it came in exchange for another one.
+    /// The type of the issued token (RFC 8693, section 2.2.1). Present only after a token exchange.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub issued_token_type: Option<&'static str>,
-    /// How it is used.
+    /// The token type: `Bearer` or `DPoP`.
     pub token_type: &'static str,
-    /// Its lifetime in seconds.
+    /// The access token's lifetime in seconds.
     pub expires_in: u64,
-    /// The granted scopes, with spaces between; absent if there are none.
+    /// The granted scopes, separated by spaces. Omitted if no scope was granted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<String>,
-    /// Who signed in (OpenID Connect Core, section 3.1.3.3); absent unless the scope `openid` was granted.
+    /// The ID token (OpenID Connect Core, section 3.1.3.3). Present only if the `openid` scope was granted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id_token: Option<String>,
-    /// With what the app gets the next tokens; absent unless the client may have one.
+    /// The refresh token. Present only if a new one was issued.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refresh_token: Option<String>,
-    /// The things that the token is for, one by one (RFC 9396, section 7); absent unless the app asked so.
+    /// The granted authorization details (RFC 9396, section 7). Present only if the client requested them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<Map<String, Value>>")]
     pub authorization_details: Vec<Value>,
@@ -104,7 +104,10 @@ impl Decision for IssueToken {
         let name = form.get("grant_type").ok_or_else(|| OAuthError::invalid_request("grant_type is missing"))?;
         let grant = Grant::parse(name).ok_or_else(unsupported)?;
         if !caller.client.grants.contains(name) || !(grant.for_public || caller.client.is_confidential()) {
-            return Err(OAuthError::unauthorized_client(&format!("this client may not use {name}")).into());
+            return Err(OAuthError::unauthorized_client(&format!(
+                "this client is not allowed to use the grant type {name}"
+            ))
+            .into());
         }
         let bound = bound(on, presentation, caller.client)?;
         let Presentation { opened, person, .. } = presentation;
@@ -127,16 +130,16 @@ fn bound(on: &Context<'_>, presentation: &Presentation, client: &Client) -> Resu
     match client.binds_tokens() {
         false => Ok(None),
         true if client.tls_client_certificate_bound_access_tokens == Some(true) => {
-            let problem = "the tokens of this client are bound to its certificate: use the mtls_endpoint_aliases";
+            let problem = "this client requires certificate-bound tokens: use the endpoints in mtls_endpoint_aliases";
             Err(OAuthError::invalid_request(problem))
         }
-        true => Err(OAuthError::of("invalid_dpop_proof", "this client has to prove that it has a key")),
+        true => Err(OAuthError::of("invalid_dpop_proof", "this client must send a DPoP proof")),
     }
 }
 
 fn unsupported() -> OAuthError {
     let names: Vec<&str> = ALL.iter().map(|grant| grant.name).collect();
-    OAuthError::unsupported_grant_type(&format!("the grant types here: {}", names.join(", ")))
+    OAuthError::unsupported_grant_type(&format!("the supported grant types are {}", names.join(", ")))
 }
 
 /// The key that signs tokens on this node. There is none while the node is not ready, and from the instant that its
@@ -146,7 +149,7 @@ pub(super) fn signer(view: &View, now: Now) -> Result<&Signer, OAuthError> {
         return Err(OAuthError::temporarily_unavailable("this node is not ready"));
     }
     if !view.trusts(now) {
-        return Err(OAuthError::temporarily_unavailable("this node's clock moved"));
+        return Err(OAuthError::temporarily_unavailable("this node's clock has jumped: try again later"));
     }
     view.signer.as_ref().ok_or_else(|| OAuthError::temporarily_unavailable("this node has no active signing key yet"))
 }

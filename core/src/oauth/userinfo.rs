@@ -37,19 +37,19 @@ pub enum UserInfoReply {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BearerError {
     /// The token is no good.
-    #[error("the access token is expired, revoked or not one of ours")]
+    #[error("the access token is invalid, expired or revoked")]
     InvalidToken,
     /// The token is bound to a key or a certificate, and the caller did not prove to have it.
-    #[error("the access token is bound to a key or a certificate, and this request does not prove to have it")]
+    #[error("the request's DPoP proof or client certificate is missing or does not match the access token")]
     Unproven,
     /// The token is valid, but lacks the scope `openid`.
-    #[error("the access token needs the scope openid")]
+    #[error("the access token must have the openid scope")]
     InsufficientScope,
     /// The DPoP proof is not valid.
     #[error("{}", OAuthError::from(*.0).description)]
     BadProof(BadProof),
     /// This node cannot validate tokens yet.
-    #[error("this node has just begun, and does not know yet which tokens were revoked")]
+    #[error("this node is still starting and has not yet synced token revocations")]
     NotYet,
 }
 

@@ -66,7 +66,7 @@ impl AuthorizationRequest<'_> {
             return self.code(session);
         }
         let answer = match params.must_not_ask {
-            true => redirect.refuse(on, "consent_required", "the person has to allow it"),
+            true => redirect.refuse(on, "consent_required", "user consent is required"),
             false => self.ask(session, known),
         };
         match asks_always {

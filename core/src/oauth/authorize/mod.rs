@@ -47,7 +47,7 @@ pub(super) const OFFLINE_TTL: Duration = Duration::from_secs(29 * 24 * 3600);
 const PUSHED_MEMORY_MS: u64 = 3600 * 1000;
 
 /// The `error_description` for an app that the person may not use.
-const MAY_NOT_USE: &str = "the person may not use this app";
+const MAY_NOT_USE: &str = "the user is not allowed to use this client";
 
 /// An authorization request that a browser sends.
 pub struct Authorize {
@@ -173,7 +173,7 @@ impl Authorize {
             Outcome::Done { answer: Ok(session), .. } => asked.answer(Some(&session)),
             Outcome::Done { answer: Err(SessionFault::Void(_)), .. } => asked.answer(None),
             Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
-                Outcome::answer(Authorization::NotNow("this node has just begun"))
+                Outcome::answer(Authorization::NotNow("this node is still starting"))
             }
             Outcome::Missing(wanted, _) => match asked.answer(None) {
                 Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => Outcome::Missing(wanted, answer),
@@ -200,9 +200,9 @@ impl AuthorizationRequest<'_> {
                 ),
             },
             Some(session) if self.proves_sign_in(session) => {
-                refuse("login_required", "another person signed in than id_token_hint names")
+                refuse("login_required", "the signed-in user does not match id_token_hint")
             }
-            _ if self.params.must_not_ask => refuse("login_required", "the person has to sign in"),
+            _ if self.params.must_not_ask => refuse("login_required", "the user must sign in"),
             _ => Outcome::answer(self.sign_in()),
         }
     }

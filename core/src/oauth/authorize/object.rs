@@ -31,7 +31,7 @@ pub(super) fn open(
     let id = form.get("client_id").unwrap_or_default();
     let Some(client) = on.state.get::<Client>(id) else { return Ok(None) };
     let Some(jws) = Jws::read(text) else {
-        return Ok(Some(Err("the request object is no JWT that was signed with ES256, PS256, EdDSA or RS256")));
+        return Ok(Some(Err("the request object must be a JWT signed with ES256, PS256, EdDSA or RS256")));
     };
     if let Err(problem) = check(on, id, client, &jws, is_under_way) {
         return Ok(Some(Err(problem)));
@@ -39,7 +39,7 @@ pub(super) fn open(
     match is_signed_by(on, client.jwks.as_deref(), client.jwks_uri.as_deref(), &jws) {
         Ok(true) => Ok(Some(parameters(&jws, id))),
         Err(Stop::Work(work)) => Err(work),
-        Ok(false) | Err(_) => Ok(Some(Err("the request object was not signed with a key of the app"))),
+        Ok(false) | Err(_) => Ok(Some(Err("the request object is not signed with one of the client's keys"))),
     }
 }
 
@@ -47,10 +47,10 @@ fn check(on: &Context<'_>, id: &str, client: &Client, jws: &Jws<'_>, is_under_wa
     let is_strict = client.fapi2 == Some(true);
     let is_only = client.request_object_signing_alg.as_ref().is_none_or(|only| only == jws.algorithm);
     if !is_only || is_strict && !STRONG_ALGORITHMS.contains(&jws.algorithm) {
-        return Err("the request object was signed with another algorithm than the app has to use");
+        return Err("the request object's signing algorithm is not allowed for this client");
     }
     if LEADING_ON.iter().any(|name| jws.claims.contains_key(*name)) {
-        return Err("a request object has neither request nor request_uri in it");
+        return Err("the request object must not contain request or request_uri");
     }
     let is_us = |audience: &Value| audience.as_str() == Some(&on.state.config.issuer);
     let is_for_us = match jws.claims.get("aud") {
@@ -60,7 +60,9 @@ fn check(on: &Context<'_>, id: &str, client: &Client, jws: &Jws<'_>, is_under_wa
     };
     let names = |claim: &str| jws.claims.get(claim).is_none_or(|name| name.as_str() == Some(id));
     if !is_for_us || !names("iss") || !names("client_id") {
-        return Err("the request object is from another app, or for another server");
+        return Err(
+            "the request object's iss and client_id must be the client ID, and its aud must be the issuer URL",
+        );
     }
     let now = on.now.wall.seconds();
     let begins = jws.date("nbf").map_or(Some(now), |begins| begins);
@@ -70,13 +72,13 @@ fn check(on: &Context<'_>, id: &str, client: &Client, jws: &Jws<'_>, is_under_wa
     match (begins, ends) {
         _ if is_under_way => Ok(()),
         (Some(begins), Some(ends)) if begins > now + AHEAD_S || ends <= now || begins >= ends => {
-            Err("the request object is not good now, by exp or nbf")
+            Err("the request object has expired or is not yet valid: check exp and nbf")
         }
         (Some(begins), Some(ends)) if is_strict && !(has_both && is_bounded(begins, ends)) => {
-            Err("the request object needs nbf, at most an hour ago, and exp, at most an hour after nbf")
+            Err("the request object requires an nbf at most one hour old and an exp at most one hour after nbf")
         }
         (Some(_), Some(_)) => Ok(()),
-        _ => Err("exp and nbf of the request object are numbers"),
+        _ => Err("the request object's exp and nbf claims must be numbers"),
     }
 }
 
@@ -86,5 +88,6 @@ fn parameters(jws: &Jws<'_>, client: &str) -> RequestObject {
     let pairs: Vec<(&str, String)> =
         own.map(|(name, value)| (name.as_str(), text(value))).chain([("client_id", client.to_owned())]).collect();
     let query = Form::write(pairs.iter().map(|(name, value)| (*name, value.as_str())));
-    Form::parse(query.as_bytes()).map_err(|_| "the request object has too many parameters, or too long ones")
+    Form::parse(query.as_bytes())
+        .map_err(|_| "the request object has too many parameters, or its parameters are too long")
 }

@@ -27,7 +27,7 @@ const MAX_RESOURCES: usize = 16;
 /// The error if no requested scope can be granted. Single unknown scopes are ignored (OpenID Connect Core, section 3.1.2.1), but a token without any
 /// scope would puzzle the app later.
 pub(in crate::oauth) const UNKNOWN_SCOPES: &str =
-    "none of these scopes is known here and for this client: they stand with spaces between, as in openid email";
+    "no requested scope is available to this client: separate scopes with spaces, as in 'openid email'";
 
 /// The validated parameters of an authorization request, for which a code can be issued.
 pub(super) struct Params<'a> {
@@ -58,28 +58,28 @@ impl<'a> Params<'a> {
         check_kind(sent, client)?;
         let nonce = form.get("nonce");
         if form.get("state").is_some_and(|state| state.len() > MAX_STATE_BYTES) {
-            return wrong("state has more than 4096 bytes");
+            return wrong("state must not exceed 4096 bytes");
         }
         if nonce.is_some_and(|nonce| nonce.len() > MAX_NONCE_BYTES) {
-            return wrong("nonce has more than 1024 bytes");
+            return wrong("nonce must not exceed 1024 bytes");
         }
         let scope = granted(on, client, form.get("scope"));
         if scope.is_empty() && form.get("scope").is_some() {
             return Err(OAuthError::invalid_scope(UNKNOWN_SCOPES));
         }
         if scope.len() > MAX_SCOPE_BYTES {
-            return Err(OAuthError::invalid_scope("the scopes have more than 1024 bytes together"));
+            return Err(OAuthError::invalid_scope("the requested scopes must not exceed 1024 bytes in total"));
         }
         let prompts: Vec<&str> = form.get("prompt").unwrap_or_default().split(' ').collect();
         let must_not_ask = prompts.contains(&"none");
         if must_not_ask && prompts.len() > 1 {
-            return wrong("prompt=none stands alone");
+            return wrong("prompt=none cannot be combined with other prompt values");
         }
         let max_age_s = form.get("max_age").map(str::parse).transpose();
-        let Ok(max_age_s) = max_age_s else { return wrong("max_age takes seconds") };
+        let Ok(max_age_s) = max_age_s else { return wrong("max_age must be a whole number of seconds") };
         let (told, named) = claims(form)?;
         if form.get("dpop_jkt").is_some_and(|key| jwt::exact::<32>(key).is_none()) {
-            return wrong("dpop_jkt is the SHA-256 thumbprint of a key");
+            return wrong("dpop_jkt must be a base64url-encoded SHA-256 JWK thumbprint");
         }
         Ok(Params {
             scope,
@@ -122,25 +122,29 @@ fn check_kind(sent: &RawParams, client: &Client) -> Result<(), OAuthError> {
         return Err(flaw.clone());
     }
     if !client.grants.contains("authorization_code") {
-        return Err(OAuthError::of("unauthorized_client", "grant_types of this client lacks authorization_code"));
+        return Err(OAuthError::of(
+            "unauthorized_client",
+            "this client's grant_types does not include authorization_code",
+        ));
     }
     match form.get("response_type") {
         Some("code") => {}
-        Some(_) => return Err(OAuthError::of("unsupported_response_type", "the only response_type here is code")),
+        Some(_) => return Err(OAuthError::of("unsupported_response_type", "only response_type=code is supported")),
         None => return wrong("response_type is missing"),
     }
     if form.get("request_uri").is_some() {
         return Err(OAuthError::of(
             "request_uri_not_supported",
-            "request_uri takes only what was pushed here (RFC 9126)",
+            "request_uri must come from a pushed authorization request (RFC 9126)",
         ));
     }
     let must_push = client.require_pushed_authorization_requests == Some(true) || client.fapi2 == Some(true);
     if must_push && sent.pushed.is_none() {
         return wrong(match client.fapi2 {
-            Some(true) => "this client has to push its requests (RFC 9126), since it has fapi2",
+            Some(true) => "this client must use pushed authorization requests (RFC 9126) because fapi2 is enabled",
             _ => {
-                "this client has to push its requests (RFC 9126), or set require_pushed_authorization_requests=false"
+                "use a pushed authorization request (RFC 9126), \
+                 or set require_pushed_authorization_requests=false on the client"
             }
         });
     }
@@ -150,7 +154,7 @@ fn check_kind(sent: &RawParams, client: &Client) -> Result<(), OAuthError> {
     }
     match form.get("response_mode") {
         None | Some("query" | "form_post" | "jwt" | "query.jwt" | "form_post.jwt") => Ok(()),
-        Some(_) => wrong("response_mode is query or form_post, or one of them with .jwt"),
+        Some(_) => wrong("response_mode must be query, form_post, jwt, query.jwt or form_post.jwt"),
     }
 }
 
@@ -161,10 +165,11 @@ fn challenge(form: &Form, client: &Client) -> Result<Option<[u8; 32]>, OAuthErro
     let challenge = form.get("code_challenge").and_then(jwt::exact);
     match challenge.filter(|_| form.get("code_challenge_method") == Some("S256")) {
         Some(challenge) => Ok(Some(challenge)),
-        None if client.is_provable() && client.fapi2 != Some(true) => {
-            wrong("code_challenge with the method S256 is needed (RFC 7636), or set pkce_optional=true at the client")
-        }
-        None => wrong("code_challenge with the method S256 is needed (RFC 7636)"),
+        None if client.is_provable() && client.fapi2 != Some(true) => wrong(
+            "PKCE is required: send code_challenge with code_challenge_method=S256, \
+             or set pkce_optional=true on the client",
+        ),
+        None => wrong("PKCE is required: send code_challenge with code_challenge_method=S256"),
     }
 }
 
@@ -172,10 +177,10 @@ fn resources(form: &Form, client: &Client) -> Result<Vec<String>, OAuthError> {
     let mut named: Vec<String> = Vec::new();
     for resource in form.all("resource") {
         if !client.audience.iter().any(|known| known == resource) {
-            return Err(OAuthError::invalid_target("a resource is not in the audience of this client"));
+            return Err(OAuthError::invalid_target("a requested resource is not in this client's audience"));
         }
         if named.len() == MAX_RESOURCES {
-            return Err(OAuthError::invalid_target("more than 16 resources were named"));
+            return Err(OAuthError::invalid_target("at most 16 resources may be requested"));
         }
         if !named.iter().any(|known| known == resource) {
             named.push(resource.to_owned());
@@ -187,17 +192,19 @@ fn resources(form: &Form, client: &Client) -> Result<Vec<String>, OAuthError> {
 /// The claims that the app asks for by name (OpenID Connect Core, section 5.5), and the subject if it names one.
 fn claims(form: &Form) -> Result<(RequestedClaims, Option<String>), OAuthError> {
     let Some(text) = form.get("claims") else { return Ok((RequestedClaims::default(), None)) };
-    let Ok(Value::Object(all)) = serde_json::from_str(text) else { return wrong("claims is a JSON object") };
+    let Ok(Value::Object(all)) = serde_json::from_str(text) else {
+        return wrong("the claims parameter must be a JSON object");
+    };
     let empty = Map::new();
     let part = |name: &str| match all.get(name) {
         None | Some(Value::Null) => Ok(&empty),
         Some(Value::Object(claims)) => Ok(claims),
-        Some(_) => wrong("userinfo and id_token of claims are JSON objects"),
+        Some(_) => wrong("userinfo and id_token in the claims parameter must be JSON objects"),
     };
     let (userinfo, id_token) = (part("userinfo")?, part("id_token")?);
     let is_long = |name: &String| name.len() > MAX_CLAIM_BYTES;
     if userinfo.len() + id_token.len() > MAX_CLAIMS || userinfo.keys().chain(id_token.keys()).any(is_long) {
-        return wrong("claims names at most 64 claims of 128 bytes each");
+        return wrong("the claims parameter is limited to 64 claims, with names of up to 128 bytes");
     }
     let named = [id_token, userinfo].into_iter().find_map(|part| part.get("sub")?.get("value")?.as_str());
     let names = |part: &Map<String, Value>| part.keys().cloned().collect();

@@ -66,7 +66,7 @@ pub(super) fn barred(query: &str) -> String {
 /// Why the app gets no code, if the `progress` parameter states that the person refused, or may not use the app.
 pub(super) fn refusal(mark: &str) -> Option<&'static str> {
     match mark {
-        REFUSED => Some("the person refused"),
+        REFUSED => Some("the user denied the request"),
         BARRED => Some(MAY_NOT_USE),
         _ => None,
     }

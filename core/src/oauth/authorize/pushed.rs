@@ -19,7 +19,7 @@ use crate::time::Wall;
 
 /// Pairs each parameter with the error for a request in which it occurs twice.
 macro_rules! twice {
-    ($($name:literal),+ $(,)?) => { [$(($name, concat!($name, " is there twice"))),+] };
+    ($($name:literal),+ $(,)?) => { [$(($name, concat!($name, " must not be sent more than once"))),+] };
 }
 
 const PREFIX: &str = "urn:ietf:params:oauth:request_uri:";
@@ -82,7 +82,7 @@ const TWICE: [(&str, &str); 23] = twice![
     "registration",
 ];
 /// The error for an unsigned request of an app that has to sign its requests (RFC 9101, section 10.5).
-pub(super) const UNSIGNED: &str = "this client has to sign its requests (require_signed_request_object)";
+pub(super) const UNSIGNED: &str = "this client must send a signed request object (require_signed_request_object)";
 /// If one of these parameters occurs twice, the server cannot know which app to send the error to, so it shows the
 /// error to the person.
 const OF_THE_WAY: [&str; 2] = ["client_id", "redirect_uri"];
@@ -104,7 +104,7 @@ impl RawParams {
     /// Reads the parameters that a browser brings. Beside the `request_uri` of a pushed request only `client_id` counts. A request that is under way
     /// may continue after it has expired.
     pub fn read(on: &Context<'_>, query: &str, is_under_way: bool) -> Result<RawParams, Stop<Box<Authorization>>> {
-        let damaged = || broken(None, "the address of this page is damaged", query);
+        let damaged = || broken(None, "the authorization request URL is malformed", query);
         let form = Form::read(query.as_bytes()).map_err(|_| damaged())?;
         let doubled: Vec<&str> = form.doubled().collect();
         if let Some((name, problem)) = TWICE.into_iter().find(|(name, _)| doubled.contains(name)) {
@@ -121,8 +121,7 @@ impl RawParams {
         let Some(sealed) = form.get("request_uri").and_then(|uri| uri.strip_prefix(PREFIX)) else {
             return RawParams::opened(on, form, is_under_way).map_err(Stop::Work);
         };
-        let over =
-            || broken(None, "request_uri is used up, expired, or another client's: the app has to begin anew", "");
+        let over = || broken(None, "request_uri is invalid, expired or already used: sign in again from the app", "");
         let kept: Kept = sealed::open(on, SealedKind::Pushed, sealed).map_err(|flaw| match flaw {
             UnsealFault::Void => over().into(),
             UnsealFault::Missing(thing) => Stop::Missing(on.state.newer(thing), over()),
@@ -170,7 +169,7 @@ impl RawParams {
 fn bound(sent: RawParams, key: Option<&str>) -> Result<(RawParams, String), OAuthError> {
     let named = sent.form.get("dpop_jkt");
     if key.is_some() && named.is_some() && key != named {
-        return Err(OAuthError::of("invalid_dpop_proof", "dpop_jkt is not the key of the proof"));
+        return Err(OAuthError::of("invalid_dpop_proof", "dpop_jkt does not match the DPoP proof's key"));
     }
     let more = key.filter(|_| named.is_none()).map(|key| ("dpop_jkt", key));
     let query = Form::write(sent.form.pairs().chain(more));
@@ -182,7 +181,7 @@ fn bound(sent: RawParams, key: Option<&str>) -> Result<(RawParams, String), OAut
 fn refused(answer: &Authorization) -> OAuthError {
     match answer {
         Authorization::Broken { problem, .. } => OAuthError::invalid_request(problem),
-        _ => OAuthError::invalid_request("the request cannot be answered"),
+        _ => OAuthError::invalid_request("the authorization request cannot be processed"),
     }
 }
 
@@ -200,7 +199,9 @@ impl Decision for PushRequest {
         let PushRequest(presentation) = self;
         let caller = authenticate(on, presentation)?;
         if presentation.form.get("request_uri").is_some() {
-            return Err(OAuthError::invalid_request("a pushed request has no request_uri").into());
+            return Err(
+                OAuthError::invalid_request("a pushed authorization request must not contain request_uri").into()
+            );
         }
         let shown = ProofTarget { method: "POST", path: "/par", token: None };
         let key =
@@ -227,7 +228,8 @@ impl Decision for PushRequest {
         let signer = on.state.signer.as_ref().filter(|_| on.state.readiness.is_ready() && on.state.trusts(on.now));
         let signer = signer.ok_or_else(|| OAuthError::temporarily_unavailable("this node is not ready"))?;
         let sealed = sealed::seal(on, SealedKind::Pushed, signer, &kept);
-        let sealed = sealed.ok_or_else(|| OAuthError::invalid_request("the request is too long"))?;
+        let sealed =
+            sealed.ok_or_else(|| OAuthError::invalid_request("the pushed authorization request is too long"))?;
         Ok((Pushed { request_uri: format!("{PREFIX}{sealed}"), expires_in: EXPIRES_IN_S }, Vec::new()))
     }
 }

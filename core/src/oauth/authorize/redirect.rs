@@ -12,8 +12,8 @@ use crate::state::{Client, Thing};
 const SIGNED_TTL_S: u64 = 300;
 
 /// Why a browser is not redirected, in words that operators search for.
-pub(super) const UNKNOWN_CLIENT: &str = "client_id names no client";
-pub(super) const UNKNOWN_ADDRESS: &str = "this redirect address is not registered (redirect_uri)";
+pub(super) const UNKNOWN_CLIENT: &str = "client_id does not match a registered client";
+pub(super) const UNKNOWN_ADDRESS: &str = "the redirect URI is not registered for this client";
 
 /// The details of an app that the server's pages display.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl<'a> Redirect<'a> {
         let (address, is_named) = match (form.get("redirect_uri"), client.redirect_uris.as_slice()) {
             (Some(named), known) if known.iter().any(|known| is_same(client, known, named)) => (named, true),
             (None, [only]) => (only.as_str(), false),
-            (None, _) => return Err(broken(app, "the redirect address is missing (redirect_uri)", "").into()),
+            (None, _) => return Err(broken(app, "the redirect_uri parameter is missing", "").into()),
             (Some(named), _) => {
                 // The redirect URI may have been registered on another node a moment ago.
                 let answer = broken(app, UNKNOWN_ADDRESS, named);

@@ -24,7 +24,7 @@ impl Authorization {
             }
             Authorization::Broken { problem, received, .. } => Some(match *problem {
                 UNKNOWN_ADDRESS => {
-                    format!("{problem}: {received:?}; if it is the app's, add it to redirect_uris of the client")
+                    format!("{problem}: {received:?}; if the URI belongs to the client, add it to redirect_uris")
                 }
                 UNKNOWN_CLIENT => format!("{problem}: {received:?}"),
                 // Other values may hold names of people, so they are left out.

@@ -200,9 +200,11 @@ pub(in crate::oauth) fn targets<'a>(
     let mut named = Vec::new();
     for target in form.all("resource").chain(form.all("audience")) {
         let target = allowed.into_iter().find(|allowed| *allowed == target);
-        let target = target.ok_or_else(|| OAuthError::invalid_target("a resource is not for this client"))?;
+        let target = target.ok_or_else(|| {
+            OAuthError::invalid_target("a requested resource or audience is not allowed for this client")
+        })?;
         if named.len() == MAX_TARGETS {
-            return Err(OAuthError::invalid_target("more than 16 resources were named"));
+            return Err(OAuthError::invalid_target("at most 16 resources may be requested"));
         }
         if !named.contains(&target.as_str()) {
             named.push(target);

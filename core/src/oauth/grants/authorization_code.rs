@@ -20,7 +20,7 @@ use crate::time::Wall;
 /// The line of this grant in the table of all grants.
 pub(super) const GRANT: Grant = Grant {
     name: "authorization_code",
-    about: "An app gets tokens for a person who signs in with a browser.",
+    about: "An app obtains tokens for a user who signs in with a browser.",
     for_public: true,
     for_people: true,
     by_default: true,
@@ -78,21 +78,24 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let presented = form.get("code").ok_or_else(|| OAuthError::invalid_request("code is missing"))?;
     let code = Code::open(request, presented).map_err(|flaw| match flaw {
-        UnsealFault::Void => void("the code is not one of ours, or it is no good any more"),
-        UnsealFault::Missing(thing) => Stop::Missing(on.state.newer(thing), invalid("no node can read the code")),
+        UnsealFault::Void => void("the authorization code is invalid or has expired"),
+        UnsealFault::Missing(thing) => Stop::Missing(
+            on.state.newer(thing),
+            invalid("no reachable node has the key to verify the authorization code"),
+        ),
     })?;
     // A client that cannot prove that the code is its own does not use it up, and does not end its grant.
     if code.client != caller.id {
-        return Err(void("the code was issued to another client"));
+        return Err(void("the authorization code was issued to another client"));
     }
     if code.redirect_uri.as_deref() != form.get("redirect_uri") {
-        return Err(void("redirect_uri is not that of the authorization request"));
+        return Err(void("redirect_uri does not match the authorization request"));
     }
     if !proves(form.get("code_verifier"), code.challenge.as_ref()) {
-        return Err(void("code_verifier does not belong to the code_challenge of the authorization request"));
+        return Err(void("code_verifier does not match the authorization request's code_challenge"));
     }
     if code.key.is_some() && code.key.as_deref() != request.key() {
-        return Err(void("the DPoP proof is not by the key of the authorization request"));
+        return Err(void("the DPoP proof must use the same key as the authorization request"));
     }
     let grant = GrantId(code.grant);
     let (tag, settled) = (request.tag, on.known.settled());
@@ -101,7 +104,7 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
         return Err(revoke_reused(request, &code));
     }
     if on.state.has_expired(code.expires, on.now.wall) {
-        return Err(void("the code has expired"));
+        return Err(void("the authorization code has expired"));
     }
     if !mutants::on(Mutant::CodeUnjudged) {
         code.sign_in.judge(request)?;
@@ -117,7 +120,7 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
         None if on.state.config.tokens.strict_codes || code.challenge.is_none() => match settled {
             None if !mutants::on(Mutant::StrictCodeHasty) => return Err(Stop::Work(Work::Settle(remember))),
             Some(false) => {
-                let error = "most nodes cannot be reached, so nobody can tell whether this code was used: begin anew";
+                let error = "cannot reach a quorum to confirm that the authorization code is unused: sign in again";
                 return Err(OAuthError::temporarily_unavailable(error).into());
             }
             None | Some(true) => {}
@@ -153,7 +156,7 @@ fn claim_at_issuer(request: &GrantRequest<'_>, code: &Code, arbiter: [u8; 16]) -
 /// Rejects a code that was redeemed before, and revokes its grant.
 fn revoke_reused(request: &GrantRequest<'_>, code: &Code) -> Stop<OAuthError> {
     let over = redemption(request, code, GrantId::over());
-    Stop::Punished(invalid("the code was used before; its tokens are void now"), vec![over])
+    Stop::Punished(invalid("the authorization code has already been used; its tokens have been revoked"), vec![over])
 }
 
 /// Whether this verifier belongs to a challenge (RFC 7636, section 4.6). The only method is S256. A code without a challenge takes no verifier: else

@@ -11,7 +11,7 @@ use crate::state::{Client, Scope, View};
 /// The line of the table.
 pub(super) const GRANT: Grant = Grant {
     name: "client_credentials",
-    about: "A service gets a token for itself, with its own secret.",
+    about: "A service obtains a token for itself, using its own credentials.",
     for_public: false,
     for_people: false,
     by_default: true,
@@ -44,10 +44,12 @@ pub(super) fn granted(view: &View, client: &Client, asked: Option<&str>) -> Resu
             let mut seen = Vec::new();
             for name in names {
                 if seen.len() == MAX_REQUESTED_SCOPES {
-                    return Err(OAuthError::invalid_scope("more than 64 scopes were asked for"));
+                    return Err(OAuthError::invalid_scope("at most 64 scopes may be requested"));
                 }
                 if !is_grantable(name) {
-                    return Err(OAuthError::invalid_scope("a scope is unknown, malformed, or not for this client"));
+                    return Err(OAuthError::invalid_scope(
+                        "a requested scope is unknown, malformed, or not allowed for this client",
+                    ));
                 }
                 if !seen.contains(&name) {
                     seen.push(name);

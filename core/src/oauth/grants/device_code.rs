@@ -17,7 +17,7 @@ use crate::time::Wall;
 /// The line of this grant in the table of all grants.
 pub(in crate::oauth) const GRANT: Grant = Grant {
     name: "urn:ietf:params:oauth:grant-type:device_code",
-    about: "A device without a browser gets tokens for a person who types its code elsewhere.",
+    about: "A device without a browser obtains tokens for a user who enters its code on another device.",
     for_public: true,
     for_people: true,
     by_default: false,
@@ -81,21 +81,21 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let presented = form.get("device_code").ok_or_else(|| OAuthError::invalid_request("device_code is missing"))?;
     let code: DeviceCode = request.opened.open(on, SealedKind::Device, presented).map_err(|flaw| match flaw {
-        UnsealFault::Void => invalid("the device code is not one of ours, or it is no good any more").into(),
+        UnsealFault::Void => invalid("the device code is invalid or has expired").into(),
         UnsealFault::Missing(thing) => {
-            Stop::Missing(on.state.newer(thing), invalid("no node can read the device code"))
+            Stop::Missing(on.state.newer(thing), invalid("no reachable node has the key to verify the device code"))
         }
     })?;
     if code.client != caller.id {
         return Err(invalid("the device code was issued to another client").into());
     }
     if on.state.has_expired(code.expires, on.now.wall) {
-        return Err(OAuthError::expired_token("the code is over: ask for a new one").into());
+        return Err(OAuthError::expired_token("the device code has expired: request a new one").into());
     }
     let (asked, Allowed { grant, sign_in, redemption }) = answer(request, &code)?;
     let grant = GrantId(grant);
     if on.state.is_over(grant) {
-        return Err(invalid("the tokens of this device were revoked").into());
+        return Err(invalid("this device's tokens have been revoked").into());
     }
     let sign_in = SignIn { scope: asked.scope, resources: asked.resources, ..sign_in };
     sign_in.judge(request)?;
@@ -118,7 +118,7 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
 /// The request and the person's approval. While this node has no decision of the person, the device is told to wait:
 /// the decision may be on its way here.
 fn answer(request: &GrantRequest<'_>, code: &DeviceCode) -> Result<(DeviceParams, Allowed), OAuthError> {
-    let denied = || OAuthError::access_denied("the person did not allow it");
+    let denied = || OAuthError::access_denied("the user did not approve the device's request");
     let entry = EntryId::new(EntryKind::USER_CODE, code.user_code);
     let (asked, allowed) = match request.on.state.device_request(&entry) {
         None | Some(DeviceRequest::Pending(_)) => return Err(OAuthError::authorization_pending()),

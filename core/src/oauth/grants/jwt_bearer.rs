@@ -12,7 +12,7 @@ use crate::state::Thing;
 /// The line of this grant in the table of all grants.
 pub(super) const GRANT: Grant = Grant {
     name: "urn:ietf:params:oauth:grant-type:jwt-bearer",
-    about: "A program that another system vouches for gets a token, without a secret.",
+    about: "A workload obtains a token with a JWT from a trusted issuer instead of a client secret.",
     for_public: true,
     for_people: false,
     by_default: false,
@@ -25,11 +25,13 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     // The trusted issuer may have been added or changed on another node a moment ago.
     let refused = |why| Stop::Missing(on.state.newer(Thing::Client(caller.id.to_string())), invalid(why));
     let Some(outside) = outside::judge(on, shown)? else {
-        return Err(refused("the assertion is not from an issuer that is trusted here, not for us, or over"));
+        return Err(refused(
+            "the assertion is not signed by a trusted issuer, has the wrong audience, or has expired",
+        ));
     };
     let subject = outside.claims.get("sub").and_then(|sub| sub.as_str()).unwrap_or_default();
     if !outside.issuer.vouches(subject, &caller.id) {
-        return Err(refused("its issuer may not vouch for this client by that subject"));
+        return Err(refused("the trusted issuer's rules do not allow the assertion's subject to use this client"));
     }
     let scope = client_credentials::granted(on.state, caller.client, form.get("scope"))?;
     Ok((access::issue(request, &Owner::Client, scope)?, Vec::new()))

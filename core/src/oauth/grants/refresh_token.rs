@@ -23,7 +23,7 @@ use crate::time::Wall;
 /// The line of this grant in the table of all grants.
 pub(super) const GRANT: Grant = Grant {
     name: "refresh_token",
-    about: "An app gets fresh tokens while the person is signed in, or longer if they allowed it.",
+    about: "An app renews its tokens while the user is signed in, or for longer with offline access.",
     for_public: true,
     for_people: true,
     by_default: true,
@@ -104,9 +104,9 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let presented =
         form.get("refresh_token").ok_or_else(|| OAuthError::invalid_request("refresh_token is missing"))?;
     let refresh = open(on, presented, request.opened).map_err(|flaw| match flaw {
-        UnsealFault::Void => invalid("the refresh token is not one of ours, or it is no good any more").into(),
+        UnsealFault::Void => invalid("the refresh token is invalid or has expired").into(),
         UnsealFault::Missing(thing) => {
-            Stop::Missing(on.state.newer(thing), invalid("no node can read the refresh token"))
+            Stop::Missing(on.state.newer(thing), invalid("no reachable node has the key to verify the refresh token"))
         }
     })?;
     if refresh.client != caller.id {
@@ -114,7 +114,7 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     }
     let bound = Confirmation { jkt: refresh.key.clone(), certificate: refresh.certificate.clone() };
     if bound != Confirmation::default() && request.bound != Some(&bound) {
-        return Err(invalid("the refresh token is bound to another key").into());
+        return Err(invalid("the refresh token is bound to a different key or certificate").into());
     }
     let grant = GrantId(refresh.grant);
     refresh.sign_in.judge(request)?;
@@ -122,13 +122,15 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
         return Err(invalid("the refresh token was revoked").into());
     }
     if on.state.has_expired(refresh.issued.after(IDLE), on.now.wall) {
-        return Err(invalid("the refresh token was not used for too long").into());
+        return Err(invalid("the refresh token has expired due to inactivity").into());
     }
     let had = &refresh.sign_in.scope;
     let asked = form.get("scope").unwrap_or(had);
     if !asked.split(' ').all(|name| had.split(' ').any(|had| had == name)) && !mutants::on(Mutant::RefreshWidensScope)
     {
-        return Err(OAuthError::invalid_scope("a refresh token gives no more scopes than it came with").into());
+        return Err(
+            OAuthError::invalid_scope("the requested scopes exceed those granted to the refresh token").into()
+        );
     }
     let changes = spend(on, &refresh)?;
     let scope = granted(on, caller.client, Some(asked));
@@ -159,13 +161,14 @@ fn spend(on: &Context<'_>, refresh: &Refresh) -> Result<Vec<Change>, Stop<OAuthE
     let is_soon = |when: Wall| now <= when.after(RETRY) && !mutants::on(Mutant::RetryIsTheft);
     match on.state.rotation(grant) {
         Some(last) if last.index == *index && last.tag == *tag && is_soon(last.when) => Ok(Vec::new()),
-        Some(last) if last.index > *index && came_first(on, last.when) => {
-            Err(OAuthError::invalid_grant("the refresh token was used at another node meanwhile").into())
-        }
+        Some(last) if last.index > *index && came_first(on, last.when) => Err(OAuthError::invalid_grant(
+            "the refresh token was used on another node while this request was pending",
+        )
+        .into()),
         Some(last) if last.index >= *index => {
             let over = Change::Enter { entry: grant.entry(), value: GrantId::over(), expiry, owner };
             let error =
-                OAuthError::invalid_grant("the refresh token was used before; the person has to sign in again");
+                OAuthError::invalid_grant("the refresh token has already been used; the user must sign in again");
             Err(Stop::Punished(error, vec![over]))
         }
         Some(_) | None => {

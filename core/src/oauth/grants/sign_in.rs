@@ -119,7 +119,7 @@ impl SignIn {
     /// Checks that nothing has ended this sign-in, such as a logout, a revocation or a disabled user, and that the person may still use the app.
     pub fn judge(&self, request: &GrantRequest<'_>) -> Result<(), Stop<OAuthError>> {
         let (view, now) = (request.on.state, request.on.now.wall);
-        let gone = || OAuthError::invalid_grant("the person is signed out");
+        let gone = || OAuthError::invalid_grant("the user's session has ended or access was revoked");
         let Some(user) = view.user(&self.user) else {
             return Err(Stop::Missing(view.newer(Thing::User(self.user.clone())), gone()));
         };
@@ -138,7 +138,7 @@ impl SignIn {
         }
         // A request that is decided several times is about the same person each time.
         request.person.get_or_init(|| self.user.clone());
-        let barred = || OAuthError::invalid_grant("the person may not use this app");
+        let barred = || OAuthError::invalid_grant("the user is not allowed to use this client");
         view.may_use(&self.user, client).map_err(|_| Stop::Missing(view.newer_use(&self.user, client), barred()))
     }
 

@@ -17,7 +17,7 @@ use crate::state::{ExchangeRule, GrantId, KnownCutoffs, Scope, Subject, Thing};
 /// The line of this grant in the table of all grants.
 pub(super) const GRANT: Grant = Grant {
     name: "urn:ietf:params:oauth:grant-type:token-exchange",
-    about: "A service gets a token for the next service, in place of one that it received.",
+    about: "A service exchanges a token that it received for a token to call another service.",
     for_public: false,
     for_people: false,
     by_default: false,
@@ -39,12 +39,12 @@ struct PresentedToken {
 fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     if form.get("requested_token_type").is_some_and(|wanted| wanted != ACCESS_TOKEN) {
-        return Err(wrong("requested_token_type", "is no access token, and there is nothing else here").into());
+        return Err(wrong("requested_token_type", "is not supported: only access tokens can be requested").into());
     }
     // The rule for this client may have been made or changed on another node a moment ago.
     let ruled_out = |error| Stop::Missing(on.state.newer(Thing::Client(caller.id.to_string())), error);
     let rule = on.state.get::<ExchangeRule>(&caller.id).ok_or_else(|| {
-        ruled_out(OAuthError::unauthorized_client("no rule of an administrator lets this client exchange tokens"))
+        ruled_out(OAuthError::unauthorized_client("no token exchange rule is configured for this client"))
     })?;
     let subject = shown(request, "subject_token", "subject_token_type")?;
     let subject = subject.ok_or_else(|| wrong("subject_token", "is missing"))?;
@@ -86,7 +86,11 @@ fn check_person(
     let (view, own) = (request.on.state, &*request.caller.id);
     let shut = Some(own).filter(|own| view.may_use(&person.name, own).is_err());
     let shut = shut.or_else(|| view.out_of_reach(&person.name, person.sub, audience.names()));
-    let error = || OAuthError::invalid_target("the person may not use a service for which the token would be");
+    let error = || {
+        OAuthError::invalid_target(
+            "the user is not allowed to use this client or a service in the requested audience",
+        )
+    };
     shut.map_or(Ok(()), |app| Err(Stop::Missing(view.newer_use(&person.name, app), error())))
 }
 
@@ -113,23 +117,23 @@ fn shown(
     let (token, token_type) = match (form.get(name), form.get(type_name)) {
         (None, None) => return Ok(None),
         (Some(token), Some(token_type)) => (token, token_type),
-        (None, Some(_)) => return Err(wrong(name, "is missing, though its type is there").into()),
+        (None, Some(_)) => return Err(wrong(name, "is required when its token type is specified").into()),
         (Some(_), None) => return Err(wrong(type_name, "is missing").into()),
     };
     if token_type != ACCESS_TOKEN {
-        return Err(wrong(type_name, &format!("takes {ACCESS_TOKEN}")).into());
+        return Err(wrong(type_name, &format!("must be the token type {ACCESS_TOKEN}")).into());
     }
-    let void = || wrong(name, "is expired, revoked, or none of ours");
+    let void = || wrong(name, "is invalid, expired or revoked");
     let claims = match verify(on.state, token, on.now.wall, &Proof::default()) {
         Ok(VerifiedToken { claims, .. }) => claims,
         Err(Flaw::UnknownKey(kid)) => return Err(Stop::Missing(on.state.newer(Thing::TokenKey(kid)), void())),
         Err(_) => return Err(void().into()),
     };
     if claims.client_id == caller.id && claims.cnf.as_ref() != request.bound && claims.cnf.is_some() {
-        return Err(wrong(name, "is bound to another key than the one that this request proves").into());
+        return Err(wrong(name, "is bound to a key or certificate that this request does not use").into());
     }
     if !concerns(caller, &claims) {
-        return Err(wrong(name, "is neither this client's nor meant for it").into());
+        return Err(wrong(name, "was not issued to this client and does not include it in its audience").into());
     }
     match person(on, &claims) {
         Ok(person) => Ok(Some(PresentedToken { claims, person })),
@@ -157,7 +161,9 @@ fn scope(
         None => had.iter().copied().filter(may).collect(),
     };
     if !names.iter().all(may) {
-        return Err(OAuthError::invalid_scope("a scope is unknown, or not in the rule of this client"));
+        return Err(OAuthError::invalid_scope(
+            "a requested scope is unknown or not allowed by this client's token exchange rule",
+        ));
     }
     names.sort_unstable();
     names.dedup();
@@ -169,7 +175,7 @@ fn acting(actor: Option<PresentedToken>, subject: &AccessTokenClaims) -> Result<
     let before = subject.act.clone();
     let Some(actor) = actor else { return Ok(before) };
     if std::iter::successors(before.as_ref(), |actor| actor.act.as_deref()).count() >= MAX_ACTORS {
-        return Err(wrong("subject_token", "has passed through too many hands"));
+        return Err(wrong("subject_token", "has too many actors in its delegation chain"));
     }
     Ok(Some(ActClaim { sub: actor.claims.sub, act: before.map(Box::new) }))
 }

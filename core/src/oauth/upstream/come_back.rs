@@ -83,17 +83,20 @@ impl ComeBack {
     fn person(&self, on: &Context<'_>, journey: &Journey) -> Result<Vouched, Stop<UpstreamFault>> {
         let upstream = provider(on.state, &self.upstream)?;
         if self.answer.get("iss").is_some_and(|issuer| issuer != upstream.issuer) {
-            return Err(UpstreamFault::Untrue("another provider answered").into());
+            return Err(UpstreamFault::Untrue("the iss parameter does not match the provider's issuer URL").into());
         }
         let code = self.answer.get("code").filter(|_| self.answer.get("error").is_none());
         let code = code.ok_or(UpstreamFault::Declined)?;
         let metadata = Metadata::of(on, upstream)?;
         if metadata.authorization_response_iss_parameter_supported && self.answer.get("iss").is_none() {
-            return Err(UpstreamFault::Untrue("it does not name itself, though it promises so").into());
+            return Err(UpstreamFault::Untrue(
+                "the iss parameter is missing, although the provider advertises support for it",
+            )
+            .into());
         }
         let tokens = object(asked(on, redemption(on, upstream, &metadata, code, &journey.verifier()))?)?;
         let token = |name: &str| tokens.get(name).and_then(Value::as_str);
-        let id_token = token("id_token").ok_or(UpstreamFault::Untrue("there is no ID token"))?;
+        let id_token = token("id_token").ok_or(UpstreamFault::Untrue("the token response contains no ID token"))?;
         let expected = ExpectedClaims { upstream, keys: &metadata.jwks_uri, nonce: &journey.nonce() };
         let claims = id_token::claims(on, id_token, &expected)?;
         let subject = claims.get("sub").and_then(Value::as_str).unwrap_or_default().to_owned();
@@ -101,10 +104,11 @@ impl ComeBack {
         let Some(userinfo) = &metadata.userinfo_endpoint else {
             return Ok(Vouched { upstream: upstream.name.clone(), subject, claims, authenticated });
         };
-        let access_token = token("access_token").ok_or(UpstreamFault::Untrue("there is no access token"))?;
+        let access_token =
+            token("access_token").ok_or(UpstreamFault::Untrue("the token response contains no access token"))?;
         let told = object(asked(on, read_as(access_token, userinfo))?)?;
         if told.get("sub").and_then(Value::as_str) != Some(&subject) {
-            return Err(UpstreamFault::Untrue("its userinfo speaks of somebody else").into());
+            return Err(UpstreamFault::Untrue("the userinfo subject does not match the ID token").into());
         }
         // The claims of userinfo replace those of the ID token, which may be short.
         let claims = claims.into_iter().chain(told).collect();
@@ -127,7 +131,9 @@ fn authenticated(
     };
     let asks_anew = metadata.takes_prompt("login");
     match claims.get("auth_time").and_then(Value::as_u64) {
-        Some(at_s) if is_late(at_s) => Err(UpstreamFault::Untrue("it did not ask you to sign in anew").into()),
+        Some(at_s) if is_late(at_s) => {
+            Err(UpstreamFault::Untrue("the provider did not ask you to sign in again").into())
+        }
         Some(at_s) => Ok(Some(Wall(at_s.saturating_mul(1000)))),
         None if journey.max_age_s.is_some() => Err(UpstreamFault::Unproven.into()),
         None if asks_anew => Ok(None),
@@ -168,7 +174,7 @@ fn form_urlencoded(pairs: &[(&str, &str)]) -> Zeroizing<String> {
 }
 
 fn object(text: &str) -> Result<Map<String, Value>, UpstreamFault> {
-    serde_json::from_str(text).map_err(|_| UpstreamFault::Untrue("it does not answer with a JSON object"))
+    serde_json::from_str(text).map_err(|_| UpstreamFault::Untrue("the response is not a JSON object"))
 }
 
 impl std::fmt::Debug for ComeBack {

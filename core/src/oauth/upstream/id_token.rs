@@ -27,7 +27,7 @@ pub(super) fn claims(
     token: &str,
     expected: &ExpectedClaims<'_>,
 ) -> Result<Map<String, Value>, Stop<UpstreamFault>> {
-    let unsigned = UpstreamFault::Untrue("its ID token is not signed in a way that is safe");
+    let unsigned = UpstreamFault::Untrue("the ID token is not a JWT signed with a supported algorithm");
     let token = Jws::read(token).ok_or(unsigned)?;
     check_signature(on, &token, expected.keys)?;
     match flaw(&token, expected, on.now.wall.seconds()) {
@@ -43,7 +43,7 @@ fn check_signature(on: &Context<'_>, token: &Jws<'_>, keys: &str) -> Result<(), 
     match on.known.called(keys) {
         _ if fits => Ok(()),
         Some((_, false)) => Err(Stop::Work(Work::Call(Call { anew: true, ..Call::read(keys) }))),
-        _ => Err(UpstreamFault::Untrue("its ID token is signed by somebody else").into()),
+        _ => Err(UpstreamFault::Untrue("the ID token is not signed with one of the provider's keys").into()),
     }
 }
 
@@ -64,12 +64,12 @@ fn flaw(token: &Jws<'_>, expected: &ExpectedClaims<'_>, now_s: u64) -> Option<&'
     let made = token.date("iat").flatten();
     let is_new = made.is_some_and(|iat| iat <= now_s + LEEWAY_S && iat.saturating_add(MAX_AGE_S) >= now_s);
     let checks = [
-        (token.text("iss") == Some(&expected.upstream.issuer), "its ID token comes from another issuer"),
-        (is_for_us && is_party, "its ID token is for somebody else"),
-        (is_named, "its ID token names nobody"),
-        (lasts, "its ID token has expired"),
-        (is_new, "its ID token does not say that it was made just now"),
-        (token.text("nonce") == Some(expected.nonce), "its ID token is for another browser"),
+        (token.text("iss") == Some(&expected.upstream.issuer), "the ID token has the wrong issuer"),
+        (is_for_us && is_party, "the ID token was issued to another client"),
+        (is_named, "the ID token's sub claim is missing or invalid"),
+        (lasts, "the ID token has expired"),
+        (is_new, "the ID token's iat claim is missing, too old or in the future"),
+        (token.text("nonce") == Some(expected.nonce), "the ID token's nonce does not match this sign-in"),
     ];
     checks.into_iter().find(|(holds, _)| !holds).map(|(_, flaw)| flaw)
 }

@@ -95,15 +95,19 @@ impl Metadata {
     fn of(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, Stop<UpstreamFault>> {
         let address = format!("{}/.well-known/openid-configuration", upstream.issuer.trim_end_matches('/'));
         let text = asked(on, Call::read(address))?;
-        let metadata: Metadata =
-            serde_json::from_str(text).map_err(|_| UpstreamFault::Untrue("its metadata lack what is needed"))?;
+        let metadata: Metadata = serde_json::from_str(text)
+            .map_err(|_| UpstreamFault::Untrue("the discovery document is malformed or incomplete"))?;
         if metadata.issuer.contains("{tenantid}") {
-            return Err(
-                UpstreamFault::Untrue("its address is that of several organisations: name yours in it").into()
-            );
+            return Err(UpstreamFault::Untrue(
+                "the issuer URL is multi-tenant; configure the URL that contains your tenant ID",
+            )
+            .into());
         }
         if metadata.issuer != upstream.issuer {
-            return Err(UpstreamFault::Untrue("its metadata name another issuer").into());
+            return Err(UpstreamFault::Untrue(
+                "the issuer in the discovery document does not match the configured issuer URL",
+            )
+            .into());
         }
         let Metadata { authorization_endpoint, token_endpoint, userinfo_endpoint, jwks_uri, .. } = &metadata;
         let is_plain = upstream.issuer.starts_with("http://");
@@ -113,7 +117,7 @@ impl Metadata {
             [authorization_endpoint, token_endpoint, jwks_uri].into_iter().chain(userinfo_endpoint).all(is_safe);
         match are_safe {
             true => Ok(metadata),
-            false => Err(UpstreamFault::Untrue("one of its endpoints is not reached over TLS").into()),
+            false => Err(UpstreamFault::Untrue("an endpoint in the discovery document does not use HTTPS").into()),
         }
     }
 
