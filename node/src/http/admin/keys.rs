@@ -22,6 +22,7 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/api/admin/keys", get(list))
         .route("/api/admin/keys/rotate", post(rotate))
+        .route("/api/admin/keys/wrapping", get(wrapping).put(set_wrapping))
         .route("/api/admin/keys/cluster", get(wrapping).put(set_wrapping))
         .route("/api/admin/keys/{kid}", delete(withdraw))
 }
@@ -94,7 +95,7 @@ async fn set_wrapping(
     Params(wait): Params<Wait>,
     Json(ClusterKey { key }): Json<ClusterKey>,
 ) -> Result<Response, ApiError> {
-    let wrong = || ApiError::new(400, "invalid", "key: takes base64url, without padding, of 32 bytes");
+    let wrong = || ApiError::new(400, "invalid", "key: must be 32 bytes in base64url without padding");
     let bytes = Zeroizing::new(URL_SAFE_NO_PAD.decode(key.as_bytes()).map_err(|_| wrong())?);
     let mut secret = Zeroizing::new([0; 32]);
     if bytes.len() != secret.len() {

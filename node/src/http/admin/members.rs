@@ -46,12 +46,12 @@ async fn found(
     Json(Founding { statement }): Json<Founding>,
 ) -> Result<Response, ApiError> {
     if admin.0 != Actor::Operator {
-        let why = "only a command on the machine of this node can do that: `symbolon node invite`";
+        let why = "the cluster key can only be created on the node's host: run `symbolon node invite` there";
         return Err(ApiError::new(403, "not_the_operator", why));
     }
     let said = URL_SAFE_NO_PAD.decode(statement).ok().and_then(|bytes| Statement::from_bytes(&bytes));
     let said =
-        said.ok_or_else(|| ApiError::new(400, "invalid", "statement: takes a signed statement in base64url"))?;
+        said.ok_or_else(|| ApiError::new(400, "invalid", "statement: must be a signed statement in base64url"))?;
     let told = vec![said.to_bytes()];
     let (key, _) = change(&app, admin, Found(said), &Wait::default()).await?;
     let mut is_first = false;
@@ -63,7 +63,7 @@ async fn found(
     app.handle.reconfigure(with_key).await;
     match is_first {
         true => Ok(StatusCode::NO_CONTENT.into_response()),
-        false => Err(ApiError::new(409, "exists", "another command has just made the cluster key: try again")),
+        false => Err(ApiError::new(409, "exists", "another command has just created the cluster key: try again")),
     }
 }
 
@@ -95,6 +95,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
             "address": view.nodes.get(&node).map(|record| &*record.address),
             "self": node == own,
             "member": roster.is_member(node),
+            "status": membership_status(admission::standing(&view, node)),
             "standing": admission::standing(&view, node).name(),
             "listed": admission::is_listed(&view, node, app.now()),
             "brought_in_by": by(node),
@@ -102,12 +103,24 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         })
     };
     let put_out = view.nodes.keys().copied().filter(|node| admission::standing(&view, *node) == Standing::PutOut);
+    let expelled: Vec<_> = put_out.map(member).collect();
     axum::Json(json!({
         "cluster_key": roster.key().map(|key| URL_SAFE_NO_PAD.encode(key)),
         "members": roster.members().chain(roster.fallen()).map(member).collect::<Vec<_>>(),
         "left": roster.left().map(member).collect::<Vec<_>>(),
-        "put_out": put_out.map(member).collect::<Vec<_>>(),
+        "expelled": expelled,
+        "put_out": expelled,
     }))
+}
+
+/// The value of the JSON field `status`. The older field `standing` has other names for the last two.
+pub(super) fn membership_status(standing: Standing) -> &'static str {
+    match standing {
+        Standing::Member => "member",
+        Standing::Left => "left",
+        Standing::PutOut => "expelled",
+        Standing::Stranger => "unknown",
+    }
 }
 
 async fn leave(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
@@ -136,7 +149,8 @@ async fn tell(
 ) -> Result<Response, ApiError> {
     let read = |text: &String| Statement::from_bytes(&URL_SAFE_NO_PAD.decode(text).ok()?);
     let statements: Option<Vec<Statement>> = statements.iter().map(read).collect();
-    let statements = statements
-        .ok_or_else(|| ApiError::new(400, "invalid", "statements: takes signed statements in base64url"))?;
+    let statements = statements.ok_or_else(|| {
+        ApiError::new(400, "invalid", "statements: must be a list of signed statements in base64url")
+    })?;
     done(&app, admin, TellRoster(statements), &wait).await
 }

@@ -15,6 +15,7 @@ use symbolon_core::admission;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::{ml_kem_from_spki_der, p256_from_spki_der};
 
+use super::members::membership_status;
 use super::recovery::Introducer;
 use super::{Admin, done};
 use crate::certificate::SignedCertificateRequest;
@@ -55,20 +56,21 @@ pub(in crate::http) struct Peer {
 impl Peer {
     /// Decodes the id and the keys.
     pub(in crate::http) fn info(self) -> Result<PeerInfo, ApiError> {
-        let wrong = |field: &str, takes: &str| ApiError::new(400, "invalid", format!("{field}: takes {takes}"));
+        let wrong = |field: &str, problem: &str| ApiError::new(400, "invalid", format!("{field}: {problem}"));
         let der = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
         let node = self.node_id.parse().map_err(|e| ApiError::new(400, "invalid", format!("node_id: {e}")))?;
         let gossip_key = der(&self.gossip_signing_pub_key_der).and_then(|der| p256_from_spki_der(&der));
         let gossip_key = gossip_key.ok_or_else(|| {
-            wrong("gossip_signing_pub_key_der", "base64url of the SubjectPublicKeyInfo of a P-256 key")
+            wrong("gossip_signing_pub_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of a P-256 key")
         })?;
         let kem_key = der(&self.kem_public_key_der).and_then(|der| ml_kem_from_spki_der(&der));
         let kem_key = kem_key.ok_or_else(|| {
-            wrong("kem_public_key_der", "base64url of the SubjectPublicKeyInfo of an ML-KEM-768 key")
+            wrong("kem_public_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of an ML-KEM-768 key")
         })?;
         let inviter = self.inviter.as_deref().map(|text| der(text).and_then(|bytes| bytes.try_into().ok()));
-        let inviter =
-            inviter.map(|bytes| bytes.ok_or_else(|| wrong("inviter", "16 bytes in base64url"))).transpose()?;
+        let inviter = inviter
+            .map(|bytes| bytes.ok_or_else(|| wrong("inviter", "must be 16 bytes in base64url")))
+            .transpose()?;
         let terms = Terms { cluster: self.cluster, issuer: self.issuer, inviter };
         Ok(PeerInfo { node, gossip_key, kem_key: Box::new(kem_key), address: self.address, terms })
     }
@@ -116,6 +118,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
                 "address": address.unwrap_or(&view.config.address),
                 "self": id == own,
                 "owns_issuer": issuer_node == Some(id),
+                "status": membership_status(admission::standing(&view, id)),
                 "standing": admission::standing(&view, id).name(),
                 "ready": (id == own).then(|| ops::readiness(&app)),
                 "peer": stats.as_ref().and_then(|stats| stats.peers.get(&id)).map(gossip::peer),

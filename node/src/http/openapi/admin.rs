@@ -201,6 +201,13 @@ fn keys() -> Vec<Operation> {
     let wrapping = json!({ "id": "", "created": 0, "held": true, "sealing": true });
     let cluster = "/api/admin/keys/cluster";
     vec![
+        get("/api/admin/keys/wrapping", "Lists the wrapping keys, which encrypt cookies, codes and refresh tokens.")
+            .by(Admin)
+            .gives(200, json!({ "keys": [wrapping.clone()] })),
+        put("/api/admin/keys/wrapping", "Adds a wrapping key: 32 bytes in base64url.")
+            .by(Admin)
+            .json(json!({ "key": text("^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$") }), json!({ "key": "…" }))
+            .done(),
         get("/api/admin/keys", "Lists the keys that sign tokens.").by(Admin).gives(200, json!({ "keys": [key] })),
         post("/api/admin/keys/rotate", "Gives this node another key.").by(Admin).waits().gives(202, a("Receipt")),
         delete("/api/admin/keys/{kid}", "Withdraws a key that leaked: no token under it is good any more.")
@@ -225,6 +232,7 @@ fn nodes() -> Vec<Operation> {
         "node_id": "", "name": "", "address": "", "self": true, "ready": maybe(&json!({ "*": null })),
         "peer": maybe(&json!({ "*": null })), "standing": one_of(["member", "left", "put_out", "stranger"]),
         "owns_issuer": true,
+        "status": one_of(["member", "left", "expelled", "unknown"]),
     });
     let peer = json!({
         "node_id": text("^[0-9a-f]{32}$"), "kem_public_key_der": "", "gossip_signing_pub_key_der": "", "address": "", "*": null,
@@ -235,6 +243,7 @@ fn nodes() -> Vec<Operation> {
     let member = json!({
         "node_id": "", "name": "", "address": maybe(&json!("")), "self": true, "member": true, "brought_in_by": [""], "by_cluster_key": true,
         "standing": one_of(["member", "left", "put_out", "stranger"]), "listed": true,
+        "status": one_of(["member", "left", "expelled", "unknown"]),
     });
     let line = json!({
         "id": 1, "at_ms": 0, "actor": "user ada", "action": "create_client", "subject?": "", "session?": "", "refused?": "", "written_ms?": 0, "node?": "", "entries?": [""], "new?": true, "details?": { "*": null }, "where?": "",
@@ -253,7 +262,8 @@ fn nodes() -> Vec<Operation> {
             "Lists the members of the cluster, who brought them in, and which nodes left or were put out.",
         )
         .by(Admin)
-        .gives(200, json!({ "cluster_key": maybe(&json!("")), "members": [member.clone()], "left": [member.clone()], "put_out": [member] })),
+        .gives(200, json!({ "cluster_key": maybe(&json!("")), "members": [member.clone()], "left": [member.clone()],
+            "expelled": [member.clone()], "put_out": [member] })),
         founding(),
         accept_database(),
         post("/api/admin/members/invite", "Invites one node, within an hour.")

@@ -225,6 +225,8 @@ const ADMIN_API: &[Row] = &[
     ("DELETE", "/api/admin/keys/{unknown}", FreshAdmin, ""),
     ("GET", "/api/admin/keys/cluster", Admin, ""),
     ("PUT", "/api/admin/keys/cluster", FreshAdmin, r#"{"key": "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"}"#),
+    ("GET", "/api/admin/keys/wrapping", Admin, ""),
+    ("PUT", "/api/admin/keys/wrapping", FreshAdmin, r#"{"key": "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"}"#),
     ("GET", "/api/admin/nodes", Admin, ""),
     ("POST", "/api/admin/nodes/seed", FreshAdmin, "{}"),
     ("POST", "/api/admin/database/accept", FreshAdmin, ""),
