@@ -87,7 +87,7 @@ impl std::error::Error for WireFault {}
 
 impl From<decode::Error> for WireFault {
     fn from(_: decode::Error) -> WireFault {
-        WireFault("not the CBOR that was expected")
+        WireFault("malformed or unexpected CBOR")
     }
 }
 
@@ -111,7 +111,7 @@ pub(crate) fn decoded<'b, T>(
     let mut decoder = Decoder::new(bytes);
     let value = read(&mut decoder)?;
     if decoder.position() != bytes.len() {
-        return Err(WireFault("bytes after the end"));
+        return Err(WireFault("unexpected trailing bytes"));
     }
     Ok(value)
 }
@@ -125,7 +125,7 @@ pub(crate) fn array(d: &mut Decoder<'_>, max: usize) -> Result<usize, WireFault>
 pub(crate) fn tuple(d: &mut Decoder<'_>, len: usize) -> Result<(), WireFault> {
     match array(d, len)? {
         found if found == len => Ok(()),
-        _ => Err(WireFault("an array of another length was expected")),
+        _ => Err(WireFault("an array has the wrong length")),
     }
 }
 
@@ -150,13 +150,13 @@ pub(crate) fn list<'b, T>(
 
 /// A byte string of exactly `N` bytes.
 pub(crate) fn fixed<const N: usize>(d: &mut Decoder<'_>) -> Result<[u8; N], WireFault> {
-    d.bytes()?.try_into().map_err(|_| WireFault("a byte string of another length was expected"))
+    d.bytes()?.try_into().map_err(|_| WireFault("a byte string has the wrong length"))
 }
 
 /// A text of at most `max` bytes.
 pub(crate) fn text<'b>(d: &mut Decoder<'b>, max: usize) -> Result<&'b str, WireFault> {
     let text = d.str()?;
-    if text.len() > max { Err(WireFault("a text is too long")) } else { Ok(text) }
+    if text.len() > max { Err(WireFault("a string is too long")) } else { Ok(text) }
 }
 
 /// Reads a map with integer keys; `field` reads the keys that it knows and returns false for the others, which are
@@ -175,6 +175,6 @@ pub(crate) fn fields<'b>(
 }
 
 fn bounded(len: Option<u64>, max: usize) -> Result<usize, WireFault> {
-    let len = len.ok_or(WireFault("lengths must be definite"))?;
+    let len = len.ok_or(WireFault("indefinite lengths are not allowed"))?;
     usize::try_from(len).ok().filter(|len| *len <= max).ok_or(WireFault("too many items"))
 }

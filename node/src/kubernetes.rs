@@ -36,7 +36,10 @@ impl Interface {
     /// A message: this process does not run in a pod.
     #[allow(clippy::disallowed_methods, reason = "by these names every program in a pod finds the interface")]
     pub fn of_this_pod(account: &str) -> Result<Interface, String> {
-        let variable = |name: &str| std::env::var(name).map_err(|_| format!("{name} is not set, so this is no pod"));
+        let variable = |name: &str| {
+            std::env::var(name)
+                .map_err(|_| format!("{name} is not set, so this process is not running in a Kubernetes pod"))
+        };
         let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
         let host = if host.contains(':') { format!("[{host}]") } else { host };
         Ok(Interface { account: account.to_owned(), origin: format!("https://{host}:{port}"), files: ACCOUNT.into() })
@@ -72,7 +75,7 @@ pub fn read_token(path: &Path) -> Result<Zeroizing<String>, String> {
     let bytes = secret_text::read(path, MAX_TOKEN_BYTES).map_err(|flaw| format!("{}: {flaw}", path.display()))?;
     match std::str::from_utf8(&bytes).map(str::trim) {
         Ok(token) if !token.is_empty() => Ok(token.to_owned().into()),
-        _ => Err(format!("{}: holds no token", path.display())),
+        _ => Err(format!("{}: the file does not contain a token", path.display())),
     }
 }
 
@@ -80,7 +83,7 @@ pub fn read_token(path: &Path) -> Result<Zeroizing<String>, String> {
 fn whose(status: &Value, account: &str) -> Result<String, String> {
     let is_for_us = || status["audiences"].as_array().is_some_and(|all| all.iter().any(|one| one == AUDIENCE));
     if status["authenticated"] != true || !is_for_us() {
-        return Err(format!("the token is no good: it has to be a current one for the audience {AUDIENCE}"));
+        return Err(format!("the token is invalid: it must be unexpired and issued for the audience {AUDIENCE}"));
     }
     let user = status["user"]["username"].as_str().unwrap_or_default();
     let named = user.strip_prefix("system:serviceaccount:").map(|name| name.replacen(':', "/", 1));
@@ -88,6 +91,6 @@ fn whose(status: &Value, account: &str) -> Result<String, String> {
         return Err(format!("{user} is not the service account {account}"));
     }
     let pod = status["user"]["extra"]["authentication.kubernetes.io/pod-name"][0].as_str();
-    let pod = pod.ok_or("the token belongs to no pod: it has to come from a projected volume")?;
+    let pod = pod.ok_or("the token is not bound to a pod: it must come from a projected volume")?;
     Ok(pod.to_owned())
 }

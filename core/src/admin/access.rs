@@ -65,7 +65,8 @@ pub(super) fn change_rule(state: &View, client: &str, said: &Json) -> Result<Opt
             AppRule { second_factor, ..AppRule::default() }
         }
         _ => {
-            let right = "this app has several rules, or one of a newer build: say again for whom it is";
+            let right =
+                "this app has conflicting access rules, or a rule from a newer version: set its access rule again";
             return Err(Refusal::invalid("for", right));
         }
     };
@@ -109,7 +110,8 @@ fn check_obeyed(state: &View) -> Result<(), Refusal> {
         return Ok(());
     }
     let right = format!(
-        "these members run a build that would let everybody in: {}. Update them first, or put out those that are gone",
+        "these nodes run a version that does not enforce this access rule: {}. Upgrade them first, or expel those \
+         that no longer exist",
         older.into_iter().collect::<Vec<_>>().join(", ")
     );
     Err(Refusal::invalid("for", right))
@@ -183,28 +185,38 @@ impl Verdict {
         let Verdict { user, client, barred } = self;
         let Some(barred) = barred else { return format!("yes: {user} may use {client}") };
         match barred {
-            Barred::Unknown => format!("no: there is no user {user}"),
-            Barred::Disabled => format!("no: {user} is disabled; `symbolon user enable {user}` changes that"),
-            Barred::Ended => format!("no: the account of {user} in the directory is locked, or has ended"),
+            Barred::Unknown => format!("no: user {user} does not exist"),
+            Barred::Disabled => {
+                format!("no: {user} is disabled; to enable the account, run `symbolon user enable {user}`")
+            }
+            Barred::Ended => format!("no: the directory account of {user} is locked or has expired"),
             Barred::DirectorySilent => {
-                format!("unknown: {user} never signed in here, and the directory does not answer; ask again later")
+                format!("unknown: {user} has never signed in, and the directory is unreachable; try again later")
             }
             Barred::Denied { by, .. } => {
                 let by = if by.is_empty() { String::new() } else { format!(" by {by}") };
-                format!("no: {user} was shut out of {client}{by}; `symbolon app allow {client} {user}` changes that")
+                format!(
+                    "no: {user} was denied access to {client}{by}; to allow it, run `symbolon app allow {client} \
+                     {user}`"
+                )
             }
             Barred::Unreadable => {
-                format!("no: only a newer build can read who may use {client}, so this node lets nobody in")
+                format!("no: the access rule of {client} requires a newer version, so this node denies all users")
             }
             Barred::InNoGroup(groups) if groups.is_empty() => {
-                format!("no: nobody may use {client}; `symbolon app set {client} for=GROUP` names who may")
+                format!(
+                    "no: no group has access to {client}; to grant access, run `symbolon app set {client} \
+                     for=GROUP`"
+                )
             }
             Barred::InNoGroup(groups) => format!(
-                "no: {client} is for {}, and {user} is in none of these groups; `symbolon group join GROUP {user}` changes that",
+                "no: {client} is restricted to {}, and {user} is not a member; to add the user, run `symbolon group \
+                 join GROUP {user}`",
                 groups.iter().cloned().collect::<Vec<_>>().join(", ")
             ),
             Barred::NoSecondFactor => format!(
-                "no: {client} takes a second factor, and {user} has none; {user} sets one up when they sign in there"
+                "no: {client} requires two-factor authentication, and {user} has no second factor; {user} can set one \
+                 up when signing in to the app"
             ),
         }
     }

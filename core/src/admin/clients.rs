@@ -92,7 +92,7 @@ impl Given {
         let mut text = |field: &'static str| match said.as_object_mut().and_then(|said| said.remove(field)) {
             None | Some(Json::Null) => Ok(None),
             Some(Json::String(text)) => Ok(Some(text)),
-            Some(_) => Err(Invalid::new(field, "a text is needed")),
+            Some(_) => Err(Invalid::new(field, "must be a string")),
         };
         Ok(Given { id: text("client_id")?, secret: text("client_secret")?.map(Zeroizing::new), rule })
     }
@@ -186,7 +186,11 @@ fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decided<Created> 
         (false, None) => None,
         (false, Some(_)) => {
             let method = client.auth_method.name();
-            return Err(Refusal::invalid("client_secret", format!("a client with {method} has no secret")).into());
+            return Err(Refusal::invalid(
+                "client_secret",
+                format!("an app that uses {method} cannot have a client secret"),
+            )
+            .into());
         }
     };
     if let Some((secret, current)) = &secret {
@@ -205,10 +209,10 @@ fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decided<Created> 
 fn vacated(on: &Context<'_>, id: &str) -> Result<Vec<Change>, Refusal> {
     check_token("client_id", id)?;
     if id.len() > MAX_NAME_BYTES {
-        return Err(Refusal::invalid("client_id", format!("at most {MAX_NAME_BYTES} characters")));
+        return Err(Refusal::invalid("client_id", format!("must be at most {MAX_NAME_BYTES} characters long")));
     }
     if id == on.state.config.issuer || matches!(id, "." | "..") {
-        return Err(Refusal::invalid("client_id", format!("{id:?} has another meaning here")));
+        return Err(Refusal::invalid("client_id", format!("{id:?} is reserved: choose a different ID")));
     }
     if !on.state.is_denied(status::CLIENTS, id) {
         // An id is taken even if only a newer build can read its client.
@@ -227,7 +231,8 @@ fn hash_of_given(secret: &str) -> Result<[u8; 32], Invalid> {
     let (least, most) = (GIVEN_SECRET_BYTES.start(), GIVEN_SECRET_BYTES.end());
     if !GIVEN_SECRET_BYTES.contains(&secret.len()) || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
         let right = format!(
-            "{least} to {most} letters, digits and signs without blanks: `openssl rand -hex 32` makes one, and so does this server if you leave it out"
+            "must be {least} to {most} printable ASCII characters without spaces: generate a secret with `openssl \
+             rand -hex 32`, or omit it to have the server generate one"
         );
         return Err(Invalid::new("client_secret", right));
     }
@@ -275,11 +280,12 @@ impl Decision for EditClient {
         check(&client, known)?;
         check_offered(on, &client, known)?;
         if client.auth_method.has_secret() && on.state.client_secret(&self.id).is_none() {
-            let right = "this client has no secret: create another one instead";
+            let right = "this method requires a client secret, and the app has none: create a new app instead";
             return Err(Refusal::invalid("token_endpoint_auth_method", right).into());
         }
         if client.auth_method == ClientAuthMethod::SecretJwt && on.state.shared_secrets(&self.id).is_none() {
-            let right = "of this client's secret only a hash is known here: create another one instead";
+            let right = "this method requires the client secret itself, but only its hash is stored: create a new app \
+                 instead";
             return Err(Refusal::invalid("token_endpoint_auth_method", right).into());
         }
         let change = Change::edit(on.state, &self.id, &client)?;
@@ -329,7 +335,9 @@ impl Decision for RotateSecret {
     fn judge(&self, on: &Context<'_>) -> Decided<Created> {
         let client = on.state.get::<Client>(&self.id).ok_or_else(|| not_found(&self.id))?;
         if !client.auth_method.has_secret() {
-            return Err(Refusal::invalid("token_endpoint_auth_method", "this client has no secret to rotate").into());
+            return Err(
+                Refusal::invalid("token_endpoint_auth_method", "this app has no client secret to rotate").into()
+            );
         }
         let (secret, current) = fresh_secret(on);
         let until = on.now.wall.after(FORMER_SECRET_TTL);
@@ -353,10 +361,13 @@ pub(super) fn check(client: &Client, known: &Client) -> Result<(), Refusal> {
     for name in &client.grants {
         let Some(grant) = Grant::parse(name) else {
             let names: Vec<&str> = grants::ALL.iter().map(|grant| grant.name).collect();
-            return Err(Refusal::invalid("grant_types", format!("{name:?} is none of: {}", names.join(", "))));
+            return Err(Refusal::invalid(
+                "grant_types",
+                format!("{name:?} is not a supported value; use one of: {}", names.join(", ")),
+            ));
         };
         if !(grant.for_public || client.is_confidential()) {
-            let problem = format!("a public client cannot use {name}, since it proves nothing");
+            let problem = format!("a public client cannot use {name}, which requires client authentication");
             return Err(Refusal::invalid("grant_types", problem));
         }
     }
@@ -365,20 +376,23 @@ pub(super) fn check(client: &Client, known: &Client) -> Result<(), Refusal> {
         ClientAuthMethod::PrivateKeyJwt | ClientAuthMethod::TlsClient | ClientAuthMethod::SelfSignedTls
     );
     if client.fapi2 == Some(true) && !is_by_key {
-        let right = "fapi2 takes private_key_jwt, tls_client_auth or self_signed_tls_client_auth";
+        let right = "fapi2 requires private_key_jwt, tls_client_auth or self_signed_tls_client_auth";
         return Err(Refusal::invalid("token_endpoint_auth_method", right));
     }
     let names: Vec<&str> = client.certificate_names().map(|(field, _)| field).collect();
     match client.auth_method {
         ClientAuthMethod::TlsClient if names.len() != 1 => {
-            let problem =
-                "name what its certificate is for: tls_client_auth_subject_dn, or one tls_client_auth_san_…";
+            let problem = "set exactly one of tls_client_auth_subject_dn and tls_client_auth_san_… to identify the \
+                 client certificate";
             Err(Refusal::invalid(names.first().copied().unwrap_or("tls_client_auth_subject_dn"), problem))
         }
         ClientAuthMethod::SelfSignedTls | ClientAuthMethod::PrivateKeyJwt
             if client.jwks.is_none() && client.jwks_uri.is_none() =>
         {
-            Err(Refusal::invalid("jwks", "this client proves itself by its keys: give jwks or jwks_uri"))
+            Err(Refusal::invalid(
+                "jwks",
+                "this authentication method requires the app's public keys: set jwks or jwks_uri",
+            ))
         }
         _ => Ok(()),
     }
@@ -398,7 +412,7 @@ fn check_addresses(client: &Client, known: &Client) -> Result<(), Invalid> {
         let Some(address) = address.as_deref().filter(|_| address != known) else { continue };
         check_address(field, address)?;
         if address.contains('#') && !LINKS.contains(&field) {
-            return Err(Invalid::new(field, format!("{address:?}: an address that is called has no fragment")));
+            return Err(Invalid::new(field, format!("{address:?}: this URL must not contain a fragment")));
         }
     }
     Ok(())
@@ -408,7 +422,7 @@ fn check_addresses(client: &Client, known: &Client) -> Result<(), Invalid> {
 /// could never use them. What was chosen earlier may stay, since the configuration may have changed.
 fn check_offered(on: &Context<'_>, client: &Client, known: &Client) -> Result<(), Refusal> {
     if client.auth_method != known.auth_method && !client.auth_method.is_offered(&on.state.config) {
-        let problem = "clients show certificates only where mtls.listen is set";
+        let problem = "authentication with a client certificate requires the option mtls.listen";
         return Err(Refusal::invalid("token_endpoint_auth_method", problem));
     }
     let introspection = (&client.introspection_signed_response_alg, &known.introspection_signed_response_alg);
@@ -420,11 +434,11 @@ fn check_offered(on: &Context<'_>, client: &Client, known: &Client) -> Result<()
     for (field, wanted, before) in chosen {
         let Some(name) = wanted.as_deref().filter(|_| wanted != before) else { continue };
         if !JwsAlgorithm::parse(name).is_some_and(|algorithm| on.state.config.tokens.signs_with(algorithm)) {
-            let problem = format!("{name} is not among tokens.id_token_algorithms of this node");
+            let problem = format!("{name} is not listed in tokens.id_token_algorithms on this node");
             return Err(Refusal::invalid(field, problem));
         }
         if client.fapi2 == Some(true) && name == JwsAlgorithm::Rs256.name() {
-            return Err(Refusal::invalid(field, "fapi2 forbids RS256; leave it out for ES256"));
+            return Err(Refusal::invalid(field, "fapi2 does not allow RS256: omit this field to use ES256"));
         }
     }
     Ok(())

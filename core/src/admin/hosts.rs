@@ -28,7 +28,7 @@ pub enum HostFault {
     #[error("{0}")]
     Forbidden(&'static str),
     /// The directory has to say which hosts may join, and does not answer.
-    #[error("the directory is silent, and nobody new joins until it says who may")]
+    #[error("the directory is unreachable: new nodes cannot join until it responds")]
     Silent,
     /// The request is wrong.
     #[error(transparent)]
@@ -50,7 +50,7 @@ impl Decision for JoinByHost {
         self.check_host(state)?;
         let key = on.crypto.ecdsa.verifying_key(&self.node.gossip_key);
         if !key.is_some_and(|key| key.verify(&joining(&self.node), &self.by_newcomer)) {
-            let problem = "not by the gossip key of this node over what it says of itself";
+            let problem = "the join request is not signed with the joining node's gossip key";
             return Err(HostFault::from(Refusal::invalid("by_newcomer", problem)).into());
         }
         let is_known = state.roster.guests(name).any(|guest| guest == self.node.node);
@@ -68,13 +68,15 @@ impl JoinByHost {
         let named = self.principal.strip_prefix("HTTP/").and_then(|rest| rest.rsplit_once('@'));
         let is_ours = |realm: &str| !realm.is_empty() && realm == config.gossip.kerberos_realm;
         let Some((host, _)) = named.filter(|(_, realm)| is_ours(realm)) else {
-            return Err(HostFault::Forbidden("the ticket has to be one of HTTP/HOST in the realm of this cluster"));
+            return Err(HostFault::Forbidden(
+                "the Kerberos ticket must belong to a principal HTTP/HOST in this cluster's realm",
+            ));
         };
         if state.roster.key().is_none() {
             return Err(no_key().into());
         }
         if host.to_ascii_lowercase() != host_of(&self.node.address) {
-            return Err(HostFault::Forbidden("the address of this node has another host than its ticket"));
+            return Err(HostFault::Forbidden("the host in the node's address does not match its Kerberos ticket"));
         }
         match &config.directory_hosts {
             _ if is_listed(config, &self.node) => Ok(()),
@@ -82,7 +84,7 @@ impl JoinByHost {
             Some(hosts) if hosts.has(&self.node.address) => Ok(()),
             // If the allowlist is empty and no directory lists hosts, nobody is admitted, since every machine of an
             // organisation has a ticket.
-            _ => Err(HostFault::Forbidden("neither gossip.allowed_nodes nor the directory names this host")),
+            _ => Err(HostFault::Forbidden("this host is not listed in gossip.allowed_nodes or in the directory")),
         }
     }
 
@@ -100,9 +102,10 @@ impl JoinByHost {
         let mut staying = roster.guests(name).chain(known).filter(|node| !roster.has_left(*node)).peekable();
         staying.peek()?;
         Some(match staying.any(|node| roster.is_member(node)) {
-            true => "this host has a node already: it has to leave first, with `symbolon cluster leave`",
+            true => "this host already has a node in the cluster: run `symbolon cluster leave` on that node first",
             false => {
-                "the last node of this host did not leave by itself: an administrator has to invite the next one"
+                "this host's previous node did not leave the cluster voluntarily: an administrator must invite the \
+                 new node"
             }
         })
     }

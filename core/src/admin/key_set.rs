@@ -39,7 +39,7 @@ pub(super) fn with_key_set(fields: &Value, known: &Value) -> Result<Value, Inval
 
 fn set_of(keys: Value, depth: u8) -> Result<Value, Invalid> {
     let wrong = || {
-        let right = r#"public keys are needed, such as {"keys": [{"kty": "EC", …}]} or a PEM file: jwks=@FILE"#;
+        let right = r#"must contain public keys, such as {"keys": [{"kty": "EC", …}]} or a PEM file: jwks=@FILE"#;
         Err(Invalid::new("jwks", right))
     };
     let set = match keys {
@@ -67,7 +67,8 @@ fn set_of(keys: Value, depth: u8) -> Result<Value, Invalid> {
 }
 
 fn private() -> Invalid {
-    let advice = "this is a private key, and it was not kept. It has been shown now: make another pair, and give its public key alone";
+    let advice = "this is a private key. It was not stored, but treat it as exposed: generate a new key pair and \
+         submit only the public key";
     Invalid::new("jwks", advice)
 }
 
@@ -78,12 +79,13 @@ fn of_pem(text: &str) -> Result<Value, Invalid> {
     }
     let inner = text.split_once("-----BEGIN PUBLIC KEY-----").and_then(|(_, rest)| rest.split_once("-----END"));
     let Some((inner, _)) = inner else {
-        let right = "of PEM files, those that begin with BEGIN PUBLIC KEY are taken: `openssl x509 -pubkey -noout -in FILE` prints that of a certificate";
+        let right = "a PEM file must contain a BEGIN PUBLIC KEY block: to extract one from a certificate, run \
+             `openssl x509 -pubkey -noout -in FILE`";
         return Err(Invalid::new("jwks", right));
     };
     let inner: String = inner.split_whitespace().collect();
     let key = STANDARD.decode(inner).ok().and_then(|der| of_spki(&der));
-    key.ok_or_else(|| Invalid::new("jwks", "of public keys, P-256, RSA and Ed25519 are taken"))
+    key.ok_or_else(|| Invalid::new("jwks", "the public key must be a P-256, RSA or Ed25519 key"))
 }
 
 fn of_spki(der: &[u8]) -> Option<Value> {

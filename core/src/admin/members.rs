@@ -112,10 +112,10 @@ impl Decision for Invite {
         let own = on.state.nodes.get(&on.state.identity.node);
         let (Some(key), Some(own)) = (on.state.roster.key(), own) else { return Err(no_key().into()) };
         if !on.state.roster.is_member(on.state.identity.node) {
-            return Err(Refusal::invalid("node", "this node is no member itself").into());
+            return Err(Refusal::invalid("node", "this node is not a member of the cluster").into());
         }
         if count_invitations(on, key, &own.gossip_key) >= MAX_INVITATIONS {
-            let problem = "this node has as many open invitations as it can have: each ends after an hour";
+            let problem = "this node has reached its limit of open invitations: each expires after one hour";
             return Err(Refusal::invalid("invitation", problem).into());
         }
         let fingerprint = fingerprint(key, &own.gossip_key);
@@ -136,7 +136,7 @@ impl Decision for Found {
         let Found(said) = self;
         let wrong = |problem: &str| Err(Refusal::invalid("cluster", problem).into());
         if on.state.roster.key().is_some() {
-            return wrong("this cluster has a cluster key, and nothing replaces it");
+            return wrong("this cluster already has a cluster key, which cannot be replaced");
         }
         // The pinned peers would not know the key, and each side would take the other for strangers.
         if !on.state.pinned.is_empty() {
@@ -145,7 +145,7 @@ impl Decision for Found {
         let is_about_this = said.word == Word::In && said.subject() == on.state.identity.node;
         match is_about_this && said.is_signed(on.crypto, &said.author) {
             true => Ok((said.author, Vec::new())),
-            false => wrong("the statement does not sign this node in"),
+            false => wrong("the statement is not a valid admission of this node"),
         }
     }
 }
@@ -229,29 +229,39 @@ impl Decision for Join {
         }
         let Some(made) = state.entries.get(&entry) else {
             // The invitation may have been made on another node a moment ago.
-            let unknown = Refusal::invalid("invitation", "it is unknown, or expired: ask for another one");
+            let unknown =
+                Refusal::invalid("invitation", "the invitation is unknown or has expired: request a new one");
             return Err(Stop::Missing(state.newer(Thing::Entry(entry)), unknown));
         };
         if !Join::is_open(made, name, on) {
-            return refuse("it is expired, or a node was put out since: ask for another one");
+            return refuse(
+                "the invitation has expired, or a node was expelled after it was created: request a new one",
+            );
         }
         if !self.is_signed(on) {
-            return refuse("the signatures do not belong to it");
+            return refuse("the signatures do not match the invitation");
         }
         if roster.is_out(self.node.node) {
-            return refuse("this node was put out, or left: it returns with a new identity");
+            return refuse("this node was expelled or has left the cluster: it can only rejoin with a new identity");
         }
         let is_known = match roster.guest(name) {
             // The newcomer retries, because the answer was lost or the member that answered is gone.
             Some(guest) if guest == self.node.node => true,
-            Some(_) => return refuse("another node used it: if that is none of yours, put it out"),
+            Some(_) => {
+                return refuse(
+                    "another node has already used the invitation: if you do not recognize that node, expel it",
+                );
+            }
             None => false,
         };
         if !is_known && let Err(problem) = is_named(state, &self.node) {
             return refuse(problem);
         }
         if !self.means_this_node(state) {
-            return refuse("another node answers than the one that invited: the address has to lead to that one");
+            return refuse(
+                "the request reached a node that did not create the invitation: use the address of the \
+                 inviting node",
+            );
         }
         admit(on, &self.node, name, is_known)
     }
@@ -261,15 +271,15 @@ impl Decision for Join {
 pub(super) fn admit(on: &Context<'_>, node: &PeerInfo, invitation: [u8; 16], is_known: bool) -> Decided {
     node.terms.check(&on.state.config)?;
     if !on.state.roster.is_member(on.state.identity.node) {
-        let problem = "this node is no member itself, so its word would count nowhere: ask another one";
+        let problem = "this node is not a cluster member, so it cannot admit nodes: join through another node";
         return Err(Refusal::invalid("invitation", problem).into());
     }
     if !is_known && on.state.roster.members().count() >= MAX_MEMBERS {
-        let problem = "the cluster has as many members as it can have";
+        let problem = "the cluster has reached its maximum number of members";
         return Err(Refusal::invalid("invitation", problem).into());
     }
     if !is_known && on.state.roster.out_len() >= MAX_OUT {
-        let problem = "so many nodes left that no more can be remembered: run `symbolon cluster renew` first";
+        let problem = "the list of former members is full: run `symbolon cluster renew` first";
         return Err(Refusal::invalid("invitation", problem).into());
     }
     let ((), changes) = PinPeer(node.clone()).judge(on)?;
@@ -290,7 +300,8 @@ impl Decision for Leave {
             return Err(no_key().into());
         }
         if roster.members().all(|node| node == own) {
-            let problem = "no other member remains, and this node could never come back: to end the cluster, stop the node and remove its directory";
+            let problem = "the last member cannot leave the cluster: to delete the cluster, stop the node and remove \
+                 its directory";
             return Err(Refusal::invalid("cluster", problem).into());
         }
         let standing = roster.without(own);
@@ -324,7 +335,7 @@ impl Decision for TellRoster {
         let Some(key) = on.state.roster.key() else { return Err(no_key().into()) };
         let wrong = |problem: &str| Err(Refusal::invalid("statements", problem).into());
         if statements.len() > MAX_STATEMENTS_AT_ONCE {
-            return wrong("16 at a time");
+            return wrong("send at most 16 statements per request");
         }
         // Statements are stored only if the cluster key or a member signed them.
         let counts = |statement: &Statement| match statement.author(key) {
@@ -332,7 +343,7 @@ impl Decision for TellRoster {
             Some(author) => on.state.roster.is_member(author),
         };
         if !statements.iter().all(|statement| counts(statement) && statement.is_signed(on.crypto, key)) {
-            return wrong("neither the cluster key of this cluster nor a member signed this");
+            return wrong("a statement is not signed by this cluster's cluster key or by a member");
         }
         let is_new = |statement: &&Statement| !on.state.entries.contains(&statement.entry().0);
         let changes = statements.iter().filter(is_new).map(|statement| Change::Tell(Arc::new(statement.clone())));
@@ -353,18 +364,18 @@ fn is_named(state: &View, node: &PeerInfo) -> Result<(), &'static str> {
         None => Ok(()),
         Some(_) if is_listed(&state.config, node) => Ok(()),
         Some(hosts) if !hosts.is_current => {
-            Err("the directory is silent, and nobody new joins until it says who may")
+            Err("the directory is unreachable: new nodes cannot join until it responds")
         }
         Some(hosts) if !hosts.has(&node.address) => {
-            Err("neither the directory nor gossip.allowed_nodes names the host of this node")
+            Err("this node's host is not listed in the directory or in gossip.allowed_nodes")
         }
         Some(_) => Ok(()),
     }
 }
 
 pub(super) fn no_key() -> Refusal {
-    let right = "this cluster has no cluster key: a lone node gets one by `symbolon node invite` on its own machine, and peers without one are introduced \
-                 with `symbolon cluster bootstrap`";
+    let right = "this cluster has no cluster key: on a single node, run `symbolon node invite` locally to create one; \
+         to connect peers without a cluster key, use `symbolon cluster bootstrap`";
     Refusal::invalid("cluster", right)
 }
 

@@ -61,7 +61,8 @@ fn is_same(option: &'static str, theirs: Option<&String>, ours: &str) -> Result<
         Some(theirs) => Err(Refusal::invalid(
             option,
             format!(
-                "it is {ours:?} in this cluster, and {theirs:?} on the new node: set it to {ours:?} there, and try again"
+                "the value is {ours:?} in this cluster but {theirs:?} on the new node: set it to {ours:?} there and \
+                 try again"
             ),
         )),
     }
@@ -85,24 +86,24 @@ impl Decision for PinPeer {
         let PinPeer(PeerInfo { node, gossip_key, kem_key, address, terms }) = self;
         terms.check_name(&on.state.config)?;
         if on.crypto.ecdsa.verifying_key(gossip_key).is_none() {
-            return Err(Refusal::invalid("gossip_signing_pub_key_der", "no point of the curve P-256").into());
+            return Err(Refusal::invalid("gossip_signing_pub_key_der", "is not a valid P-256 public key").into());
         }
         if *node != NodeId(node_id(gossip_key)) {
-            let right = "not the id that follows from the gossip key: copy both from the node's kem-info";
+            let right = "does not match the gossip key: copy both values from the node's kem-info";
             return Err(Refusal::invalid("node_id", right).into());
         }
         if *node == on.state.identity.node {
-            return Err(Refusal::invalid("node_id", "this is the node itself").into());
+            return Err(Refusal::invalid("node_id", "a node cannot be its own peer").into());
         }
         if !(address.starts_with("https://") || address.starts_with("http://")) || address.len() > MAX_ADDRESS_BYTES {
-            return Err(Refusal::invalid("address", "an origin such as https://10.0.0.1:8443 is needed").into());
+            return Err(Refusal::invalid("address", "must be an origin such as https://10.0.0.1:8443").into());
         }
         if on.state.pinned.len() >= MAX_PEERS {
-            return Err(Refusal::invalid("node_id", "no more peers can be pinned").into());
+            return Err(Refusal::invalid("node_id", "the maximum number of pinned peers has been reached").into());
         }
         let roster = &on.state.roster;
         if roster.is_out(*node) {
-            let right = "this node left, or was put out: it returns with a new identity";
+            let right = "this node has left the cluster or was expelled: it needs a new identity to rejoin";
             return Err(Refusal::invalid("node_id", right).into());
         }
         // A peer that an administrator introduces to a member becomes a member of the whole cluster.

@@ -99,10 +99,12 @@ impl Register {
     }
 
     fn is_allowed(&self, on: &Context<'_>) -> Result<(), Stop<OAuthError>> {
-        let refused = || invalid_token("an access token with the scope register_clients is needed");
+        let refused = || invalid_token("registration requires an access token with the scope register_clients");
         match on.state.config.registration {
             Registration::Open => return Ok(()),
-            Registration::Off => return Err(OAuthError::of("access_denied", "apps cannot register here").into()),
+            Registration::Off => {
+                return Err(OAuthError::of("access_denied", "dynamic client registration is disabled").into());
+            }
             Registration::Token => {}
         }
         let token = self.token.as_ref().ok_or_else(refused)?;
@@ -152,7 +154,7 @@ impl ManageRegistration {
         document: &Value,
     ) -> Decided<Value, OAuthError> {
         if document.get("client_id").and_then(Value::as_str) != Some(self.id.as_str()) {
-            return Err(invalid_metadata("client_id is that of the registration").into());
+            return Err(invalid_metadata("client_id must match the registered client").into());
         }
         let client = Client { created: known.created, ..profile(on, document, known)? };
         let mut changes: Vec<Change> =
@@ -186,7 +188,7 @@ impl Decision for ManageRegistration {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Value, OAuthError> {
-        let wrong = || invalid_token("the registration access token is not this client's");
+        let wrong = || invalid_token("the registration access token is not valid for this client");
         let unknown = || Stop::Missing(on.state.newer(Thing::Client(self.id.clone())), wrong());
         let (client, secrets) = (on.state.get::<Client>(&self.id), on.state.get::<ClientSecret>(&self.id));
         let (Some(client), Some(secrets)) = (client, secrets) else { return Err(unknown()) };
@@ -212,11 +214,13 @@ impl Decision for ManageRegistration {
 
 /// The profile that an app gets for its registration request.
 fn profile(on: &Context<'_>, document: &Value, known: &Client) -> Result<Client, Stop<OAuthError>> {
-    let Value::Object(said) = document else { return Err(invalid_metadata("a JSON object is needed").into()) };
+    let Value::Object(said) = document else {
+        return Err(invalid_metadata("the client metadata must be a JSON object").into());
+    };
     let is_taken = |name: &String, value: &Value| FIELDS.contains(&name.as_str()) && is_offered(on, name, value);
     let mut taken: Map<String, Value> =
         said.clone().into_iter().filter(|(name, value)| is_taken(name, value)).collect();
-    taken.entry("client_name").or_insert_with(|| "An app without a name".into());
+    taken.entry("client_name").or_insert_with(|| "Unnamed app".into());
     taken.insert("grant_types".into(), json!(GRANTS));
     let mut client = as_said(&taken.into()).map_err(refused)?;
     // FAPI 2.0 forbids RS256.
@@ -231,10 +235,10 @@ fn profile(on: &Context<'_>, document: &Value, known: &Client) -> Result<Client,
         return Err(OAuthError::of("invalid_redirect_uri", "redirect_uris is missing").into());
     }
     if client.jwks.is_some() && client.jwks_uri.is_some() {
-        return Err(invalid_metadata("jwks and jwks_uri exclude each other").into());
+        return Err(invalid_metadata("jwks and jwks_uri are mutually exclusive").into());
     }
     if client.initiate_login_uri.as_ref().is_some_and(|address| !address.starts_with("https://")) {
-        return Err(invalid_metadata("initiate_login_uri is an https address").into());
+        return Err(invalid_metadata("initiate_login_uri must be an https URL").into());
     }
     check_client(&client, known).map_err(refused)?;
     check_sector(on, &client)?;
@@ -265,7 +269,7 @@ fn check_sector(on: &Context<'_>, client: &Client) -> Result<(), Stop<OAuthError
     let Some(address) = &client.sector_identifier_uri else {
         let is_pairwise = client.subject_type.as_deref() == Some(pairwise::TYPES[1]);
         let is_clear = !is_pairwise || pairwise::sector(client).is_some();
-        let problem = "redirect_uris have several hosts, so sector_identifier_uri is needed";
+        let problem = "sector_identifier_uri is required because redirect_uris contains more than one host";
         return if is_clear { Ok(()) } else { Err(invalid_metadata(problem).into()) };
     };
     let Some((text, _)) = on.known.fetched(address) else {
@@ -274,7 +278,7 @@ fn check_sector(on: &Context<'_>, client: &Client) -> Result<(), Stop<OAuthError
     let listed: Vec<String> = text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
     match client.redirect_uris.iter().all(|uri| listed.contains(uri)) {
         true => Ok(()),
-        false => Err(invalid_metadata("the list at sector_identifier_uri lacks a redirect URI").into()),
+        false => Err(invalid_metadata("the list at sector_identifier_uri must include every redirect URI").into()),
     }
 }
 

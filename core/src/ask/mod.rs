@@ -85,7 +85,7 @@ impl fmt::Display for Actor {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// There is no such thing.
-    #[error("there is no {what} {name:?}")]
+    #[error("{what} {name:?} does not exist")]
     NotFound {
         /// The kind of thing.
         what: &'static str,
@@ -93,7 +93,7 @@ pub enum Refusal {
         name: String,
     },
     /// The item to be created already exists, and was left as it is.
-    #[error("{what} {name:?} exists already (unchanged)")]
+    #[error("{what} {name:?} already exists (unchanged)")]
     Exists {
         /// The kind of thing.
         what: &'static str,
@@ -104,7 +104,7 @@ pub enum Refusal {
     #[error(transparent)]
     Invalid(#[from] Invalid),
     /// The thing is protected.
-    #[error("{what} {name:?} is protected: it cannot be deleted")]
+    #[error("{what} {name:?} is protected and cannot be deleted")]
     Protected {
         /// The kind of thing.
         what: &'static str,

@@ -192,13 +192,13 @@ pub enum Worked {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unavailable {
     /// Too much is waiting.
-    #[error("too many requests are waiting")]
+    #[error("too many requests are pending: try again later")]
     Busy,
     /// This node accepts no changes now.
     #[error("unavailable: {0}")]
     Down(Arc<str>),
     /// A peer may know the answer, and none could be asked.
-    #[error("unavailable: other nodes may know more, and none of them answers")]
+    #[error("unavailable: this node's data may be stale, and no peer is reachable")]
     Unheard,
 }
 

@@ -76,7 +76,7 @@ impl<'de> Deserialize<'de> for NodeId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<NodeId, D::Error> {
         String::deserialize(deserializer)?
             .parse()
-            .map_err(|NodeIdError| D::Error::custom("a node id has 32 hex digits"))
+            .map_err(|NodeIdError| D::Error::custom("a node ID must be 32 hexadecimal digits"))
     }
 }
 
@@ -98,7 +98,7 @@ impl FromStr for NodeId {
 
 impl fmt::Display for NodeIdError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a node id is 32 hex digits")
+        f.write_str("a node ID must be 32 hexadecimal digits")
     }
 }
 

@@ -19,7 +19,7 @@ pub const MAX_BODY_BYTES: usize = MAX_FRAME_BYTES - MAX_OVERHEAD_BYTES;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {
     /// The body is longer than [`MAX_BODY_BYTES`].
-    #[error("the body does not fit into a frame")]
+    #[error("the message body is too large for a frame")]
     TooLarge,
     /// The recipient's key is not an ML-KEM-768 encapsulation key.
     #[error("the recipient's key is malformed")]

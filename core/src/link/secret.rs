@@ -44,13 +44,13 @@ pub struct Secrets {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SecretFlaw {
     /// It might be guessed.
-    #[error("the secret has fewer than {MIN_SECRET_BYTES} bytes: `symbolon cluster secret` makes a good one")]
+    #[error("the link secret is shorter than {MIN_SECRET_BYTES} bytes: generate one with `symbolon cluster secret`")]
     Short,
     /// There is none.
-    #[error("there is no secret, and the mode asks for one: `symbolon cluster secret` makes it")]
+    #[error("this link mode requires a secret, but none is configured: generate one with `symbolon cluster secret`")]
     Missing,
     /// Nothing would change.
-    #[error("the previous secret is the same as the current one: leave it out once all nodes have the new one")]
+    #[error("the previous link secret is the same as the current one: remove it once all nodes have the new secret")]
     Same,
 }
 

@@ -84,10 +84,10 @@ impl Replica {
             _ if changes.is_empty() => Ok(()),
             Some(reason) => Err(Unavailable::Down(reason.clone())),
             None if is_stamped && self.clock.is_doubtful() => {
-                Err(Unavailable::Down("this node's clock is in doubt".into()))
+                Err(Unavailable::Down("this node's clock may be wrong: check its time synchronization".into()))
             }
             None if is_stamped && !self.clock.is_vouched(&self.gossip) => {
-                Err(Unavailable::Down("no other node has confirmed this node's clock yet".into()))
+                Err(Unavailable::Down("no peer has confirmed this node's clock yet".into()))
             }
             None => Ok(()),
         }

@@ -18,10 +18,10 @@ use crate::time::{Now, Wall};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BootError {
     /// The data does not match its own digest. The node must come back empty, and catches up from its peers.
-    #[error("the data in the store does not match its own digest")]
+    #[error("the data in the database does not match its digest")]
     Unsound,
     /// A build with another form of the store wrote the data on disk.
-    #[error("the store has rows of version {found}, and this build reads version {known}")]
+    #[error("the database has format version {found}, but this version of Symbolon reads format version {known}")]
     OtherStore {
         /// The version found.
         found: u32,
@@ -29,7 +29,7 @@ pub enum BootError {
         known: u32,
     },
     /// A row cannot be read.
-    #[error("a row of table {table} cannot be read: {problem}")]
+    #[error("cannot read a row of table {table}: {problem}")]
     BadRow {
         /// The table.
         table: &'static str,
@@ -40,7 +40,7 @@ pub enum BootError {
     #[error("{0}")]
     Config(String),
     /// The cluster key of the node's cluster cannot be determined.
-    #[error("the file that names the cluster key: {0}")]
+    #[error("the file with the cluster's public key: {0}")]
     Belonging(#[from] Doubt),
 }
 
@@ -102,18 +102,23 @@ impl Replica {
 pub(super) fn check(config: &Config) -> Result<(), BootError> {
     let gossip = &config.gossip;
     if gossip.interval.is_zero() || gossip.round_timeout.is_zero() {
-        return Err(BootError::Config("gossip interval and round timeout must be greater than zero".into()));
+        return Err(BootError::Config("the gossip interval and round timeout must be greater than zero".into()));
     }
     if gossip.heartbeat < gossip.interval {
-        return Err(BootError::Config("the heartbeat must not be shorter than the interval".into()));
+        return Err(BootError::Config("the gossip heartbeat must not be shorter than the gossip interval".into()));
     }
     let longest = config.address.len().max(config.link_address.len());
     if config.name.len() > MAX_ID_BYTES || longest > MAX_ADDRESS_BYTES {
-        let problem = format!("the node's name has at most {MAX_ID_BYTES} bytes, an address {MAX_ADDRESS_BYTES}");
+        let problem = format!(
+            "the node name must be at most {MAX_ID_BYTES} bytes long, and each address at most \
+             {MAX_ADDRESS_BYTES} bytes"
+        );
         return Err(BootError::Config(problem));
     }
     if config.tokens.session_ttl.max(config.tokens.stay_ttl) > CUTOFF_TTL {
-        return Err(BootError::Config("a session that lasts longer than 30 days could not be ended".into()));
+        return Err(BootError::Config(
+            "the session lifetime must not exceed 30 days, because longer sessions could not be revoked".into(),
+        ));
     }
     Ok(())
 }

@@ -146,7 +146,7 @@ impl Replica {
         let stops = self.members.note_superseded() && !mutants::on(Mutant::CloneGoesOn);
         self.note(Fact::Superseded { by, stops });
         if stops {
-            self.write_failed("another process runs with this node's identity");
+            self.write_failed("another process is running with this node's identity");
             return;
         }
         let known = by.max(self.journal.head().identity.incarnation);
@@ -292,7 +292,7 @@ impl Replica {
     pub(super) fn scrubbed(&mut self, sound: bool) {
         if !sound {
             self.note(Fact::Unsound);
-            self.write_failed("the data on disk does not match its own digest");
+            self.write_failed("the data on disk does not match its digest");
         }
     }
 }

@@ -130,7 +130,7 @@ impl Replica {
             let is_foreign = self.is_foreign_statement(kind, id, &value);
             let is_new = expiry <= latest && self.journal.take_entry(kind, id, expiry, value);
             if is_new && is_foreign {
-                self.impersonated(from, "a statement about members");
+                self.impersonated(from, "a membership statement");
             }
             has_news |= is_new;
             entries += usize::from(is_new && !kind.is_unhurried());

@@ -40,7 +40,7 @@ impl Replica {
         let is_news = self.members.is_latest_foreign(record.signed);
         if is_news && !self.is_of_this_process(replica) && self.is_since_start(record.signed) {
             self.members.note_foreign_record(record.signed);
-            self.impersonated(from, "a record");
+            self.impersonated(from, "a node record");
         }
     }
 

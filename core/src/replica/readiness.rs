@@ -38,27 +38,35 @@ impl Against {
     fn reasons(self, failure: &str) -> Vec<(&'static str, String)> {
         let beyond = |what: &str| format!("{what}, by more than max_clock_drift");
         let all = [
-            (self.store, "store", format!("the store takes no more writes: {failure}")),
-            (self.starting, "starting", "the first write is under way".into()),
+            (self.store, "store", format!("the database no longer accepts writes: {failure}")),
+            (self.starting, "starting", "this node is starting, and its first database write is in progress".into()),
             (self.unconfirmed, "unconfirmed", UNCONFIRMED.into()),
-            (self.clock.jumped, "clock_jumped", beyond("the wall clock moved against the monotonic clock")),
+            (self.clock.jumped, "clock_jumped", beyond("the system clock jumped relative to the monotonic clock")),
             (
                 self.clock.outvoted,
                 "clock_outvoted",
-                beyond("a majority of the peers and this node refuse each other's clocks"),
+                beyond("this node's clock differs from the clocks of a majority of its peers"),
             ),
-            (self.clock.behind, "clock_behind", beyond("the wall clock lies behind this node's own changes")),
+            (
+                self.clock.behind,
+                "clock_behind",
+                beyond("the system clock is behind the timestamps of this node's own changes"),
+            ),
             (
                 self.signing_key,
                 "no_signing_key",
-                "a signing key is not active yet: it is being made, or waits for its peers to know it".into(),
+                "a signing key is not active yet: it is being generated or replicated to peers".into(),
             ),
-            (self.wrapping_key, "no_wrapping_key", "no wrapping key is held yet".into()),
-            (self.behind_peers, "catching_up", "this node has not heard yet what changed while it was away".into()),
+            (self.wrapping_key, "no_wrapping_key", "this node has no wrapping key yet".into()),
+            (
+                self.behind_peers,
+                "catching_up",
+                "this node has not yet received the changes made while it was offline".into(),
+            ),
             (
                 self.out,
                 "not_a_member",
-                "this node left its cluster or was put out: begin anew with `symbolon init`".into(),
+                "this node has left its cluster or was expelled: create a new node with `symbolon init`".into(),
             ),
         ];
         all.into_iter().filter(|(holds, _, _)| *holds).map(|(_, name, words)| (name, words)).collect()
@@ -66,8 +74,10 @@ impl Against {
 
     /// Problems that need a person at once, even if the node continues to serve.
     fn alarms(self) -> Vec<(&'static str, String)> {
-        let copied = "somebody else signs in this node's name, so its identity was copied: put it out with `symbolon cluster expel --compromised`";
-        let doubled = "two members joined through one invitation: if you know only one of them, put the other out";
+        let copied = "another process is signing with a copy of this node's identity: expel this node with `symbolon \
+             cluster expel --compromised`";
+        let doubled =
+            "two members joined with the same invitation: if you recognize only one of them, expel the other";
         let all = [
             (self.impersonated, "impersonated", copied),
             (self.doubled, "invitation_used_twice", doubled),
@@ -78,10 +88,11 @@ impl Against {
 
     /// The reason why this node does not take part in its cluster.
     fn apart(self) -> Option<(&'static str, String)> {
-        let refused = "every peer that answers refuses this node: pin it there, and list it in gossip.allowed_nodes";
-        let unjoined = "peers answer, but no exchange with any of them has succeeded";
-        let secret = "this node and every peer that answers have different secrets of the replica link (mac_mismatch), or one of both has none: \
-                      the file of link.secret_file has to be the same on all nodes";
+        let refused =
+            "every reachable peer rejects this node: pin it on those peers and add it to their gossip.allowed_nodes";
+        let unjoined = "peers are reachable, but this node has not synchronized with any of them";
+        let secret = "this node's link secret does not match that of any reachable peer (mac_mismatch), or one side \
+             has no secret: link.secret_file must have the same contents on all nodes";
         match (self.shut_out, self.unjoined) {
             (true, _) if self.other_secret => Some(("link_secret", secret.into())),
             (true, _) => Some(("not_admitted", refused.into())),

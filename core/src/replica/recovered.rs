@@ -319,7 +319,7 @@ impl Auditor {
     fn read_cell(&self, key: &[u8], value: &[u8]) -> Result<(CellId, Cell<Value>), BootError> {
         let sealed = row::read_sealed_cell(value);
         let opened = sealed.and_then(|sealed| self.keys.open_cell(&self.crypto, key, sealed));
-        let opened = opened.ok_or(WireFault("a cell that this node's identity can decrypt"));
+        let opened = opened.ok_or(WireFault("a cell cannot be decrypted with this node's identity"));
         opened.and_then(|opened| read_cell(key, &opened)).map_err(|fault| bad_row(Table::Cells, fault))
     }
 }
@@ -333,7 +333,7 @@ impl Audit {
         match Content::of(row).0? {
             RowContent::Cell(id, cell) => self.cells.add(&id, &cell),
             RowContent::Sealed(key, value) => {
-                let unread = || bad_row(Table::Cells, WireFault("a cell that is not encrypted"));
+                let unread = || bad_row(Table::Cells, WireFault("a cell is unexpectedly encrypted"));
                 let (id, cell) = self.auditor.as_ref().ok_or_else(unread)?.read_cell(&key, &value)?;
                 self.cells.add(&id, &cell);
             }

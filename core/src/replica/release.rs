@@ -48,7 +48,7 @@ impl Replica {
 
     /// Refuses something that waited for a write which can no longer become durable.
     pub(super) fn refuse(&mut self, held: Held) {
-        let reason = self.journal.failure().cloned().unwrap_or_else(|| "the store failed".into());
+        let reason = self.journal.failure().cloned().unwrap_or_else(|| "the database failed".into());
         match held {
             Held::Answer { call, .. } => self.answer(call, Err(Unavailable::Down(reason)), Receipt::default()),
             Held::RoundReply { call, .. } => {

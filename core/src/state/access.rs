@@ -24,35 +24,37 @@ const BETWEEN: char = '\u{1f}';
 /// it enforces.
 pub const RESTRICTIONS: [Collection; 2] = [AppRule::COLLECTION, AppDenial::COLLECTION];
 
-/// Who may use an app. The id of the cell is that of the client; without a cell everybody may.
+/// An app's access rule, stored under its client ID. Without a rule, all users may use the app.
 ///
-/// After a partition the stricter side wins: of values that were written at the same time each has to let a person in, and whoever removes
-/// a rule removes only what they had seen. A value that this build does not know to the last byte lets nobody in.
+/// After a network partition the stricter rule wins: a user must satisfy every concurrently written rule, and a removal
+/// affects only the rules that the removing node had received. A rule that this version cannot fully parse denies all
+/// users.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, Serialize, Deserialize, JsonSchema)]
 #[cbor(map)]
 #[serde(default, deny_unknown_fields)]
 pub struct AppRule {
-    /// Groups whose members may use it. An empty list lets nobody in; everybody may use it where nothing is said.
+    /// The groups whose members may use the app. An empty list denies all users. If absent, all users are allowed.
     #[n(0)]
     #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
     pub groups: Option<BTreeSet<String>>,
-    /// `required` keeps people out who sign in without a second factor. Everybody may do without one where nothing is said.
+    /// `required` denies users who sign in without a second factor. If absent, a second factor is optional.
     #[n(1)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub second_factor: Option<SecondFactor>,
-    /// The groups that the app was for before it was put out of use. They let nobody in, and are offered when it is put back.
+    /// The groups that had access before the app was disabled. They grant no access, and are suggested when the app is
+    /// enabled again.
     #[n(2)]
     #[serde(skip)]
     pub former_groups: Option<BTreeSet<String>>,
 }
 
-/// What an app wants of the second factor of people.
+/// An app's two-factor authentication requirement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Serialize, Deserialize, JsonSchema)]
 #[cbor(index_only)]
 #[serde(rename_all = "snake_case")]
 #[schemars(inline)]
 pub enum SecondFactor {
-    /// They have to have one.
+    /// Users must sign in with a second factor.
     #[n(0)]
     Required,
 }
@@ -151,13 +153,17 @@ impl Member for AppRule {
     fn check(&self) -> Result<(), Invalid> {
         for groups in [&self.groups, &self.former_groups].into_iter().flatten() {
             if groups.len() > MAX_GROUPS {
-                return Err(Invalid::new("for", format!("at most {MAX_GROUPS} groups")));
+                return Err(Invalid::new("for", format!("must list at most {MAX_GROUPS} groups")));
             }
             groups.iter().try_for_each(|group| check_name("for", group))?;
         }
         // A rule without restrictions is invalid: its value was damaged, or a newer build wrote it with restrictions that this one does not
         // know.
-        if self.is_open() { Err(Invalid::new("for", "a list of groups, or second_factor=required")) } else { Ok(()) }
+        if self.is_open() {
+            Err(Invalid::new("for", "an access rule requires a list of groups or second_factor=required"))
+        } else {
+            Ok(())
+        }
     }
 }
 

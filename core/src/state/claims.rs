@@ -78,12 +78,12 @@ pub(super) fn check(claims: Option<&Claims>, types: Option<&ClaimTypes>) -> Resu
     let (claims, types): (Vec<_>, Vec<_>) = (claims.collect(), types.collect());
     if claims.len().max(types.len()) > MAX_CLAIMS || claims.iter().any(|(_, values)| values.len() > MAX_CLAIM_VALUES)
     {
-        let right = format!("at most {MAX_CLAIMS} claims of {MAX_CLAIM_VALUES} values each");
+        let right = format!("must contain at most {MAX_CLAIMS} claims with at most {MAX_CLAIM_VALUES} values each");
         return Err(Invalid::new("claims", right));
     }
     for (name, values) in claims {
         if name.is_empty() {
-            return Err(Invalid::new("claims", "a claim has a name"));
+            return Err(Invalid::new("claims", "a claim name must not be empty"));
         }
         check_text("claims", name, MAX_NAME_BYTES)?;
         values.iter().try_for_each(|value| check_text("claims", value, MAX_URI_BYTES))?;
@@ -103,7 +103,10 @@ pub(crate) fn stored(patch: &Value, known: &Value) -> Result<Value, Invalid> {
     let mut stored = patch.clone();
     let named = patch.get("claim_types").and_then(Value::as_object);
     if let Some((name, kind)) = named.into_iter().flatten().find(|(_, kind)| !kind.is_null() && !is_type(kind)) {
-        return Err(Invalid::new(format!("claim_types.{name}"), format!("{kind} is none of: {}", TYPES.join(", "))));
+        return Err(Invalid::new(
+            format!("claim_types.{name}"),
+            format!("{kind} is not a supported value; use one of: {}", TYPES.join(", ")),
+        ));
     }
     match (stored.get_mut("claims"), patch.get("claim_types")) {
         (Some(Value::Null), None) => stored["claim_types"] = Value::Null,
@@ -112,7 +115,10 @@ pub(crate) fn stored(patch: &Value, known: &Value) -> Result<Value, Invalid> {
             for (name, value) in claims {
                 let is_kept = known["claims"].get(name) == Some(&*value);
                 if !is_kept && !value.is_null() && TOKEN_CLAIMS.contains(&name.as_str()) {
-                    return Err(Invalid::new(format!("claims.{name}"), "tokens use this name themselves"));
+                    return Err(Invalid::new(
+                        format!("claims.{name}"),
+                        "this claim name is reserved: choose a different name",
+                    ));
                 }
                 if let Some(kind) = type_of(value) {
                     let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);

@@ -21,37 +21,37 @@ const MAX_JWKS_BYTES: usize = 16 << 10;
 /// Seconds that an access token may live at most.
 pub const MAX_ACCESS_TTL_S: u32 = 24 * 3600;
 
-/// A client's profile.
+/// A client's metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, Serialize, Deserialize, JsonSchema)]
 #[cbor(map)]
 #[serde(default, deny_unknown_fields)]
 pub struct Client {
-    /// For people.
+    /// The display name.
     #[n(0)]
     #[serde(rename = "client_name")]
     pub name: String,
-    /// How it proves who it is. A build that does not know the method cannot read the client, so that it never takes a
-    /// confidential client for a public one.
+    /// The client authentication method. A version that does not support the method cannot read the client, so it never
+    /// treats a confidential client as a public one.
     #[n(1)]
     #[serde(rename = "token_endpoint_auth_method")]
     #[schemars(with = "String", extend("enum" = ClientAuthMethod::ALL.map(ClientAuthMethod::name)))]
     pub auth_method: ClientAuthMethod,
-    /// The grants that it may use, by their registered names; names that this build does not know stay.
+    /// The grant types that the client may use, by their registered names. Unrecognized names are preserved.
     #[n(2)]
     #[cbor(default)]
     #[serde(rename = "grant_types")]
     pub grants: BTreeSet<String>,
-    /// The scopes that the client may ask for. Without a `scope` parameter it gets all of them.
+    /// The scopes that the client may request. A request without a `scope` parameter receives all of them.
     #[n(3)]
     #[cbor(default)]
     #[serde(rename = "scope", with = "words")]
     #[schemars(with = "String")]
     pub scopes: BTreeSet<String>,
-    /// Where browsers come back with a code.
+    /// The redirect URIs allowed in authorization requests.
     #[n(4)]
     #[cbor(default)]
     pub redirect_uris: Vec<String>,
-    /// `aud` of its access tokens; empty means the issuer.
+    /// The `aud` claim of the client's access tokens. Defaults to the issuer URL if empty.
     #[n(5)]
     #[cbor(default)]
     pub audience: Vec<String>,
@@ -60,118 +60,118 @@ pub struct Client {
     #[cbor(default)]
     #[serde(skip)]
     pub created: Wall,
-    /// Lifetime of its access tokens in seconds; the configured one if absent.
+    /// The access token lifetime in seconds. Defaults to the configured lifetime.
     #[n(7)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub access_token_ttl_s: Option<u32>,
-    /// Whether the client may introspect every token, and not only those that are meant for it.
+    /// Whether the client may introspect all tokens, not only those intended for it.
     #[n(8)]
     #[cbor(default)]
     pub introspects_all: bool,
-    /// Where people may go after signing out.
+    /// The URIs to which users may be redirected after signing out.
     #[n(9)]
     #[cbor(skip_if = "Vec::is_empty")]
     pub post_logout_redirect_uris: Vec<String>,
-    /// The client's public keys, as JSON.
+    /// The client's public keys, as a JWK Set.
     #[n(10)]
     #[serde(skip_serializing_if = "Option::is_none", with = "json_text")]
     #[schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")]
     pub jwks: Option<String>,
-    /// Where the client publishes its keys.
+    /// The URL of the client's JWK Set.
     #[n(11)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub jwks_uri: Option<String>,
-    /// The algorithm of its ID tokens; ES256 if absent.
+    /// The signing algorithm for ID tokens. Defaults to ES256.
     #[n(12)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id_token_signed_response_alg: Option<String>,
-    /// The algorithm under which userinfo is signed; if absent, it is plain JSON.
+    /// The signing algorithm for userinfo responses. If absent, responses are plain JSON.
     #[n(13)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub userinfo_signed_response_alg: Option<String>,
-    /// The only algorithm of its request objects; if absent, any that is supported.
+    /// The signing algorithm required for request objects. If absent, any supported algorithm is accepted.
     #[n(14)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_object_signing_alg: Option<String>,
-    /// The only algorithm of its client assertions; if absent, any that is supported.
+    /// The signing algorithm required for client assertions. If absent, any supported algorithm is accepted.
     #[n(15)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token_endpoint_auth_signing_alg: Option<String>,
-    /// `pairwise` if the client knows people by names of its own, else `public`.
+    /// `pairwise` if the client receives pairwise subject identifiers, otherwise `public`.
     #[n(16)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub subject_type: Option<String>,
-    /// Clients that share it share pairwise names, too.
+    /// Clients with the same sector identifier receive the same pairwise subject identifiers.
     #[n(17)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sector_identifier_uri: Option<String>,
-    /// `max_age` of requests that name none.
+    /// The default `max_age` for authorization requests.
     #[n(18)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub default_max_age: Option<u32>,
-    /// Whether ID tokens need `auth_time`. They always have it.
+    /// Whether ID tokens must contain `auth_time`. It is always included.
     #[n(19)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub require_auth_time: Option<bool>,
-    /// `acr_values` of requests that name none.
+    /// The default `acr_values` for authorization requests.
     #[n(20)]
     #[cbor(skip_if = "Vec::is_empty")]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub default_acr_values: Vec<String>,
-    /// Where a sign-in can begin that the app did not begin itself.
+    /// The URL at which a third party can start a sign-in to the app.
     #[n(21)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub initiate_login_uri: Option<String>,
-    /// The app's home page.
+    /// The URL of the app's home page.
     #[n(22)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_uri: Option<String>,
-    /// The app's logo.
+    /// The URL of the app's logo.
     #[n(23)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub logo_uri: Option<String>,
-    /// What the app does with people's data.
+    /// The URL of the app's privacy policy.
     #[n(24)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub policy_uri: Option<String>,
-    /// The app's terms.
+    /// The URL of the app's terms of service.
     #[n(25)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tos_uri: Option<String>,
-    /// Addresses of those who answer for the client.
+    /// Contact addresses of those responsible for the client.
     #[n(26)]
     #[cbor(skip_if = "Vec::is_empty")]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub contacts: Vec<String>,
-    /// Where the client hears that somebody signed out (OpenID Connect Back-Channel Logout).
+    /// The URL that receives logout tokens when a user signs out (OpenID Connect Back-Channel Logout).
     #[n(27)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backchannel_logout_uri: Option<String>,
-    /// Whether logout tokens need `sid`. They always have it.
+    /// Whether logout tokens must contain `sid`. It is always included.
     #[n(28)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backchannel_logout_session_required: Option<bool>,
-    /// Whether its tokens are always bound to a key of the client (RFC 9449, section 5.2).
+    /// Whether the client's access tokens must be bound to a DPoP key (RFC 9449, section 5.2).
     #[n(29)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dpop_bound_access_tokens: Option<bool>,
-    /// Whether its authorization requests have to be pushed (RFC 9126, section 6).
+    /// Whether the client must use pushed authorization requests (RFC 9126, section 6).
     #[n(30)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub require_pushed_authorization_requests: Option<bool>,
-    /// Whether the client may ask for a code without a challenge (RFC 7636). A public client never may.
+    /// Whether the client may request a code without PKCE (RFC 7636). Public clients must always use PKCE.
     #[n(31)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pkce_optional: Option<bool>,
-    /// Whether people are asked before the client gets tokens for them.
+    /// Whether users must consent before the client receives tokens for them.
     #[n(32)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub consent_required: Option<bool>,
-    /// Whether the FAPI 2.0 Security Profile holds for all that the client does.
+    /// Whether the FAPI 2.0 Security Profile is enforced for the client.
     #[n(33)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fapi2: Option<bool>,
-    /// Whether the client registered itself, so that no administrator vouches for it.
+    /// Whether the client was created by dynamic registration rather than by an administrator.
     #[n(34)]
     #[serde(skip)]
     pub is_self_registered: Option<bool>,
@@ -179,61 +179,62 @@ pub struct Client {
     #[n(35)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub application_type: Option<String>,
-    /// The subject of its certificate, if that is how it proves itself: `CN=bank,O=Example` (RFC 4514).
+    /// The subject DN of the client certificate, for `tls_client_auth`: `CN=bank,O=Example` (RFC 4514).
     #[n(36)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_client_auth_subject_dn: Option<String>,
-    /// The host name in its certificate, in the place of a subject.
+    /// The DNS name in the client certificate, as an alternative to the subject DN.
     #[n(37)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_client_auth_san_dns: Option<String>,
-    /// The address in its certificate, in the place of a subject.
+    /// The URI in the client certificate, as an alternative to the subject DN.
     #[n(38)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_client_auth_san_uri: Option<String>,
-    /// The IP address in its certificate, in the place of a subject.
+    /// The IP address in the client certificate, as an alternative to the subject DN.
     #[n(39)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_client_auth_san_ip: Option<String>,
-    /// The e-mail address in its certificate, in the place of a subject.
+    /// The email address in the client certificate, as an alternative to the subject DN.
     #[n(40)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_client_auth_san_email: Option<String>,
-    /// Whether its tokens are always bound to the certificate of its connection (RFC 8705, section 3.4).
+    /// Whether the client's access tokens must be bound to its TLS client certificate (RFC 8705, section 3.4).
     #[n(41)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_client_certificate_bound_access_tokens: Option<bool>,
-    /// The algorithm of signed answers about tokens (RFC 9701); ES256 if absent.
+    /// The signing algorithm for introspection responses (RFC 9701). Defaults to ES256.
     #[n(42)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub introspection_signed_response_alg: Option<String>,
-    /// Types of things that the client may ask for one by one (RFC 9396, section 10).
+    /// The `authorization_details` types that the client may request (RFC 9396, section 10).
     #[n(43)]
     #[cbor(skip_if = "Vec::is_empty")]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub authorization_details_types: Vec<String>,
-    /// Whether its ID tokens carry the claims of the granted scopes, as userinfo has them.
+    /// Whether ID tokens include the claims of the granted scopes, as userinfo responses do.
     #[n(44)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id_token_claims: Option<bool>,
-    /// The groups that the client hears of, where it has the scope `groups`; `wiki-*` stands for all that begin so. All groups, if absent.
+    /// The groups disclosed to the client with the scope `groups`. A trailing `*`, as in `wiki-*`, matches any suffix.
+    /// Defaults to all groups.
     #[n(45)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token_groups: Option<Vec<String>>,
-    /// Whether its authorization requests have to be signed (RFC 9101, section 10.5).
+    /// Whether the client must sign its authorization requests (RFC 9101, section 10.5).
     #[n(46)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub require_signed_request_object: Option<bool>,
-    /// Names the creation of a client whose id was given: only a secret that was made with it counts.
+    /// Identifies the creation of a client with a chosen ID. Only a secret from the same creation is valid.
     #[n(47)]
     #[cbor(with = "minicbor::bytes")]
     #[serde(skip)]
     pub creation: Option<[u8; 16]>,
-    /// Whether its secret was given, so that it may be known to everybody who has the app.
+    /// Whether the client secret was supplied rather than generated, so any user of the app may know it.
     #[n(48)]
     #[serde(skip)]
     pub has_given_secret: Option<bool>,
-    /// The recipe by which the app was registered, and what was chosen for it.
+    /// The recipe used to register the app, and the options chosen for it.
     #[n(49)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recipe: Option<BTreeMap<String, String>>,
@@ -337,10 +338,10 @@ impl Client {
 /// An empty name would match every certificate that lacks this kind of name.
 fn check_certificate_name(field: &'static str, name: &str) -> Result<(), Invalid> {
     if name.trim().is_empty() {
-        return Err(Invalid::new(field, "a name of a certificate is needed, or null"));
+        return Err(Invalid::new(field, "must be a name from the client certificate, or null"));
     }
     if field == "tls_client_auth_san_ip" && name.parse::<core::net::IpAddr>().is_err() {
-        return Err(Invalid::new(field, "an address such as 10.0.0.1 is needed"));
+        return Err(Invalid::new(field, "must be an IP address such as 10.0.0.1"));
     }
     check_text(field, name, MAX_URI_BYTES)
 }
@@ -353,7 +354,7 @@ impl Member for Client {
     fn check(&self) -> Result<(), Invalid> {
         check_text("client_name", &self.name, 256)?;
         if self.name.trim().is_empty() {
-            return Err(Invalid::new("client_name", "a name that people can read is needed"));
+            return Err(Invalid::new("client_name", "the app's name must not be empty"));
         }
         check_texts("grant_types", self.grants.iter(), MAX_ENTRIES, 128)?;
         check_texts("scope", self.scopes.iter(), MAX_ENTRIES, 256)?;
@@ -363,10 +364,13 @@ impl Member for Client {
         check_texts("post_logout_redirect_uris", farewells, MAX_ENTRIES, MAX_URI_BYTES)?;
         check_texts("audience", self.audience.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         if self.audience.iter().any(|audience| audience.trim().is_empty()) {
-            return Err(Invalid::new("audience", "an audience is not empty"));
+            return Err(Invalid::new("audience", "an audience must not be empty"));
         }
         if self.access_token_ttl_s.is_some_and(|ttl| !(1..=MAX_ACCESS_TTL_S).contains(&ttl)) {
-            return Err(Invalid::new("access_token_ttl_s", format!("1 to {MAX_ACCESS_TTL_S} seconds")));
+            return Err(Invalid::new(
+                "access_token_ttl_s",
+                format!("must be between 1 and {MAX_ACCESS_TTL_S} seconds"),
+            ));
         }
         check_text("jwks", self.jwks.as_deref().unwrap_or_default(), MAX_JWKS_BYTES)?;
         let addresses = self.addresses().into_iter();

@@ -186,7 +186,7 @@ impl<'b, C> Decode<'b, C> for ClientAuthMethod {
     fn decode(d: &mut minicbor::Decoder<'b>, _: &mut C) -> Result<ClientAuthMethod, minicbor::decode::Error> {
         let name = d.str()?;
         ClientAuthMethod::parse(name)
-            .ok_or_else(|| minicbor::decode::Error::message("an unknown authentication method"))
+            .ok_or_else(|| minicbor::decode::Error::message("unknown client authentication method"))
     }
 }
 
@@ -200,7 +200,8 @@ impl<'de> Deserialize<'de> for ClientAuthMethod {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<ClientAuthMethod, D::Error> {
         let name = String::deserialize(deserializer)?;
         let names = || ClientAuthMethod::ALL.map(ClientAuthMethod::name).join(", ");
-        ClientAuthMethod::parse(&name).ok_or_else(|| serde::de::Error::custom(format!("takes one of {}", names())))
+        ClientAuthMethod::parse(&name)
+            .ok_or_else(|| serde::de::Error::custom(format!("the authentication method must be one of {}", names())))
     }
 }
 

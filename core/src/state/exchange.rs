@@ -14,15 +14,15 @@ use crate::fault::Invalid;
 /// Entries of each list.
 const MAX_ENTRIES: usize = 128;
 
-/// A rule for one client, whose id is the name of the rule.
+/// A token exchange rule for one client. The rule's name is the client ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, Serialize, Deserialize, JsonSchema)]
 #[cbor(map)]
 #[serde(default, deny_unknown_fields)]
 pub struct ExchangeRule {
-    /// For which services the new tokens may be.
+    /// The audiences for which exchanged tokens may be issued.
     #[n(0)]
     pub audience: BTreeSet<String>,
-    /// Which scopes they may have.
+    /// The scopes that exchanged tokens may have.
     #[n(1)]
     pub scopes: BTreeSet<String>,
 }
@@ -34,7 +34,7 @@ impl Member for ExchangeRule {
     fn check(&self) -> Result<(), Invalid> {
         check_texts("audience", self.audience.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         if self.audience.is_empty() || self.audience.iter().any(|audience| audience.trim().is_empty()) {
-            return Err(Invalid::new("audience", "the services for which new tokens may be, at least one"));
+            return Err(Invalid::new("audience", "must list at least one service for which tokens may be issued"));
         }
         check_texts("scopes", self.scopes.iter(), MAX_ENTRIES, MAX_ID_BYTES)?;
         self.scopes.iter().try_for_each(|scope| check_token("scopes", scope))
@@ -46,7 +46,7 @@ impl Plain for ExchangeRule {
 
     fn check_id(id: &str) -> Result<(), Invalid> {
         check_text("exchange-rule", id, MAX_ID_BYTES)?;
-        if id.is_empty() { Err(Invalid::new("exchange-rule", "the id of a client")) } else { Ok(()) }
+        if id.is_empty() { Err(Invalid::new("exchange-rule", "the name must be a client ID")) } else { Ok(()) }
     }
 
     fn sample(number: u64) -> ExchangeRule {

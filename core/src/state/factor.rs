@@ -119,7 +119,7 @@ mod key_bytes {
     pub fn decode<C>(d: &mut Decoder<'_>, _: &mut C) -> Result<JwsPublicKey, Error> {
         let bytes = d.bytes()?;
         let key = JwsAlgorithm::ALL.into_iter().find_map(|algorithm| JwsPublicKey::from_bytes(algorithm, bytes));
-        key.ok_or_else(|| Error::message("no algorithm that is known here has keys of this length"))
+        key.ok_or_else(|| Error::message("no supported algorithm uses keys of this length"))
     }
 }
 
@@ -167,7 +167,7 @@ impl Member for Passkey {
         check_text("name", &self.name, 64)?;
         match (1..=MAX_CREDENTIAL_BYTES).contains(&self.credential.len()) {
             true => Ok(()),
-            false => Err(Invalid::new("credential", format!("1 to {MAX_CREDENTIAL_BYTES} bytes"))),
+            false => Err(Invalid::new("credential", format!("must be 1 to {MAX_CREDENTIAL_BYTES} bytes long"))),
         }
     }
 }
@@ -179,7 +179,7 @@ impl Member for RecoveryCodes {
     fn check(&self) -> Result<(), Invalid> {
         match self.hashes.len() <= MAX_RECOVERY_CODES {
             true => Ok(()),
-            false => Err(Invalid::new("hashes", format!("at most {MAX_RECOVERY_CODES}"))),
+            false => Err(Invalid::new("hashes", format!("must contain at most {MAX_RECOVERY_CODES} items"))),
         }
     }
 }

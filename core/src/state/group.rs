@@ -19,15 +19,15 @@ const BETWEEN: char = '\u{1f}';
 #[cbor(map)]
 #[serde(default, deny_unknown_fields)]
 pub struct Group {
-    /// For people.
+    /// A description of the group.
     #[n(0)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// Claims that every member has.
+    /// Claims that apply to every member.
     #[n(1)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub claims: Option<Claims>,
-    /// Whether the group cannot be deleted.
+    /// Whether the group is protected from deletion.
     #[n(2)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protected: Option<bool>,

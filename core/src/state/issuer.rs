@@ -17,32 +17,32 @@ const MAX_SUBJECTS: usize = 256;
 /// Bytes of its keys.
 const MAX_JWKS_BYTES: usize = 16 << 10;
 
-/// An outside issuer.
+/// An external token issuer that this server trusts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, Serialize, Deserialize, JsonSchema)]
 #[cbor(map)]
 #[serde(default, deny_unknown_fields)]
 pub struct TrustedIssuer {
-    /// `iss` of its tokens.
+    /// The `iss` claim of the issuer's tokens.
     #[n(0)]
     pub issuer: String,
-    /// Where it publishes its keys.
+    /// The URL of the issuer's JWK Set.
     #[n(1)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub jwks_uri: Option<String>,
-    /// Its keys, as JSON, if they are not at an address.
+    /// The issuer's JWK Set, as an alternative to `jwks_uri`.
     #[n(2)]
     #[serde(skip_serializing_if = "Option::is_none", with = "json_text")]
     #[schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")]
     pub jwks: Option<String>,
-    /// `aud` of its tokens; if absent, our own issuer.
+    /// The required `aud` claim of the issuer's tokens. Defaults to this server's issuer URL.
     #[n(3)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub audience: Option<String>,
-    /// Maps a `sub` of this issuer to the client whose tokens it gets. A star at the end of a `sub` matches any rest.
+    /// Maps a `sub` of this issuer to the client for which it may obtain tokens. A trailing `*` matches any suffix.
     #[n(4)]
     #[cbor(default)]
     pub subjects: BTreeMap<String, String>,
-    /// Whether `/introspect` tells about its tokens.
+    /// Whether `/introspect` accepts the issuer's tokens.
     #[n(5)]
     #[cbor(default)]
     pub introspected: bool,
@@ -66,21 +66,24 @@ impl Member for TrustedIssuer {
     fn check(&self) -> Result<(), Invalid> {
         check_text("issuer", &self.issuer, MAX_URI_BYTES)?;
         if self.issuer.is_empty() {
-            return Err(Invalid::new("issuer", "the iss of its tokens is needed"));
+            return Err(Invalid::new("issuer", "must be set to the iss claim of the issuer's tokens"));
         }
         if self.jwks.is_some() == self.jwks_uri.is_some() {
-            return Err(Invalid::new("jwks_uri", "its keys are needed: in jwks, or at an address"));
+            return Err(Invalid::new(
+                "jwks_uri",
+                "set exactly one of jwks and jwks_uri to provide the issuer's public keys",
+            ));
         }
         check_text("jwks_uri", self.jwks_uri.as_deref().unwrap_or_default(), MAX_URI_BYTES)?;
         check_text("jwks", self.jwks.as_deref().unwrap_or_default(), MAX_JWKS_BYTES)?;
         check_text("audience", self.audience.as_deref().unwrap_or_default(), MAX_URI_BYTES)?;
         if self.subjects.len() > MAX_SUBJECTS {
-            return Err(Invalid::new("subjects", format!("at most {MAX_SUBJECTS}")));
+            return Err(Invalid::new("subjects", format!("must contain at most {MAX_SUBJECTS} items")));
         }
         if self.subjects.contains_key("*") || self.subjects.contains_key("") {
             return Err(Invalid::new(
                 "subjects",
-                "a subject names somebody: `*` alone would let in whoever that issuer knows",
+                "a subject must not be empty or `*` alone, which would match every subject of that issuer",
             ));
         }
         let texts = self.subjects.iter().flat_map(|(subject, client)| [subject, client]);

@@ -51,7 +51,7 @@ pub fn spelled(typed: &str) -> String {
 pub fn new_login_name(typed: &str) -> Result<String, Invalid> {
     let inner = typed.trim_matches(|char: char| char.is_whitespace() || is_invisible(char));
     if let Some(hidden) = inner.chars().find(|char| is_invisible(*char)) {
-        let problem = format!("nobody can see the character U+{:04X} in it: type the name anew", u32::from(hidden));
+        let problem = format!("contains the invisible character U+{:04X}: type the name again", u32::from(hidden));
         return Err(Invalid::new("user", problem));
     }
     let name = form(typed);
@@ -71,7 +71,7 @@ pub fn email_address(typed: &str) -> Result<String, Invalid> {
     });
     match has_shape && address.len() <= MAX_EMAIL_BYTES && !address.contains(is_odd) {
         true => Ok(address.nfc().collect()),
-        false => Err(Invalid::new("email", "one address and nothing else, such as eva@example.org")),
+        false => Err(Invalid::new("email", "must be a single email address, such as eva@example.org")),
     }
 }
 

@@ -13,7 +13,7 @@ use crate::fault::Invalid;
 #[cbor(map)]
 #[serde(deny_unknown_fields)]
 pub struct Scope {
-    /// What the consent page says.
+    /// The description shown on the consent page.
     #[n(0)]
     #[cbor(default)]
     #[serde(default)]

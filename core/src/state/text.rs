@@ -12,7 +12,9 @@ pub const MAX_URI_BYTES: usize = 1024;
 pub(crate) fn check_text(field: &'static str, text: &str, max: usize) -> Result<(), Invalid> {
     match text.len() <= max && !text.chars().any(char::is_control) {
         true => Ok(()),
-        false => Err(Invalid::new(field, format!("at most {max} bytes without control characters"))),
+        false => {
+            Err(Invalid::new(field, format!("must be at most {max} bytes long and contain no control characters")))
+        }
     }
 }
 
@@ -24,7 +26,7 @@ pub(crate) fn check_texts<'a>(
     max_bytes: usize,
 ) -> Result<(), Invalid> {
     if texts.len() > max_entries {
-        return Err(Invalid::new(field, format!("at most {max_entries} entries")));
+        return Err(Invalid::new(field, format!("must contain at most {max_entries} entries")));
     }
     texts.into_iter().try_for_each(|text| check_text(field, text, max_bytes))
 }
@@ -33,7 +35,10 @@ pub(crate) fn check_texts<'a>(
 pub fn check_name(field: &'static str, name: &str) -> Result<(), Invalid> {
     check_text(field, name, MAX_NAME_BYTES)?;
     match name.is_empty() || name.trim() != name {
-        true => Err(Invalid::new(field, format!("1 to {MAX_NAME_BYTES} bytes, without a space at the ends"))),
+        true => Err(Invalid::new(
+            field,
+            format!("must be 1 to {MAX_NAME_BYTES} bytes long, without leading or trailing spaces"),
+        )),
         false => Ok(()),
     }
 }
@@ -44,7 +49,7 @@ pub(crate) fn check_token(field: &'static str, name: &str) -> Result<(), Invalid
     if !name.is_empty() && name.len() <= MAX_ID_BYTES && name.bytes().all(is_allowed) {
         return Ok(());
     }
-    let right = format!("1 to {MAX_ID_BYTES} printable ASCII characters other than space, \" and \\");
+    let right = format!("must be 1 to {MAX_ID_BYTES} printable ASCII characters other than space, \" and \\");
     Err(Invalid::new(field, right))
 }
 
@@ -59,31 +64,32 @@ pub(crate) fn check_redirect_uri(field: &'static str, uri: &str, is_vouched_for:
     let refuse = |problem: &str| Err(Invalid::new(field, format!("{uri:?}: {problem}")));
     check_characters(field, uri)?;
     if uri.contains('#') {
-        return refuse("a redirect URI has no fragment (RFC 6749, section 3.1.2)");
+        return refuse("a redirect URI must not contain a fragment (RFC 6749, section 3.1.2)");
     }
     if uri.contains('*') {
         return refuse(
-            "a star stands for nothing here: give each address as the app sends it, several with a comma between",
+            "wildcards are not supported: list each redirect URI exactly as the app sends it, separated by commas",
         );
     }
     let Some((scheme, rest)) = parts(uri) else {
-        return refuse(&format!("an absolute URI is needed, such as {EXAMPLE}"));
+        return refuse(&format!("must be an absolute URI, such as {EXAMPLE}"));
     };
     if matches!(scheme.as_str(), "https" | "http") {
         return check_host(rest).or_else(&refuse);
     }
     if OF_NO_APP.contains(&scheme.as_str()) {
-        return refuse(&format!("no app is behind {scheme}: give https, http, or the scheme of an app"));
+        return refuse(&format!("the scheme {scheme} is not allowed: use https, http or the app's custom scheme"));
     }
     if !is_vouched_for && !scheme.contains('.') {
         return refuse(
-            "http, https, or a scheme of the app's own with a dot in it, such as com.example.app (RFC 8252)",
+            "the scheme must be http, https or a custom scheme that contains a dot, such as com.example.app (RFC \
+             8252)",
         );
     }
     match rest.split(['/', '?']).next().unwrap_or_default() {
-        "" if rest.is_empty() => refuse("nothing follows the scheme"),
+        "" if rest.is_empty() => refuse("the URI has no host or path after the scheme"),
         port if !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit()) => {
-            refuse("https:// or http:// is missing in front of the host")
+            refuse("the URI has no scheme: add https:// or http:// before the host")
         }
         _ => Ok(()),
     }
@@ -97,7 +103,9 @@ pub(crate) fn check_address(field: &'static str, address: &str) -> Result<(), In
         Some((scheme, rest)) if scheme == "https" || scheme == "http" && is_on_this_machine(address) => {
             check_host(rest).or_else(&refuse)
         }
-        _ => refuse("an https address is needed, such as https://app.example/ (http only on this machine)"),
+        _ => {
+            refuse("must be an https URL, such as https://app.example/ (http is allowed only for loopback addresses)")
+        }
     }
 }
 
@@ -138,12 +146,13 @@ pub(crate) fn with_small_host(uri: &str) -> String {
 fn check_characters(field: &'static str, uri: &str) -> Result<(), Invalid> {
     let is_of_uri = |byte: u8| byte.is_ascii_graphic() && !br#""<>\^`{|}"#.contains(&byte);
     if uri.len() > MAX_URI_BYTES {
-        return Err(Invalid::new(field, format!("at most {MAX_URI_BYTES} bytes each")));
+        return Err(Invalid::new(field, format!("each URI must be at most {MAX_URI_BYTES} bytes long")));
     }
     match uri.bytes().all(is_of_uri) {
         true => Ok(()),
         false => {
-            let right = "a URI is printable ASCII without spaces; the rest is percent-encoded";
+            let right = "the URI contains a character that is not allowed: percent-encode spaces, special and \
+                 non-ASCII characters";
             Err(Invalid::new(field, format!("{uri:?}: {right}")))
         }
     }
@@ -157,9 +166,9 @@ fn check_host(rest: &str) -> Result<(), &'static str> {
         None => (authority, true),
     };
     match host {
-        named if named.contains('@') => Err("a host is needed, without a user name"),
-        "" => Err("a host is needed, as in https://app.example/callback"),
-        _ if !port => Err("a port is a number up to 65535"),
+        named if named.contains('@') => Err("the URI must not contain a username before the host"),
+        "" => Err("the URI must include a host, as in https://app.example/callback"),
+        _ if !port => Err("the port must be a number no greater than 65535"),
         _ => Ok(()),
     }
 }

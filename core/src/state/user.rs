@@ -14,8 +14,8 @@ use crate::crdt::hex_of;
 use crate::fault::Invalid;
 use crate::time::Wall;
 
-/// What is known of a person: the standard claims of OpenID Connect Core, section 5.1, and others. `sub` and `preferred_username`
-/// follow from elsewhere.
+/// A user's profile: the standard claims of OpenID Connect Core, section 5.1, and custom claims. `sub` and
+/// `preferred_username` are derived from the account.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, Serialize, Deserialize, JsonSchema)]
 #[cbor(map)]
 #[serde(default, deny_unknown_fields)]
@@ -72,11 +72,11 @@ pub struct Profile {
     #[n(16)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<Address>,
-    /// Claims beyond the standard ones; those of the user's groups come on top.
+    /// Custom claims. The claims of the user's groups are added to these.
     #[n(17)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub claims: Option<Claims>,
-    /// Whether the user cannot be deleted.
+    /// Whether the user is protected from deletion.
     #[n(18)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protected: Option<bool>,
@@ -84,8 +84,9 @@ pub struct Profile {
     #[n(19)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub claim_types: Option<ClaimTypes>,
-    /// For whom it was written. Of two people who got one login name at the same time, one keeps it, and nothing of the other. Profiles of
-    /// older builds name nobody, and count for whoever has the name.
+    /// The subject that the profile belongs to. If two users are created concurrently with the same username, one keeps
+    /// it and inherits nothing from the other. Profiles written by older versions have no subject and apply to the
+    /// current owner of the username.
     #[n(20)]
     #[serde(skip)]
     pub sub: Option<Sub>,
@@ -215,7 +216,7 @@ impl Member for Profile {
             check_text(field, text.as_deref().unwrap_or_default(), max)?;
         }
         if self.email.as_deref().is_some_and(|email| !email.contains('@')) {
-            return Err(Invalid::new("email", "an address such as ada@example.org"));
+            return Err(Invalid::new("email", "must be an email address such as ada@example.org"));
         }
         self.address.as_ref().map_or(Ok(()), Address::check)?;
         claims::check(self.claims.as_ref(), self.claim_types.as_ref())

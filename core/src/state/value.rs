@@ -48,7 +48,10 @@ impl Value {
     fn bounded(name: &'static str, raw: Vec<u8>) -> Result<Value, Invalid> {
         match raw.len() <= MAX_VALUE_BYTES {
             true => Ok(Value::from_bytes(&raw)),
-            false => Err(Invalid::new(name, format!("all fields together take at most {MAX_VALUE_BYTES} bytes"))),
+            false => Err(Invalid::new(
+                name,
+                format!("the total size of all fields must not exceed {MAX_VALUE_BYTES} bytes"),
+            )),
         }
     }
 

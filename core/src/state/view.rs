@@ -105,7 +105,10 @@ pub struct Readiness {
 impl Readiness {
     /// The readiness of a node whose first write is not durable yet.
     pub fn starting() -> Readiness {
-        Readiness { reasons: vec![("starting", "the first write is under way".into())], ..Readiness::default() }
+        Readiness {
+            reasons: vec![("starting", "this node is starting, and its first database write is in progress".into())],
+            ..Readiness::default()
+        }
     }
 
     /// Whether nothing stands against serving.

@@ -70,14 +70,14 @@ pub(super) fn read_replica(d: &mut Decoder<'_>) -> Result<ReplicaId, WireFault> 
 
 /// Reads an index into the table, and returns the replica id there.
 pub(super) fn read_place(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<ReplicaId, WireFault> {
-    let place = usize::try_from(d.u32()?).map_err(|_| WireFault("a place beyond the table"))?;
-    table.get(place).copied().ok_or(WireFault("a place beyond the table"))
+    let place = usize::try_from(d.u32()?).map_err(|_| WireFault("a replica index is out of range"))?;
+    table.get(place).copied().ok_or(WireFault("a replica index is out of range"))
 }
 
 pub(super) fn read_seq(d: &mut Decoder<'_>) -> Result<u64, WireFault> {
     match d.u64()? {
         seq @ 1..=MAX_SEQ => Ok(seq),
-        _ => Err(WireFault("a sequence number out of range")),
+        _ => Err(WireFault("a sequence number is out of range")),
     }
 }
 
@@ -107,14 +107,14 @@ pub(super) fn read_cell(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Cell
     let ops = list(d, MAX_OPS, |d| {
         let len = array(d, 4)?;
         if len < 3 {
-            return Err(WireFault("an op has three or four parts"));
+            return Err(WireFault("an operation must have three or four elements"));
         }
         let dot = Dot { replica: read_place(d, table)?, seq: read_seq(d)? };
         let hlc = Hlc(d.u64()?);
         let value = if len == 4 { Some(read_value(d)?) } else { None };
         Ok(Op { dot, hlc, value })
     })?;
-    Cell::from_ops(ops).map_err(|_| WireFault("a cell that no replica could have made"))
+    Cell::from_ops(ops).map_err(|_| WireFault("a cell contains inconsistent operations"))
 }
 
 fn read_value(d: &mut Decoder<'_>) -> Result<Value, WireFault> {

@@ -48,7 +48,7 @@ pub fn decode_answer(bytes: &[u8]) -> Result<(CodeClaim, ClaimStatus), Reject> {
             0 => Ok((claim, ClaimStatus::Unknown)),
             1 => Ok((claim, ClaimStatus::Granted)),
             2 => Ok((claim, ClaimStatus::Spent)),
-            _ => Err(WireFault("the status of a claim is 0, 1 or 2")),
+            _ => Err(WireFault("a claim status must be 0, 1 or 2")),
         }
     };
     decoded(bytes, read).map_err(|_| Reject::Malformed)
@@ -61,7 +61,7 @@ fn write_claim(e: &mut Enc<'_>, fields: u64, claim: &CodeClaim) -> Step {
 fn read_claim(d: &mut Decoder<'_>, fields: usize) -> Result<CodeClaim, WireFault> {
     tuple(d, fields)?;
     if d.u8()? != VERSION {
-        return Err(WireFault("a claim has version 1"));
+        return Err(WireFault("unsupported claim version"));
     }
     Ok(CodeClaim { grant: GrantId(fixed(d)?), redemption: fixed(d)? })
 }

@@ -22,9 +22,9 @@ pub fn is_former(value: &[u8]) -> bool {
 /// If the row has not the earlier version.
 pub fn value(bytes: &[u8]) -> Result<Vec<u8>, WireFault> {
     let mut d = Decoder::new(bytes);
-    let fields = d.array()?.ok_or(WireFault("lengths must be definite"))?;
+    let fields = d.array()?.ok_or(WireFault("indefinite lengths are not allowed"))?;
     if d.u32()? != FORMER {
-        return Err(WireFault("a row of another version"));
+        return Err(WireFault("unsupported row version"));
     }
     let rest = &bytes[d.position()..];
     let mut out = encoded_in(Vec::with_capacity(bytes.len()), |e| e.array(fields)?.u32(VERSION)?.ok());
@@ -37,19 +37,19 @@ pub fn value(bytes: &[u8]) -> Result<Vec<u8>, WireFault> {
 /// # Errors
 /// If the row does not hold a revocation.
 pub fn revocation(key: &[u8], value: &[u8]) -> Result<(Vec<u8>, Vec<u8>), WireFault> {
-    let fault = WireFault("a revocation has a kind and 16 bytes");
+    let fault = WireFault("a revocation key must consist of a kind and 16 bytes");
     let (kind, id) = key.split_first().ok_or(fault)?;
     let id = id.try_into().map_err(|_| fault)?;
     let entry_id = match kind {
         0 => EntryId::token(id),
         1 => EntryId::session(id),
-        _ => return Err(WireFault("a revocation of a kind that no build wrote")),
+        _ => return Err(WireFault("unknown revocation kind")),
     };
     let expiry = decoded(value, |d| {
         tuple(d, 2)?;
         match d.u32()? {
             FORMER => Ok(Wall(d.u64()?)),
-            _ => Err(WireFault("a row of another version")),
+            _ => Err(WireFault("unsupported row version")),
         }
     })?;
     Ok((entry_key(entry_id), entry(expiry, &EntryValue::default())))

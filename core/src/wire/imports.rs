@@ -39,7 +39,7 @@ impl ImportRecord {
     /// # Errors
     /// If the bytes are malformed, truncated within a line, or longer than [`MAX_BYTES`].
     pub fn from_bytes(bytes: &[u8]) -> Result<ImportRecord, WireFault> {
-        let malformed = WireFault("a malformed import record");
+        let malformed = WireFault("malformed import record");
         let text = std::str::from_utf8(bytes).ok().filter(|text| text.len() <= MAX_BYTES && text.ends_with('\n'));
         let mut lines = text.ok_or(malformed)?.lines();
         if lines.next() != Some(HEADER) {

@@ -394,13 +394,13 @@ fn read_body(d: &mut Decoder<'_>) -> Result<Body, WireFault> {
                 0 => Reject::ClockDrift,
                 1 => Reject::Superseded,
                 2 => Reject::Stale,
-                _ => return Err(WireFault("an unknown reason")),
+                _ => return Err(WireFault("unknown rejection reason")),
             };
             let answers = fixed(d)?;
             let record = if d.datatype()? == Type::Null { d.null().map(|()| None)? } else { Some(read_record(d)?) };
             Ok(Body::Refusal(FrameRefusal { reason, answers, record }))
         }
-        _ => Err(WireFault("an unknown kind of message")),
+        _ => Err(WireFault("unknown message kind")),
     }
 }
 
@@ -437,7 +437,7 @@ fn read_message(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Message, Wir
         }
         Ok(true)
     })?;
-    if seen & 0x801ff == 0x801ff { Ok(message) } else { Err(WireFault("a message without one of its fields")) }
+    if seen & 0x801ff == 0x801ff { Ok(message) } else { Err(WireFault("a message is missing a required field")) }
 }
 
 fn read_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Part, WireFault> {
@@ -447,7 +447,7 @@ fn read_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Part, WireFault
     let marks = list(d, MAX_VECTOR, |d| read_mark(d, table))?;
     let cells = list(d, MAX_PART_CELLS, |d| {
         if array(d, 3)? != 3 {
-            return Err(WireFault("a cell has three parts"));
+            return Err(WireFault("a cell must have three elements"));
         }
         let key = read_key(d)?;
         let cell = read_cell(d, table)?;
@@ -476,7 +476,7 @@ fn read_version(d: &mut Decoder<'_>) -> Result<(NodeId, u64), WireFault> {
 fn read_arrival(d: &mut Decoder<'_>) -> Result<Arrival, WireFault> {
     let len = array(d, 4)?;
     if len < 3 {
-        return Err(WireFault("an expiring entry has three or four parts"));
+        return Err(WireFault("an expiring entry must have three or four elements"));
     }
     let (kind, id, expiry) = (EntryKind(d.u8()?), fixed(d)?, Wall(d.u64()?));
     let value = if len == 4 { d.bytes()? } else { &[] };

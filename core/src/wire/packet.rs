@@ -131,7 +131,7 @@ fn head(d: &mut Decoder<'_>) -> Result<(Option<u64>, u64), Error> {
 }
 
 fn rest(d: &mut Decoder<'_>) -> Result<Packet, Error> {
-    let purpose = Purpose::from_code(d.u8()?).ok_or_else(|| Error::message("an unknown purpose"))?;
+    let purpose = Purpose::from_code(d.u8()?).ok_or_else(|| Error::message("unknown packet purpose"))?;
     let (cluster, sender, receiver) = (id(d)?, id(d)?, id(d)?);
     let (incarnation, sent, nonce) = (d.u64()?, Wall(d.u64()?), id(d)?);
     let body = d.bytes()?.to_vec();
@@ -139,5 +139,5 @@ fn rest(d: &mut Decoder<'_>) -> Result<Packet, Error> {
 }
 
 fn id(d: &mut Decoder<'_>) -> Result<[u8; 16], Error> {
-    d.bytes()?.try_into().map_err(|_| Error::message("an identifier has 16 bytes"))
+    d.bytes()?.try_into().map_err(|_| Error::message("an identifier must be 16 bytes long"))
 }

@@ -60,7 +60,7 @@ fn versioned<T>(bytes: &[u8], read: impl FnOnce(&mut Decoder<'_>) -> Result<T, W
     }
     let whole = |d: &mut Decoder<'_>| {
         if array(d, 3)? != 3 {
-            return Err(WireFault("a question and an answer have three parts"));
+            return Err(WireFault("a query or its response must have three elements"));
         }
         d.u8()?;
         read(d)

@@ -41,7 +41,7 @@ pub fn verify(record: &NodeRecord, key: &dyn VerifyingKey, cluster: &[u8; 16]) -
 /// If the bytes are not a record.
 pub fn decode(raw: &Arc<[u8]>, signature: Signature) -> Result<NodeRecord, WireFault> {
     if raw.len() > MAX_RECORD_BYTES {
-        return Err(WireFault("a record is too long"));
+        return Err(WireFault("a node record is too long"));
     }
     let mut record = decoded(raw, read)?;
     record.raw = raw.clone();
@@ -198,7 +198,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         }
         Ok(true)
     })?;
-    let missing = WireFault("a record without one of its fields");
+    let missing = WireFault("a node record is missing a required field");
     token_keys.extend(further);
     Ok(NodeRecord {
         node: node.ok_or(missing)?,

@@ -49,8 +49,8 @@ pub fn cell_key(key: &CellId) -> Vec<u8> {
 /// # Errors
 /// If the bytes are malformed.
 pub fn read_cell_key(bytes: &[u8]) -> Result<CellId, WireFault> {
-    let (collection, id) = bytes.split_first().ok_or(WireFault("an empty key"))?;
-    let id = std::str::from_utf8(id).map_err(|_| WireFault("an id that is no text"))?;
+    let (collection, id) = bytes.split_first().ok_or(WireFault("a cell key is empty"))?;
+    let id = std::str::from_utf8(id).map_err(|_| WireFault("a cell ID is not valid UTF-8"))?;
     Ok(CellId::new(Collection(*collection), id))
 }
 
@@ -170,7 +170,7 @@ pub fn entry(expiry: Wall, value: &EntryValue) -> Vec<u8> {
 /// # Errors
 /// If the bytes are malformed.
 pub fn read_entry(key: &[u8], value: &[u8]) -> Result<(EntryKind, [u8; 16], Wall, EntryValue), WireFault> {
-    let fault = WireFault("the key of an expiring entry has 25 bytes");
+    let fault = WireFault("the key of an expiring entry must be 25 bytes long");
     let (kind, rest) = key.split_first().ok_or(fault)?;
     let (id, slot) = rest.split_first_chunk::<16>().ok_or(fault)?;
     if slot.len() != 8 {
@@ -300,7 +300,7 @@ fn versioned<'b, T>(
         tuple(d, len)?;
         match d.u32()? {
             VERSION => read(d),
-            _ => Err(WireFault("a row of another version")),
+            _ => Err(WireFault("unsupported row version")),
         }
     })
 }

@@ -31,7 +31,7 @@ async fn download(State(app): State<Arc<App>>) -> Response {
             (headers, certificate).into_response()
         }
         None => {
-            ApiError::new(404, "not_found", "no authority of this cluster signed the certificate that callers see")
+            ApiError::new(404, "not_found", "this node's public TLS certificate was not issued by the cluster CA")
                 .into_response()
         }
     }

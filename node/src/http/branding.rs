@@ -35,5 +35,5 @@ async fn accent(State(app): State<Arc<App>>) -> Response {
 }
 
 fn none() -> Response {
-    ApiError::new(404, "not_found", "the operator has set none").into_response()
+    ApiError::new(404, "not_found", "this branding file is not configured").into_response()
 }

@@ -96,7 +96,7 @@ impl App {
         let question = ListSession { session: session.clone(), browser, address };
         task::spawn(async move {
             if let Err(unavailable) = handle.ask(actor, question, None).await {
-                tracing::debug!(%unavailable, "a session is not listed");
+                tracing::debug!(%unavailable, "could not add a session to the user's session list");
             }
         });
     }

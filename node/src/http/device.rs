@@ -108,7 +108,7 @@ async fn begin(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, reque
     // Behind a proxy that the configuration does not name, all devices seem to have one address.
     let is_calm = || app.devices.requests.allows(network(address), REQUEST_REFILL_MS, app.clock.now().tick);
     if app.callers.are_known() && !is_calm() {
-        let why = "too many devices asked from this address: wait some seconds";
+        let why = "too many device authorization requests from this IP address: try again in a few seconds";
         return public::fail(&app, OAuthError { status: 429, ..OAuthError::temporarily_unavailable(why) });
     }
     let question = |presentation| AuthorizeDevice { presentation, address: address.to_canonical().to_string() };
@@ -185,7 +185,8 @@ async fn find(
     let (user, network) = (session.user.clone(), app.callers.are_known().then(|| network(address)));
     let (refill_ms, address_refill_ms) = (GUESS_REFILL_MS * nodes, GUESS_FROM_ADDRESS_REFILL_MS * nodes);
     let Devices { guesses, guesses_from_address, .. } = &app.devices;
-    let too_many = || Err(ApiError::new(429, "too_many_guesses", "too many codes were wrong: wait some minutes"));
+    let too_many =
+        || Err(ApiError::new(429, "too_many_guesses", "too many incorrect codes: try again in a few minutes"));
     // The user is charged first, so that one user cannot use up the tokens of a shared address.
     if !guesses.allows(user.clone(), refill_ms, now) {
         return too_many();

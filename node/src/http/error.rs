@@ -103,7 +103,7 @@ impl From<SessionFault> for ApiError {
 
 impl From<Reject> for ApiError {
     fn from(reject: Reject) -> ApiError {
-        ApiError::new(reject.status(), reject.name(), "the frame was refused")
+        ApiError::new(reject.status(), reject.name(), "the frame was rejected")
     }
 }
 

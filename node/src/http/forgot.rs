@@ -95,7 +95,7 @@ async fn ask(
     let refill_ms = ASKED_FROM_ADDRESS_REFILL_MS * app.nodes();
     let Reminders { from_address, .. } = &app.reminders;
     if app.callers.are_known() && !from_address.allows(network(peer.ip()), refill_ms, app.clock.now().tick) {
-        let why = "too many asked from this address for a new password";
+        let why = "too many password reset requests from this IP address";
         app.note_refusal(&Actor::Anonymous(peer.ip().to_string()), ForgotPassword::NAME, String::new(), why);
         return Ok((StatusCode::TOO_MANY_REQUESTS, wrong(app.text.forgot.too_many())).into_response());
     }
@@ -115,15 +115,16 @@ async fn remind(app: Arc<App>, address: IpAddr, typed: String, accepted: String)
     };
     let Some(Forgotten { user, email, link }) = found else {
         return refuse(match known.is_empty() {
-            true => "nobody here has this name or this confirmed address",
+            true => "no user has this username or verified email address",
             false => {
-                "this takes a confirmed e-mail address and a password of this server, and nobody who administers"
+                "password reset by email requires a verified email address and a local password, and is not available \
+                 to administrators"
             }
         });
     };
     let now = app.clock.now().tick;
     if !app.reminders.to_user.allows(user.clone(), MAIL_REFILL_MS * app.nodes(), now) {
-        return refuse("they got some mails already: further ones wait");
+        return refuse("too many password reset emails were sent to this user recently");
     }
     app.note(&actor, ForgotPassword::NAME, user.clone());
     app.mailer.post(app.compose(Recipient { user, email }, &accepted, &About::Forgotten((&link).into())));

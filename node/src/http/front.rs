@@ -40,7 +40,7 @@ async fn webfinger(
 ) -> Result<Response, ApiError> {
     let all = |name: &'static str| asked.iter().filter(move |(of, _)| of == name).map(|(_, value)| value.as_str());
     let Some(subject) = all("resource").next().filter(|resource| resource.contains(':')) else {
-        let why = "resource has to name somebody, such as acct:eva@example.org (RFC 7033, section 4.1)";
+        let why = "resource must be a URI such as acct:eva@example.org (RFC 7033, section 4.1)";
         return Err(ApiError::new(400, "invalid", why));
     };
     let is_wanted = all("rel").next().is_none() || all("rel").any(|rel| rel == ISSUER);

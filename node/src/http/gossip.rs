@@ -44,7 +44,7 @@ async fn sync(
     request: Request,
 ) -> Result<Response, ApiError> {
     if !read::is_type(request.headers(), FRAME_TYPE) {
-        return Err(ApiError::new(415, "unsupported_media_type", format!("send {FRAME_TYPE}")));
+        return Err(ApiError::new(415, "unsupported_media_type", format!("Content-Type must be {FRAME_TYPE}")));
     }
     let mut received = app.uploads.receive(peer.ip(), request.into_body()).await?;
     exchange(&app, std::mem::take(&mut received.frame)).await
@@ -66,13 +66,15 @@ async fn exchange(app: &App, frame: Vec<u8>) -> Result<Response, ApiError> {
         }
         Err(Unanswered::Rejected(reject)) => Err(reject.into()),
         Err(Unanswered::Busy) => Err(busy()),
-        Err(Unanswered::Stopped) => Err(ApiError::new(503, "unavailable", "the node is stopping").retry()),
+        Err(Unanswered::Stopped) => Err(ApiError::new(503, "unavailable", "the node is shutting down").retry()),
     }
 }
 
 async fn kem_info(State(app): State<Arc<App>>, ConnectInfo(peer): ConnectInfo<SocketAddr>) -> Response {
     if !app.kem_info.allows(network(peer.ip()), KEM_INFO_REFILL_MS, app.clock.now().tick) {
-        return ApiError::new(429, "too_many_requests", "ask less often").retry().into_response();
+        return ApiError::new(429, "too_many_requests", "too many requests from this IP address: try again later")
+            .retry()
+            .into_response();
     }
     let view = app.handle.view();
     let Some(record) = view.nodes.get(&view.identity.node) else {

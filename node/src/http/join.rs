@@ -48,7 +48,12 @@ async fn join(
     Json(joining): Json<Joining>,
 ) -> Result<axum::Json<Value>, ApiError> {
     if !app.joining.allows(network(peer.ip()), REFILL_MS, app.clock.now().tick) {
-        return Err(ApiError::new(429, "too_many_requests", "ask less often").retry());
+        return Err(ApiError::new(
+            429,
+            "too_many_requests",
+            "too many requests from this IP address: try again later",
+        )
+        .retry());
     }
     check_secret(&app, &joining.node, &headers, "/api/gossip/join")?;
     let (wish, node) = (joining.node.certificate.clone(), joining.node.info()?);
@@ -77,8 +82,9 @@ pub(super) fn check_secret(app: &App, newcomer: &Peer, headers: &HeaderMap, path
     if !newcomer.requires_secret || proves_secret(app, headers, path) {
         return Ok(());
     }
-    let problem = "link.secret_file: the node that would join requires the secret of the replica link, and this one does not know it: \
-                   give both the same file, or set link.mode to \"permissive\" on the new node until all have it";
+    let problem = "link.secret_file: the joining node requires a link secret that this node does not have: use the \
+         same file on both, or set link.mode to \"permissive\" on the new node until all nodes have the \
+         secret";
     Err(ApiError::new(400, "invalid", problem))
 }
 
@@ -108,11 +114,15 @@ fn certificate(app: &App, newcomer: &PeerInfo, wish: &SignedCertificateRequest) 
     let owner = CertificateOwner { name: &host, address: &newcomer.address, issuer: &view.config.issuer };
     match app.office.as_ref()?.issue(&wish.wanted, &owner, &[], app.now()) {
         Ok(issued) => {
-            tracing::info!(node = %newcomer.node, address = newcomer.address, "signed a certificate for the new member");
+            tracing::info!(node = %newcomer.node, address = newcomer.address, "issued a certificate to the new member");
             Some(issued)
         }
         Err(problem) => {
-            tracing::info!(node = %newcomer.node, problem, "this node signs no certificate for the new member; another member may");
+            tracing::info!(
+                node = %newcomer.node,
+                problem,
+                "could not issue a certificate to the new member; another member may be able to"
+            );
             None
         }
     }
@@ -138,5 +148,5 @@ pub(super) fn welcome(app: &App, introduced: &PeerInfo, wish: Option<&SignedCert
 /// Decodes a field of exactly `N` bytes in base64url.
 pub(super) fn bytes<const N: usize>(name: &str, text: &str) -> Result<[u8; N], ApiError> {
     let decoded = URL_SAFE_NO_PAD.decode(text).ok().and_then(|bytes| bytes.try_into().ok());
-    decoded.ok_or_else(|| ApiError::new(400, "invalid", format!("{name}: takes {N} bytes in base64url")))
+    decoded.ok_or_else(|| ApiError::new(400, "invalid", format!("{name}: must be {N} bytes in base64url")))
 }

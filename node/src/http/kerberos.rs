@@ -43,14 +43,20 @@ async fn register(
 ) -> Result<Response, ApiError> {
     let is_on = !app.handle.view().config.gossip.kerberos_realm.is_empty();
     let Some(kerberos) = app.kerberos.as_ref().filter(|_| is_on) else {
-        let why = "Kerberos is off: it takes a build with the feature kerberos, and the option gossip.kerberos_realm";
+        let why = "Kerberos is disabled: it requires a binary compiled with the kerberos feature, and the option \
+             gossip.kerberos_realm";
         return Err(ApiError::new(404, "off", why));
     };
     if !app.joining.allows(network(peer.ip()), join::REFILL_MS, app.clock.now().tick) {
-        return Err(ApiError::new(429, "too_many_requests", "ask less often").retry());
+        return Err(ApiError::new(
+            429,
+            "too_many_requests",
+            "too many requests from this IP address: try again later",
+        )
+        .retry());
     }
     // Usual clients of Kerberos first ask without a ticket, and some of them without a body.
-    let Some(ticket) = ticket(&headers) else { return Ok(challenge("show a ticket of Kerberos")) };
+    let Some(ticket) = ticket(&headers) else { return Ok(challenge("a Kerberos ticket is required")) };
     let Json(registration) = registration?;
     join::check_secret(&app, &registration.node, &headers, "/api/gossip/register-kem")?;
     let by_newcomer = join::bytes("by_newcomer", &registration.by_newcomer)?;
@@ -60,7 +66,9 @@ async fn register(
         Ok(accepted) => accepted,
         Err(problem) => {
             app.note_refusal(&actor, JoinByHost::NAME, node.node.to_string(), &problem);
-            return Ok(challenge("the ticket is no good for this request: the audit trail of this node says why"));
+            return Ok(challenge(
+                "the Kerberos ticket is not valid for this request: see this node's audit log for the reason",
+            ));
         }
     };
     let (newcomer, introduced) = (node.node, node.clone());
@@ -71,8 +79,9 @@ async fn register(
         return Err(fault.into());
     }
     let told = join::welcome(&app, &introduced, wish.as_ref());
-    let signature = sign(&welcoming(newcomer, &told))
-        .map_err(|problem| ApiError::new(503, "unavailable", format!("Kerberos signs nothing: {problem}")).retry())?;
+    let signature = sign(&welcoming(newcomer, &told)).map_err(|problem| {
+        ApiError::new(503, "unavailable", format!("cannot sign the response with Kerberos: {problem}")).retry()
+    })?;
     let body = json!({ "welcome": told, "signature": URL_SAFE_NO_PAD.encode(signature) });
     let header = HeaderValue::try_from(format!("{SCHEME} {}", STANDARD.encode(answer))).expect("base64 is text");
     Ok(([(WWW_AUTHENTICATE, header)], axum::Json(body)).into_response())

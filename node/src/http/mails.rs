@@ -90,7 +90,7 @@ impl App {
         if self.mailer.post(self.compose(Recipient { user, email: email.to_owned() }, "", &about)) {
             return Ok(());
         }
-        let why = "the mail queue of this node is full, so the link was not sent: try again later";
+        let why = "this node's mail queue is full, so the link was not sent: try again later";
         Err(ApiError::new(503, "unavailable", why).retry())
     }
 
@@ -99,7 +99,7 @@ impl App {
     pub(super) async fn mail_link_of_helper(&self, like: MakeLink, email: &str) -> Result<(), ApiError> {
         let (user, refill_ms) = (like.user.clone(), LINK_REFILL_MS * self.nodes());
         if !self.mailed_links.allows(user.clone(), refill_ms, self.clock.now().tick) {
-            let why = "too many links were mailed to this user: wait a few minutes, or ask an administrator";
+            let why = "too many links were emailed to this user: wait a few minutes, or ask an administrator";
             return Err(ApiError::new(429, "too_many_requests", why));
         }
         self.mail_link(like, email).await.inspect_err(|_| self.mailed_links.give_back(&user, refill_ms))

@@ -236,7 +236,9 @@ impl server::Respond for Responder {
                 .then(|| pages::Pages::new(&self.app, request.headers(), request.uri()));
             let mut response = match names_one_host(&request) {
                 true => unless_it_panics(server::route(self.router.clone(), request)).await,
-                false => ApiError::new(400, "invalid", "name the host, once").into_response(),
+                false => {
+                    ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
+                }
             };
             if let Some(told) = response.extensions_mut().remove::<error::ErrorContent>() {
                 origin::note(&self.app, &told);
@@ -297,9 +299,9 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
 fn complete(routes: Routes, app: &Arc<App>) -> Router {
     routes
         .into_router()
-        .fallback(|| async { ApiError::new(404, "not_found", "there is nothing at this path") })
+        .fallback(|| async { ApiError::new(404, "not_found", "no resource exists at this path") })
         .method_not_allowed_fallback(|| async {
-            ApiError::new(405, "method_not_allowed", "this path takes other methods, see the Allow header")
+            ApiError::new(405, "method_not_allowed", "this method is not allowed for this path: see the Allow header")
         })
         .with_state(app.clone())
 }
@@ -325,8 +327,8 @@ async fn unless_it_panics(answer: impl Future<Output = Response<Body>>) -> Respo
         match std::panic::catch_unwind(AssertUnwindSafe(|| answer.as_mut().poll(context))) {
             Ok(poll) => poll,
             Err(_) => {
-                tracing::error!("a request panicked");
-                let answer = ApiError::new(500, "internal", "this node failed; its log says more");
+                tracing::error!("a request handler panicked");
+                let answer = ApiError::new(500, "internal", "internal error: see this node's log for details");
                 Poll::Ready(answer.into_response())
             }
         }
@@ -416,6 +418,6 @@ impl App {
     ) -> Result<(AnyAnswer, Receipt), Unavailable> {
         let patience = ASK_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
         let answer = tokio::time::timeout(patience, self.handle.ask_any(actor, question, concern)).await;
-        answer.unwrap_or_else(|_| Err(Unavailable::Down("the disk did not answer in time".into())))
+        answer.unwrap_or_else(|_| Err(Unavailable::Down("timed out waiting for the disk".into())))
     }
 }

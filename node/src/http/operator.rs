@@ -22,7 +22,7 @@ use crate::net::SECRET_HEADER;
 const MAX_PROOFS: usize = 10_000;
 
 /// The error of a node that does not know its own record yet. The request had no effect, so commands repeat it.
-pub(crate) const JUST_BEGUN: &str = "this node has only just begun: try again in a moment";
+pub(crate) const JUST_BEGUN: &str = "this node is still starting: try again in a moment";
 
 /// Marks a request of the operator.
 #[derive(Clone, Copy)]
@@ -38,11 +38,13 @@ impl Proofs {
         let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         taken.retain(|proof| proof.signed.0 + 2 * WINDOW_MS > now.0);
         if taken.len() >= MAX_PROOFS {
-            return Err(ApiError::new(503, "busy", "too many requests of the operator within a minute").retry());
+            return Err(
+                ApiError::new(503, "busy", "too many operator requests within one minute: try again later").retry()
+            );
         }
         match taken.insert(proof) {
             true => Ok(()),
-            false => Err(ApiError::new(401, "replayed", "this request was made before")),
+            false => Err(ApiError::new(401, "replayed", "this signed request has already been used")),
         }
     }
 }
@@ -64,14 +66,14 @@ pub(super) async fn admit(State(app): State<Arc<App>>, request: Request, next: N
 fn prove_secret(app: &App, headers: &HeaderMap, place: Place<'_>, body: &[u8]) -> Result<(), ApiError> {
     let Some(links) = &app.links else { return Ok(()) };
     let refused = |why: &str| {
-        let message = format!("{why}: this node requires the secret of the link, and the command has to have it too");
+        let message = format!("{why}: this node requires the link secret, so the command must have access to it too");
         ApiError::new(401, "not_the_operator", message)
     };
     let shown = secret::decoded(headers, SECRET_HEADER);
     let admitted = links.admit(place, shown.as_deref()).map_err(|status| refused(status.name()))?;
     match admitted.is_none_or(|admitted| Sha256::digest(body)[..] == admitted.digest()) {
         true => Ok(()),
-        false => Err(refused("another body was announced")),
+        false => Err(refused("the request body does not match its signed digest")),
     }
 }
 

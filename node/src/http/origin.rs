@@ -72,8 +72,9 @@ fn foreign(app: &App, headers: &HeaderMap) -> ApiError {
     let (own, received) = (&app.origin, shown.join("; "));
     let host = own.split_once("://").map_or(own.as_str(), |(_, host)| host);
     let why = format!(
-        "the form is not on a page of {own}, as far as its headers tell. If it is, a proxy in front changes them: it has to send \
-         `Host: {host}`, to pass on Origin, and to add no Referrer-Policy. Received: {received}"
+        "the request headers indicate that the form was not submitted from {own}. If it was, a reverse proxy is \
+         changing them: it must send `Host: {host}`, forward Origin, and not add a Referrer-Policy. Received: \
+         {received}"
     );
     ApiError::new(403, FOREIGN, why)
 }
@@ -81,6 +82,6 @@ fn foreign(app: &App, headers: &HeaderMap) -> ApiError {
 /// Logs that a form of another origin was refused. A proxy may be the cause, and only its operators can mend it.
 pub(super) fn note(app: &App, told: &ErrorContent) {
     if told.error == FOREIGN && app.foreign_forms.allows((), LINE_REFILL_MS, app.clock.now().tick) {
-        tracing::warn!(why = told.message, "a form was refused");
+        tracing::warn!(why = told.message, "rejected a cross-origin form submission");
     }
 }

@@ -41,7 +41,7 @@ struct LoginBody {
 
 /// Claims that the user must have: all those of at least one object.
 #[derive(Deserialize)]
-#[serde(untagged, expecting = "takes an object such as {\"role\": \"admin\"}, or an array of such objects")]
+#[serde(untagged, expecting = "expected an object such as {\"role\": \"admin\"}, or an array of such objects")]
 enum Required {
     All(BTreeMap<String, String>),
     AllOfOne(Vec<BTreeMap<String, String>>),
@@ -69,7 +69,7 @@ async fn login(
     check_on(&app)?;
     let LoginBody { username, password, required_claims, filter_claims } = login;
     if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
-        return Err(ApiError::new(400, "invalid", "user name or password is too long"));
+        return Err(ApiError::new(400, "invalid", "the username or password is too long"));
     }
     let required = match required_claims {
         Required::All(claims) => vec![claims],
@@ -77,7 +77,8 @@ async fn login(
     };
     let visitor = Visitor::program(&app, peer.ip(), &headers);
     let SignInStep::In(session, _) = visitor.log_in(&username, password).await?? else {
-        let why = "this user has a second factor, and gets no token for a password: they sign in with a browser";
+        let why = "this user has two-factor authentication, so a password alone cannot obtain a token: sign in with a \
+             browser";
         return Err(ApiError::new(401, "second_factor_required", why));
     };
     let (wish, user) = (ClaimWish { required, filter: filter_claims }, session.user.clone());
@@ -105,7 +106,7 @@ fn count(app: &App, issued: &Result<Issued, OAuthError>) {
 
 /// Refuses all requests while the operator has not turned this on, so that nobody can try passwords here.
 fn check_on(app: &App) -> Result<(), ApiError> {
-    let why = "tokens for a password are off: the option tokens.password_login turns them on";
+    let why = "obtaining tokens with a password is disabled: set tokens.password_login to enable it";
     match app.handle.view().config.tokens.password_login.is_empty() {
         true => Err(ApiError::new(404, "off", why)),
         false => Ok(()),

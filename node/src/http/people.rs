@@ -153,7 +153,14 @@ async fn authorize_by_form(app: Pages, request: Request) -> Response {
         Some(query) if query.bytes().all(|byte| byte.is_ascii_graphic()) => {
             go(&format!("{}/authorize?{query}", app.site().root))
         }
-        _ => stay(&app, &Authorization::Broken { app: None, problem: "this is no form", received: String::new() }),
+        _ => stay(
+            &app,
+            &Authorization::Broken {
+                app: None,
+                problem: "the request body is not a valid form",
+                received: String::new(),
+            },
+        ),
     }
 }
 
@@ -364,7 +371,7 @@ async fn ask_to_sign_out(
         Ok(Leaving::Ask(session)) => render(&SignOutPage { site: app.site(), name: &session.user, request: &query }),
         Ok(Leaving::AtOnce(session, Some(redirect))) => leave(&app, session, Some(redirect)).await,
         Ok(Leaving::AtOnce(session, None)) => stay_signed_out(&app, peer, session, query).await,
-        Ok(Leaving::NotYet) => not_now(&app, "this node has just begun"),
+        Ok(Leaving::NotYet) => not_now(&app, "this node is still starting"),
         Err(unavailable) => not_now(&app, &unavailable.to_string()),
     }
 }
@@ -390,7 +397,7 @@ async fn sign_out(
         Ok(Leaving::Ask(session)) => stay_signed_out(&app, peer, Some(session), query).await,
         Ok(Leaving::AtOnce(session, _)) => stay_signed_out(&app, peer, session, query).await,
         // The session may still be valid, so the browser keeps its cookie and can end it later.
-        Ok(Leaving::NotYet) => not_now(&app, "this node has just begun"),
+        Ok(Leaving::NotYet) => not_now(&app, "this node is still starting"),
         Err(unavailable) => not_now(&app, &unavailable.to_string()),
     })
 }
@@ -448,7 +455,7 @@ pub(super) async fn asset(Path(name): Path<String>) -> Response {
         "app.js" => ("text/javascript", &include_bytes!("../../templates/assets/app.js")[..]),
         "passkeys.js" => ("text/javascript", &include_bytes!("../../templates/assets/passkeys.js")[..]),
         "mark.svg" => ("image/svg+xml", &include_bytes!("../../templates/assets/mark.svg")[..]),
-        _ => return ApiError::new(404, "not_found", "there is nothing at this path").into_response(),
+        _ => return ApiError::new(404, "not_found", "no resource exists at this path").into_response(),
     };
     let headers = [(CONTENT_TYPE, content_type), (CACHE_CONTROL, "public, max-age=3600")];
     (headers, Bytes::from_static(bytes)).into_response()
@@ -483,7 +490,12 @@ pub(super) fn go(address: &str) -> Response {
             let headers = [(LOCATION, address), (CACHE_CONTROL, HeaderValue::from_static("no-store"))];
             (StatusCode::SEE_OTHER, headers).into_response()
         }
-        Err(_) => ApiError::new(400, "invalid", "the address cannot stand in a header").into_response(),
+        Err(_) => ApiError::new(
+            400,
+            "invalid",
+            "the redirect URL contains characters that are not allowed in an HTTP header",
+        )
+        .into_response(),
     }
 }
 
@@ -612,7 +624,7 @@ fn render_with(page: &impl Template, forms_to: &str) -> Response {
 /// The part of [`render_with`] that is compiled once for all pages.
 fn page_response(html: askama::Result<String>, forms_to: &str) -> Response {
     let Ok(html) = html else {
-        return ApiError::new(500, "internal", "the page could not be made").into_response();
+        return ApiError::new(500, "internal", "the page could not be rendered").into_response();
     };
     let policy = format!(
         "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; \

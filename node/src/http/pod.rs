@@ -34,14 +34,23 @@ async fn invite(
     Json(PodToken { token }): Json<PodToken>,
 ) -> Result<Response, ApiError> {
     let Some(pods) = &app.pods else {
-        return Err(ApiError::new(404, "off", "pods join only where kubernetes.account names their account"));
+        return Err(ApiError::new(
+            404,
+            "off",
+            "joining as a pod is disabled: set kubernetes.account to the pods' service account",
+        ));
     };
     if !app.joining.allows(network(peer.ip()), join::REFILL_MS, app.clock.now().tick) {
-        return Err(ApiError::new(429, "too_many_requests", "ask less often").retry());
+        return Err(ApiError::new(
+            429,
+            "too_many_requests",
+            "too many requests from this IP address: try again later",
+        )
+        .retry());
     }
     // The secret of the replica link is required as well, so that a token is worth nothing to somebody who intercepted it.
     if !join::proves_secret(&app, &headers, "/api/gossip/pod") {
-        let problem = "pods prove the secret of link.secret_file: give it to all of them";
+        let problem = "joining as a pod requires the link secret: configure the same link.secret_file on all pods";
         return Err(ApiError::new(403, "not_admitted", problem));
     }
     let refuse = |problem: &str| {
@@ -50,7 +59,7 @@ async fn invite(
     };
     let pod = pods.whose(token).await.map_err(|problem| {
         refuse(&problem);
-        ApiError::new(403, "not_admitted", "the token brings in no pod: the audit trail of this node says why")
+        ApiError::new(403, "not_admitted", "the pod's token was rejected: see this node's audit log for the reason")
     })?;
     let actor = Actor::Anonymous(format!("{}, pod {pod}", peer.ip()));
     let invitation = app.ask(actor, Invite, None).await?.0.inspect_err(|refusal| refuse(&refusal.to_string()))?;

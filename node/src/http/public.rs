@@ -258,7 +258,7 @@ fn key_proof(headers: &HeaderMap) -> Result<Option<KeyProof>, OAuthError> {
     let first = values.next().map(|value| value.to_str().unwrap_or_default());
     match values.next() {
         None => Ok(first.map(KeyProof::new)),
-        Some(_) => Err(BadProof::Invalid("there is more than one DPoP header").into()),
+        Some(_) => Err(BadProof::Invalid("the request has more than one DPoP header").into()),
     }
 }
 
@@ -266,7 +266,9 @@ async fn form(headers: &HeaderMap, body: Body) -> Result<Form, OAuthError> {
     if !read::is_type(headers, FORM) {
         return Err(OAuthError {
             status: 415,
-            ..OAuthError::invalid_request("send application/x-www-form-urlencoded (RFC 6749, section 3.2)")
+            ..OAuthError::invalid_request(
+                "Content-Type must be application/x-www-form-urlencoded (RFC 6749, section 3.2)",
+            )
         });
     }
     let bytes = read::body(body, MAX_FORM_BYTES).await.map_err(|unread| {
@@ -280,12 +282,12 @@ fn authorization(headers: &HeaderMap) -> Result<Option<&str>, OAuthError> {
     let mut values = headers.get_all(AUTHORIZATION).iter();
     let first = values.next();
     if values.next().is_some() {
-        return Err(OAuthError::invalid_request("there is more than one Authorization header"));
+        return Err(OAuthError::invalid_request("the request has more than one Authorization header"));
     }
     first
         .map(|value| value.to_str())
         .transpose()
-        .map_err(|_| OAuthError::invalid_client("the Authorization header is no text"))
+        .map_err(|_| OAuthError::invalid_client("the Authorization header contains invalid characters"))
 }
 
 pub(super) fn render(reply: &impl Serialize) -> Response {

@@ -57,9 +57,9 @@ pub(super) async fn body(body: Body, limit: usize) -> Result<Bytes, Unread> {
 impl Unread {
     pub(super) fn status_and_sentence(&self) -> (u16, &'static str) {
         match self {
-            Unread::TooLarge => (413, "the body is too large"),
-            Unread::TooSlow => (408, "the body did not arrive in time"),
-            Unread::Broken => (400, "the body broke off"),
+            Unread::TooLarge => (413, "the request body is too large"),
+            Unread::TooSlow => (408, "timed out reading the request body"),
+            Unread::Broken => (400, "the request body is incomplete"),
         }
     }
 }
@@ -93,7 +93,7 @@ pub(super) async fn form(sent: Body) -> Result<FormFields, ApiError> {
 
 impl FormFields {
     pub(super) fn parse(form: &[u8]) -> Result<FormFields, ApiError> {
-        let damaged = |problem| ApiError::new(400, "invalid", format!("the form is damaged: {problem}"));
+        let damaged = |problem| ApiError::new(400, "invalid", format!("the form data is malformed: {problem}"));
         serde_urlencoded::from_bytes(form).map(FormFields).map_err(damaged)
     }
 
@@ -131,12 +131,12 @@ impl<T: DeserializeOwned, S: Sync> FromRequest<S> for Json<T> {
 /// Reads a body that is declared as JSON and begins like an object.
 async fn json_object(request: Request) -> Result<Bytes, ApiError> {
     if !is_type(request.headers(), "application/json") {
-        return Err(ApiError::new(415, "unsupported_media_type", "send application/json"));
+        return Err(ApiError::new(415, "unsupported_media_type", "Content-Type must be application/json"));
     }
     let bytes = body(request.into_body(), MAX_JSON_BYTES).await?;
     // Serde would read an array into a struct, by position.
     if bytes.trim_ascii_start().first() != Some(&b'{') {
-        return Err(ApiError::new(400, "invalid", "send a JSON object"));
+        return Err(ApiError::new(400, "invalid", "the request body must be a JSON object"));
     }
     Ok(bytes)
 }
@@ -230,7 +230,7 @@ fn holders<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Holders>
         "all" => Ok(Some(Holders::All)),
         "majority" => Ok(Some(Holders::Majority)),
         count => count.parse().map(|count| Some(Holders::AtLeast(count))).map_err(|_| {
-            serde::de::Error::custom(format!("wait takes a number, `majority` or `all`, not {count:?}"))
+            serde::de::Error::custom(format!("wait must be a number, `majority` or `all`, not {count:?}"))
         }),
     }
 }

@@ -36,7 +36,9 @@ async fn register(
     request: Request,
 ) -> Response {
     if !app.registrations.allows(network(peer.ip()), REFILL_MS, app.clock.now().tick) {
-        let error = OAuthError::temporarily_unavailable("too many apps were registered from this address");
+        let error = OAuthError::temporarily_unavailable(
+            "too many client registrations from this IP address: try again later",
+        );
         return fail(&app, OAuthError { status: 429, ..error });
     }
     let token = bearer(request.headers());
@@ -58,7 +60,9 @@ async fn manage(
     id: Result<Path<String>, PathRejection>,
     request: Request,
 ) -> Response {
-    let Ok(Path(id)) = id else { return fail(&app, OAuthError::invalid_request("the id in the path is no text")) };
+    let Ok(Path(id)) = id else {
+        return fail(&app, OAuthError::invalid_request("the client ID in the path is not valid UTF-8"));
+    };
     let token = Zeroizing::new(bearer(request.headers()).unwrap_or_default());
     let wish = match *request.method() {
         Method::PUT => match document(request).await {
@@ -80,13 +84,13 @@ async fn manage(
 async fn document(request: Request) -> Result<Value, OAuthError> {
     let wrong = |problem: &str| OAuthError::invalid_request(problem);
     if !read::is_type(request.headers(), "application/json") {
-        return Err(OAuthError { status: 415, ..wrong("send application/json") });
+        return Err(OAuthError { status: 415, ..wrong("Content-Type must be application/json") });
     }
     let body = read::body(request.into_body(), MAX_BYTES).await.map_err(|unread| {
         let (status, sentence) = unread.status_and_sentence();
         OAuthError { status, ..wrong(sentence) }
     })?;
-    serde_json::from_slice(&body).map_err(|problem| wrong(&format!("the body is no JSON: {problem}")))
+    serde_json::from_slice(&body).map_err(|problem| wrong(&format!("the request body is not valid JSON: {problem}")))
 }
 
 fn bearer(headers: &HeaderMap) -> Option<String> {

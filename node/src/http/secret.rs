@@ -39,7 +39,7 @@ pub(super) async fn admit(State(app): State<Arc<App>>, request: Request, next: N
         ApiError::new(
             403,
             Reject::NotAdmitted.name(),
-            format!("{status}: members prove the secret of link.secret_file"),
+            format!("{status}: members must authenticate with the link secret (link.secret_file)"),
         )
     })?;
     let Some(admitted) = admitted else { return Ok(next.run(request).await) };
@@ -74,7 +74,11 @@ async fn proven(admitted: &Admitted, response: Response) -> Result<Response, Api
         return Ok(response);
     }
     let (mut head, body) = response.into_parts();
-    let body = body.collect().await.map_err(|_| ApiError::new(500, "internal", "the answer broke off"))?.to_bytes();
+    let body = body
+        .collect()
+        .await
+        .map_err(|_| ApiError::new(500, "internal", "the response body is incomplete"))?
+        .to_bytes();
     let proof = URL_SAFE_NO_PAD.encode(admitted.answers(&body));
     head.headers.insert(SECRET_HEADER, HeaderValue::try_from(proof).expect("base64url is text"));
     Ok(Response::from_parts(head, body.into()))
@@ -92,7 +96,7 @@ fn only(body: Body, digest: [u8; 32]) -> Body {
     });
     Body::new(body.with_trailers(async move {
         let hash = std::mem::take(&mut *hash.lock().unwrap_or_else(PoisonError::into_inner)).finalize();
-        (hash[..] != digest).then(|| Err(axum::Error::new("another body was announced")))
+        (hash[..] != digest).then(|| Err(axum::Error::new("the request body does not match its signed digest")))
     }))
 }
 

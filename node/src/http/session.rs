@@ -62,7 +62,7 @@ impl FromRequestParts<Arc<App>> for Signed {
 
 /// The session in the cookie.
 pub(super) async fn open(app: &App, headers: &HeaderMap, peer: String) -> Result<Session, ApiError> {
-    let none = || ApiError::new(401, "no_session", "log in at /api/auth/login first");
+    let none = || ApiError::new(401, "no_session", "sign in at /api/auth/login first");
     let cookie = cookie_of(app, headers).ok_or_else(none)?;
     let (session, _) = app.ask(Actor::Anonymous(peer), OpenSession { cookie }, None).await?;
     Ok(session?)
@@ -81,7 +81,7 @@ async fn login(
     Json(Credentials { username, password, code }): Json<Credentials>,
 ) -> Result<Response, ApiError> {
     if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
-        return Err(ApiError::new(400, "invalid", "user name or password is too long"));
+        return Err(ApiError::new(400, "invalid", "the username or password is too long"));
     }
     let visitor = Visitor::program(&app, peer.ip(), &headers);
     let entry = match (visitor.log_in(&username, password).await??, code) {
@@ -89,8 +89,7 @@ async fn login(
         (entry, _) => entry,
     };
     let SignInStep::In(session, cookies) = entry else {
-        let how =
-            "this user has a second factor: send the code of the authenticator app, or a recovery code, as `code`";
+        let how = "this user has two-factor authentication: send a TOTP code or a recovery code in `code`";
         return Err(ApiError::new(401, "second_factor_required", how));
     };
     let mut response = axum::Json(render(&app.handle.view(), &session)).into_response();

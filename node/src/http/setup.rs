@@ -32,7 +32,8 @@ const NAME: &str = "Symbolon";
 /// The name that most administrators take.
 const ADMINISTRATOR: &str = "admin";
 /// The error for programs, which get no page.
-const NOT_YET: &str = "this server is not set up yet: open the link that it printed, or that `symbolon setup` prints";
+const NOT_YET: &str = "this server is not set up yet: open the setup link that it printed at startup, or run \
+     `symbolon setup` to get the link";
 
 #[derive(Template)]
 #[template(path = "setup.html")]
@@ -76,7 +77,9 @@ impl server::Respond for SetupResponder {
         Box::pin(async move {
             let mut response = match names_one_host(&request) {
                 true => unless_it_panics(server::route(self.router.clone(), request)).await,
-                false => ApiError::new(400, "invalid", "name the host, once").into_response(),
+                false => {
+                    ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
+                }
             };
             response.headers_mut().insert(DATE, date(self.desk.now()));
             response
@@ -193,7 +196,7 @@ async fn fill_in(
     let answers = SetupForm { address: issuer.to_owned(), name: name.to_owned(), password };
     match desk.make(answers).await {
         Ok(()) => {
-            tracing::info!(by = %peer.ip(), "the page was filled in, and there is a node");
+            tracing::info!(by = %peer.ip(), "setup form submitted and node created");
             // The new node answers only on new connections, so this connection is closed.
             let mut response = go(&format!("sign-in?{AFTER_SETUP}"));
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -205,7 +208,7 @@ async fn fill_in(
         Err(SetupError::Password) => asked_anew(text.wrong_password(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES)),
         Err(SetupError::Late) => Ok(tell(caller.site(), StatusCode::GONE, (text.done(), text.done_lead("sign-in")))),
         Err(SetupError::Failed(problem)) => {
-            tracing::error!(problem, "the node could not be made");
+            tracing::error!(problem, "could not create the node");
             asked_anew(text.failed(&*caller.text.say(&problem)))
         }
     }

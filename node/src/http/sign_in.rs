@@ -209,8 +209,8 @@ impl Visitor<'_> {
         let app = self.app;
         let known = self.known_browser(user).await?;
         let Some(reservation) = app.reserve_guess(user, known, self.address) else {
-            let why = "too many wrong passwords or codes for this user, or from this address: wait some minutes, or use \
-                       another browser that signed them in before";
+            let why = "too many incorrect passwords or codes for this user or from this IP address: wait a few \
+                 minutes, or use another browser in which the user has signed in before";
             app.note_refusal(&self.actor(), Q::NAME, name_in_trail(&app.handle.view(), user), why);
             return Err(ApiError::new(429, "too_many_guesses", why));
         };

@@ -92,8 +92,12 @@ impl App {
     /// Logs that the groups of a user did not fit into an ID token for this client. The client finds them at userinfo alone.
     pub(super) fn say_that_groups_are_missing(&self, client: &str) {
         if self.refusals.lack_groups.allows(client.to_owned(), HOUR_MS, self.clock.now().tick) {
-            let advice = "name the groups that it needs in token_groups of the client";
-            tracing::warn!(client, advice, "the groups of a person are too many for an ID token: userinfo has them");
+            let advice = "list the groups that the app needs in its token_groups setting";
+            tracing::warn!(
+                client,
+                advice,
+                "the user has too many groups for an ID token; they are available from the userinfo endpoint"
+            );
         }
     }
 
@@ -141,7 +145,7 @@ impl App {
                 Some((problem, _)) => format!("{problem}: {client:?}"),
                 None => why,
             };
-            tracing::warn!(client, why, left_out, "an authorization request was refused");
+            tracing::warn!(client, why, left_out, "rejected an authorization request");
             self.write_refusal(left_out, &actor, Authorize::NAME, client, &why);
         }
         Ok(answered)
@@ -176,14 +180,15 @@ async fn list(State(app): State<Arc<App>>, _: Admin, Params(query): Params<Query
         return Ok(axum::Json(json!({ "lines": lines })).into_response());
     };
     if before.is_some() {
-        let why = "before: each node numbers its lines by itself, so this goes without `nodes` alone";
+        let why =
+            "before: cannot be combined with `nodes`, because each node numbers its audit log entries separately";
         return Err(ApiError::new(400, "invalid", why));
     }
     let wanted = TrailRequest { since_ms, actor, subject, limit, ..TrailRequest::default() };
     let trails = match nodes.as_str() {
         "all" => trails::all(&app, wanted).await,
         name => {
-            let none = || ApiError::new(404, "not_found", format!("there is no node {name:?}"));
+            let none = || ApiError::new(404, "not_found", format!("node {name:?} does not exist"));
             trails::one(&app, name, wanted).await.ok_or_else(none)?
         }
     };
@@ -202,7 +207,7 @@ impl App {
             (line["id"], line["at_ms"]) = (json!(id), json!(at_ms));
             line
         };
-        let lines = lines.map_err(|problem| format!("the audit trail: {problem}"))?;
+        let lines = lines.map_err(|problem| format!("cannot read the audit log: {problem}"))?;
         Ok(lines.into_iter().map(rendered).collect())
     }
 }

@@ -66,7 +66,7 @@ impl TrailRequest {
     fn judge(&self, lines: Vec<Value>) -> Result<Vec<Value>, String> {
         match matches!(self.authors, Authors::Others(_)) || lines.iter().all(|line| self.is_until(line)) {
             true => Ok(lines),
-            false => Err("it has an older version, which tells its latest lines alone".to_owned()),
+            false => Err("the node runs an older version that returns only its latest audit log entries".to_owned()),
         }
     }
 }
@@ -141,10 +141,11 @@ async fn ask(app: &Arc<App>, nodes: impl IntoIterator<Item = NodeId>, wanted: &T
                 }
                 let question = serde_json::to_vec(&wanted).map_err(|problem| problem.to_string())?;
                 let answer = app.members.ask(node, KIND, &question).await.map_err(|silence| silence.to_string())?;
-                let lines = serde_json::from_slice(&answer).map_err(|problem| format!("its answer: {problem}"))?;
+                let lines = serde_json::from_slice(&answer)
+                    .map_err(|problem| format!("the node's response is invalid: {problem}"))?;
                 wanted.judge(lines)
             };
-            let late = |_| Err(format!("no answer within {} s", PATIENCE.as_secs()));
+            let late = |_| Err(format!("no response within {} s", PATIENCE.as_secs()));
             (node, tokio::time::timeout(PATIENCE, told).await.unwrap_or_else(late))
         });
     }

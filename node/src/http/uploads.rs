@@ -152,5 +152,5 @@ impl Drop for UploadGuard<'_> {
 
 /// The answer to a frame for which there is no room.
 pub(super) fn busy() -> ApiError {
-    ApiError::new(429, "busy", "too many frames are waiting").retry()
+    ApiError::new(429, "busy", "too many frames are pending: try again later").retry()
 }

@@ -116,7 +116,7 @@ async fn sign_in(
     match answer {
         Ok(Passed::In(logged_in)) => match visitor.welcome(logged_in, LogInFromUpstream::NAME).await {
             Ok(SignInStep::In(session, cookies)) => signed_in(app, request, session, cookies).await,
-            Ok(SignInStep::Half(_)) => not_now(app, "the sign-in stopped half way"),
+            Ok(SignInStep::Half(_)) => not_now(app, "the sign-in could not be completed"),
             Err(error) => not_now(app, &error.message),
         },
         // The ticket for the second step is in a `Strict` cookie, which browsers do not send on a redirect that began at another site. So a page of
@@ -153,8 +153,8 @@ fn warn_of_untold_groups(app: &App, who: &Vouched) {
         tracing::warn!(
             upstream = who.upstream,
             subject = who.subject,
-            "the provider leaves out this person's groups, since there are too many: memberships stay as they were. Let it name only the groups \
-             that are assigned to this server"
+            "the upstream provider omitted this user's groups because there are too many, so memberships are \
+             unchanged. Configure the provider to send only the groups assigned to this server"
         );
     }
 }
@@ -173,7 +173,7 @@ async fn ask_to_tie(
     };
     let config = app.handle.view().config.clone();
     let Some(upstream) = config.upstreams.iter().find(|upstream| upstream.name == name) else {
-        return ApiError::new(404, "not_found", "no provider has this name").into_response();
+        return ApiError::new(404, "not_found", "no upstream provider with this name is configured").into_response();
     };
     let (site, text) = (app.site(), &app.text.upstreams);
     let lead = text.confirm_lead(upstream.label(), &session.user);

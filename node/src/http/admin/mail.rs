@@ -35,10 +35,14 @@ async fn test(
 ) -> Result<axum::Json<Value>, ApiError> {
     let to = body.to.trim();
     if !is_address(to) {
-        return Err(ApiError::new(400, "invalid", format!("to: {to:?} is no address such as eva@example.org")));
+        return Err(ApiError::new(
+            400,
+            "invalid",
+            format!("to: {to:?} is not a valid email address, such as eva@example.org"),
+        ));
     }
     if !app.mailer.is_there() {
-        let why = "this node has no mail server: set mail.server and mail.from in its configuration";
+        let why = "no mail server is configured on this node: set mail.server and mail.from";
         return Err(ApiError::new(404, "no_mail_server", why));
     }
     let reader = Recipient { user: String::new(), email: to.to_owned() };
@@ -48,7 +52,7 @@ async fn test(
         Ok(Ok(answer)) => Ok(axum::Json(json!({ "to": to, "answer": answer }))),
         Ok(Err(unsent)) => Err(failed(unsent.problem)),
         Err(_) => {
-            let why = format!("the mail server said nothing for {} s: look at mail.server again", PATIENCE.as_secs());
+            let why = format!("the mail server did not respond within {} s: check mail.server", PATIENCE.as_secs());
             Err(failed(why))
         }
     }

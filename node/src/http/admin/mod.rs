@@ -98,7 +98,8 @@ fn check_recent(app: &App, session: &Session, request: &Parts) -> Result<(), Api
     }
     let (user, path) = (Actor::User(session.user.clone()), request.uri.path().to_owned());
     app.note_refusal(&user, "administer", path, &AccountFault::SignInAgain.to_string());
-    let how = "the session of a browser makes changes here for 15 minutes after a sign-in with all factors: sign in again, or log in at /api/auth/login";
+    let how = "a browser session can make changes only within 15 minutes of a sign-in with all factors: sign in \
+         again, or use /api/auth/login";
     Err(ApiError::new(403, "sign_in_again", how))
 }
 
@@ -108,7 +109,11 @@ impl Admin {
         let admin = Admin::of(session);
         if !app.handle.view().is_admin(&session.user) {
             app.note_refusal(&admin.0, "administer", path.to_owned(), "not an administrator");
-            return Err(ApiError::new(403, "not_an_admin", "this takes a member of the administrators' group"));
+            return Err(ApiError::new(
+                403,
+                "not_an_admin",
+                "this request requires membership in the administrators' group",
+            ));
         }
         Ok(admin)
     }

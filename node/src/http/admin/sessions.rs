@@ -93,7 +93,7 @@ async fn end_listed(
 }
 
 fn id_in(path: &str) -> Result<[u8; 16], ApiError> {
-    session_id(path).ok_or_else(|| ApiError::new(400, "invalid", "a session id is 32 hexadecimal digits"))
+    session_id(path).ok_or_else(|| ApiError::new(400, "invalid", "a session ID must be 32 hexadecimal digits"))
 }
 
 async fn end_all(

@@ -53,9 +53,9 @@ impl UserBody {
     fn password(&self) -> Result<Option<Password>, ApiError> {
         let invalid = |problem: String| Err(ApiError::new(400, "invalid", problem));
         match (&self.password, &self.password_hash) {
-            (Some(_), Some(_)) => invalid("password: give it or its hash, not both".to_owned()),
+            (Some(_), Some(_)) => invalid("password: set either password or password_hash, not both".to_owned()),
             (Some(password), None) if password.is_empty() || password.len() > MAX_PASSWORD_BYTES => {
-                invalid(format!("password: 1 to {MAX_PASSWORD_BYTES} bytes"))
+                invalid(format!("password: must be 1 to {MAX_PASSWORD_BYTES} bytes long"))
             }
             (Some(password), None) => Ok(Some(Password::Plain(password.clone()))),
             (None, Some(hash)) => match check_form(hash) {
@@ -112,7 +112,7 @@ async fn add(
     Params(wait): Params<Wait>,
     Json(body): Json<UserBody>,
 ) -> Result<Response, ApiError> {
-    let missing = || ApiError::new(400, "invalid", "username: the login name is missing");
+    let missing = || ApiError::new(400, "invalid", "username: a username is required");
     let typed = body.username.clone().ok_or_else(missing)?;
     let (groups, password) = (body.groups.clone(), body.password()?);
     let question = AddUser { name: typed.clone(), groups, password, profile: body.profile() };
@@ -130,7 +130,8 @@ async fn edit(
 ) -> Result<Response, ApiError> {
     let id = meant(&app, name.clone());
     if body.username.as_ref().is_some_and(|other| *other != name && *other != id) || !body.groups.is_empty() {
-        let right = "a login name never changes; memberships change at /api/admin/users/{name}/groups/{group}";
+        let right = "the username cannot be changed; to change group memberships, use \
+             /api/admin/users/{name}/groups/{group}";
         return Err(ApiError::new(400, "invalid", right));
     }
     let question = EditUser { name: id, password: body.password()?, profile: body.profile() };
@@ -305,7 +306,7 @@ where
     // The search reads all users, so it runs only if the changed user was an administrator.
     if was_admin && !view.all::<Profile>("").any(|(name, _)| administers(&view, name)) {
         answer["warning"] = json!(format!(
-            "no administrator is left, so nobody can administer with a password. Commands on the machine of a node go on to work, and make one: \
+            "no administrator account remains. Commands on a node's host still work; to create an administrator, run: \
              symbolon user add NAME --group {}",
             view.config.admin_group
         ));

@@ -209,7 +209,7 @@ async fn define(console: Console, request: Request) -> Result<Response, ApiError
 /// The entry for scopes in the table of collections.
 fn scopes() -> Result<&'static Kind, ApiError> {
     let found = Kind::plain().find(|(kind, _)| kind.collection == Scope::COLLECTION);
-    found.map(|(kind, _)| kind).ok_or_else(|| ApiError::new(500, "internal", "there is no collection of scopes"))
+    found.map(|(kind, _)| kind).ok_or_else(|| ApiError::new(500, "internal", "the scope collection is not available"))
 }
 
 async fn ask_to_delete(console: Console, Path(id): Path<String>) -> Response {

@@ -78,7 +78,7 @@ fn page_of_group(name: &str) -> String {
 }
 
 fn no_group(name: &str) -> Response {
-    ApiError::new(404, "not_found", format!("there is no group {name:?}")).into_response()
+    ApiError::new(404, "not_found", format!("group {name:?} does not exist")).into_response()
 }
 
 async fn show(console: Console, Named(name): Named, RawQuery(query): RawQuery) -> Result<Response, Response> {

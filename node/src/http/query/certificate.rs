@@ -12,12 +12,17 @@ use crate::http::App;
 /// Signs the certificate, if this node has the authority's key.
 pub(super) fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
     let wanted: CertificateRequest =
-        serde_json::from_slice(&query.question).map_err(|e| format!("the question: {e}"))?;
+        serde_json::from_slice(&query.question).map_err(|e| format!("invalid request: {e}"))?;
     let view = app.handle.view();
-    let record = view.nodes.get(&query.from).ok_or("this node does not know your record yet")?;
+    let record = view.nodes.get(&query.from).ok_or("this node has not received the requesting node's record yet")?;
     let owner = CertificateOwner { name: &record.name, address: &record.address, issuer: &view.config.issuer };
-    let office = app.office.as_ref().ok_or("this node speaks no TLS")?;
+    let office = app.office.as_ref().ok_or("TLS is not enabled on this node")?;
     let issued = office.issue(&wanted, &owner, &[], app.now())?;
-    tracing::info!(node = %query.from, name = %record.name, address = %record.address, "signed a certificate for a member");
+    tracing::info!(
+        node = %query.from,
+        name = %record.name,
+        address = %record.address,
+        "issued a certificate to a member"
+    );
     serde_json::to_vec(&issued).map_err(|e| e.to_string())
 }

@@ -47,12 +47,13 @@ async fn take(
     request: Request,
 ) -> Result<Response, ApiError> {
     if !read::is_type(request.headers(), FRAME_TYPE) {
-        return Err(ApiError::new(415, "unsupported_media_type", format!("send {FRAME_TYPE}")));
+        return Err(ApiError::new(415, "unsupported_media_type", format!("Content-Type must be {FRAME_TYPE}")));
     }
     let received = app.uploads.receive(peer.ip(), request.into_body()).await?;
     let query = app.members.read(&received.frame)?;
     let answer = answer(&app, &query).await;
-    let answer = answer.ok_or_else(|| ApiError::new(404, "unknown_kind", "this node knows no such question"))?;
+    let answer =
+        answer.ok_or_else(|| ApiError::new(404, "unknown_kind", "this node does not support this kind of query"))?;
     let frame = app.members.answer(&query, answer.as_deref().map_err(String::as_str))?;
     let mut response = frame.into_response();
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(FRAME_TYPE));

@@ -14,7 +14,7 @@ pub(crate) const KIND: &str = "trail";
 /// Answers with as many of the latest audit lines as fit.
 pub(super) async fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
     let mut wanted: TrailRequest =
-        serde_json::from_slice(&query.question).map_err(|e| format!("the question: {e}"))?;
+        serde_json::from_slice(&query.question).map_err(|e| format!("invalid request: {e}"))?;
     wanted.limit = wanted.limit.min(MAX_LINES);
     let lines = app.lines(wanted.into()).await?;
     let mut answer = vec![b'['];

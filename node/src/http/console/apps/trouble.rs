@@ -51,22 +51,34 @@ impl Cause {
     /// Derives the cause from the text of a refusal in the audit trail.
     pub(super) fn of(told: &str) -> Cause {
         let (error, why) = told.split_once(": ").unwrap_or(("", told));
-        let names_address = "this redirect address is not registered (redirect_uri)";
+        // Stored entries and older peers use the second sentence of each pair.
+        let unregistered = [
+            "the redirect URI is not registered for this client",
+            "this redirect address is not registered (redirect_uri)",
+        ];
+        let no_address = ["the redirect_uri parameter is missing", "the redirect address is missing (redirect_uri)"];
+        let no_pkce = [
+            "PKCE is required: send code_challenge with code_challenge_method=S256",
+            "code_challenge with the method S256 is needed (RFC 7636)",
+        ];
+        let wrong_verifier = [
+            "code_verifier does not match the authorization request's code_challenge",
+            "code_verifier does not belong to the code_challenge of the authorization request",
+        ];
+        let other_address = [
+            "redirect_uri does not match the authorization request",
+            "redirect_uri is not that of the authorization request",
+        ];
+        let signed_out = ["the user's session has ended or access was revoked", "the person is signed out"];
         match (error, why) {
-            _ if told.contains(names_address) => Cause::Address(address_in(told)),
-            (_, "the redirect address is missing (redirect_uri)" | "redirect_uri is missing") => Cause::NoAddress,
+            _ if unregistered.iter().any(|sentence| told.contains(sentence)) => Cause::Address(address_in(told)),
+            _ if no_address.contains(&why) || why == "redirect_uri is missing" => Cause::NoAddress,
             ("invalid_client", _) => Cause::Unproven,
             ("invalid_scope", _) => Cause::Scope,
-            ("invalid_request", why)
-                if why.starts_with("code_challenge with the method S256 is needed (RFC 7636)") =>
-            {
-                Cause::Pkce
-            }
-            (_, "code_verifier does not belong to the code_challenge of the authorization request") => {
-                Cause::Verifier
-            }
-            (_, "redirect_uri is not that of the authorization request") => Cause::OtherAddress,
-            (_, "the person is signed out") => Cause::SignedOut,
+            ("invalid_request", _) if no_pkce.iter().any(|sentence| why.starts_with(sentence)) => Cause::Pkce,
+            _ if wrong_verifier.contains(&why) => Cause::Verifier,
+            _ if other_address.contains(&why) => Cause::OtherAddress,
+            _ if signed_out.contains(&why) => Cause::SignedOut,
             ("invalid_grant", _) => Cause::Code,
             ("unsupported_response_type" | "unauthorized_client" | "unsupported_grant_type", _) => Cause::Flow,
             ("temporarily_unavailable", _) => Cause::NotReady,

@@ -63,7 +63,10 @@ pub(super) async fn welcome(console: &Console, user: &str, receipt: &Receipt) ->
         Ok(made) => show(console, user, &made, Some(receipt)),
         // The person was created anyway, and their page has a button that makes another link.
         Err(error) => {
-            tracing::warn!(error = error.message, "somebody was added, and no link could be made");
+            tracing::warn!(
+                error = error.message,
+                "the user was created, but the invitation link could not be created"
+            );
             go(&console.app.site().at(&page_of(user)))
         }
     }

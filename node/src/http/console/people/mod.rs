@@ -84,7 +84,7 @@ pub(super) fn called<'a>(view: &'a View, name: &'a str) -> &'a str {
 }
 
 fn nobody(name: &str) -> Response {
-    ApiError::new(404, "not_found", format!("there is no user {name:?}")).into_response()
+    ApiError::new(404, "not_found", format!("user {name:?} does not exist")).into_response()
 }
 
 /// A person's sign-in methods; empty if they never signed in. Only administrators see the names of providers.
