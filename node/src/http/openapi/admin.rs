@@ -224,15 +224,19 @@ fn keys() -> Vec<Operation> {
     ]
 }
 
-fn nodes() -> Vec<Operation> {
-    let node = json!({
-        "node_id": "", "address": "", "pinned": true, "self": true, "name?": "", "incarnation?": "a number as text",
-    });
-    let seen = json!({
+/// One node in the response of `/api/admin/status`.
+fn node_status() -> Value {
+    json!({
         "node_id": "", "name": "", "address": "", "self": true, "ready": maybe(&json!({ "*": null })),
         "peer": maybe(&json!({ "*": null })), "standing": one_of(["member", "left", "put_out", "stranger"]),
         "owns_issuer": true,
         "status": one_of(["member", "left", "expelled", "unknown"]),
+    })
+}
+
+fn nodes() -> Vec<Operation> {
+    let node = json!({
+        "node_id": "", "address": "", "pinned": true, "self": true, "name?": "", "incarnation?": "a number as text",
     });
     let peer = json!({
         "node_id": text("^[0-9a-f]{32}$"), "kem_public_key_der": "", "gossip_signing_pub_key_der": "", "address": "", "*": null,
@@ -252,7 +256,7 @@ fn nodes() -> Vec<Operation> {
         get("/api/admin/nodes", "Lists the nodes of the cluster.").by(Admin).gives(200, json!({ "nodes": [node] })),
         get("/api/admin/status", "Tells how this node and its peers are doing, as it sees them.")
             .by(Admin)
-            .gives(200, json!({ "now": 0.5, "issuer": "", "nodes": [seen] })),
+            .gives(200, json!({ "now": 0.5, "issuer": "", "nodes": [node_status()] })),
         post("/api/admin/nodes/seed", "Pins a peer by hand: what its `/api/gossip/kem-info` tells.")
             .by(Admin)
             .json(peer, example)
