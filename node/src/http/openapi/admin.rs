@@ -218,6 +218,13 @@ fn keys() -> Vec<Operation> {
     let wrapping = json!({ "id": "", "created": 0, "held": true, "sealing": true });
     let cluster = "/api/admin/keys/cluster";
     vec![
+        get("/api/admin/keys/wrapping", "Lists the wrapping keys, which encrypt cookies, codes and refresh tokens.")
+            .by(Admin)
+            .gives(200, json!({ "keys": [wrapping.clone()] })),
+        put("/api/admin/keys/wrapping", "Adds a wrapping key: 32 bytes in base64url.")
+            .by(Admin)
+            .json(json!({ "key": text("^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$") }), json!({ "key": "…" }))
+            .done(),
         get("/api/admin/keys", "Lists the signing keys.").by(Admin).gives(200, json!({ "keys": [key] })),
         post("/api/admin/keys/rotate", "Rotates this node's signing key.").by(Admin).waits().gives(202, a("Receipt")),
         delete(
@@ -227,24 +234,29 @@ fn keys() -> Vec<Operation> {
         .by(Admin)
         .fails(&[404])
         .done(),
-        get(cluster, "Lists the wrapping keys, which encrypt cookies, codes and refresh tokens.")
+        get(cluster, "The former name of `GET /api/admin/keys/wrapping`.")
             .by(Admin)
             .gives(200, json!({ "keys": [wrapping] })),
-        put(cluster, "Sets the wrapping key (32 bytes, base64url-encoded).")
+        put(cluster, "The former name of `PUT /api/admin/keys/wrapping`.")
             .by(Admin)
             .json(json!({ "key": text("^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$") }), json!({ "key": "…" }))
             .done(),
     ]
 }
 
-fn nodes() -> Vec<Operation> {
-    let node = json!({
-        "node_id": "", "address": "", "pinned": true, "self": true, "name?": "", "incarnation?": "a number as text",
-    });
-    let seen = json!({
+/// One node in the response of `/api/admin/status`.
+fn node_status() -> Value {
+    json!({
         "node_id": "", "name": "", "address": "", "self": true, "ready": maybe(&json!({ "*": null })),
         "peer": maybe(&json!({ "*": null })), "standing": one_of(["member", "left", "put_out", "stranger"]),
         "owns_issuer": true,
+        "status": one_of(["member", "left", "expelled", "unknown"]),
+    })
+}
+
+fn nodes() -> Vec<Operation> {
+    let node = json!({
+        "node_id": "", "address": "", "pinned": true, "self": true, "name?": "", "incarnation?": "a number as text",
     });
     let peer = json!({
         "node_id": text("^[0-9a-f]{32}$"), "kem_public_key_der": "", "gossip_signing_pub_key_der": "", "address": "", "*": null,
@@ -255,6 +267,7 @@ fn nodes() -> Vec<Operation> {
     let member = json!({
         "node_id": "", "name": "", "address": maybe(&json!("")), "self": true, "member": true, "brought_in_by": [""], "by_cluster_key": true,
         "standing": one_of(["member", "left", "put_out", "stranger"]), "listed": true,
+        "status": one_of(["member", "left", "expelled", "unknown"]),
     });
     let line = json!({
         "id": 1, "at_ms": 0, "actor": "user ada", "action": "create_client", "subject?": "", "session?": "", "refused?": "", "written_ms?": 0, "node?": "", "entries?": [""], "new?": true, "details?": { "*": null }, "where?": "",
@@ -263,7 +276,7 @@ fn nodes() -> Vec<Operation> {
         get("/api/admin/nodes", "Lists the nodes of the cluster.").by(Admin).gives(200, json!({ "nodes": [node] })),
         get("/api/admin/status", "Returns the status of this node and its peers, as seen by this node.")
             .by(Admin)
-            .gives(200, json!({ "now": 0.5, "issuer": "", "nodes": [seen] })),
+            .gives(200, json!({ "now": 0.5, "issuer": "", "nodes": [node_status()] })),
         post("/api/admin/nodes/seed", "Pins a peer manually, using the response from its `/api/gossip/kem-info`.")
             .by(Admin)
             .json(peer, example)
@@ -273,7 +286,8 @@ fn nodes() -> Vec<Operation> {
             "Lists the cluster's members and their inviters, and the nodes that left or were expelled.",
         )
         .by(Admin)
-        .gives(200, json!({ "cluster_key": maybe(&json!("")), "members": [member.clone()], "left": [member.clone()], "put_out": [member] })),
+        .gives(200, json!({ "cluster_key": maybe(&json!("")), "members": [member.clone()], "left": [member.clone()],
+            "expelled": [member.clone()], "put_out": [member] })),
         founding(),
         accept_database(),
         post("/api/admin/members/invite", "Creates a single-use invitation for a node, valid for one hour.")
