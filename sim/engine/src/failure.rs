@@ -33,6 +33,6 @@ impl Failure {
 
 /// Describes a failure in one line: which check failed, when, at which node, and what was wrong.
 pub(crate) fn sentence(check: &str, at_ms: u64, node: Option<&str>, what: &str) -> String {
-    let place = node.map_or(String::new(), |node| format!(" at {node}"));
+    let place = node.map_or(String::new(), |node| format!(" on {node}"));
     format!("{check} at {}.{:03} s{place}: {what}", at_ms / 1000, at_ms % 1000)
 }

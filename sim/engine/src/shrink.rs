@@ -40,8 +40,8 @@ impl Bound {
 impl fmt::Display for Limit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Limit::Runs(runs) => write!(f, "perhaps not the least: its {runs} runs were up"),
-            Limit::Time(time) => write!(f, "perhaps not the least: its {} were up", Span(*time)),
+            Limit::Runs(runs) => write!(f, "may not be minimal: reached the limit of {runs} runs"),
+            Limit::Time(time) => write!(f, "may not be minimal: reached the time limit of {}", Span(*time)),
         }
     }
 }

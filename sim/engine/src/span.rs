@@ -90,9 +90,12 @@ impl Serialize for Span {
 
 impl<'de> Deserialize<'de> for Span {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Span, D::Error> {
-        let text = deserializer.deserialize_str(Text("a time in quotes, such as \"2s\" or \"250ms\""))?;
+        let text = deserializer.deserialize_str(Text("a duration in quotes, such as \"2s\" or \"250ms\""))?;
         Span::parse(&text).ok_or_else(|| {
-            D::Error::custom(format!("`{text}` is not a time: write a number and ms, s, m, h or d, such as \"2s\""))
+            D::Error::custom(format!(
+                "`{text}` is not a valid duration: expected a number followed by ms, s, m, h or d, \
+                 such as \"2s\" (at most 400d)"
+            ))
         })
     }
 }
@@ -108,7 +111,7 @@ impl<'de> Deserialize<'de> for Shift {
         let text = deserializer.deserialize_str(Text("a clock offset in quotes, such as \"+1h\" or \"-2s\""))?;
         Shift::parse(&text).ok_or_else(|| {
             D::Error::custom(format!(
-                "`{text}` is not a shift of a clock: write + or -, a number and a unit, such as \"+1h\""
+                "`{text}` is not a valid clock offset: expected + or -, a number and a unit, such as \"+1h\""
             ))
         })
     }

@@ -20,6 +20,11 @@ pub trait World: Clone + Send + Sync {
     /// The name of the world in reports.
     fn name(&self) -> &str;
 
+    /// The name of the mode in human-readable output. JSON output always uses [`World::name`].
+    fn mode_name(&self) -> &str {
+        self.name()
+    }
+
     /// The bugs that can be planted.
     fn bugs(&self) -> Vec<Bug>;
 

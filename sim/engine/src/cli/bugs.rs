@@ -15,13 +15,13 @@ use crate::world::{Bug, Plan as _, World};
 /// The bugs to plant, and how long to look for each.
 #[derive(Args)]
 pub struct Bugs {
-    /// Gives up on a bug after this many seconds of processor time.
+    /// The CPU time limit for each mutant, in seconds.
     #[arg(long, default_value_t = 60)]
     seconds: u64,
-    /// The first seed to run for each bug.
+    /// The first seed to run for each mutant.
     #[arg(long, default_value_t = 0)]
     from: u64,
-    /// Lists the bugs and what each of them does, and runs nothing.
+    /// Lists the mutants and their effects without running them.
     #[arg(long)]
     list: bool,
 }

@@ -19,7 +19,7 @@ use crate::world::{How, World};
 /// The seeds to compare, and the builds that run them.
 #[derive(Args)]
 pub struct Determinism {
-    /// The seeds from A to B, without B, written as `A..B`.
+    /// The range of seeds, written as `A..B`. B is excluded.
     #[arg(long, default_value = "0..20")]
     seeds: Seeds,
     /// The number of threads in the multi-threaded run.
@@ -53,7 +53,7 @@ pub struct Steps {
 impl Determinism {
     /// Compares the traces of the seeds in this world.
     pub fn run(&self, world: &impl World) -> Result<Ended> {
-        let path = std::env::current_exe().context("the path of this program")?;
+        let path = std::env::current_exe().context("cannot determine the path of this program")?;
         let program = Program { path, arguments: world.arguments() };
         let (differences, ways) = match self.against.clone() {
             Some(path) => {
@@ -67,12 +67,12 @@ impl Determinism {
         };
         let (differences, mut out) = (differences.map_err(Misasked)?, out());
         if differences.is_empty() {
-            writeln!(out, "{} seeds, each {ways}: the same traces", self.seeds.count())?;
+            writeln!(out, "{} seeds produced identical traces {ways}", self.seeds.count())?;
             return Ok(Ended::Well);
         }
         for difference in differences {
             let seeds: Vec<String> = difference.seeds.iter().map(u64::to_string).collect();
-            writeln!(out, "not the same {}: seeds {}", difference.between, seeds.join(", "))?;
+            writeln!(out, "traces differ when run {}: seeds {}", difference.between, seeds.join(", "))?;
             if let Some((seed, step)) = seeds.first().zip(difference.first_step) {
                 writeln!(out, "seed {seed}:\n{step}")?;
             }

@@ -23,10 +23,10 @@ const WIDTH: u64 = 30;
 pub struct Explain {
     #[command(flatten)]
     plan: Selection,
-    /// How many moments of the run are tried: from each on, chance is drawn anew.
+    /// The number of points in time from which the run is repeated with different random choices.
     #[arg(long, default_value_t = Effort::USUAL.points, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
     points: u64,
-    /// How many runs are made from each of these moments.
+    /// The number of runs from each point.
     #[arg(long, default_value_t = Effort::USUAL.salts, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
     salts: u64,
 }
@@ -55,7 +55,7 @@ fn shares(out: &mut impl Write, explained: &Explained) -> Result<()> {
     for point in &explained.points {
         let filled = (point.failed * WIDTH).div_ceil(point.of.max(1)) as usize;
         let bar = format!("{}{}", "█".repeat(filled), "·".repeat(WIDTH as usize - filled));
-        let mark = if Some(point.at_ms) == explained.certain_ms { "  ← certain from here" } else { "" };
+        let mark = if Some(point.at_ms) == explained.certain_ms { "  ← inevitable from here" } else { "" };
         let time = words::seconds(point.at_ms);
         writeln!(out, "  {time:>16}  {bar}  {} of {}{mark}", point.failed, point.of)?;
     }
@@ -67,15 +67,20 @@ fn moment(out: &mut impl Write, explained: &Explained) -> Result<()> {
     let (certain_ms, open_ms) = match (explained.certain_ms, explained.open_ms) {
         (Some(certain_ms), Some(open_ms)) => (certain_ms, open_ms),
         (Some(_), None) => {
-            let always = "It fails in every run, whatever chance decides: the plan alone is the cause.";
+            let always = "Every run fails, regardless of random choices: the plan alone causes the failure.";
             return Ok(writeln!(out, "\n{always}")?);
         }
-        (None, _) => return Ok(writeln!(out, "\nThe failure was not certain until the very end.")?),
+        (None, _) => return Ok(writeln!(out, "\nThe failure was not inevitable until the end of the run.")?),
     };
-    write!(out, "\nIt became certain between {} and {}", words::seconds(open_ms), words::seconds(certain_ms))?;
+    write!(
+        out,
+        "\nThe failure became inevitable between {} and {}",
+        words::seconds(open_ms),
+        words::seconds(certain_ms)
+    )?;
     let around = explained.around();
     if around.is_empty() {
-        return Ok(writeln!(out, ". The timeline shows nothing there.")?);
+        return Ok(writeln!(out, ". The timeline has no events in that interval.")?);
     }
     writeln!(out, ":\n")?;
     let history = &explained.history;

@@ -27,19 +27,19 @@ pub struct Fuzz {
     /// A scenario to run with each seed, such as plan.toml. Without it, each seed generates a plan.
     #[arg(value_name = "FILE")]
     scenario: Option<PathBuf>,
-    /// The seeds from A to B, without B, written as `A..B`.
+    /// The range of seeds, written as `A..B`. B is excluded.
     #[arg(long, default_value = "0..1000")]
     seeds: Seeds,
-    /// How many threads run seeds; without it, one for each core.
+    /// The number of threads. Defaults to the number of CPU cores.
     #[arg(long, value_name = "N", value_parser = jobs)]
     jobs: Option<NonZeroUsize>,
-    /// Starts no further seed after this time, as in 60s or 10m.
+    /// Stops starting seeds after this time, such as 60s or 10m.
     #[arg(long, value_parser = budget)]
     budget: Option<Span>,
-    /// Runs only one of N equal shares of the seeds: 1/N on the first machine, N/N on the last.
+    /// Runs one of N equal shards of the seeds: 1/N on the first machine, N/N on the last.
     #[arg(long, value_name = "I/N", default_value = "1/1")]
     shard: Shard,
-    /// Starts no further seed after this many failures.
+    /// Stops starting seeds after this many failures.
     #[arg(long, value_name = "MAX", default_value = "10", value_parser = clap::value_parser!(u64).range(1..))]
     failures: u64,
     /// Shrinks the plan of each failing seed, and writes it to this directory as SEED-CHECK.toml, or as
@@ -48,14 +48,14 @@ pub struct Fuzz {
     keep: Option<PathBuf>,
     #[command(flatten)]
     shrink: Shrinking,
-    /// Prints the results as JSON lines, which `merge` can add up.
+    /// Prints the results as JSON lines, which `merge` can combine.
     #[arg(long)]
     json: bool,
 }
 
 fn jobs(text: &str) -> Result<NonZeroUsize, String> {
     let jobs = text.parse().ok().filter(|jobs: &NonZeroUsize| jobs.get() <= MAX_JOBS);
-    jobs.ok_or_else(|| format!("the number of threads goes from 1 to {MAX_JOBS}"))
+    jobs.ok_or_else(|| format!("the number of threads must be between 1 and {MAX_JOBS}"))
 }
 
 impl Fuzz {
@@ -121,6 +121,7 @@ impl Fuzz {
             print(&Line::Sum(sum))?;
         } else {
             all_failed.sort();
+            let head = Head { world: order.world.mode_name().to_owned(), ..head };
             write!(out(), "{}", summary(&head, &all_failed, &sum))?;
         }
         all_reproduced(&all_failed)?;
@@ -141,9 +142,9 @@ impl Fuzz {
         match &done.kept {
             Some(Ok(Kept { file, limit })) => {
                 let limit = limit.map_or(String::new(), |limit| format!(", {limit}"));
-                remark(&format!("  the plan is kept in {}{limit}", file.display()));
+                remark(&format!("  saved the plan to {}{limit}", file.display()));
             }
-            Some(Err(problem)) => remark(&format!("  the plan could not be kept: {problem}")),
+            Some(Err(problem)) => remark(&format!("  cannot save the plan: {problem}")),
             None => {}
         }
         Ok(())

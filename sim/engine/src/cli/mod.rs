@@ -89,34 +89,34 @@ pub fn exit(program: &str, done: Result<Ended>) -> ExitCode {
 struct Arguments {
     #[command(subcommand)]
     verb: Verb,
-    /// Plants this known bug; `bugs --list` names them all.
+    /// Enables this mutant (a deliberate bug); `bugs --list` lists the names.
     #[arg(long, global = true, value_name = "NAME")]
     bug: Option<String>,
 }
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Runs many seeds, with generated plans or one scenario, and prints the command that repeats each failure.
+    /// Runs many seeds, with generated plans or one scenario, and prints the command that reproduces each failure.
     Fuzz(Fuzz),
-    /// Adds up the results that `fuzz --json` printed on several machines.
+    /// Combines the output of `fuzz --json` from several machines.
     Merge(Merge),
-    /// Runs one seed or one plan again, and prints what happened and what led to a failure.
+    /// Replays a seed or a plan, and prints its timeline and the events that led to a failure.
     Replay(Replay),
-    /// Prints only the timeline of a seed or a plan. Nodes with the same letter hold the same state.
+    /// Prints only the timeline of a seed or a plan. Nodes with the same letter have the same state.
     Timeline(Timeline),
-    /// Finds the moment after which a failure could no longer be avoided.
+    /// Finds the point in time after which a failure was inevitable.
     Explain(Explain),
     /// Finds the smallest plan that fails in the same way as a seed or a plan.
     Shrink(Shrink),
-    /// Checks that each seed gives the same run alone, after other seeds and on several threads.
+    /// Checks that each seed produces the same trace alone, after other seeds and on several threads.
     Determinism(Determinism),
-    /// Prints a hash of everything that happened in the run of each seed.
+    /// Prints the trace hash of each seed.
     #[command(hide = true)]
     Traces(Traces),
     /// Prints every event of one seed's run, with the hash of all events up to it.
     #[command(hide = true)]
     Steps(Steps),
-    /// Plants the known bugs one by one, and looks for a seed at which a check notices each of them.
+    /// Enables each mutant (a deliberate bug) in turn, and searches for a seed that catches it.
     Bugs(Bugs),
 }
 
@@ -126,7 +126,7 @@ enum Verb {
 pub fn main(world: &impl World) -> ExitCode {
     let arguments = Arguments::parse();
     let Some(world) = world.with_bug(arguments.bug.as_deref()) else {
-        let problem = Misasked("no planted bug has this name; `bugs --list` names them all".into());
+        let problem = Misasked("unknown mutant; `bugs --list` lists the valid names".into());
         return exit(world.program(), Err(problem.into()));
     };
     let done = match arguments.verb {

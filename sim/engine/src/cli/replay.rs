@@ -14,17 +14,17 @@ use crate::report::html::{self, Page};
 use crate::report::out;
 use crate::report::story::{Sentence, story};
 use crate::report::timeline::{Detail, timeline};
-use crate::world::{How, Plan, Verdict, World};
+use crate::world::{Counts, How, Plan, Verdict, World};
 
 /// The plan to run again, and how to report the run.
 #[derive(Args)]
 pub struct Replay {
     #[command(flatten)]
     which: Timeline,
-    /// Leaves the timeline out, and prints only what led to the failure.
+    /// Omits the timeline, and prints only the events that led to the failure.
     #[arg(long)]
     story: bool,
-    /// Also draws the run as a page that opens in any browser, and writes it to this file.
+    /// Also writes an interactive HTML report to this file.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     /// Prints only the result, as one line of JSON: whether the run passed, its trace, and the failed check.
@@ -37,7 +37,7 @@ pub struct Replay {
 pub struct Timeline {
     #[command(flatten)]
     plan: Selection,
-    /// Leaves out refused messages, and steps that had no effect.
+    /// Omits rejected messages and steps that had no effect.
     #[arg(long, conflicts_with = "all")]
     brief: bool,
     /// Also prints every message between nodes, and every skipped step.
@@ -53,7 +53,7 @@ impl Replay {
         }
         let plan = self.which.plan.read(world)?;
         let verdict = world.run(&plan, How::Told);
-        let history = verdict.history.as_deref().context("a run that is told has a history")?;
+        let history = verdict.history.as_deref().context("the run did not record a history")?;
         let told = story(history);
         let line = self.which.plan.line(world);
         if let Some(file) = &self.html {
@@ -94,13 +94,14 @@ impl Replay {
 /// Prints the verdict. It is the last line, so that `tail -1` finds it.
 fn conclude(out: &mut impl Write, plan: &impl Plan, verdict: &Verdict, history: &History) -> Result<Ended> {
     let hash: String = verdict.trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
-    writeln!(out, "\n{:?}\ntrace {hash}", verdict.counts)?;
+    let Counts { calls, faults, delivered, events, .. } = verdict.counts;
+    writeln!(out, "\n{calls} calls, {faults} faults, {delivered} frames delivered, {events} events\ntrace {hash}")?;
     if let Some(failure) = verdict.failure.clone() {
         writeln!(out, "FAIL {}", failure.in_names(history).sentence(plan.nodes()))?;
         return Ok(Ended::Badly);
     }
     match verdict.converged_ms {
-        Some(after_ms) => writeln!(out, "PASS, agreement {after_ms} ms after the heal")?,
+        Some(after_ms) => writeln!(out, "PASS, converged {after_ms} ms after the heal")?,
         None => writeln!(out, "PASS")?,
     }
     Ok(Ended::Well)

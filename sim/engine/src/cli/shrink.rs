@@ -19,7 +19,7 @@ use crate::world::{How, Plan, World};
 pub struct Shrink {
     #[command(flatten)]
     plan: Selection,
-    /// Writes the smaller plan to this file, instead of standard output.
+    /// Writes the shrunk plan to this file instead of standard output.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     #[command(flatten)]
@@ -29,10 +29,11 @@ pub struct Shrink {
 /// How long one shrinking may take.
 #[derive(Args)]
 pub struct Shrinking {
-    /// The most runs of one shrinking. Without it, the world decides: 800 where runs take milliseconds, 200 where they take seconds.
+    /// The maximum number of runs for shrinking one plan. The default depends on the mode: 800 if runs take
+    /// milliseconds, 200 if they take seconds.
     #[arg(long, value_name = "N")]
     shrink_runs: Option<usize>,
-    /// The most time of one shrinking, as in 30s or 10m. Without it, the world decides: 60s or 120s.
+    /// The time limit for shrinking one plan, such as 30s or 10m. The default depends on the mode: 60s or 120s.
     #[arg(long, value_name = "TIME", value_parser = budget)]
     shrink_budget: Option<Span>,
 }
@@ -48,7 +49,8 @@ impl Shrinking {
 
 /// Reads a time limit.
 pub(super) fn budget(text: &str) -> Result<Span, String> {
-    Span::parse(text).ok_or_else(|| "a time is a number and ms, s, m or h, as in 60s, and at most a day".into())
+    Span::parse(text)
+        .ok_or_else(|| "expected a number followed by ms, s, m, h or d, such as 60s (at most 400d)".into())
 }
 
 impl Shrink {
@@ -78,9 +80,9 @@ impl Shrink {
 fn tell<W: World>(world: &W, plan: &W::Plan, shrunk: &Shrunk<W::Plan>, text: &str) -> String {
     let (from, to) = (plan.acts(), shrunk.plan.acts());
     let smaller = match &shrunk.limit {
-        None if to == from => format!("no smaller plan fails in the same way, after {} runs", shrunk.runs),
-        None => format!("{from} acts became {to} in {} runs", shrunk.runs),
-        Some(limit) => format!("{from} acts became {to} in {} runs ({limit})", shrunk.runs),
+        None if to == from => format!("found no smaller plan with the same failure in {} runs", shrunk.runs),
+        None => format!("shrunk from {from} to {to} steps in {} runs", shrunk.runs),
+        Some(limit) => format!("shrunk from {from} to {to} steps in {} runs ({limit})", shrunk.runs),
     };
     let written = W::Plan::read("", text).unwrap_or_else(|_| shrunk.plan.clone());
     let verdict = world.run(&written, How::Told);

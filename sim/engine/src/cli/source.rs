@@ -26,21 +26,24 @@ impl std::str::FromStr for Source {
 
     fn from_str(text: &str) -> Result<Source, String> {
         if text.bytes().all(|byte| byte.is_ascii_digit()) {
-            return text.parse().map(Source::Seed).map_err(|_| format!("{text} is no seed: a seed has 64 bits"));
+            return text
+                .parse()
+                .map(Source::Seed)
+                .map_err(|_| format!("{text} is not a valid seed: expected an unsigned 64-bit integer"));
         }
         if text.ends_with(".toml") || Path::new(text).exists() {
             return Ok(Source::File(text.into()));
         }
-        Err(format!("{text:?} is neither a seed, as in 42, nor the file of a plan, as in plan.toml"))
+        Err(format!("{text:?} is neither a seed, such as 42, nor a plan file, such as plan.toml"))
     }
 }
 
 /// The arguments that select one plan.
 #[derive(Args)]
 pub(super) struct Selection {
-    /// A seed, as in 42, or the file of a plan, as in plan.toml.
+    /// A seed, such as 42, or a plan file, such as plan.toml.
     plan: Source,
-    /// Replaces the plan's own seed, which decides latencies, losses and everything else that the plan leaves open.
+    /// Overrides the plan's seed, which determines latencies, losses and all other random choices.
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
 }

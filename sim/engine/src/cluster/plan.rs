@@ -29,7 +29,7 @@ pub struct Script<C> {
     /// The time at which all faults end.
     pub until: Span,
     /// The speed and the faults of network and disks until all faults end.
-    #[serde(default)]
+    #[serde(default, rename = "faults", alias = "weather")]
     pub weather: Weather,
     /// The requests and faults, by time.
     #[serde(default = "Vec::new", rename = "act")]
@@ -110,7 +110,7 @@ impl<C> Script<C> {
         let mut acts: Vec<Act<C>> = (0..chance.at(8).between(1, MOST_ACTS)).map(act).collect();
         acts.sort_by_key(|act| act.at);
         Script {
-            story: format!("The plan of seed {seed}."),
+            story: format!("Generated from seed {seed}."),
             seed,
             nodes,
             until: Span::of_ms(STORM_MS),
@@ -129,16 +129,16 @@ impl<C: Clone + PartialEq + Serialize + DeserializeOwned + 'static> Plan for Scr
     fn read(file: &str, text: &str) -> Result<Script<C>, String> {
         let plan: Script<C> = toml::from_str(text).map_err(|error| format!("{file}: {error}"))?;
         if plan.nodes.is_empty() {
-            return Err(format!("{file}: a plan needs a node, as in nodes = [\"n1\"]"));
+            return Err(format!("{file}: a plan requires at least one node, such as nodes = [\"n1\"]"));
         }
         match plan.acts.iter().find(|act| plan.place(&act.on).is_none()) {
-            Some(act) => Err(format!("{file}: there is no node {:?}; there are {}", act.on, plan.nodes.join(", "))),
+            Some(act) => Err(format!("{file}: unknown node {:?}; the nodes are {}", act.on, plan.nodes.join(", "))),
             None => Ok(plan),
         }
     }
 
     fn text(&self) -> String {
-        toml::to_string(self).unwrap_or_else(|error| format!("# this plan cannot be written: {error}\n"))
+        toml::to_string(self).unwrap_or_else(|error| format!("# cannot serialize this plan: {error}\n"))
     }
 
     fn story(&self) -> &str {
@@ -151,8 +151,8 @@ impl<C: Clone + PartialEq + Serialize + DeserializeOwned + 'static> Plan for Scr
 
     fn weather(&self) -> Vec<String> {
         let Weather { latency, commit, lost, twice } = self.weather;
-        let mut words = format!("messages take up to {latency}, writes up to {commit}");
-        for (rate, what) in [(lost, "are lost"), (twice, "arrive twice")] {
+        let mut words = format!("message latency up to {latency}, write latency up to {commit}");
+        for (rate, what) in [(lost, "are lost"), (twice, "are duplicated")] {
             if rate > 0 {
                 words += &format!("; {rate} of 1000 messages {what}");
             }

@@ -100,7 +100,7 @@ pub(super) fn run<S: System>(cluster: &Cluster<S>, plan: &Script<CallOf<S>>, how
     let converged_ms = played.unwrap_or_else(|panic| {
         let words = panic.downcast_ref::<&str>().map(|words| (*words).to_owned());
         let words = words.or_else(|| panic.downcast_ref::<String>().cloned());
-        run.fail("panic", None, words.unwrap_or_else(|| "a panic without words".into()));
+        run.fail("panic", None, words.unwrap_or_else(|| "a panic without a message".into()));
         None
     });
     if let Some(Failure { check, node, what, .. }) = run.failure.clone() {
@@ -138,10 +138,13 @@ impl<S: System> Run<'_, S> {
             }
         }
         let held = self.nodes.iter().zip(&self.plan.nodes).map(|(node, name)| match &node.machine {
-            Some(machine) => format!("{name} holds {:?}", machine.state()),
+            Some(machine) => format!("{name} has {:?}", machine.state()),
             None => format!("{name} is down"),
         });
-        let what = format!("{SETTLE_MS} ms after the last fault {}", held.collect::<Vec<_>>().join(", "));
+        let what = format!(
+            "the nodes have not converged {SETTLE_MS} ms after the last fault: {}",
+            held.collect::<Vec<_>>().join(", ")
+        );
         self.fail("agreement", None, what);
         None
     }
@@ -204,8 +207,8 @@ impl<S: System> Run<'_, S> {
         let title = match &act.deed {
             Deed::Call(call) => format!("{call:?}"),
             Deed::Crash(lasts) => format!("crash for {lasts}"),
-            Deed::Cut(lasts) => format!("cut off for {lasts}"),
-            Deed::Clock(by) => format!("clock {by}"),
+            Deed::Cut(lasts) => format!("isolate for {lasts}"),
+            Deed::Clock(by) => format!("set the clock offset to {by}"),
         };
         let asked = matches!(act.deed, Deed::Call(_));
         let step = self.tell(Some(node), Kind::Step { title, fault: !asked, asked });
@@ -273,7 +276,11 @@ impl<S: System> Run<'_, S> {
         let Some(machine) = place.machine.as_mut() else { return };
         place.busy = (self.at_ms, if place.busy.0 == self.at_ms { place.busy.1 + 1 } else { 0 });
         if place.busy.1 > MOST_AT_ONCE {
-            return self.fail("world", Some(node), "handles events without end, and no time passes".into());
+            return self.fail(
+                "world",
+                Some(node),
+                "the node handles events in an endless loop while no time passes".into(),
+            );
         }
         self.counts.events += 1;
         self.counts.ticks += u64::from(matches!(event, Event::Tick));
@@ -284,7 +291,7 @@ impl<S: System> Run<'_, S> {
             let state = blake3::hash(format!("{:?}", machine.state()).as_bytes());
             let is_new = told.holds(node, Some(*state.as_bytes()));
             if let Some(from) = from.filter(|_| is_new) {
-                self.tell(Some(node), Kind::Merged { from, what: "learn something".into(), full: false, way: 0 });
+                self.tell(Some(node), Kind::Merged { from, what: "merge changes".into(), full: false, way: 0 });
             }
         }
         effects.into_iter().for_each(|effect| self.carry_out(node, effect));

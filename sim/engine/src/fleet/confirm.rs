@@ -116,7 +116,7 @@ fn run_again(arguments: &[String], timeout: Duration) -> io::Result<(ExitStatus,
     let Ok(bytes) = receiver.recv_timeout(timeout) else {
         child.kill()?;
         child.wait()?;
-        return Err(io::Error::other(format!("the replay did not end within {} s", timeout.as_secs())));
+        return Err(io::Error::other(format!("the replay did not finish within {} s", timeout.as_secs())));
     };
     Ok((child.wait()?, String::from_utf8_lossy(&bytes?).into_owned()))
 }

@@ -124,7 +124,7 @@ fn first_step((one, first): (&[String], &str), (other, second): (&[String], &str
     if same == one.len().max(other.len()) {
         return None;
     }
-    let step = |lines: &[String]| lines.get(same).cloned().unwrap_or_else(|| "nothing: the trace ends".into());
+    let step = |lines: &[String]| lines.get(same).cloned().unwrap_or_else(|| "(end of trace)".into());
     let before: String = one[same.saturating_sub(BEFORE)..same].iter().map(|line| format!("    {line}\n")).collect();
     let (number, one, other) = (same + 1, step(one), step(other));
     Some(format!("  step {number} differs:\n{before}  - {one}\n  + {other}\n  - is {first}\n  + is {second}"))
@@ -135,7 +135,7 @@ fn output_lines(program: &Path, child: Child) -> Result<Vec<String>, String> {
     let output = child.wait_with_output().map_err(|error| format!("{name}: {error}"))?;
     if !output.status.success() {
         let said = String::from_utf8_lossy(&output.stderr);
-        return Err(format!("{name} failed, {}: {}", output.status, said.trim_end()));
+        return Err(format!("{name} failed ({}): {}", output.status, said.trim_end()));
     }
     let text = String::from_utf8(output.stdout).map_err(|_| format!("the output of {name} is not UTF-8"))?;
     Ok(text.lines().map(str::to_owned).collect())

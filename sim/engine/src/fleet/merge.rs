@@ -42,11 +42,13 @@ pub fn read(file: &str, text: &str) -> Result<Vec<Part>, String> {
             }
             (Line::Failed(failed), Some(part)) => part.failed.push(failed),
             (Line::Sum(sum), Some(part)) => part.sum = Some(sum),
-            (Line::Failed(_) | Line::Sum(_), None) => return Err(wrong(&"there is no head line before this one")),
+            (Line::Failed(_) | Line::Sum(_), None) => {
+                return Err(wrong(&"this line is not preceded by a `head` line"));
+            }
         }
     }
     match parts.is_empty() {
-        true => Err(format!("{file} is empty; `fuzz --json` writes the lines that can be merged")),
+        true => Err(format!("{file} is empty; expected the output of `fuzz --json`")),
         false => Ok(parts),
     }
 }
@@ -56,20 +58,23 @@ fn known_form(text: &str) -> Result<(), String> {
     let value: serde_json::Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
     match value.get("form") {
         Some(form) if form.as_u64() != Some(u64::from(FORM)) => {
-            Err(format!("form {form} is not known here; this build knows {FORM}"))
+            Err(format!("unsupported result format {form}; this version reads format {FORM}"))
         }
         Some(_) | None => Ok(()),
     }
 }
 
 /// Merges the outputs of several machines. An error says which of them do not belong together, and why.
-pub fn merge(parts: &[Part]) -> Result<Merged, String> {
+pub fn merge(parts: &[Part], mode_name: fn(&str) -> &str) -> Result<Merged, String> {
     let first = parts.first().ok_or("there is nothing to merge")?;
     for part in parts {
-        same_kind(first, part)?;
+        same_kind(first, part, mode_name)?;
         if !part.head.missing.is_empty() {
             let missing = part.head.missing.join(", ");
-            return Err(format!("{} was merged without {missing}: merge its parts again", part.file));
+            return Err(format!(
+                "{} is an incomplete merge (missing: {missing}); merge the original files instead",
+                part.file
+            ));
         }
     }
     for (at, one) in parts.iter().enumerate() {
@@ -82,20 +87,20 @@ pub fn merge(parts: &[Part]) -> Result<Merged, String> {
     Ok(Merged { head, failed: failed.into_iter().collect(), sum })
 }
 
-fn same_kind(one: &Part, other: &Part) -> Result<(), String> {
+fn same_kind(one: &Part, other: &Part, mode_name: fn(&str) -> &str) -> Result<(), String> {
     let (a, b) = (&one.head, &other.head);
-    let planted = |head: &Head| head.planted.clone().unwrap_or_else(|| "nothing".into());
+    let planted = |head: &Head| head.planted.clone().unwrap_or_else(|| "none".into());
     let scenario = |head: &Head| head.scenario.as_ref().map_or("none".into(), |scenario| scenario.hash.clone());
     for (kind, a, b) in [
         ("commit", a.build.commit.clone(), b.build.commit.clone()),
         ("lock file", a.build.lock.clone(), b.build.lock.clone()),
-        ("world", a.world.clone(), b.world.clone()),
-        ("planted bug", planted(a), planted(b)),
+        ("mode", mode_name(&a.world).to_owned(), mode_name(&b.world).to_owned()),
+        ("mutant", planted(a), planted(b)),
         ("scenario", scenario(a), scenario(b)),
     ] {
         if a != b {
             let (one, other) = (&one.file, &other.file);
-            return Err(format!("{one} has {kind} {a}, and {other} has {b}: their results cannot be merged"));
+            return Err(format!("cannot merge results: {one} has {kind} {a}, but {other} has {b}"));
         }
     }
     Ok(())
@@ -110,7 +115,7 @@ fn apart(one: &Part, other: &Part) -> Result<(), String> {
     let meeting = a.seeds.iter().flat_map(|a| b.seeds.iter().map(move |b| (*a, *b))).find(|(a, b)| a.meets(*b));
     meeting.map_or(Ok(()), |(seeds, others)| {
         Err(format!(
-            "{} has share {} of {seeds}, and {} has share {} of {others}: seeds in both would count twice",
+            "cannot merge overlapping seeds: {} has shard {} of {seeds}, and {} has shard {} of {others}",
             one.file, a.shard, other.file, b.shard
         ))
     })
@@ -122,7 +127,7 @@ fn missing(parts: &[Part]) -> Vec<String> {
     for Part { head, .. } in parts {
         shares.entry((&head.seeds, head.shard.of)).or_default().insert(head.shard.number);
     }
-    let name = |seeds: &[Seeds], shard: Shard| format!("share {shard} of {}", Seeds::words(seeds));
+    let name = |seeds: &[Seeds], shard: Shard| format!("shard {shard} of {}", Seeds::words(seeds));
     let mut missing = Vec::new();
     for ((seeds, of), there) in shares {
         let absent = (1..=of).filter(|number| !there.contains(number));
@@ -131,7 +136,7 @@ fn missing(parts: &[Part]) -> Vec<String> {
         missing.extend((unnamed > 0).then(|| format!("{unnamed} more")));
     }
     for Part { file, head, .. } in parts.iter().filter(|part| part.sum.is_none()) {
-        missing.push(format!("the sum of {}, which is missing in {file}", name(&head.seeds, head.shard)));
+        missing.push(format!("the totals of {} ({file} is truncated)", name(&head.seeds, head.shard)));
     }
     missing
 }

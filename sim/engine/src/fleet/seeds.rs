@@ -66,7 +66,7 @@ impl FromStr for Seeds {
         let range = "a range of seeds is written A..B, as in 0..1000, and does not include B";
         let (first, end) = text.split_once("..").ok_or_else(|| format!("{text:?} has no `..`: {range}"))?;
         let seed =
-            |part: &str| part.parse().map_err(|_| format!("{part:?} is not a seed, a number of 64 bits: {range}"));
+            |part: &str| part.parse().map_err(|_| format!("{part:?} is not an unsigned 64-bit integer: {range}"));
         let (first, end) = (seed(first)?, seed(end)?);
         if first < end { Ok(Seeds { first, end }) } else { Err(format!("{text:?} is empty: {range}")) }
     }
@@ -79,7 +79,7 @@ impl FromStr for Shard {
         let shard = text.split_once('/').and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
         match shard {
             Some((number, of)) if (1..=of).contains(&number) => Ok(Shard { number, of }),
-            _ => Err(format!("{text:?} is not a share: a share is written I/N, as in 1/4, with I from 1 to N")),
+            _ => Err(format!("{text:?} is not a valid shard: expected I/N with I between 1 and N, such as 1/4")),
         }
     }
 }

@@ -17,23 +17,23 @@ pub fn summary(head: &Head, failed: &[Failed], sum: &Sum) -> String {
 
 fn write(text: &mut String, head: &Head, failed: &[Failed], sum: &Sum) -> fmt::Result {
     let Sum { planned, seeds, wall_ms, cpu_ms, counts, converged_ms, .. } = sum;
-    let share = if head.shard.of == 1 { String::new() } else { format!(", share {}", head.shard) };
+    let share = if head.shard.of == 1 { String::new() } else { format!(", shard {}", head.shard) };
     let ending = match sum.ended {
         Why::All => "",
-        Why::Budget => "; the time was up",
-        Why::Failures => "; there were failures enough",
+        Why::Budget => "; time limit reached",
+        Why::Failures => "; failure limit reached",
         Why::Interrupted => "; interrupted",
     };
     let (ranges, held) = (Seeds::words(&head.seeds), seeds - sum.failed);
     let scenario = head.scenario.as_ref().map_or(String::new(), |scenario| format!(" for {}", scenario.file));
-    write!(text, "{seeds} of {planned} seeds of {ranges}{share}{scenario} in the {} world: ", head.world)?;
-    writeln!(text, "{held} held, {} failed{ending}", sum.failed)?;
+    write!(text, "{seeds} of {planned} seeds in {ranges}{share}{scenario}, {} mode: ", head.world)?;
+    writeln!(text, "{held} passed, {} failed{ending}", sum.failed)?;
     let (wall_s, cpu_s) = (*wall_ms as f64 / 1000.0, *cpu_ms as f64 / 1000.0);
     let (wall, cpu) = (rate(*seeds, *wall_ms), rate(*seeds, *cpu_ms));
-    writeln!(text, "  {wall_s:.1} s, {wall} seeds a second; {cpu_s:.1} CPU-s, {cpu} seeds a CPU-second")?;
+    writeln!(text, "  {wall_s:.1} s, {wall} seeds per second; {cpu_s:.1} CPU-s, {cpu} seeds per CPU-second")?;
     let mean = |total: u64| total / (*seeds).max(1);
     let (calls, faults, delivered) = (mean(counts.calls), mean(counts.faults), mean(counts.delivered));
-    write!(text, "  on average {calls} calls, {faults} faults, {delivered} frames delivered, ")?;
+    write!(text, "  average per run: {calls} calls, {faults} faults, {delivered} frames delivered, ")?;
     writeln!(text, "{} events", mean(counts.events))?;
     if !sum.steps.is_empty() {
         let StepTotals { total, missing_target, missing_target_permille } = sum.steps;
@@ -42,10 +42,10 @@ fn write(text: &mut String, head: &Head, failed: &[Failed], sum: &Sum) -> fmt::R
     }
     let at = |share| converged_ms.permille(share).map_or("-".into(), |ms| format!("{ms} ms"));
     let (median, most, all) = (at(500), at(990), at(1000));
-    write!(text, "  agreement after the heal: p50 {median}, p99 {most}, max {all}, ")?;
-    writeln!(text, "of {} runs", converged_ms.count())?;
+    write!(text, "  convergence after the heal: p50 {median}, p99 {most}, max {all}, ")?;
+    writeln!(text, "over {} runs", converged_ms.count())?;
     if !sum.coverage.is_empty() {
-        writeln!(text, "\n  {:<36} {:>9} {:>11}", "sometimes", "in runs", "times")?;
+        writeln!(text, "\n  {:<36} {:>9} {:>11}", "coverage", "runs", "hits")?;
         for (situation, Times { runs, times }) in &sum.coverage {
             let runs = if *runs == 0 { "never".into() } else { runs.to_string() };
             writeln!(text, "  {situation:<36} {runs:>9} {times:>11}")?;

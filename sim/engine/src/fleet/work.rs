@@ -82,7 +82,7 @@ pub fn run_plan<W: World>(world: &W, seed: u64, plan: impl FnOnce() -> W::Plan) 
         Run { seed, node, verdict }
     }));
     run.unwrap_or_else(|_| {
-        let what = "the simulated world panicked; replay the seed to see where".into();
+        let what = "the simulation panicked; replay the seed to see where".into();
         let failure = Some(Failure { check: "panic", at_ms: 0, node: None, what });
         Run { seed, node: None, verdict: Verdict { failure, ..Verdict::default() } }
     })

@@ -8,7 +8,7 @@ pub struct Out(Stdout);
 
 /// The reader of standard output has closed it, so the rest of the output is of no use to anybody.
 #[derive(Debug, thiserror::Error)]
-#[error("nobody reads the output any more")]
+#[error("standard output was closed")]
 pub struct Unread;
 
 /// Standard output, for everything that a command prints as its result.

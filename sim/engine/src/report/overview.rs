@@ -87,11 +87,11 @@ impl Parted {
         let end = match until {
             Some(until) => {
                 let agreed = words::moment(history, history.entries[until].at_ms);
-                format!("they agree again at {agreed}, after {}", words::span(lasted_ms))
+                format!("converged at {agreed}, after {}", words::span(lasted_ms))
             }
-            None => "they have not agreed since".into(),
+            None => "not converged by the end".into(),
         };
-        let mut told = sentence(history, self.since, &format!("{sides}  hold different states; {end}"));
+        let mut told = sentence(history, self.since, &format!("{sides}  diverged; {end}"));
         told.entries.extend(until);
         Some(told)
     }

@@ -140,7 +140,7 @@ impl Tale<'_> {
     /// A change, as sentences name it: what was done, and on which node.
     fn quoted(&self, place: Place) -> String {
         let item = &self.history.items[place];
-        format!("“{}” of {}", item.what, self.history.node(item.author))
+        format!("“{}” from {}", item.what, self.history.node(item.author))
     }
 
     /// Adds to the story the last answers that callers got about the subjects.

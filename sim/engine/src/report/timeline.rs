@@ -51,7 +51,7 @@ pub fn timeline(history: &History, detail: Detail) -> String {
         let mut line = line(history, entry);
         let is_asked = matches!(entry.kind, Kind::Step { asked: true, .. }) && entry.node.is_some();
         if is_asked && !hidden.contains(&place) {
-            line.what += "  (no answer)";
+            line.what += "  (no response)";
         }
         (place, line)
     });
@@ -99,7 +99,7 @@ pub(super) fn beginning(history: &History) -> usize {
 
 /// One line that summarises the start of the nodes, which is much the same in all runs.
 fn begun(mut lines: Vec<(Place, Line)>) -> Option<Line> {
-    let what = format!("nodes begin, and meet ({} lines)", lines.len());
+    let what = format!("cluster startup ({} events)", lines.len());
     let (_, last) = lines.pop()?;
     Some(Line { node: None, what, times: 1, step: None, refused: None, ..last })
 }
@@ -185,7 +185,7 @@ fn text(line: &Line) -> String {
                 false => format!("{count} {}", reason.replace('_', " ")),
             };
             let told: Vec<String> = counts.iter().map(one).collect();
-            format!("refuse {} messages: {}", reasons.len(), told.join(", "))
+            format!("reject {} messages: {}", reasons.len(), told.join(", "))
         }
         (_, 1) => line.what.clone(),
         (_, times) => format!("{}  ×{times}", line.what),
@@ -223,7 +223,7 @@ fn render(history: &History, lines: &[Line]) -> String {
         let _ = writeln!(out, "{}", text.trim_end());
     };
     let wide = words::moment(history, 0).len().max(8);
-    put(&format!("{:>wide$}  {:<names$}  {:<fact$}  {}", "time", "node", "fact", row(&history.nodes)));
+    put(&format!("{:>wide$}  {:<names$}  {:<fact$}  {}", "time", "node", "event", row(&history.nodes)));
     for (line, what) in lines.iter().zip(&told) {
         if line.heading {
             put(&format!("\n{:>wide$}  {what}", ""));
@@ -239,7 +239,7 @@ fn render(history: &History, lines: &[Line]) -> String {
         }
     }
     if history.left_out > 0 {
-        put(&format!("{:>wide$}  {} more were not kept", "…", history.left_out));
+        put(&format!("{:>wide$}  {} more events were not recorded", "…", history.left_out));
     }
     out
 }

@@ -12,36 +12,38 @@ pub fn entry(history: &History, entry: &Entry) -> String {
         Kind::Step { title, .. } => title.clone(),
         Kind::Answer { what, .. } | Kind::Noted { what, .. } | Kind::Changed { what, .. } => what.clone(),
         Kind::Vain { what, why, .. } if why.starts_with(skipped::PREFIX) => format!("{what}: {why}"),
-        Kind::Vain { what, why, .. } => format!("{what}: refused, {why}"),
+        Kind::Vain { what, why, .. } => format!("{what}: rejected, {why}"),
         Kind::Up { kept: true } => "up".into(),
-        Kind::Up { kept: false } => "up, on another disk".into(),
+        Kind::Up { kept: false } => "up, with a replaced disk".into(),
         Kind::Down => "down".into(),
         Kind::Paused => "paused".into(),
         Kind::Resumed => "resumed".into(),
         Kind::Merged { from, what, full, way: _ } => {
-            let all = if *full { " (everything it has)" } else { "" };
+            let all = if *full { " (full sync)" } else { "" };
             format!("{what} from {}{all}{}", node(*from), subjects(history, entry))
         }
         Kind::Refused { from, reason } => {
             let whose = from.map_or("an unknown sender", node);
-            format!("refuse a message of {whose}: {}", spaced(reason))
+            format!("reject a message from {whose}: {}", spaced(reason))
         }
-        Kind::RoundFailed { with, reason: None } => format!("no answer from {}", node(*with)),
-        Kind::RoundFailed { with, reason: Some(reason) } => format!("refused by {}: {}", node(*with), spaced(reason)),
+        Kind::RoundFailed { with, reason: None } => format!("no response from {}", node(*with)),
+        Kind::RoundFailed { with, reason: Some(reason) } => {
+            format!("rejected by {}: {}", node(*with), spaced(reason))
+        }
         Kind::Cut { links, .. } => wall(history, links),
-        Kind::Mended { cut: Some(_) } => "a cut ends".into(),
-        Kind::Mended { cut: None } => "all cuts end".into(),
-        Kind::Clock { offset_ms: 0, .. } => "clock is right".into(),
+        Kind::Mended { cut: Some(_) } => "a partition heals".into(),
+        Kind::Mended { cut: None } => "all partitions heal".into(),
+        Kind::Clock { offset_ms: 0, .. } => "clock is correct".into(),
         Kind::Clock { offset_ms, .. } => {
             let side = if *offset_ms > 0 { "ahead" } else { "behind" };
             format!("clock is {} {side}", span(offset_ms.unsigned_abs()))
         }
-        Kind::Expected { title, held: true } => format!("holds {title}"),
-        Kind::Expected { title, held: false } => format!("does not hold {title}"),
+        Kind::Expected { title, held: true } => format!("expectation met {title}"),
+        Kind::Expected { title, held: false } => format!("expectation not met {title}"),
         Kind::Scene { title } => title.clone(),
-        Kind::Heal => "heal".into(),
+        Kind::Heal => "heal all faults".into(),
         Kind::Converged { after_ms } => format!("converged, {} after the heal", seconds(*after_ms)),
-        Kind::Failed { check, what } => format!("FAILS {check}: {what}"),
+        Kind::Failed { check, what } => format!("FAILED {check}: {what}"),
     }
 }
 
@@ -57,7 +59,7 @@ fn subjects(history: &History, entry: &Entry) -> String {
 
 /// A message in one line: from whom to whom, what it carried, and what became of it.
 pub fn message(history: &History, message: &Message) -> String {
-    let again = if message.again { "again " } else { "" };
+    let again = if message.again { "duplicate " } else { "" };
     format!(
         "{again}{} → {}  {}{}",
         history.node(message.from),
@@ -71,15 +73,15 @@ pub fn message(history: &History, message: &Message) -> String {
 pub fn fate(message: &Message) -> String {
     let took = |at_ms: u64| format!("{} ms", at_ms.saturating_sub(message.sent_ms));
     let mut text = match message.fate {
-        Fate::UnderWay => ", still under way".to_owned(),
+        Fate::UnderWay => ", still in flight".to_owned(),
         Fate::Arrived { at_ms, .. } => format!(", {}", took(at_ms)),
-        Fate::Refused { at_ms, reason, .. } => format!(", {}, refused: {}", took(at_ms), spaced(reason)),
+        Fate::Refused { at_ms, reason, .. } => format!(", {}, rejected: {}", took(at_ms), spaced(reason)),
         Fate::Lost(Loss::Weather) => ", lost".to_owned(),
         Fate::Lost(Loss::Cut) => ", lost: the link is cut".to_owned(),
-        Fate::Lost(Loss::Down) => ", lost: nobody is there".to_owned(),
+        Fate::Lost(Loss::Down) => ", lost: the node is down".to_owned(),
     };
     if message.corrupt {
-        text += ", altered on the way";
+        text += ", corrupted in transit";
     }
     text
 }
@@ -90,7 +92,7 @@ pub fn wall(history: &History, links: &[(usize, usize)]) -> String {
     let both = links.iter().all(|(from, to)| links.contains(&(*to, *from)));
     let names = |places: &[usize]| places.iter().map(|place| history.node(*place)).collect::<Vec<_>>().join(" ");
     if let Some((near, far)) = sides(history.nodes.len(), &links).filter(|_| both) {
-        return format!("split  {} | {}", names(&near), names(&far));
+        return format!("partition  {} | {}", names(&near), names(&far));
     }
     let one = |(from, to): &(usize, usize)| format!("{} ↛ {}", history.node(*from), history.node(*to));
     format!("cut  {}", links.iter().map(one).collect::<Vec<_>>().join(", "))

@@ -11,16 +11,16 @@ const STEP = 9, PAD = 4, BEYOND = 700;
 
 // What can be hidden: key, label, colour, whether it is a message, whether it is shown at first.
 const FILTERS = [
-  ["delta", "messages that bring changes", "--blue", true, true],
-  ["ask", "messages that ask what is new", "--violet", true, false],
-  ["key", "messages about wrapping keys", "--teal", true, false],
+  ["delta", "messages with changes", "--blue", true, true],
+  ["ask", "sync requests and other queries", "--violet", true, false],
+  ["key", "wrapping key messages", "--teal", true, false],
   ["beat", "heartbeats", "--faint", true, false],
-  ["merge", "changes that arrive", "--soft", false, true],
-  ["vain", "refused steps", "--soft", false, true],
+  ["merge", "merged changes", "--soft", false, true],
+  ["vain", "rejected steps", "--soft", false, true],
   ["skipped", "skipped steps", "--soft", false, data.skipped === null],
   ["note", "keys, readiness and clocks", "--soft", false, true],
-  ["refusal", "refused and unanswered messages", "--soft", false, false],
-  ["routine", "routine", "--soft", false, false],
+  ["refusal", "rejected and unanswered messages", "--soft", false, false],
+  ["routine", "routine events", "--soft", false, false],
 ];
 const FILTER_OF = { merge: "merge", vain: "vain", skipped: "skipped", note: "note", clock: "note", routine: "routine", refusal: "refusal", silence: "refusal" };
 const shown = Object.fromEntries(FILTERS.map(([key, , , , on]) => [key, on]));
@@ -73,7 +73,7 @@ const rows = E.map((e, at) => {
   return row;
 });
 const beginRow = html("div", "row all begin");
-beginRow.append(html("time", "", seconds(0)), html("span", "", `nodes start and find each other (${data.begin} entries)`));
+beginRow.append(html("time", "", seconds(0)), html("span", "", `cluster startup (${data.begin} events)`));
 beginRow.hidden = data.begin === 0;
 $("rows").append(beginRow, ...rows);
 
@@ -242,7 +242,7 @@ function drawBand(lanes, front, band) {
   else {
     lanes.append(draws("rect", { x: x - size / 2, y: band.y0, width: size, height, rx: 3, style: `fill:${colour(band.state)}` }));
     const dot = draws("circle", { cx: x, cy: band.y0, r: size, style: `fill:${colour(band.state)}` });
-    hover(dot, () => `${data.nodes[band.node]} holds state ${letter(band.state)} from here on`);
+    hover(dot, () => `${data.nodes[band.node]} has state ${letter(band.state)} from here on`);
     front.append(dot);
     // Three letters do not fit into a circle; the hint above names them.
     const name = letter(band.state);
@@ -345,7 +345,7 @@ function tellChosen() {
     item.append(html("time", "", when(cause.t)), cause.text);
     list.append(item);
   }
-  const why = causes.length ? "Brought about by:" : isReal ? "" : e.k === "step" || e.k === "fault" || e.k === "change" ? "This is a step of the plan." : "The history names no cause.";
+  const why = causes.length ? "Caused by:" : isReal ? "" : e.k === "step" || e.k === "fault" || e.k === "change" ? "This is a step of the plan." : "No cause was recorded.";
   place.append(html("h2", "", "Selected"), html("p", "", `${when(e.t)}  ${nodeOf(e)} ${e.x}`), html("p", "quiet", why), list);
 }
 
@@ -376,22 +376,22 @@ function relay() {
 // ---- The frame of the page
 
 function furnish() {
-  $("verdict").textContent = data.failure ? "FAILED" : isReal ? "RECORDED" : "HELD";
+  $("verdict").textContent = data.failure ? "FAILED" : isReal ? "RECORDED" : "PASSED";
   $("verdict").classList.toggle("failed", data.failure !== null);
   $("title").textContent = data.title;
   $("about").textContent = data.about;
   $("replay").textContent = data.replay;
-  const omitted = data.omitted ? [`the first ${data.omitted} entries and messages are left out`] : [];
+  const omitted = data.omitted ? [`the first ${data.omitted} events and messages are omitted`] : [];
   $("facts").textContent = [`${N} nodes`, isReal ? `${when(0)} to ${when(data.end)} UTC` : when(data.end), ...data.weather, ...omitted, ...(data.skipped ? [data.skipped] : [])].join(" · ");
   $("copy").hidden = isReal;
   $("failure").hidden = !data.failure;
   $("why").hidden = !data.story.length;
-  if (isReal) $("story-title").firstChild.textContent = "What happened ";
+  if (isReal) $("story-title").firstChild.textContent = "Summary ";
   if (data.failure) {
     const { check, what, t, node } = data.failure;
     $("failure").append(html("b", "", `${check} failed at ${when(t)}${node ? ` on ${node}` : ""}`), what);
   }
-  $("only").textContent = "show only this";
+  $("only").textContent = "show only these";
   data.story.forEach((one) => {
     const item = html("li"), [time, ...rest] = one.x.split("  ");
     item.append(html("time", "", time), rest.join("  "));
@@ -411,14 +411,14 @@ function furnish() {
 function signs() {
   const state = (x) => `<circle cx="${x}" cy="8" r="7.5" style="fill:${colour(0)}"/><text class="letter" x="${x}" y="11.5">A</text>`;
   const lines = [
-    [state(13) + state(31), "nodes with the same letter hold the same state"],
-    [`<path class="m l-lost" d="M2 8H30"/><path class="cross" d="M27 4.5l7 7m0 -7l-7 7"/>`, "message that was lost"],
-    [`<path class="m l-refused" d="M2 8H36"/><path class="tip l-refused" d="M42 8l-7 -3.5v7z"/><path class="bar" d="M35 3v10"/>`, "message that its receiver refused"],
-    [`<path class="m c-delta again" d="M2 8H42"/>`, "message that was sent again, or copied on the way"],
-    [`<rect class="wall" x="20" y="0" width="5" height="16" rx="2"/>`, "broken link; dashed: broken in one direction"],
+    [state(13) + state(31), "nodes with the same letter have the same state"],
+    [`<path class="m l-lost" d="M2 8H30"/><path class="cross" d="M27 4.5l7 7m0 -7l-7 7"/>`, "lost message"],
+    [`<path class="m l-refused" d="M2 8H36"/><path class="tip l-refused" d="M42 8l-7 -3.5v7z"/><path class="bar" d="M35 3v10"/>`, "rejected message"],
+    [`<path class="m c-delta again" d="M2 8H42"/>`, "replayed or duplicated message"],
+    [`<rect class="wall" x="20" y="0" width="5" height="16" rx="2"/>`, "partition; dashed if in one direction only"],
     [`<path class="gone" d="M22 0V16"/>`, "the node is down"],
-    [`<path class="clock" d="M18 0V6H28V16"/>`, "clock of a node: left of its lane if it is behind, right if it is ahead"],
-    [`<rect x="20" y="1" width="3" height="14" rx="2" style="fill:var(--glow)"/>`, "part of the story"],
+    [`<path class="clock" d="M18 0V6H28V16"/>`, "clock offset: left of the lane if behind, right if ahead"],
+    [`<rect x="20" y="1" width="3" height="14" rx="2" style="fill:var(--glow)"/>`, "event listed in the summary"],
   ];
   $("signs").innerHTML = lines.map(([sign, text]) => `<svg width="44" height="16">${sign}</svg><span>${text}</span>`).join("");
 }
@@ -427,7 +427,7 @@ function listen() {
   $("copy").addEventListener("click", () => navigator.clipboard?.writeText(data.replay));
   $("only").addEventListener("click", () => {
     storyOnly = !storyOnly;
-    $("only").textContent = storyOnly ? "show everything" : "show only this";
+    $("only").textContent = storyOnly ? "show everything" : "show only these";
     relay();
   });
   beginRow.addEventListener("click", () => { beginning = !beginning; beginRow.classList.toggle("open", beginning); relay(); });

@@ -30,8 +30,8 @@ impl Tale<'_> {
         let durable = item.spread.iter().find(|holding| holding.node == item.author && holding.held);
         let (durable, entry) = match durable {
             Some(holding) if holding.at_ms == item.at_ms => (String::new(), holding.after),
-            Some(holding) => (format!("; durable there at {}", words::seconds(holding.at_ms)), holding.after),
-            None => ("; it never became durable there".into(), item.step.unwrap_or(self.end)),
+            Some(holding) => (format!("; committed at {}", words::seconds(holding.at_ms)), holding.after),
+            None => ("; never committed".into(), item.step.unwrap_or(self.end)),
         };
         let what = format!("{}: {}{durable}.", self.history.node(item.author), item.what);
         let entries = item.step.into_iter().chain(Some(entry).filter(|entry| *entry < self.end)).collect();
@@ -56,7 +56,7 @@ impl Tale<'_> {
         let (history, item) = (self.history, self.quoted(place));
         let message = &history.messages[carrier];
         let (from, to) = (history.node(message.from), history.node(message.to));
-        let what = format!("{from} tells {to} of {item}; durable there at {}.", words::seconds(holding.at_ms));
+        let what = format!("{from} replicates {item} to {to}; committed there at {}.", words::seconds(holding.at_ms));
         let entries = self.entry_of(holding).into_iter().collect();
         let sentence = self.tell((message.sent_ms, message.sent_after), 1, &what);
         (sentence.entries, sentence.messages) = (entries, vec![carrier]);
@@ -81,8 +81,8 @@ impl Tale<'_> {
             return;
         }
         let names = self.nodes_named(held.iter().map(|(node, _)| *node));
-        let hold = if held.len() == 1 { "holds" } else { "hold" };
-        let what = format!("By now {names} {hold} {} too.", self.quoted(place));
+        let hold = if held.len() == 1 { "has" } else { "have" };
+        let what = format!("{names} now also {hold} {}.", self.quoted(place));
         let messages = held.iter().filter_map(|(_, holding)| holding.message).collect();
         self.tell((last.at_ms, last.after), 3, &what).messages = messages;
     }
@@ -90,7 +90,7 @@ impl Tale<'_> {
     fn losses(&mut self, place: Place) {
         let (history, end) = (self.history, self.end);
         for gone in history.items[place].spread.iter().filter(|holding| !holding.held && holding.after <= end) {
-            let what = format!("{} comes up and no longer holds {}.", history.node(gone.node), self.quoted(place));
+            let what = format!("{} restarts without {}.", history.node(gone.node), self.quoted(place));
             let entries = self.entry_of(*gone).into_iter().collect();
             self.tell((gone.at_ms, gone.after), 0, &what).entries = entries;
         }
@@ -106,8 +106,8 @@ impl Tale<'_> {
             all.extend(messages);
         }
         for (why, (lack, messages)) in alike {
-            let never = if lack.len() == 1 { "never holds" } else { "never hold" };
-            let what = format!("Until the end {} {never} {}: {why}.", self.nodes_named(lack), self.quoted(place));
+            let never = if lack.len() == 1 { "never receives" } else { "never receive" };
+            let what = format!("{} {never} {}: {why}.", self.nodes_named(lack), self.quoted(place));
             self.tell((self.failure.at_ms, self.end), 0, &what).messages = messages;
         }
     }
@@ -124,7 +124,7 @@ impl Tale<'_> {
         let told: Vec<String> = counts.into_iter().map(|(ending, count)| format!("{count} {ending}")).collect();
         let why = match told.len() {
             0 => self.silence(node),
-            _ => format!("of the messages with it, {}", told.join(", ")),
+            _ => format!("of the messages that contained it, {}", told.join(", ")),
         };
         (why, would.into_iter().map(|(place, _)| place).collect())
     }
@@ -135,8 +135,8 @@ impl Tale<'_> {
             (message.to == node || message.from == node) && matches!(message.fate, Fate::Lost(Loss::Cut))
         });
         match lost.count() {
-            0 => "no message carried it there".into(),
-            lost => format!("no message carried it there, and {lost} to or from there were lost at a cut link"),
+            0 => "no message contained it".into(),
+            lost => format!("no message contained it, and partitions dropped {lost} of the node's messages"),
         }
     }
 }
@@ -147,12 +147,12 @@ fn first(spread: &[Holding], node: usize, end: Place) -> Option<Holding> {
 
 fn ending(message: &Message) -> String {
     match message.fate {
-        Fate::UnderWay => "still under way".into(),
-        Fate::Arrived { .. } if message.corrupt => "arrived altered".into(),
-        Fate::Arrived { .. } => "arrived and changed nothing".into(),
-        Fate::Refused { reason, .. } => format!("refused ({})", reason.replace('_', " ")),
-        Fate::Lost(Loss::Weather) => "lost on the way".into(),
-        Fate::Lost(Loss::Cut) => "lost at a cut link".into(),
-        Fate::Lost(Loss::Down) => "found nobody there".into(),
+        Fate::UnderWay => "still in flight".into(),
+        Fate::Arrived { .. } if message.corrupt => "arrived corrupted".into(),
+        Fate::Arrived { .. } => "arrived without effect".into(),
+        Fate::Refused { reason, .. } => format!("rejected ({})", reason.replace('_', " ")),
+        Fate::Lost(Loss::Weather) => "lost in transit".into(),
+        Fate::Lost(Loss::Cut) => "dropped by a partition".into(),
+        Fate::Lost(Loss::Down) => "dropped because the node was down".into(),
     }
 }
