@@ -106,7 +106,12 @@ impl Model {
         expected.sort_unstable();
         let names = |dots: &[Dot]| dots.iter().map(Dot::to_string).collect::<Vec<_>>().join(", ");
         let held: Vec<Dot> = held().collect();
-        Err(format!("{} is [{}], and the changes that are held mean [{}]", cell(key), names(&held), names(&expected)))
+        Err(format!(
+            "{} is [{}], but the node's operations should yield [{}]",
+            cell(key),
+            names(&held),
+            names(&expected)
+        ))
     }
 }
 

@@ -18,7 +18,7 @@ const SHORT: usize = 12;
 /// A simulated world, fast enough for many seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum World {
-    /// Bare replicas on one event heap.
+    /// The state machine alone, with simulated network, disks and clocks.
     #[value(name = "core", alias = "quick")]
     Quick,
     /// The production node on a simulated network.
@@ -48,6 +48,14 @@ impl World {
         }
     }
 
+    /// Converts a name in JSON output to the name on the command line. An unknown name is returned unchanged.
+    pub fn mode_of(name: &str) -> &str {
+        match [World::Quick, World::Whole].into_iter().find(|world| world.name() == name) {
+            Some(world) => world.mode(),
+            None => name,
+        }
+    }
+
     /// The name in JSON output, which the command line also accepts.
     pub fn name(self) -> &'static str {
         match self {
@@ -66,6 +74,10 @@ impl symbolon_engine::World for Simulation {
 
     fn name(&self) -> &str {
         self.world.name()
+    }
+
+    fn mode_name(&self) -> &str {
+        self.world.mode()
     }
 
     fn bugs(&self) -> Vec<Bug> {

@@ -18,10 +18,10 @@ use crate::worlds::{quick, whole};
 /// The seeds to compare.
 #[derive(Args)]
 pub struct Compare {
-    /// The seeds from A to B, without B, written as `A..B`.
+    /// The range of seeds, written as `A..B`. B is excluded.
     #[arg(long, default_value = "0..200")]
     seeds: Seeds,
-    /// How many threads run seeds.
+    /// The number of threads.
     #[arg(long, default_value_t = 1)]
     jobs: usize,
     /// Prints the plan of the first seed whose final states differ.
@@ -51,7 +51,11 @@ pub(super) fn compare(arguments: &Compare) -> Result<Ended> {
     }
     let count = arguments.seeds.count();
     let same = count - differing.len() as u64;
-    writeln!(out, "{same} of {count} plans end alike in quick and whole, {:.1} s", begin.elapsed().as_secs_f32())?;
+    writeln!(
+        out,
+        "{same} of {count} plans reached the same state in core and turmoil mode, {:.1} s",
+        begin.elapsed().as_secs_f32()
+    )?;
     Ok(if differing.is_empty() { Ended::Well } else { Ended::Badly })
 }
 
@@ -60,11 +64,16 @@ fn difference(seed: u64) -> Option<String> {
     let plan = draw_orderly(seed);
     let (verdict, quick) = quick::sense(&plan);
     if let Some(failure) = verdict.failure {
-        return Some(format!("quick: {}", named(&World::Quick.with(None), &plan, failure).sentence(&plan.nodes)));
+        return Some(format!("core mode: {}", named(&World::Quick.with(None), &plan, failure).sentence(&plan.nodes)));
     }
     let whole::Outcome { verdict, sense: whole, .. } = whole::run(&plan);
     if let Some(failure) = verdict.failure {
-        return Some(format!("whole: {}", named(&World::Whole.with(None), &plan, failure).sentence(&plan.nodes)));
+        return Some(format!(
+            "turmoil mode: {}",
+            named(&World::Whole.with(None), &plan, failure).sentence(&plan.nodes)
+        ));
     }
-    quick.difference(&whole).map(|difference| format!("quick is here, whole is there: {difference}"))
+    quick
+        .difference(&whole)
+        .map(|difference| format!("core mode (first) and turmoil mode (second) differ: {difference}"))
 }

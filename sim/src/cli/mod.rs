@@ -32,40 +32,40 @@ struct Arguments {
 enum Verb {
     /// Runs a plan, on real processes unless `--world` selects a simulated mode.
     Run(run::RunOptions),
-    /// Runs many seeds, with generated plans or one scenario, and prints the command that repeats each failure.
+    /// Runs many seeds, with generated plans or one scenario, and prints the command that reproduces each failure.
     Fuzz(In<Fuzz>),
-    /// Adds up the results that `fuzz --json` printed on several machines.
+    /// Combines the output of `fuzz --json` from several machines.
     Merge(Merge),
-    /// Runs one seed or one plan again, and prints what happened and what led to a failure.
+    /// Replays a seed or a plan, and prints its timeline and the events that led to a failure.
     Replay(In<Replay>),
-    /// Prints only the timeline of a seed or a plan. Nodes with the same letter hold the same state.
+    /// Prints only the timeline of a seed or a plan. Nodes with the same letter have the same state.
     Timeline(In<Timeline>),
-    /// Tells what happened on real nodes, from the files that they recorded. Nodes with the same letter hold the same state.
+    /// Prints a timeline from the recordings of real nodes. Nodes with the same letter have the same state.
     Recording(recording::RecordingOptions),
-    /// Finds the moment after which a failure could no longer be avoided.
+    /// Finds the point in time after which a failure was inevitable.
     Explain(In<Explain>),
     /// Finds the smallest plan that fails in the same way as a seed or a plan.
     Shrink(In<Shrink>),
     /// Runs plans without conflicting changes in core and turmoil mode, and compares the final states.
     Compare(compare::Compare),
-    /// Checks that each seed gives the same run alone, after other seeds and on several threads.
+    /// Checks that each seed produces the same trace alone, after other seeds and on several threads.
     Determinism(In<Determinism>),
-    /// Prints a hash of everything that happened in the run of each seed.
+    /// Prints the trace hash of each seed.
     #[command(hide = true)]
     Traces(In<Traces>),
-    /// Prints the verdict on each seed, and the final values that its nodes agreed on.
+    /// Prints the result of each seed, and the final values that its nodes converged on.
     #[command(hide = true)]
     Values(values::Values),
     /// Prints every event of one seed's run, with the hash of all events up to it.
     #[command(hide = true)]
     Steps(In<Steps>),
-    /// Plants known bugs one by one, and looks for a seed at which a check notices each of them.
+    /// Enables each mutant (a deliberate bug) in turn, and searches for a seed that catches it.
     Mutants(mutants::Mutants),
     /// Measures how long changes and revocations take to reach every node.
     Convergence(crate::measure::MeasureOptions),
-    /// Measures the speed of nodes, clusters and simulated worlds.
+    /// Measures the performance of nodes, clusters and the simulator.
     Bench(crate::bench::Bench),
-    /// Runs the plain HTTP handlers that `bench` compares a node with.
+    /// Serves the plain HTTP handlers that `bench` uses as a baseline.
     #[command(hide = true)]
     Bare(crate::bench::Bare),
 }
@@ -78,7 +78,7 @@ struct In<A: Args> {
     /// The simulation mode.
     #[arg(long, value_enum, default_value = "core")]
     world: World,
-    /// Plants this known bug; `mutants --list` names them all.
+    /// Enables this mutant (a deliberate bug); `mutants --list` lists the names.
     #[arg(long = "bug", alias = "planted", value_name = "NAME")]
     planted: Option<Planted>,
 }
@@ -95,7 +95,7 @@ pub fn main() -> ExitCode {
     let done = match arguments.verb {
         Verb::Run(run) => run::run(&run),
         Verb::Fuzz(fuzz) => fuzz.run(Fuzz::run_and_confirm),
-        Verb::Merge(merge) => merge.run(),
+        Verb::Merge(merge) => merge.run_with_mode_names(World::mode_of),
         Verb::Replay(replay) => replay.run(Replay::run),
         Verb::Timeline(timeline) => timeline.run(Timeline::run),
         Verb::Recording(arguments) => recording::recording(&arguments),

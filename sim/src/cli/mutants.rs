@@ -21,27 +21,27 @@ use crate::worlds::quick::Planted;
 /// The bugs to plant, and how long to look for each.
 #[derive(Args)]
 pub struct Mutants {
-    /// Plants this bug only.
+    /// Tests only this mutant.
     #[arg(long, value_name = "NAME")]
     only: Option<Planted>,
-    /// Gives up on a bug after this many seconds of processor time. Shrinking does not count.
+    /// The CPU time limit for each mutant, in seconds, excluding shrinking.
     #[arg(long, default_value_t = 60)]
     seconds: u64,
-    /// The first seed to run for each bug.
+    /// The first seed to run for each mutant.
     #[arg(long, default_value_t = 0)]
     from: u64,
-    /// Starts each bug at the seed that is known to find it.
+    /// Starts each search at a seed that is known to catch the mutant.
     #[arg(long)]
     known: bool,
-    /// Does not shrink the plans that found a bug.
+    /// Does not shrink the failing plans.
     #[arg(long)]
     no_shrink: bool,
     #[command(flatten)]
     shrinking: Shrinking,
-    /// Prints one JSON object for each bug.
+    /// Prints one JSON object for each mutant.
     #[arg(long)]
     json: bool,
-    /// Lists the bugs and what each of them breaks, and runs nothing.
+    /// Lists the mutants and the rules that they break, without running them.
     #[arg(long)]
     list: bool,
 }
@@ -67,7 +67,7 @@ struct HuntReport<'a> {
 pub(super) fn mutants(arguments: &Mutants) -> Result<Ended> {
     if arguments.list {
         for member in CATALOGUE {
-            let by = member.directed().map_or(String::new(), |directed| format!("\n    shown by {}", directed.file));
+            let by = member.directed().map_or(String::new(), |directed| format!("\n    caught by {}", directed.file));
             writeln!(out(), "{}\n    {}\n    {}{by}", member.name, member.does, member.source)?;
         }
         return Ok(Ended::Well);
@@ -79,14 +79,14 @@ pub(super) fn mutants(arguments: &Mutants) -> Result<Ended> {
     let (by_plan, by_seeds): (Vec<_>, Vec<_>) =
         CATALOGUE.iter().filter(wanted).partition(|member| member.directed().is_some());
     let mut missed = 0;
-    for (members, of) in [(by_seeds, "hunted with seeds"), (by_plan, "each with a plan of its own")] {
+    for (members, of) in [(by_seeds, "random seeds"), (by_plan, "dedicated scenarios")] {
         let mut caught = 0;
         for member in &members {
             caught += usize::from(one(arguments, member)?);
         }
         missed += members.len() - caught;
         if !arguments.json && !members.is_empty() {
-            writeln!(out(), "{caught} of {} caught: {of}\n", members.len())?;
+            writeln!(out(), "{caught} of {} mutants caught by {of}\n", members.len())?;
         }
     }
     Ok(if missed == 0 { Ended::Well } else { Ended::Badly })
@@ -128,7 +128,7 @@ fn one(arguments: &Mutants, member: &CatalogueEntry) -> Result<bool> {
     }
     let smaller = shrunk.map_or(String::new(), |shrunk| {
         let limit = shrunk.limit.map_or(String::new(), |limit| format!(" ({limit})"));
-        format!("{acts} acts became {}{limit}", shrunk.plan.acts.len())
+        format!("shrunk from {acts} to {} steps{limit}", shrunk.plan.acts.len())
     });
     writeln!(out(), "{name:<26} {check:<12} {cpu_s:>8.2} CPU-s  {smaller}")?;
     writeln!(out(), "    {}\n    {failure}", command(&world, "replay", found))?;

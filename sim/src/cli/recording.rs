@@ -18,22 +18,23 @@ use crate::report::{out, remark};
 /// The recordings, and how to tell them.
 #[derive(Args)]
 pub struct RecordingOptions {
-    /// The file of each node, as its option `record.file` names it. All times are those of the first node, so name one first whose clock was right.
+    /// The recording of each node (its `record.file` option). Times are shown by the first node's clock, so list a
+    /// node with a correct clock first.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Tells only the end, such as 30m or 2h.
+    /// Shows only the last part of the recording, such as 30m or 2h.
     #[arg(long, value_name = "TIME", value_parser = span, default_value = "400d", hide_default_value = true)]
     last: Span,
-    /// Prints routine, too.
+    /// Also prints routine events.
     #[arg(long)]
     all: bool,
-    /// Also draws it as a page that opens in any browser, and writes it to this file.
+    /// Also writes an interactive HTML report to this file.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 }
 
 fn span(text: &str) -> Result<Span, String> {
-    Span::parse(text).ok_or_else(|| "write a number and s, m, h or d, such as 30m".into())
+    Span::parse(text).ok_or_else(|| "expected a number followed by s, m, h or d, such as 30m".into())
 }
 
 pub(super) fn recording(arguments: &RecordingOptions) -> Result<Ended> {
@@ -42,7 +43,7 @@ pub(super) fn recording(arguments: &RecordingOptions) -> Result<Ended> {
     recordings.iter().flat_map(|one| &one.unread).for_each(|line| remark(line));
     let history = recorded::history(&recordings, arguments.last.ms());
     let (clocks, told) = (recorded::clocks(&recordings), overview(&history));
-    let title = format!("What happened on {}", history.nodes.join(", "));
+    let title = format!("Recording of {}", history.nodes.join(", "));
     if let Some(file) = &arguments.html {
         let page = Page { title: &title, about: "", replay: "", weather: &clocks, history: &history, story: &told };
         std::fs::write(file, html::page(&page)).with_context(|| file.display().to_string())?;
@@ -51,7 +52,7 @@ pub(super) fn recording(arguments: &RecordingOptions) -> Result<Ended> {
     writeln!(out, "{title}")?;
     clocks.iter().try_for_each(|line| writeln!(out, "{line}"))?;
     let detail = if arguments.all { Detail::All } else { Detail::Usual };
-    write!(out, "\n{}\nIn short\n", timeline(&history, detail))?;
+    write!(out, "\n{}\nSummary\n", timeline(&history, detail))?;
     told.iter().try_for_each(|sentence| writeln!(out, "  {}", sentence.text))?;
     Ok(Ended::Well)
 }

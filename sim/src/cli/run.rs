@@ -24,24 +24,24 @@ use crate::worlds::{Cannot, quick, whole};
 /// The plan to run, and where.
 #[derive(Args)]
 pub struct RunOptions {
-    /// The file of the plan, as in scenarios/demo.toml.
+    /// The scenario file, such as scenarios/demo.toml.
     file: PathBuf,
     /// The mode in which the plan runs.
     #[arg(long, value_enum, default_value = "live")]
     world: WorldChoice,
-    /// Replaces the plan's own seed, which decides latencies, losses and everything else that the plan leaves open.
+    /// Overrides the plan's seed, which determines latencies, losses and all other random choices.
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Plants this known bug (only in simulation); `mutants --list` names them all.
+    /// Enables this mutant (simulated modes only); `mutants --list` lists the names.
     #[arg(long = "bug", value_name = "NAME")]
     planted: Option<Planted>,
-    /// Makes traffic as short as the plan allows (only in live mode).
+    /// Uses the `short` duration of each `traffic` step (live mode only).
     #[arg(long)]
     short: bool,
-    /// Keeps the nodes running at the end, until Ctrl-C (only in live mode).
+    /// Keeps the nodes running after the last step, until Ctrl-C (live mode only).
     #[arg(long)]
     interactive: bool,
-    /// The port of the first node; the others take the next ones. `auto` takes free ports (only in live mode).
+    /// The first node's port; the other nodes use the following ports. `auto` selects free ports (live mode only).
     #[arg(long, default_value = "8080")]
     ports: Ports,
     /// Prints the result as JSON.
@@ -51,13 +51,13 @@ pub struct RunOptions {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum WorldChoice {
-    /// Replicas without sockets and disks, in simulated time: a run takes milliseconds.
+    /// The state machine alone, with simulated network, disks and clocks. A run takes milliseconds.
     #[value(name = "core", alias = "quick")]
     Quick,
-    /// The production node on a simulated network: a run takes seconds.
+    /// The production node on a simulated network. A run takes about a second.
     #[value(name = "turmoil", alias = "whole")]
     Whole,
-    /// Real processes on this machine, which talk over loopback.
+    /// Real processes on this machine, connected over loopback.
     Live,
 }
 
@@ -76,7 +76,7 @@ pub(super) fn run(arguments: &RunOptions) -> Result<Ended> {
     }
     match arguments.world {
         WorldChoice::Quick | WorldChoice::Whole if arguments.interactive => {
-            bail!(Misasked("--interactive needs nodes that stay: --world live".into()))
+            bail!(Misasked("--interactive requires live mode; use --world live".into()))
         }
         WorldChoice::Quick => simulated(arguments, &file, &plan, simulation::World::Quick),
         WorldChoice::Whole => simulated(arguments, &file, &plan, simulation::World::Whole),

@@ -92,9 +92,9 @@ fn read(message: &Message) -> (Carried, Vec<Spreading>) {
         // The frame carries the whole state of its sender.
         Some(part) if part.full => ("full", Cargo::Changes),
         Some(_) => ("delta", Cargo::Changes),
-        None if asks || !message.record_versions.is_empty() => ("ask", Cargo::Question),
+        None if asks || !message.record_versions.is_empty() => ("request", Cargo::Question),
         // A heartbeat reports that its sender is alive, and what the sender holds.
-        None => ("beat", if records > 0 { Cargo::Question } else { Cargo::Beat }),
+        None => ("heartbeat", if records > 0 { Cargo::Question } else { Cargo::Beat }),
     };
     let carried = carried(what, cargo, [cells, arrivals, records]);
     let ops = message.part.iter().flat_map(ops).map(Spreading::Op);

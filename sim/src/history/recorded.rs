@@ -47,8 +47,8 @@ impl Recording {
                 match serde_json::from_str(line) {
                     Ok(line) => lines.push(line),
                     Err(problem) => {
-                        let why = if problem.is_eof() { "is cut off" } else { "is not known to this build" };
-                        unread.push(format!("{}:{}: this line {why}, and is left out", path.display(), place + 1));
+                        let why = if problem.is_eof() { "is truncated" } else { "is not valid for this version" };
+                        unread.push(format!("{}:{}: skipped a line that {why}", path.display(), place + 1));
                     }
                 }
             }
@@ -57,7 +57,7 @@ impl Recording {
             What::Recording(head) => Some(head.clone()),
             _ => None,
         });
-        let head = head.ok_or_else(|| format!("{}: its first line is cut off", path.display()))?;
+        let head = head.ok_or_else(|| format!("{}: the first line is truncated", path.display()))?;
         Ok(Recording { head, lines, unread })
     }
 
@@ -95,8 +95,8 @@ fn check_version(text: &str) -> Result<(), String> {
     let version = || serde_json::from_str::<serde_json::Value>(first).ok()?["recording"]["version"].as_u64();
     match version() {
         Some(version) if version == u64::from(VERSION) => Ok(()),
-        Some(version) => Err(format!("this recording has version {version}, and this build reads version {VERSION}")),
-        None => Err("this is no recording of a node".into()),
+        Some(version) => Err(format!("unsupported recording format {version}; this version reads format {VERSION}")),
+        None => Err("not a node recording; expected the file that `record.file` names".into()),
     }
 }
 
@@ -109,12 +109,12 @@ pub fn clocks(recordings: &[Recording]) -> Vec<String> {
         match (behind.iter().max(), behind.iter().min()) {
             (Some(most), Some(least)) => {
                 format!(
-                    "clock of {name}: {:+} to {:+} ms against that of {by}",
+                    "clock of {name}: {:+} to {:+} ms relative to {by}",
                     most.saturating_neg(),
                     least.saturating_neg()
                 )
             }
-            _ => format!("clock of {name}: nobody compared it with that of {by}, so it is taken to be right"),
+            _ => format!("clock of {name}: never compared with {by}; assumed to be correct"),
         }
     };
     others.iter().map(line).collect()
@@ -209,7 +209,7 @@ impl Player<'_> {
         let was_up = self.recorder.is_up(node);
         self.recorder.holds(node, digest(what));
         let Some(what) = what else {
-            let broken = Kind::Noted { what: "its recording breaks off".into(), weight: Weight::Alarm };
+            let broken = Kind::Noted { what: "recording ends unexpectedly".into(), weight: Weight::Alarm };
             return if was_up {
                 self.recorder.entry(Some(node), broken)
             };
@@ -217,12 +217,12 @@ impl Player<'_> {
         match what {
             What::Recording(head) if !head.goes_on => self.recorder.entry(Some(node), Kind::Up { kept: true }),
             What::Fact(Fact::PeerLost { peer, name, reason, silent_ms }) => {
-                let why = reason.map_or(String::new(), |reason| format!(", which refuses it: {}", reason.name()));
-                self.note(node, format!("has lost {name}{why}, after {}", words::span(*silent_ms)));
+                let why = reason.map_or(String::new(), |reason| format!(" (rejected: {})", reason.name()));
+                self.note(node, format!("{name} is unreachable{why}, after {}", words::span(*silent_ms)));
                 self.part(node, *peer, true);
             }
             What::Fact(Fact::PeerBack { peer, name, away_ms }) => {
-                self.note(node, format!("hears {name} again, after {}", words::span(*away_ms)));
+                self.note(node, format!("{name} is reachable again after {}", words::span(*away_ms)));
                 self.part(node, *peer, false);
             }
             What::Fact(fact) => self.recorder.fact(node, fact),

@@ -24,16 +24,16 @@ pub struct MeasureOptions {
     /// Cluster sizes to measure.
     #[arg(long, value_delimiter = ',', default_value = "3,5,25,100", value_parser = clap::value_parser!(u64).range(2..=100))]
     nodes: Vec<u64>,
-    /// Changes and revocations in each run.
+    /// The number of changes and revocations in each run.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=1000))]
     changes: u64,
-    /// Runs for each cluster size, each with its own seed.
+    /// The number of runs for each cluster size, each with its own seed.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=1000))]
     runs: u64,
-    /// Writes a picture to this file, as SVG.
+    /// Writes an SVG chart to this file.
     #[arg(long)]
     svg: Option<PathBuf>,
-    /// Prints the figures as JSON instead of a table.
+    /// Prints the results as JSON instead of a table.
     #[arg(long)]
     json: bool,
 }
@@ -100,8 +100,8 @@ pub fn measure(arguments: &MeasureOptions) -> Result<Ended> {
 
 fn table(rows: &[Row]) -> std::io::Result<()> {
     for (what, title) in [
-        ("change", "A change, from the answer to its caller until every node shows it"),
-        ("revocation", "A revoked token, from the answer to its caller until every node refuses it"),
+        ("change", "Change propagation: time from the response until the change is visible on every node"),
+        ("revocation", "Revocation propagation: time from the response until every node rejects the token"),
     ] {
         writeln!(
             out(),

@@ -16,8 +16,8 @@ const COLOURS: [&str; 6] = ["#2563eb", "#059669", "#d97706", "#dc2626", "#7c3aed
 
 pub(super) fn draw(rows: &[Row]) -> String {
     let panels = [
-        ("change", "A change, until every node shows it"),
-        ("revocation", "A revoked token, until every node refuses it"),
+        ("change", "Time until a change is visible on every node"),
+        ("revocation", "Time until every node rejects a revoked token"),
     ];
     let height = PANEL * panels.len() as f64;
     let mut svg = format!(
@@ -104,5 +104,5 @@ fn legend(svg: &mut String, y: f64, nodes: u64, colour: &str) -> std::fmt::Resul
         svg,
         "<path d=\"M{x} {second}H{end}\" stroke=\"{colour}\" stroke-width=\"1.8\" stroke-dasharray=\"5 4\"/>"
     )?;
-    writeln!(svg, "<text x=\"{text}\" y=\"{below}\" fill=\"#6b7280\">1 % lost</text>")
+    writeln!(svg, "<text x=\"{text}\" y=\"{below}\" fill=\"#6b7280\">1 % loss</text>")
 }

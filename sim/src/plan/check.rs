@@ -29,16 +29,16 @@ fn head(plan: &Plan) -> Result<(), (String, String)> {
     for name in &plan.nodes {
         let plain = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
         if !plain || name == "all" || !names.insert(name) {
-            let rule = "names are distinct, of letters, digits and `-`, and not `all`";
-            return Err(("nodes".into(), format!("`{name}` cannot name a node: {rule}")));
+            let rule = "names must be unique, contain only letters, digits and `-`, and not be `all`";
+            return Err(("nodes".into(), format!("invalid node name `{name}`: {rule}")));
         }
     }
     if plan.patterns && !plan.forgiving {
-        let problem = "`patterns = true` requires `forgiving = true`, because a pattern may match nothing";
+        let problem = "`patterns = true` requires `lenient = true`, because a pattern may match nothing";
         return Err(("patterns".to_owned(), problem.into()));
     }
     if plan.real_cryptography && plan.has_errands() {
-        let problem = "`errand` steps require simulated cryptography; remove `real-cryptography`";
+        let problem = "`operation` steps require simulated cryptography; remove `real-cryptography`";
         return Err(("real-cryptography".to_owned(), problem.into()));
     }
     let lists = [
@@ -59,7 +59,7 @@ fn head(plan: &Plan) -> Result<(), (String, String)> {
 }
 
 fn node(plan: &Plan, name: &str) -> Result<(), String> {
-    let known = || format!("there is no node `{name}`; nodes are {}", plan.nodes.join(", "));
+    let known = || format!("unknown node `{name}`; the nodes are {}", plan.nodes.join(", "));
     plan.place(name).map(drop).ok_or_else(known)
 }
 
@@ -71,7 +71,7 @@ impl<'p> KnownNames<'p> {
         };
         let nodes = on.resolve(&self.plan.nodes).or_else(|name| node(self.plan, &name).map(|()| Vec::new()))?;
         if nodes.is_empty() {
-            return Err("`on` names no node".into());
+            return Err("`on` must name at least one node".into());
         }
         match &act.what {
             What::Step(step) => self.step(step),
@@ -82,13 +82,16 @@ impl<'p> KnownNames<'p> {
     fn step(&mut self, step: &'p Step) -> Result<(), String> {
         if let Some(at) = step.at {
             if at < self.at {
-                return Err(format!("it would happen at {at}, before an earlier step, which happens at {}", self.at));
+                return Err(format!(
+                    "steps must be in time order: this step is at {at}, but an earlier step is at {}",
+                    self.at
+                ));
             }
             self.at = at;
         }
         if step.refused && (step.at.is_some() || !step.verb.is_asked()) {
-            return Err("`refused` is only for requests to a node, and only in steps without `at`: \
-                        nobody waits for the answer to a step with `at`"
+            return Err("`refused` is only valid for requests to a node, and not together with `at`, because \
+                 the run does not wait for the response to such a step"
                 .into());
         }
         self.link(step)?;
@@ -96,13 +99,13 @@ impl<'p> KnownNames<'p> {
         step.verb.describe().action().names.into_iter().try_for_each(|name| match name {
             Name::Node(name) => node(self.plan, name),
             Name::Port if self.plan.link == Link::None => {
-                Err(format!("`{}` needs the port for links: link = \"required\"", step.verb.key()))
+                Err(format!("`{}` requires the replica link; add link = \"required\"", step.verb.key()))
             }
             Name::Port => Ok(()),
             Name::Needs(kind, name) => self.known(kind, name),
             Name::Makes(kind, name) => {
                 if !self.things.insert((kind, name.clone())) && kind == "client" && !self.plan.forgiving {
-                    return Err(format!("the client `{name}` was made before; give this one another name"));
+                    return Err(format!("an earlier step already creates the client `{name}`; use a different name"));
                 }
                 Ok(())
             }
@@ -131,16 +134,16 @@ impl<'p> KnownNames<'p> {
     fn known(&self, kind: &'static str, name: &'p str) -> Result<(), String> {
         match self.plan.forgiving || self.things.contains(&(kind, name.into())) {
             true => Ok(()),
-            false => Err(format!("no earlier step makes the {kind} `{name}`")),
+            false => Err(format!("no earlier step creates the {kind} `{name}`")),
         }
     }
 
     fn expect(&self, expect: &'p Expect) -> Result<(), String> {
         if expect.converged == Some(false) {
-            return Err("`converged` can only be expected as true".into());
+            return Err("`converged` must be true; `false` is not supported".into());
         }
         if expect.title().is_empty() {
-            return Err("nothing is expected here: name client, scope, token, session, ready or converged".into());
+            return Err("the expectation is empty; add client, scope, token, session, ready or converged".into());
         }
         let client = expect.client.as_ref().map(|client| ("client", &client.id));
         let token = expect.token.as_ref().map(|token| ("token", &token.id));

@@ -66,7 +66,7 @@ pub fn draw_for(seed: u64, count: usize) -> Plan {
     let healing = if root.at(CORE).permille(120) { nodes - 1 } else { 0 };
     let guest = root.at(GUEST);
     let mut plan = Plan {
-        story: format!("The plan that seed {seed} drew."),
+        story: format!("Generated from seed {seed}."),
         seed,
         forgiving: true,
         patterns: true,

@@ -40,7 +40,7 @@ pub fn draw_everyday(seed: u64) -> Plan {
     }
     let clock = |node| (name(node), ClockError { offset: Shift(chance.at(4).at(node).around(500)), ppm: 0 });
     let mut plan = Plan {
-        story: format!("The errands that seed {seed} drew."),
+        story: format!("Model-checked operations, generated from seed {seed}."),
         seed,
         forgiving: true,
         start: Start::Acquainted,

@@ -37,7 +37,7 @@ pub fn draw_everyday_http(seed: u64) -> Plan {
     }
     let clock = |node| (name(node), ClockError { offset: Shift(chance.at(4).at(node).around(40)), ppm: 0 });
     let mut plan = Plan {
-        story: format!("The errands over HTTP that seed {seed} generated."),
+        story: format!("Model-checked operations over HTTP, generated from seed {seed}."),
         seed,
         start: Start::Acquainted,
         clocks: (0..nodes).map(clock).collect(),

@@ -106,7 +106,7 @@ impl Expect {
             parts.push(if ready { "ready" } else { "not ready" }.into());
         }
         if self.converged.is_some() {
-            parts.push("state is the same".into());
+            parts.push("nodes have converged".into());
         }
         parts.join(", ")
     }

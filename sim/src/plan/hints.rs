@@ -82,17 +82,17 @@ pub(super) fn explain(text: &str, offset: usize, message: String) -> String {
 /// The form that the value of a key must have. `expected` is serde's description of the type.
 fn form<'a>(key: &str, expected: &'a str) -> &'a str {
     match (key, expected) {
-        _ if RATES.contains(&key) => "a whole number of thousandths from 0 to 1000, such as 100 for 10%",
+        _ if RATES.contains(&key) => "an integer from 0 to 1000, in thousandths, such as 100 for 10%",
         ("cut" | "clog", _) => {
             "the name of one node, such as \"n2\" (write one step for each link, or use `partition`)"
         }
         ("partition", _) => "a list of groups of nodes, such as [[\"n1\"], [\"n2\", \"n3\"]]",
-        (_, "struct Range") => "a range of times, such as { min = \"1ms\", max = \"5ms\" }",
+        (_, "struct Range") => "a range of durations, such as { min = \"1ms\", max = \"5ms\" }",
         (_, "struct ClientIs" | "struct ScopeIs") => "a table such as { id = \"shop\", is = \"visible\" }",
         (_, "struct TokenIs") => "a table such as { id = \"t\", is = \"active\" }",
         (_, "struct SessionIs") => "a table such as { id = \"s\", is = \"alive\" }",
-        (_, "u8" | "u16" | "u32" | "u64" | "usize") => "a whole number, 0 or greater, without quotes",
-        (_, "i64") => "a whole number without quotes",
+        (_, "u8" | "u16" | "u32" | "u64" | "usize") => "a non-negative integer without quotes",
+        (_, "i64") => "an integer without quotes",
         (_, "a boolean") => "true or false, without quotes",
         (_, "a string") => "a string in quotes",
         (_, "a sequence") => "a list in brackets, such as [\"a\", \"b\"]",

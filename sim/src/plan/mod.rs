@@ -77,7 +77,7 @@ pub struct Plan {
     pub seed: u64,
     /// Whether steps that cannot be done when their turn comes are skipped, as in drawn and shrunk plans. Otherwise
     /// they fail the run.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(default, rename = "lenient", alias = "forgiving", skip_serializing_if = "is_default")]
     pub forgiving: bool,
     /// Whether names such as `t*` are [`patterns`], which a step resolves to an existing object when it begins.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -123,7 +123,7 @@ pub struct Plan {
     pub link: Link,
     #[serde(default, skip_serializing_if = "is_default")]
     pub callers: Callers,
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(default, rename = "faults", alias = "weather", skip_serializing_if = "is_default")]
     pub weather: Weather,
     /// The error of each inaccurate clock, by node name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -143,6 +143,7 @@ pub enum Start {
     /// Every node has the pins of all others on its disk before it starts for the first time.
     Acquainted,
     /// No node knows another one; steps make them a cluster.
+    #[serde(rename = "unpinned", alias = "strangers")]
     Strangers,
 }
 

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// The nodes that a step acts on, or that an expectation looks at: a name, a list of names, or `"all"`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged, expecting = "`on` is the name of a node, a list of names, or \"all\"")]
+#[serde(untagged, expecting = "`on` must be a node name, a list of node names, or \"all\"")]
 pub enum On {
     /// One node, or `"all"`.
     One(String),
@@ -70,7 +70,7 @@ pub(super) mod nodes {
     use crate::plan::MAX_NODES;
 
     #[derive(Serialize, Deserialize)]
-    #[serde(untagged, expecting = "`nodes` is a number or a list of names")]
+    #[serde(untagged, expecting = "`nodes` must be a number or a list of names")]
     enum Nodes {
         Count(usize),
         Names(Vec<String>),
@@ -88,9 +88,9 @@ pub(super) mod nodes {
         match Nodes::deserialize(deserializer)? {
             Nodes::Count(count) if (1..=MAX_NODES).contains(&count) => Ok(numbered(count)),
             Nodes::Names(names) if (1..=MAX_NODES).contains(&names.len()) => Ok(names),
-            Nodes::Count(_) | Nodes::Names(_) => {
-                Err(D::Error::custom(format!("`nodes` must be 1 to {MAX_NODES}, or as many names")))
-            }
+            Nodes::Count(_) | Nodes::Names(_) => Err(D::Error::custom(format!(
+                "`nodes` must be a number from 1 to {MAX_NODES}, or a list of that many names"
+            ))),
         }
     }
 }

@@ -22,7 +22,7 @@ pub fn draw_orderly(seed: u64) -> Plan {
     let nodes = 2 + root.at(0).below(3) as usize;
     let ms = |at: u64, values: &[u64]| Some(Span::of_ms(one_of(root.at(at), values)));
     let mut plan = Plan {
-        story: format!("The plan without races that seed {seed} drew."),
+        story: format!("A plan without conflicting changes, generated from seed {seed}."),
         seed,
         gossip: Gossip {
             interval: ms(1, &[100, 250, 500]),

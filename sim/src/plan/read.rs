@@ -52,7 +52,9 @@ pub(super) fn line_of_key(text: &str, path: &str) -> usize {
     let Ok(document) = DeTable::parse(text) else { return 1 };
     let (mut table, mut offset) = (Some(document.get_ref()), 0);
     for part in path.split('.') {
-        let Some((key, value)) = table.and_then(|table| table.get_key_value(part)) else { break };
+        let alias = if part == "faults" { "weather" } else { part };
+        let found = table.and_then(|table| table.get_key_value(part).or_else(|| table.get_key_value(alias)));
+        let Some((key, value)) = found else { break };
         (table, offset) = (value.get_ref().as_table(), key.span().start);
     }
     line_of(text, offset)
@@ -83,7 +85,10 @@ fn plan(text: &str) -> Result<Plan, Broken> {
         acts.push((start, Act { line, scene: expect.scene.take(), what: What::Expect(expect) }));
     }
     if acts.len() > MAX_ACTS {
-        return Err(Broken { offset: acts[MAX_ACTS].0, problem: format!("a plan has at most {MAX_ACTS} acts") });
+        return Err(Broken {
+            offset: acts[MAX_ACTS].0,
+            problem: format!("a plan may have at most {MAX_ACTS} steps and expectations"),
+        });
     }
     acts.sort_by_key(|(start, _)| *start);
     plan.story = plan.story.trim().into();
@@ -111,9 +116,10 @@ fn version(table: &DeTable<'_>) -> Result<(), Broken> {
         other => {
             let found = match other {
                 DeValue::Integer(number) => number.as_str().to_owned(),
-                _ => "something that is not a number".into(),
+                _ => "(not an integer)".into(),
             };
-            let problem = format!("version {found} of the language is not known here; this build reads {VERSION}");
+            let problem =
+                format!("unsupported scenario format version {found}; this simulator reads version {VERSION}");
             Err(at(version.span(), problem))
         }
     }
@@ -122,7 +128,7 @@ fn version(table: &DeTable<'_>) -> Result<(), Broken> {
 /// Takes the list `[[key]]` out of the table.
 fn tables<'i>(table: &mut DeTable<'i>, key: &str) -> Result<Vec<Spanned<DeTable<'i>>>, Broken> {
     let Some(found) = table.remove(key) else { return Ok(Vec::new()) };
-    let wrong = |span| at(span, format!("`{key}` is a list of tables: write [[{key}]]"));
+    let wrong = |span| at(span, format!("`{key}` must be an array of tables; write [[{key}]]"));
     let span = found.span();
     let DeValue::Array(items) = found.into_inner() else { return Err(wrong(span)) };
     items
@@ -141,20 +147,23 @@ fn read_step(step: Spanned<DeTable<'_>>) -> Result<(Option<String>, Step), Broke
     let span = step.span();
     let mut table = step.into_inner();
     let Some(verb) = table.remove("do") else {
-        return Err(at(span, "a step needs `do`, such as do = { create-client = \"shop\" }".into()));
+        return Err(at(span, "a step requires `do`, such as do = { create-client = \"shop\" }".into()));
     };
     let head: StepHead = from_table(Spanned::new(span, table))?;
     let span = verb.span();
     let DeValue::Table(verb) = verb.into_inner() else {
-        return Err(at(span, "`do` is a table, such as do = { create-client = \"shop\" }".into()));
+        return Err(at(span, "`do` must be a table, such as do = { create-client = \"shop\" }".into()));
     };
-    let mut keys = verb.keys().filter_map(|key| Verb::KEYS.iter().find(|known| *known == key.get_ref()).copied());
+    let mut keys = verb.keys().filter_map(|key| Verb::canonical_key(key.get_ref()));
     let Some(key) = keys.next() else {
         let first = verb.keys().min_by_key(|key| key.span().start);
         return Err(at(span, hints::unknown_action(first.map(|key| key.get_ref().as_ref()))));
     };
     if let Some(second) = keys.next() {
-        return Err(at(span, format!("one step does one thing, here are `{key}` and `{second}`")));
+        return Err(at(
+            span,
+            format!("a step must have exactly one action, but this one has `{key}` and `{second}`"),
+        ));
     }
     drop(keys);
     let verb = Verb::read(key, deserializer(Spanned::new(span, verb)))?;

@@ -20,14 +20,14 @@ pub fn weather(plan: &Plan) -> Vec<String> {
         lines.push(format!("clocks: {}", clocks.join(", ")));
     }
     if !plan.heals.is_empty() {
-        lines.push(format!("only {} heal", plan.heals.join(" ")));
+        lines.push(format!("nodes that heal: {}", plan.heals.join(" ")));
     }
     let secret = match plan.link {
         Link::None => return lines,
-        Link::Off => "without a secret",
-        Link::Permissive => "with a secret that nobody has to show",
-        Link::Required => "with a secret",
+        Link::Off => "no secret",
+        Link::Permissive => "secret optional",
+        Link::Required => "secret required",
     };
-    lines.push(format!("members keep connections to each other, {secret}"));
+    lines.push(format!("replica link enabled, {secret}"));
     lines
 }

@@ -108,13 +108,13 @@ impl Weather {
         ];
         if let Some((name, rate)) = rates.into_iter().find(|(_, rate)| *rate > 1000) {
             return Some((
-                format!("weather.{name}"),
-                format!("weather.{name} is a rate in thousandths, 0 to 1000, not {rate}"),
+                format!("faults.{name}"),
+                format!("`{name}` is a rate in thousandths and must be between 0 and 1000, not {rate}"),
             ));
         }
         let ranges = [("latency", self.latency), ("commit", self.commit)];
         let (name, range) = ranges.into_iter().find(|(_, range)| range.min > range.max)?;
-        Some((format!("weather.{name}"), format!("weather.{name}: min {} is more than max {}", range.min, range.max)))
+        Some((format!("faults.{name}"), format!("`{name}`: min {} is greater than max {}", range.min, range.max)))
     }
 
     /// A short description for people.
@@ -125,15 +125,15 @@ impl Weather {
                 words.push(format!("{}.{} % {what}", rate / 10, rate % 10));
             }
         };
-        rate(self.slow.permille, &format!("slower by up to {}", self.slow.up_to));
+        rate(self.slow.permille, &format!("delayed by up to {}", self.slow.up_to));
         rate(self.lost_requests, "of requests lost");
         rate(self.lost_replies, "of replies lost");
         rate(self.silent, "of losses silent");
-        rate(self.twice, "doubled");
+        rate(self.twice, "duplicated");
         rate(self.corrupt, "corrupted");
         rate(self.truncated, "truncated");
         if self.bandwidth > 0 {
-            words.push(format!("{} KiB/s a link", self.bandwidth));
+            words.push(format!("{} KiB/s per link", self.bandwidth));
         }
         words.push(format!("commits {}–{}", self.commit.min, self.commit.max));
         words.join(", ")

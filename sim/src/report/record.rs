@@ -117,7 +117,7 @@ impl RunReport {
             (Some(act), _) if act.is_expectation => {
                 format!("1 of {all} expectation{} not met{not_reached}", if all == 1 { "" } else { "s" })
             }
-            (Some(act), _) => format!("step \"{}\" did not go as planned", act.title),
+            (Some(act), _) => format!("step \"{}\" failed", act.title),
             (None, Some("panic")) => "the run panicked".into(),
             (None, Some("world") | None) => "the run could not be completed".into(),
             (None, Some(check)) => format!("invariant `{check}` violated"),
@@ -132,7 +132,7 @@ impl RunReport {
             return Some(format!("{}{line}: {}: {saw}", self.plan, act.title));
         }
         let Failed { check, at_ms, node, what } = self.simulated.as_ref()?.failed.as_ref()?;
-        let place = node.as_ref().map(|node| format!(" at {node}")).unwrap_or_default();
+        let place = node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
         Some(format!("{check} at {}.{:03} s{place}: {what}", at_ms / 1000, at_ms % 1000))
     }
 }

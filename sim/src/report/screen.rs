@@ -77,9 +77,9 @@ impl Screen {
     }
 
     pub fn figures(&self, nodes: &[NodeRecord]) {
-        self.scene("Figures of this run");
+        self.scene("Statistics");
         self.line(
-            &style(format!("    {:<6}{:<40}    {}", "", "   ── traffic ", "── gossip, sent ")).dim().to_string(),
+            &style(format!("    {:<6}{:<40}    {}", "", "   ── traffic ", "── gossip sent ")).dim().to_string(),
         );
         self.line(&format!(
             "    {:<6}{:>10}{:>10}{:>10}{:>10}    {:>8}{:>10}{:>10}{:>8}{:>10}",
@@ -113,11 +113,13 @@ impl Screen {
         let (pass, seconds, all) = (style("PASS").green().bold(), record.elapsed_ms / 1000.0, record.acts.len());
         match &record.simulated {
             _ if !record.pass => self.failure(record),
-            None => self.line(&format!("\n  {pass}  {all} of {all} held, in {seconds:.1} s")),
+            None => self.line(&format!("\n  {pass}  {all} of {all} steps passed in {seconds:.1} s")),
             Some(simulated) => {
-                let agreed = simulated.converged_ms.map(|ms| format!("; one state {ms} ms after the heal"));
+                let agreed = simulated.converged_ms.map(|ms| format!("; converged {ms} ms after the heal"));
                 let agreed = agreed.unwrap_or_default();
-                self.line(&format!("\n  {pass}  {all} of {all} acts and all checks held, in {seconds:.2} s{agreed}"));
+                self.line(&format!(
+                    "\n  {pass}  {all} of {all} steps and all invariants passed in {seconds:.2} s{agreed}"
+                ));
             }
         }
         if let Some(simulated) = &record.simulated {

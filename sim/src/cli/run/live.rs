@@ -22,7 +22,7 @@ pub(super) fn run(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<End
     runtime.block_on(async {
         let mut ended = tokio::select! {
             biased;
-            stopped = interrupted() => return stopped.and_then(|()| bail!("interrupted; the nodes were ended")),
+            stopped = interrupted() => return stopped.and_then(|()| bail!("interrupted; the nodes were stopped")),
             ended = watch(arguments, file, plan) => match ended {
                 Err(error) if error.is::<Misconfigured>() => bail!(Misasked(format!("{file}: {error}"))),
                 ended => ended?,
@@ -62,7 +62,7 @@ async fn watch(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<Watche
         }
     }
     if record.pass {
-        screen.scene("The end");
+        screen.scene("Final checks");
         tell(&screen, &mut record, &live.finish().await);
     }
     for done in &mut record.acts {
@@ -120,14 +120,14 @@ fn invite(live: &Live, screen: &Screen) {
     let Some(ca) = live.cluster().ca_file() else { return };
     let ca = ca.display();
     let jar = live.cluster().dir().join("cookies").display().to_string();
-    screen.scene("The nodes stay up until Ctrl-C");
+    screen.scene("The nodes keep running until you press Ctrl-C");
     for node in live.cluster().nodes() {
         screen.line(&format!("    {:<6} https://127.0.0.1:{}", node.name, node.port));
     }
     let Some(first) = live.cluster().nodes().first() else { return };
     let origin = format!("https://127.0.0.1:{}", first.port);
     let login = format!("{{\"username\":\"{USER}\",\"password\":\"{PASSWORD}\"}}");
-    screen.line(&format!("\n    log in as {USER} with {PASSWORD}, an administrator:"));
+    screen.line(&format!("\n    sign in as the administrator {USER} with the password {PASSWORD}:"));
     screen.line(&format!(
         "    curl --cacert {ca} -c {jar} -H 'content-type: application/json' -d '{login}' {origin}/api/auth/login"
     ));
@@ -138,7 +138,7 @@ fn invite(live: &Live, screen: &Screen) {
         screen.line("\n    get a token:");
         screen.line(&format!("    curl --cacert {ca} -d '{form}' {origin}/token"));
     }
-    screen.line(&format!("\n    configurations, data and logs: {}\n", live.cluster().dir().display()));
+    screen.line(&format!("\n    configuration, data and logs: {}\n", live.cluster().dir().display()));
 }
 
 /// Waits for Ctrl-C, or for the signal to terminate.

@@ -25,17 +25,18 @@ impl Recorder {
             Fact::Booted { .. } | Fact::Apart { .. } | Fact::PeerLost { .. } | Fact::PeerBack { .. } => return,
             Fact::Changed { request, .. } => return self.changed(node, request),
             Fact::Merged { from, cells, full } => {
-                return self.merged(node, *from, format!("merge {cells}"), *full, CHANGES);
+                let what = format!("merge {cells} {}", plural(*cells, "cell", "cells"));
+                return self.merged(node, *from, what, *full, CHANGES);
             }
             Fact::PutOff { from } => {
-                plain(format!("puts off a delta of {} that has unknown authors", self.named(*from)))
+                plain(format!("defer a delta from {} that has unknown authors", self.named(*from)))
             }
             Fact::BrokenOff { from, parts, .. } => {
                 let (from, unit) = (self.named(*from), plural(*parts as usize, "part", "parts"));
-                plain(format!("a delta of {from} broke off after {parts} {unit}"))
+                plain(format!("a delta from {from} was interrupted after {parts} {unit}"))
             }
             Fact::Learned { from, entries } => {
-                let what = format!("learn {entries} {}", plural(*entries, "entry", "entries"));
+                let what = format!("receive {entries} {}", plural(*entries, "entry", "entries"));
                 return self.merged(node, *from, what, false, ENTRIES);
             }
             Fact::Rejected { from, reason } => {
@@ -49,36 +50,39 @@ impl Recorder {
                 Kind::RoundFailed { with: self.place(*with), reason: reason.map(Reject::name) }
             }
             Fact::Joined { node: other } => plain(format!("{} is a member", self.named(*other))),
-            Fact::Parted { node: other } => plain(format!("{} is no member any more", self.named(*other))),
+            Fact::Parted { node: other } => plain(format!("{} is no longer a member", self.named(*other))),
             Fact::KeyStage { kid, stage } => return self.key_stage(node, kid, stage),
             Fact::WrappingKey { id, how } => return self.wrapping_key(node, id, how),
             Fact::Dropped { cells } => routine(format!("drop {cells} empty {}", plural(*cells, "cell", "cells"))),
             Fact::Diverged { with } => {
-                alarm(format!("has the same changes as {}, but another digest", self.named(*with)))
+                alarm(format!("has the same changes as {}, but a different digest", self.named(*with)))
             }
             Fact::Restored { from, ops } => {
                 let from = self.book.history.node(self.place(*from));
                 let changes = if *ops == 1 { "a change" } else { &format!("{ops} changes") };
-                plain(format!("{from} shows it {changes} of its own that its disk lost"))
+                plain(format!("learn from {from} that the local disk lost {changes} made by this node"))
             }
-            Fact::PutBack { .. } => plain("begins from a backup".into()),
+            Fact::PutBack { .. } => plain("start from a backup".into()),
             Fact::Unconfirmed { .. } => return, // The reasons for not being ready show it.
-            Fact::Confirmed { by } => plain(format!("{} confirms its database", self.named(*by))),
+            Fact::Confirmed { by } => plain(format!("{} confirms this node's database", self.named(*by))),
             Fact::InvitedTwice { one, other } => {
-                alarm(format!("{} and {} joined through one invitation", self.named(*one), self.named(*other)))
+                alarm(format!("{} and {} joined with the same invitation", self.named(*one), self.named(*other)))
             }
-            Fact::Impersonated { from, what } => {
-                alarm(format!("{} shows it {what} that somebody else signed in its name", self.named(*from)))
-            }
+            Fact::Impersonated { from, what } => alarm(format!(
+                "{} reports {what} that another process signed with this node's identity",
+                self.named(*from)
+            )),
             Fact::Superseded { stops, .. } if *stops => {
-                alarm("a later incarnation of this node exists; it gives up".into())
+                alarm("a later incarnation of this node exists; stopping".into())
             }
-            Fact::Superseded { .. } => plain("a later incarnation of this node exists; it begins another".into()),
+            Fact::Superseded { .. } => {
+                plain("a later incarnation of this node exists; starting a new incarnation".into())
+            }
             Fact::Readiness { reasons } if reasons.is_empty() => plain("ready".into()),
             Fact::Readiness { reasons } if reasons.iter().all(|reason| BEGINNING.contains(reason)) => return,
             Fact::Readiness { reasons } => plain(format!("not ready: {}", reasons.join(", "))),
             Fact::StoreFailed { reason } => alarm(format!("the disk failed: {reason}")),
-            Fact::Unsound => alarm("the disk does not hold what was written to it".into()),
+            Fact::Unsound => alarm("the disk's contents differ from what was written".into()),
         };
         self.entry(Some(node), kind);
     }
@@ -153,8 +157,8 @@ impl Recorder {
         let name = self.names.name(place);
         let what = match stage {
             "upcoming" => format!("{name} is published"),
-            "active" => format!("{name} signs from now on"),
-            "retiring" => format!("{name} signs no more"),
+            "active" => format!("{name} is active"),
+            "retiring" => format!("{name} is retiring"),
             _ => format!("{name} is {stage}"),
         };
         self.book.entry(Some(node), Kind::Noted { what, weight: Weight::News }, vec![place]);

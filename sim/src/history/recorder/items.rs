@@ -104,7 +104,7 @@ impl Recorder {
     pub fn lied(&mut self, node: usize, dot: Dot, key: &CellId) {
         if !self.known.contains_key(&Spreading::Op(dot)) {
             let about = self.cell_subject(key);
-            let what = format!("lie about {}", self.names.name(about));
+            let what = format!("forge a change to {}", self.names.name(about));
             self.make(node, Spreading::Op(dot), what, vec![about]);
         }
     }
@@ -115,7 +115,7 @@ impl Recorder {
         let (at_ms, step) = (self.book.now_ms, self.step);
         let place = self.book.history.items.len();
         if let Spreading::Op(dot) = name {
-            self.names.item(dot.to_string(), place, format!("“{what}” of {}", self.book.history.node(author)));
+            self.names.item(dot.to_string(), place, format!("“{what}” from {}", self.book.history.node(author)));
         }
         self.known.insert(name, place);
         self.book.history.items.push(Item { author, at_ms, step, what, is_record, way, about, spread: Vec::new() });
@@ -173,13 +173,13 @@ impl Recorder {
             EntryKind::PUSHED => return self.names.subject("a pushed request"),
             EntryKind::USED_FACTOR => return self.names.subject("a used factor"),
             EntryKind::LISTED => return self.names.subject("a list of sessions"),
-            _ if id == Subject::Everybody.entry() => return self.names.subject("everybody"),
+            _ if id == Subject::Everybody.entry() => return self.names.subject("all users"),
             _ => {
                 let ends = |known: &str| match known.strip_prefix("users/") {
                     Some(user) => Subject::User(user).entry() == id,
                     None => Subject::Client(known).entry() == id,
                 };
-                return self.names.find(ends).unwrap_or_else(|| self.names.subject("somebody"));
+                return self.names.find(ends).unwrap_or_else(|| self.names.subject("an unnamed object"));
             }
         };
         self.subject_of(kind, &format!("{id:?}"))

@@ -46,7 +46,7 @@ fn set_denial(names: &Names, client: &str, user: &str, denied: bool) -> Option<A
 
 impl Describe for DenyApp {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("shut user {} out of client {}", self.user, self.client)).needs("client", &self.client)
+        Action::new(format!("block user {} from client {}", self.user, self.client)).needs("client", &self.client)
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {
@@ -56,7 +56,7 @@ impl Describe for DenyApp {
 
 impl Describe for AllowApp {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("let user {} use client {} again", self.user, self.client)).needs("client", &self.client)
+        Action::new(format!("unblock user {} for client {}", self.user, self.client)).needs("client", &self.client)
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {
@@ -67,11 +67,11 @@ impl Describe for AllowApp {
 impl Describe for RestrictApp {
     fn action(&self) -> Action<'_> {
         let whom = match self.groups.as_deref() {
-            None => "everybody".to_owned(),
-            Some([]) => "nobody".to_owned(),
+            None => "all users".to_owned(),
+            Some([]) => "no users".to_owned(),
             Some(groups) => format!("the groups {}", groups.join(", ")),
         };
-        Action::new(format!("let {whom} use client {}", self.client)).needs("client", &self.client)
+        Action::new(format!("allow {whom} to use client {}", self.client)).needs("client", &self.client)
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {

@@ -173,9 +173,12 @@ impl CreateClient {
 
     fn registered(&self, answer: &Value) -> Result<Client> {
         let word = |key: &str| answer[key].as_str().map(str::to_owned);
-        let (id, secret) = (word("client_id").context("no client_id")?, word("client_secret"));
+        let (id, secret) = (word("client_id").context("the response has no client_id")?, word("client_secret"));
         let has_secret = self.auth != Auth::None;
-        ensure!(has_secret == secret.is_some(), "a confidential client has a secret, and no other one");
+        ensure!(
+            has_secret == secret.is_some(),
+            "the response must contain a secret if and only if the client is confidential"
+        );
         Ok(self.with(id, secret))
     }
 
@@ -226,13 +229,13 @@ impl Describe for CreateClient {
 
 impl Describe for CreateClients {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("create {} clients, {}-1 and so on", self.count, self.prefix))
+        Action::new(format!("create {} clients, starting with {}-1", self.count, self.prefix))
             .names(self.numbered().take(MAX_CLIENTS).map(|name| Name::Makes("client", name.into())).collect())
     }
 
     fn problem(&self, _: &Plan, _: &On) -> Option<String> {
         let is_sound = (1..=MAX_CLIENTS).contains(&self.count);
-        (!is_sound).then(|| format!("`count` is 1 to {MAX_CLIENTS}, not {}", self.count))
+        (!is_sound).then(|| format!("`count` must be between 1 and {MAX_CLIENTS}, not {}", self.count))
     }
 }
 
@@ -259,9 +262,12 @@ impl Describe for RotateSecret {
 
     fn ask(&self, names: &Names) -> Option<Ask> {
         let id = names.client(&self.client)?.id.clone();
-        let rotated = |created: Created| Ok(Heard::Secret(created.secret.context("there is no secret")?.to_string()));
+        let rotated =
+            |created: Created| Ok(Heard::Secret(created.secret.context("the response has no secret")?.to_string()));
         let read = |answer: Value| {
-            Ok(Heard::Secret(answer["client_secret"].as_str().context("no client_secret")?.to_owned()))
+            Ok(Heard::Secret(
+                answer["client_secret"].as_str().context("the response has no client_secret")?.to_owned(),
+            ))
         };
         let (path, body) = (format!("{}/secret", path(&id)), Value::Null);
         let order = Order { method: Method::POST, path, body, read: Box::new(read) };

@@ -35,7 +35,7 @@ pub struct AcceptClock {
 }
 
 /// The reason why the live world has no faults of clocks.
-pub const REAL_CLOCKS: &str = "real processes have the clock of this machine; run this plan in another world";
+pub const REAL_CLOCKS: &str = "real processes use this machine's clock; use --world core or --world turmoil";
 
 impl Describe for StepClock {
     fn action(&self) -> Action<'_> {
@@ -61,6 +61,6 @@ impl Describe for FreezeClock {
 
 impl Describe for AcceptClock {
     fn action(&self) -> Action<'_> {
-        Action::new("vouch for the clock").acts(move |nodes, node| nodes.accept_clock(node))
+        Action::new("accept the clock").acts(move |nodes, node| nodes.accept_clock(node))
     }
 }

@@ -18,7 +18,7 @@ use crate::worlds::{Ask, Call, Names};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetClusterKey {
-    #[serde(rename = "set-cluster-key")]
+    #[serde(rename = "set-wrapping-key", alias = "set-cluster-key")]
     pub key: String,
 }
 
@@ -57,7 +57,7 @@ pub struct WithdrawKey {
 
 impl Describe for SetClusterKey {
     fn action(&self) -> Action<'_> {
-        Action::new("set one 32-byte wrapping key")
+        Action::new("set a wrapping key")
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {
@@ -70,7 +70,7 @@ impl Describe for SetClusterKey {
 
 impl Describe for SeedAll {
     fn action(&self) -> Action<'_> {
-        Action::new("exchange kem-info, pin every peer").acts(move |nodes, node| match nodes.answers(node) {
+        Action::new("exchange public keys and pin all peers").acts(move |nodes, node| match nodes.answers(node) {
             true => nodes.pin_peers(node),
             false => nodes.skip("the node is down or paused"),
         })
@@ -79,15 +79,15 @@ impl Describe for SeedAll {
 
 impl Describe for Expel {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("put {} out", self.node))
-            .node(&self.node)
-            .unreal(Some("it takes the cluster key, which no node has"))
+        Action::new(format!("expel {}", self.node)).node(&self.node).unreal(Some("live clusters have no cluster key"))
     }
 
     /// An expelled node never comes back, so it must not be among the nodes that heal.
     fn problem(&self, plan: &Plan, _: &On) -> Option<String> {
         let heals = plan.place(&self.node).is_some_and(|place| plan.heals(place));
-        heals.then(|| format!("{} is out for ever: name all others in `heals`", self.node))
+        heals.then(|| {
+            format!("{} is expelled permanently and cannot heal; list only the other nodes in `heals`", self.node)
+        })
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {

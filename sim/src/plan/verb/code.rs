@@ -53,7 +53,7 @@ pub struct Refresh {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TakeBack {
-    #[serde(rename = "take-back")]
+    #[serde(rename = "revoke-consent", alias = "take-back")]
     pub client: String,
     pub session: String,
 }
@@ -64,17 +64,17 @@ async fn authorize(replica: Asker, (client, session, how): (Client, Session, Aut
     let mut answer = replica.pose(authorize(&authorization_query(&client, how.offline))).await?;
     if let Authorization::Consent(asking) = answer {
         if !how.allows {
-            bail!("the person is asked first");
+            bail!("consent is required");
         }
         let next = replica.pose(Allow { request: asking.request, cookie: session.secret() }).await?;
-        answer = replica.pose(authorize(&next.context("this person did not see the page")?)).await?;
+        answer = replica.pose(authorize(&next.context("the consent request is not valid for this user")?)).await?;
     }
     match answer {
         Authorization::Back(address) => code_in(&address).map(Heard::Code),
-        Authorization::Post { .. } => bail!("the answer is a form"),
-        Authorization::SignIn { .. } => bail!("the person has to sign in"),
-        Authorization::Consent(_) => bail!("the person is asked first"),
-        Authorization::Barred(turned) => bail!("the person may not use the app: {}", turned.why.name()),
+        Authorization::Post { .. } => bail!("the response is a form post instead of a redirect"),
+        Authorization::SignIn { .. } => bail!("sign-in is required"),
+        Authorization::Consent(_) => bail!("consent is required"),
+        Authorization::Barred(turned) => bail!("the user may not use the app: {}", turned.why.name()),
         Authorization::Broken { problem, .. } | Authorization::NotNow(problem) => bail!("{problem}"),
     }
 }
@@ -83,14 +83,17 @@ impl Describe for Authorize {
     fn action(&self) -> Action<'_> {
         let how = match (self.allows, self.offline) {
             (false, false) => "",
-            (true, false) => ", and allow it",
-            (false, true) => ", and stay connected",
-            (true, true) => ", allow it, and stay connected",
+            (true, false) => ", with consent",
+            (false, true) => ", with offline access",
+            (true, true) => ", with consent and offline access",
         };
-        Action::new(format!("let session {} into client {} by code {}{how}", self.session, self.client, self.code))
-            .needs("client", &self.client)
-            .needs("session", &self.session)
-            .makes("code", &self.code)
+        Action::new(format!(
+            "authorize session {} at client {} for code {}{how}",
+            self.session, self.client, self.code
+        ))
+        .needs("client", &self.client)
+        .needs("session", &self.session)
+        .makes("code", &self.code)
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {
@@ -131,9 +134,9 @@ impl Describe for Redeem {
 
 impl Describe for Refresh {
     fn action(&self) -> Action<'_> {
-        let who = if self.stolen { " by a thief" } else { "" };
-        let lost = if self.lost { ", and lose the answer" } else { "" };
-        Action::new(format!("refresh what code {} gave{who}{lost}", self.code)).needs("code", &self.code)
+        let who = if self.stolen { " as an attacker" } else { "" };
+        let lost = if self.lost { ", and lose the response" } else { "" };
+        Action::new(format!("refresh the tokens of code {}{who}{lost}", self.code)).needs("code", &self.code)
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {
@@ -157,7 +160,7 @@ impl Describe for Refresh {
 
 impl Describe for TakeBack {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("take back what client {} may, as session {}", self.client, self.session))
+        Action::new(format!("revoke consent for client {} as session {}", self.client, self.session))
             .needs("client", &self.client)
             .needs("session", &self.session)
     }

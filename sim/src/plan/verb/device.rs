@@ -65,7 +65,7 @@ pub fn polling(code: &str) -> Vec<(&'static str, &str)> {
 
 impl Describe for Device {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("device {} of client {} shows a code", self.device, self.client))
+        Action::new(format!("start authorization of device {} for client {}", self.device, self.client))
             .needs("client", &self.client)
             .makes("device", &self.device)
     }
@@ -94,7 +94,7 @@ impl Describe for Device {
 
 impl Describe for AnswerDevice {
     fn action(&self) -> Action<'_> {
-        let answer = if self.refuses { "refuse" } else { "allow" };
+        let answer = if self.refuses { "deny" } else { "approve" };
         Action::new(format!("{answer} device {} as session {}", self.device, self.session))
             .needs("device", &self.device)
             .needs("session", &self.session)
@@ -122,7 +122,7 @@ impl Describe for AnswerDevice {
 
 impl Describe for PollDevice {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("device {} asks for its tokens", self.device)).needs("device", &self.device)
+        Action::new(format!("poll for the tokens of device {}", self.device)).needs("device", &self.device)
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {

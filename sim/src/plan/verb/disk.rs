@@ -106,9 +106,9 @@ impl Describe for LoseFile {
             TrustFile::Cluster => "cluster key",
             TrustFile::Peers => "peers",
         };
-        let back = if self.restored { ", and get it back" } else { "" };
-        Action::new(format!("lose the file of the {file}{back}{}", lasting(self.lasts)))
-            .unreal(Some("real nodes have no common cluster key here"))
+        let back = if self.restored { " and restore it" } else { "" };
+        Action::new(format!("lose the {file} file{back}{}", lasting(self.lasts)))
+            .unreal(Some("live clusters have no cluster key"))
             .acts(move |nodes, node| {
                 nodes.lose_file(node, self.file, !self.restored);
                 nodes.after(self.lasts, move |nodes| nodes.start(node));
@@ -140,9 +140,9 @@ impl Describe for RestoreBackup {
 
 impl Describe for SlowDisk {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("the disk is slower by up to {}{}", self.by, lasting(self.lasts)))
+        Action::new(format!("slow the disk by up to {}{}", self.by, lasting(self.lasts)))
             .unreal(
-                (self.by > MOST_SLOW).then_some("a commit may wait for 4 s; beyond that, SQLite calls it a failure"),
+                (self.by > MOST_SLOW).then_some("SQLite fails a commit that waits longer than 4 s; use at most 4s"),
             )
             .acts(move |nodes, node| {
                 nodes.slow_disk(node, self.by);
@@ -153,7 +153,7 @@ impl Describe for SlowDisk {
 
 impl Describe for FailDisk {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("the disk refuses a write{}", lasting(self.lasts))).acts(move |nodes, node| {
+        Action::new(format!("fail disk writes{}", lasting(self.lasts))).acts(move |nodes, node| {
             if !nodes.runs(node) {
                 return;
             }
@@ -171,7 +171,7 @@ impl Describe for FailDisk {
 
 impl Describe for TearDisk {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("a write is torn{}", lasting(self.lasts))).acts(move |nodes, node| {
+        Action::new(format!("tear a disk write{}", lasting(self.lasts))).acts(move |nodes, node| {
             nodes.tear_disk(node);
             nodes.after(self.lasts, move |nodes| nodes.start(node));
         })

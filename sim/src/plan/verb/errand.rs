@@ -8,13 +8,13 @@ use crate::errands::{self, App, Task, Transport, Who};
 use crate::plan::{On, Plan};
 use crate::worlds::{Ask, Names};
 
-const SIMULATED_ONLY: &str = "errands probe what a node would answer days later, which needs a simulated node";
+const SIMULATED_ONLY: &str = "model-checked operations query a node at future times, which requires a simulated node";
 
 /// Waits until all nodes agree, and does one task. The person and the app are created if they are missing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Errand {
-    #[serde(rename = "errand")]
+    #[serde(rename = "operation", alias = "errand")]
     pub task: Task,
     #[serde(default)]
     pub person: Who,
@@ -41,6 +41,6 @@ impl Describe for Errand {
 
     fn problem(&self, plan: &Plan, on: &On) -> Option<String> {
         let is_on_one = on.resolve(&plan.nodes).is_ok_and(|nodes| nodes.len() == 1);
-        (!is_on_one).then(|| "an errand goes to one node: name it, as in on = \"n1\"".to_owned())
+        (!is_on_one).then(|| "an operation runs on exactly one node; add a key such as on = \"n1\"".to_owned())
     }
 }

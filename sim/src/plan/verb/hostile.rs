@@ -75,7 +75,7 @@ impl ForgeDots {
             [("without its mark", None), ("with another's mark", Some(own_hand)), ("beyond its mark", true_one)];
         for (how, mark) in marks {
             let nodes = &stage.plan().nodes;
-            let what = format!("claims a change of {} {how}", nodes[of]);
+            let what = format!("claims a change by {} {how}", nodes[of]);
             let scope = format!("forged at {} by {} {how}", stage.at_ms(), nodes[node]);
             let scope = stage.run_mut().said.unused(scope);
             let (shows, seq, description) = (Shows::Always, held + BEYOND, scope.clone());
@@ -95,7 +95,7 @@ impl Equivocate {
         let mark = Some(Mark::sign(&*hand, &liar.config.cluster_id(), replica, 1));
         stage.run_mut().said.in_doubt.insert(CellId::of::<Scope>(self.scope.as_str()));
         for (version, to) in self.to.iter().enumerate() {
-            let (what, shows) = ("says one thing here and another there".to_owned(), Shows::Never);
+            let (what, shows) = ("has different contents for different nodes".to_owned(), Shows::Never);
             let (scope, description, mark) = (self.scope.clone(), format!("version {}", version + 1), mark.clone());
             let claim = Claim { what, shows, replica, seq: 1, scope, description, stamp: now, mark, sent: now };
             if let Some(to) = stage.plan().place(to).filter(|to| *to != node) {
@@ -120,7 +120,7 @@ fn untimely(stage: &mut dyn Stage, node: usize, name: &str, what: &str, stamp: W
 
 impl Describe for ForgeDots {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("claim changes that {} never made", self.of))
+        Action::new(format!("forge changes by {}", self.of))
             .node(&self.of)
             .acts(move |nodes, node| nodes.stage().into_iter().for_each(|stage| self.lie(stage, node)))
     }
@@ -128,26 +128,26 @@ impl Describe for ForgeDots {
 
 impl Describe for Equivocate {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("tell {} different things of scope {}", self.to.join(" "), self.scope))
+        Action::new(format!("send {} conflicting versions of scope {}", self.to.join(" "), self.scope))
             .names(self.to.iter().map(|node| Name::Node(node)).collect())
             .acts(move |nodes, node| nodes.stage().into_iter().for_each(|stage| self.lie(stage, node)))
     }
 
     fn problem(&self, _: &Plan, _: &On) -> Option<String> {
         let is_sound = (2..=MAX_LIED_TO).contains(&self.to.len());
-        (!is_sound).then(|| format!("`to` names 2 to {MAX_LIED_TO} peers, each of which hears something else"))
+        (!is_sound).then(|| format!("`to` must name between 2 and {MAX_LIED_TO} peers"))
     }
 }
 
 impl Describe for LieAboutTime {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("speak of a time that is {} off", self.by)).acts(move |nodes, node| {
+        Action::new(format!("send timestamps that are off by {}", self.by)).acts(move |nodes, node| {
             let Some(stage) = nodes.stage() else { return };
             let now = stage.member(node).wall;
             let lied = Wall(now.0.saturating_add_signed(self.by.0));
-            untimely(stage, node, "untimely", "was sent at another time", now, lied);
+            untimely(stage, node, "untimely", "has a false send time", now, lied);
             if self.by.0 > 0 {
-                untimely(stage, node, "ahead", "brings a change from the future", lied, now);
+                untimely(stage, node, "ahead", "contains a change from the future", lied, now);
             }
         })
     }
@@ -155,7 +155,7 @@ impl Describe for LieAboutTime {
 
 impl Describe for Clone {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("run a copy of {}", self.of)).node(&self.of).acts(move |nodes, node| {
+        Action::new(format!("start a clone of {}", self.of)).node(&self.of).acts(move |nodes, node| {
             let Some(stage) = nodes.stage() else { return };
             if let Some(of) = stage.plan().place(&self.of)
                 && !stage.begin_as(node, of)
@@ -168,6 +168,7 @@ impl Describe for Clone {
     fn problem(&self, plan: &Plan, on: &On) -> Option<String> {
         let is_unknown = |name: &String| plan.absent.contains(name) && plan.uninvited.contains(name);
         let is_sound = matches!(on, On::One(name) if is_unknown(name) && *name != self.of);
-        (!is_sound).then(|| "a clone runs on one node that is both `absent` and `uninvited`: on = \"n4\"".into())
+        (!is_sound)
+            .then(|| "a clone must run on a single node that is listed in both `absent` and `uninvited`".into())
     }
 }

@@ -62,17 +62,15 @@ pub struct Intrude {
 
 impl Describe for RollSecret {
     fn action(&self) -> Action<'_> {
-        Action::new("take the next step to another secret of the link")
-            .needs_port()
-            .acts(move |nodes, node| nodes.roll_secret(node))
+        Action::new("advance the link secret rotation").needs_port().acts(move |nodes, node| nodes.roll_secret(node))
     }
 }
 
 impl Describe for LoseSecret {
     fn action(&self) -> Action<'_> {
         let what = match self.what {
-            LostSecret::Absent => "start anew without the secret of the link",
-            LostSecret::Wrong => "have another secret of the link",
+            LostSecret::Absent => "restart without the link secret",
+            LostSecret::Wrong => "use a wrong link secret",
         };
         Action::new(format!("{what}{}", lasting(self.lasts))).needs_port().acts(move |nodes, node| {
             let loss = nodes.lose_secret(node, self.what);
@@ -83,7 +81,7 @@ impl Describe for LoseSecret {
 
 impl Describe for Relay {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("somebody sits on the way to {}{}", self.to, lasting(self.lasts)))
+        Action::new(format!("attacker intercepts the link to {}{}", self.to, lasting(self.lasts)))
             .needs_port()
             .node(&self.to)
             .acts(move |nodes, node| {
@@ -96,8 +94,8 @@ impl Describe for Relay {
 
 impl Describe for Intrude {
     fn action(&self) -> Action<'_> {
-        let how = if self.swapped { "under swapped ids" } else { "without the secret" };
-        Action::new(format!("somebody calls {} in its name, {how}", self.to)).needs_port().node(&self.to).acts(
+        let how = if self.swapped { "with swapped IDs" } else { "without the secret" };
+        Action::new(format!("attacker connects to {} as this node, {how}", self.to)).needs_port().node(&self.to).acts(
             move |nodes, node| {
                 for (from, to) in link(nodes, node, &self.to) {
                     nodes.intrude(from, to, self.swapped);

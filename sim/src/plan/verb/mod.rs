@@ -213,7 +213,7 @@ macro_rules! verbs {
 verbs! {
     "login" Login Request,
     "logout" Logout Request,
-    "set-cluster-key" SetClusterKey Request,
+    "set-wrapping-key" SetClusterKey Request,
     "seed-all" SeedAll Care,
     "invite-node" InviteNode Request,
     "join" Join Request,
@@ -246,7 +246,7 @@ verbs! {
     "authorize" Authorize Request,
     "redeem" Redeem Request,
     "refresh" Refresh Request,
-    "take-back" TakeBack Request,
+    "revoke-consent" TakeBack Request,
     "device" Device Request,
     "answer-device" AnswerDevice Request,
     "poll-device" PollDevice Request,
@@ -254,7 +254,7 @@ verbs! {
     "revoke" Revoke Request,
     "rotate-key" RotateKey Request,
     "withdraw-key" WithdrawKey Request,
-    "errand" Errand Request,
+    "operation" Errand Request,
     "traffic" Traffic Care,
     "wait" Wait Care,
     "partition" Partition Fault,
@@ -291,7 +291,17 @@ verbs! {
     "clone" Clone Lie,
 }
 
+/// Other accepted spellings of actions, each with its name in [`Verb::KEYS`]. Each is also a serde alias of its verb.
+const ALIASES: [(&str, &str); 3] =
+    [("set-cluster-key", "set-wrapping-key"), ("take-back", "revoke-consent"), ("errand", "operation")];
+
 impl Verb {
+    /// The entry of [`Verb::KEYS`] that a key in a scenario names, directly or by an alias.
+    pub(super) fn canonical_key(written: &str) -> Option<&'static str> {
+        let name = ALIASES.iter().find(|(alias, _)| *alias == written).map_or(written, |(_, name)| *name);
+        Verb::KEYS.iter().copied().find(|key| *key == name)
+    }
+
     /// Describes the verb in words for people.
     pub fn title(&self) -> String {
         self.describe().action().title

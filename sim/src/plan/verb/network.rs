@@ -107,7 +107,7 @@ pub fn flip(frame: &mut [u8], chance: Chance) {
 impl Describe for Partition {
     fn action(&self) -> Action<'_> {
         let groups: Vec<_> = self.groups.iter().map(|group| group.join(" ")).collect();
-        Action::new(format!("split {}{}", groups.join(" | "), lasting(self.lasts)))
+        Action::new(format!("partition {}{}", groups.join(" | "), lasting(self.lasts)))
             .names(self.groups.iter().flatten().map(|node| Name::Node(node)).collect())
             .once()
             .acts(move |nodes, _| {
@@ -118,13 +118,15 @@ impl Describe for Partition {
 
     fn problem(&self, _: &Plan, _: &On) -> Option<String> {
         let is_sound = !self.groups.is_empty() && self.groups.iter().all(|group| !group.is_empty());
-        (!is_sound).then(|| "a partition has groups of nodes: partition = [[\"n1\"], [\"n2\", \"n3\"]]".into())
+        (!is_sound).then(|| {
+            "`partition` requires non-empty groups of nodes, such as partition = [[\"n1\"], [\"n2\", \"n3\"]]".into()
+        })
     }
 }
 
 impl Describe for Cut {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("cut the way to {}{}", self.to, lasting(self.lasts))).node(&self.to).acts(
+        Action::new(format!("cut the link to {}{}", self.to, lasting(self.lasts))).node(&self.to).acts(
             move |nodes, node| {
                 let links = link(nodes, node, &self.to);
                 sever(nodes, links, self.lasts);
@@ -135,7 +137,7 @@ impl Describe for Cut {
 
 impl Describe for Clog {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("clog the way to {}{}", self.to, lasting(self.lasts))).node(&self.to).acts(
+        Action::new(format!("delay messages to {}{}", self.to, lasting(self.lasts))).node(&self.to).acts(
             move |nodes, node| {
                 let links = link(nodes, node, &self.to);
                 nodes.clog(&links);
@@ -147,13 +149,13 @@ impl Describe for Clog {
 
 impl Describe for Heal {
     fn action(&self) -> Action<'_> {
-        Action::new("mend all links").once().acts(move |nodes, _| nodes.mend_all())
+        Action::new("heal all links").once().acts(move |nodes, _| nodes.mend_all())
     }
 }
 
 impl Describe for Replay {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("an old frame comes again ({} back)", self.back))
+        Action::new(format!("replay an old frame ({} back)", self.back))
             .acts(move |nodes, node| nodes.replay(node, self.back))
     }
 }
@@ -161,10 +163,10 @@ impl Describe for Replay {
 impl Describe for Forge {
     fn action(&self) -> Action<'_> {
         let what = match self.what {
-            Forgery::Noise => "noise comes as a frame",
-            Forgery::Oversized => "an oversized frame comes",
-            Forgery::Truncated => "half a frame comes",
-            Forgery::Tampered => "an altered frame comes",
+            Forgery::Noise => "inject random bytes as a frame",
+            Forgery::Oversized => "inject an oversized frame",
+            Forgery::Truncated => "inject a truncated frame",
+            Forgery::Tampered => "inject a tampered frame",
         };
         Action::new(what).acts(move |nodes, node| {
             let chance = nodes.chance(node);

@@ -139,7 +139,7 @@ fn make(names: &Names, link: &str, user: &str, by: &str, purpose: LinkPurpose) -
             let what = if purpose == LinkPurpose::Invitation { "invitation" } else { "reset" };
             let path = format!("{}/{what}", user::path(&user));
             let answer = api.order(&session, Method::POST, &path, Value::Null).await?;
-            Ok(PasswordLink::at(answer["link"].as_str().context("no link")?, name, user))
+            Ok(PasswordLink::at(answer["link"].as_str().context("the response has no link")?, name, user))
         },
     );
     Some(ask.seen_as(Call::PasswordLink(PasswordLinkCall::Make { maker })).learning(|names, heard| {
@@ -180,7 +180,7 @@ async fn fill_in_password(api: Api, (link, password, code): (PasswordLink, Strin
     }
     let reply = browser.send(PAGE, &[("new", &password)]).await?;
     ensure!(reply.status == StatusCode::SEE_OTHER, reply.refused());
-    browser.session().context("nobody is signed in").map(Heard::Session)
+    browser.session().context("the response did not start a session").map(Heard::Session)
 }
 
 /// Sets up an authenticator app, and types the code that it shows.
@@ -204,13 +204,13 @@ async fn fill_in_factor(api: Api, session: Session) -> Result<Heard> {
     let reply = browser.send(&format!("{AUTHENTICATOR}/confirm"), &[("hidden", hidden), ("code", &code)]).await?;
     ensure!(reply.status == StatusCode::OK, reply.refused());
     let page = reply.text();
-    let codes = between(&page, "<pre id=\"codes\">", "</pre>").context("the page shows no codes")?;
+    let codes = between(&page, "<pre id=\"codes\">", "</pre>").context("the page has no recovery codes")?;
     Ok(Heard::Codes(codes.lines().map(str::to_owned).collect()))
 }
 
 impl Describe for Invite {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("invite user {} by link {}, as session {}", self.user, self.link, self.session))
+        Action::new(format!("invite user {} with link {} as session {}", self.user, self.link, self.session))
             .needs("session", &self.session)
             .makes("link", &self.link)
     }
@@ -223,7 +223,7 @@ impl Describe for Invite {
 impl Describe for Reset {
     fn action(&self) -> Action<'_> {
         Action::new(format!(
-            "let user {} set another password by link {}, as session {}",
+            "reset the password of user {} with link {} as session {}",
             self.user, self.link, self.session
         ))
         .needs("session", &self.session)
@@ -261,11 +261,11 @@ impl Describe for OpenLink {
 
 impl Describe for UseLink {
     fn action(&self) -> Action<'_> {
-        let factor = if self.factor { ", with the second factor" } else { "" };
+        let factor = if self.factor { " using the second factor" } else { "" };
         let session = self.name.iter().map(|name| Name::Makes("session", name.into()));
         Action::new(match &self.name {
-            Some(name) => format!("set a password by link {}, as session {name}{factor}", self.link),
-            None => format!("set a password by link {}{factor}", self.link),
+            Some(name) => format!("set a password with link {} as session {name}{factor}", self.link),
+            None => format!("set a password with link {}{factor}", self.link),
         })
         .names(std::iter::once(Name::Needs("link", &self.link)).chain(session).collect())
     }

@@ -58,7 +58,7 @@ fn member(name: &str) -> Result<(&'static Kind, &str), String> {
     found.ok_or_else(|| {
         let collections: Vec<&str> = Kind::plain().map(|(kind, _)| kind.name).collect();
         let collections = collections.join(", ");
-        format!("`{name}` is not a collection and an id, as in `scopes/read`; collections are {collections}")
+        format!("`{name}` is not of the form COLLECTION/ID, such as `scopes/read`; the collections are {collections}")
     })
 }
 

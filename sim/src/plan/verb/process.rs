@@ -79,13 +79,13 @@ impl Describe for Stop {
 
 impl Describe for Restart {
     fn action(&self) -> Action<'_> {
-        Action::new("start again").acts(move |nodes, node| nodes.start(node))
+        Action::new("restart").acts(move |nodes, node| nodes.start(node))
     }
 }
 
 impl Describe for Pause {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("freeze{}", lasting(self.lasts))).acts(move |nodes, node| {
+        Action::new(format!("pause{}", lasting(self.lasts))).acts(move |nodes, node| {
             if nodes.pause(node) {
                 let incarnation = nodes.incarnation(node);
                 nodes.after(self.lasts, move |nodes| {
@@ -100,7 +100,7 @@ impl Describe for Pause {
 
 impl Describe for Resume {
     fn action(&self) -> Action<'_> {
-        Action::new("thaw").acts(move |nodes, node| nodes.resume(node))
+        Action::new("resume").acts(move |nodes, node| nodes.resume(node))
     }
 }
 

@@ -7,7 +7,7 @@ use crate::checks::RecoveryStep;
 use crate::plan::Span;
 use crate::worlds::stage::recovery;
 
-const NOT_LIVE: &str = "the live world does not run the recovery commands; run this plan in another world";
+const NOT_LIVE: &str = "recovery commands require a simulated node; use --world core or --world turmoil";
 
 /// The process ends at once, and the operator restores a backup, which marks the database as unconfirmed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,7 +54,7 @@ impl Describe for AcceptDatabase {
     fn action(&self) -> Action<'_> {
         Action::new("accept the database").unreal(Some(NOT_LIVE)).acts(|nodes, node| match nodes.answers(node) {
             true => recovery::accept(nodes, node),
-            false => nodes.refuse("the node does not answer"),
+            false => nodes.refuse("the node is not responding"),
         })
     }
 }

@@ -55,8 +55,8 @@ pub(super) fn signed_in(logged_in: &LoggedIn) -> Heard {
 impl Describe for Login {
     fn action(&self) -> Action<'_> {
         Action::new(match &self.name {
-            Some(name) => format!("log in {} as session {name}", self.user),
-            None => format!("log in {}", self.user),
+            Some(name) => format!("sign in {} as session {name}", self.user),
+            None => format!("sign in {}", self.user),
         })
         .about(format!("user {}", self.user))
         .names(self.name.iter().map(|name| Name::Makes("session", name.into())).collect())
@@ -67,7 +67,7 @@ impl Describe for Login {
             self.clone(),
             |replica, login| async move {
                 let passed = replica.ask(LogIn { username: login.user, password: login.password.into() }).await?;
-                Ok(signed_in(&passed.signed_in().context("a second factor is needed")?))
+                Ok(signed_in(&passed.signed_in().context("a second factor is required")?))
             },
             |api, login| async move { api.login(&login.user, &login.password).await.map(Heard::Session) },
         );
@@ -79,7 +79,7 @@ impl Describe for Login {
 
 impl Describe for Logout {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("log out session {}", self.session)).needs("session", &self.session)
+        Action::new(format!("sign out session {}", self.session)).needs("session", &self.session)
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {
@@ -117,7 +117,7 @@ impl Describe for EndSessions {
 
 impl Describe for EndEverything {
     fn action(&self) -> Action<'_> {
-        Action::new("end everything that anybody has open")
+        Action::new("end all sessions and grants")
     }
 
     fn ask(&self, _: &Names) -> Option<Ask> {

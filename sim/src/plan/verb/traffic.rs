@@ -37,12 +37,12 @@ impl Traffic {
 
 impl Describe for Traffic {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("traffic of {} clients", self.clients.len()))
+        Action::new(format!("generate traffic from {} clients", self.clients.len()))
             .names(self.clients.iter().map(|client| Name::Needs("client", client)).collect())
     }
 
     fn problem(&self, _: &Plan, _: &On) -> Option<String> {
         let is_sound = (1..=MAX_LOOPS).contains(&self.loops) && !self.clients.is_empty();
-        (!is_sound).then(|| format!("traffic needs clients, and 1 to {MAX_LOOPS} loops"))
+        (!is_sound).then(|| format!("`traffic` requires at least one client, and `loops` between 1 and {MAX_LOOPS}"))
     }
 }

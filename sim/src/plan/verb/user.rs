@@ -68,7 +68,7 @@ fn set_disabled(user: &str, disabled: bool) -> Ask {
 
 impl Describe for AddUser {
     fn action(&self) -> Action<'_> {
-        let what = if self.admin { ", who administers" } else { "" };
+        let what = if self.admin { " as an administrator" } else { "" };
         Action::new(format!("add user {}{what}", self.user))
     }
 
@@ -90,7 +90,7 @@ impl Describe for AddUser {
 
 impl Describe for SetPassword {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("give user {} another password", self.user))
+        Action::new(format!("set a new password for user {}", self.user))
     }
 
     fn ask(&self, _: &Names) -> Option<Ask> {

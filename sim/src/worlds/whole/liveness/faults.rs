@@ -56,7 +56,7 @@ impl ClusterFaults {
                 "expel" | "lose-file" => self.membership = true,
                 "withdraw-key" => self.key_withdrawn = true,
                 "end-everything" => self.wrapping_keys_replaced = true,
-                "errand" => (self.key_withdrawn, self.wrapping_keys_replaced) = (true, true),
+                "operation" => (self.key_withdrawn, self.wrapping_keys_replaced) = (true, true),
                 "accept-clock" => self.clock_accepted = true,
                 _ => {}
             }
