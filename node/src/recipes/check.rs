@@ -90,11 +90,11 @@ impl Mistakes<'_> {
                 VALUES.contains(&name) || ["recipe", "client_id", "client_secret"].contains(&name) || is_field(name)
             };
             if !name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_') {
-                self.note(name, format!("{name:?}: names have small letters, digits and _"));
+                self.note(name, format!("{name:?}: names may contain only lowercase letters, digits and _"));
             } else if is_taken(name) {
-                self.note(name, format!("{name} has another meaning already"));
+                self.note(name, format!("{name} is a reserved name; choose another"));
             } else if !seen.insert(name) {
-                self.note(name, format!("{name} is there twice"));
+                self.note(name, format!("{name} is defined more than once"));
             }
         }
     }
@@ -103,7 +103,7 @@ impl Mistakes<'_> {
         let mut suffixes = BTreeSet::new();
         for (place, client) in recipe.client.iter().enumerate() {
             if (place == 0) != client.suffix.is_empty() || !suffixes.insert(&client.suffix) {
-                let right = "the first client has no suffix, and each other one its own";
+                let right = "the first client must have no suffix, and every other client must have a unique suffix";
                 self.note(&format!("{:?}", client.suffix), right);
             }
             let mut profile = Value::Object(client.profile.clone());
@@ -113,14 +113,17 @@ impl Mistakes<'_> {
             }
         }
         if recipe.client.is_empty() {
-            self.note("", "a [[client]] is needed");
+            self.note("", "at least one [[client]] is required");
         }
     }
 
     fn of_settings(&mut self, recipe: &Recipe) {
         for setting in &recipe.setting {
             if setting.text.is_empty() == setting.fields.is_empty() {
-                self.note(&format!("where = {:?}", setting.place), "a setting has either text or fields");
+                self.note(
+                    &format!("where = {:?}", setting.place),
+                    "a setting must have either text or fields, but not both",
+                );
             }
         }
     }
@@ -150,7 +153,7 @@ impl Mistakes<'_> {
             while let Some((_, name, after)) = next(rest) {
                 if !known.contains(name) {
                     let names = known.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-                    let problem = format!("there is no value <<{name}>> here, but {names}");
+                    let problem = format!("unknown placeholder <<{name}>>; available placeholders: {names}");
                     self.all.push(Mistake { line: at + 1, problem });
                 }
                 rest = after;

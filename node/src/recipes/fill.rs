@@ -76,8 +76,8 @@ impl Recipe {
     pub fn check_way(&self, way: Option<&str>) -> Result<(), String> {
         let ways = self.ways();
         let Some(way) = way.filter(|way| !ways.contains(way) && !self.is_usual(way)) else { return Ok(()) };
-        let known = if ways.is_empty() { "one way only".to_owned() } else { ways.join(", ") };
-        Err(format!("{} has its settings as {known}, not as {way}", self.title))
+        let known = if ways.is_empty() { "only the default".to_owned() } else { ways.join(", ") };
+        Err(format!("settings for {} are not available as {way}; available formats: {known}", self.title))
     }
 
     /// The settings of the app.
@@ -233,7 +233,7 @@ fn replaced(
             Some((_, last)) => line = last.to_owned(),
             None => line.push_str(before),
         }
-        let value = value_of(name).ok_or_else(|| format!("there is no value <<{name}>>"))?;
+        let value = value_of(name).ok_or_else(|| format!("the placeholder <<{name}>> has no value"))?;
         out.push_str(before);
         // Adjacent `<<random>>` placeholders form one key, so the key's stand-in text is written only once.
         if !(name == "random" && before.is_empty() && out.ends_with(&value)) {

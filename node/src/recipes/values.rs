@@ -89,7 +89,7 @@ pub fn general(values: &Values, client: &Value) -> FilledSetting {
     let scopes = registered.or(is_for_people.then_some("openid profile email groups"));
     let fields = fields.chain(scopes.map(|scopes| ("Scopes".to_owned(), scopes.to_owned()))).collect();
     FilledSetting {
-        place: "The settings of the app".to_owned(),
+        place: "Settings to enter in the app".to_owned(),
         syntax: Default::default(),
         text: String::new(),
         fields,

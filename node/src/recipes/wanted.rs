@@ -113,7 +113,7 @@ pub fn origin(typed: &str) -> Result<String, String> {
             let is_here = is_on_this_machine(&format!("http://{typed}"));
             Ok(format!("{}://{typed}", if is_here { "http" } else { "https" }))
         }
-        _ => Err(format!("{typed:?} is no address such as https://grafana.example.org")),
+        _ => Err(format!("{typed:?} is not a valid app URL; use a URL such as https://grafana.example.org")),
     }
 }
 
