@@ -87,8 +87,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: symbolon, instance: n1, severity: critical}
             exp_annotations:
-              summary: "n1 and a peer hold different data, and both think that they agree"
-              description: "This is a fault of Symbolon or of a disk. Keep the logs, and replace the database of the node that is wrong."
+              summary: "n1 and a peer have applied the same changes but have different data"
+              description: "This indicates a bug in Symbolon or disk corruption. Save the logs, and replace the database of the node that differs."
               runbook: docs/operate/alerts.md#data-divergence
 
   - name: an invitation that two nodes used rings until one of them is out
@@ -102,8 +102,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: symbolon, instance: n1, severity: critical, alarm: invitation_used_twice}
             exp_annotations:
-              summary: "two nodes joined through one invitation"
-              description: "If you know only one of the two, put the other one out."
+              summary: "two nodes joined with the same invitation"
+              description: "Run `symbolon node list`, and expel any node that you do not recognize."
               runbook: docs/operate/alerts.md#invitation-used-twice
       - alertname: SymbolonInvitationUsedTwice
         eval_time: 5m

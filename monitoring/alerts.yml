@@ -1,5 +1,5 @@
-# Alert rules for Prometheus: name this file in rule_files, and scrape all nodes as the job "symbolon".
-# docs/operate/alerts.md says what to do at each alert. `.ci/alerts` breaks clusters and sees that the right one rings.
+# Alert rules for Prometheus: list this file in rule_files, and scrape all nodes as the job "symbolon".
+# docs/operate/alerts.md has a runbook for each alert. `.ci/alerts` injects faults and checks that the expected alerts fire.
 groups:
   - name: symbolon
     rules:
@@ -9,8 +9,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: "Start the node again, and read the end of its log. The other nodes serve on."
+          summary: "{{ $labels.instance }} is unreachable"
+          description: "Restart the node and check the end of its log. The other nodes keep serving requests."
           runbook: docs/operate/alerts.md#node-down
 
       - alert: SymbolonNotReady
@@ -19,8 +19,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} serves nobody ({{ range $i, $is := query (printf `symbolon_not_ready{instance=%q}` $labels.instance) }}{{ if $i }}, {{ end }}{{ $is.Labels.reason }}{{ end }})"
-          description: "/readyz of the node says why, in a sentence for each reason."
+          summary: "{{ $labels.instance }} is not ready ({{ range $i, $is := query (printf `symbolon_not_ready{instance=%q}` $labels.instance) }}{{ if $i }}, {{ end }}{{ $is.Labels.reason }}{{ end }})"
+          description: "The node's /readyz endpoint explains each reason."
           runbook: docs/operate/alerts.md#node-not-ready
 
       - alert: SymbolonUnconfirmed
@@ -38,8 +38,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "the disk of {{ $labels.instance }} refuses writes"
-          description: "Make room, or replace the disk. The node tries again each second, and serves as soon as it can write."
+          summary: "{{ $labels.instance }} cannot write to its disk"
+          description: "Free up space or replace the disk. The node retries every second, and resumes serving as soon as a write succeeds."
           runbook: docs/operate/alerts.md#disk-full-or-failing
 
       - alert: SymbolonDiskFull
@@ -48,8 +48,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B left on the disk of its database"
-          description: "Make room before the node has to stop: it needs 100 MB, and as much as its database takes."
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free on its database disk"
+          description: "Free up space before writes fail. Keep at least 100 MB or the size of the database free, whichever is larger."
           runbook: docs/operate/alerts.md#disk-full-or-failing
 
       - alert: SymbolonCertificate
@@ -58,8 +58,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "the certificate of {{ $labels.instance }} needs you: {{ $labels.alarm }}"
-          description: "Callers refuse the node, or soon will. Put a new certificate in the place of the old one."
+          summary: "{{ $labels.instance }} has a TLS certificate problem: {{ $labels.alarm }}"
+          description: "Clients reject the node's certificate, or soon will. Replace the certificate."
           runbook: docs/operate/alerts.md#certificate-problem
 
       - alert: SymbolonCertificateEnds
@@ -67,8 +67,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "the certificate of {{ $labels.instance }} {{ if lt $value 0.0 }}is over{{ else }}ends in {{ $value | humanizeDuration }}{{ end }}"
-          description: "Renew it now. A running node takes the new file up within a minute."
+          summary: "the TLS certificate of {{ $labels.instance }} {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ $value | humanizeDuration }}{{ end }}"
+          description: "Renew the certificate now. A running node loads the new file within a minute."
           runbook: docs/operate/alerts.md#certificate-problem
 
       - alert: SymbolonClock
@@ -79,8 +79,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "the clocks of {{ $labels.instance }} and another node differ"
-          description: "Find the node whose clock is wrong with `symbolon status`, and correct its clock. Beyond 10 s nodes refuse each other."
+          summary: "clock skew detected between {{ $labels.instance }} and a peer"
+          description: "Run `symbolon status` to find the node whose clock is wrong, and correct it. By default, nodes reject each other's messages if their clocks differ by more than 10 seconds."
           runbook: docs/operate/alerts.md#clock-offset
 
       - alert: SymbolonPeerSilent
@@ -89,8 +89,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} hears nothing from {{ $labels.name }}"
-          description: "Both go on, and agree once they meet again. Look at the network between them, unless {{ $labels.name }} is down."
+          summary: "{{ $labels.instance }} cannot reach {{ $labels.name }}"
+          description: "Check that {{ $labels.name }} is running, then check the network between the nodes. Running nodes keep serving requests and will sync when the connection returns."
           runbook: docs/operate/alerts.md#peer-unreachable-or-behind
 
       - alert: SymbolonPeerBehind
@@ -100,7 +100,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.name }} is {{ $value }} changes behind {{ $labels.instance }}"
-          description: "People may be refused there who were let in here. If the two nodes hear each other, the log of {{ $labels.name }} says why it does not take them."
+          description: "{{ $labels.name }} may reject users that {{ $labels.instance }} accepts. If the nodes can reach each other, check the log of {{ $labels.name }} to see why it rejects the changes."
           runbook: docs/operate/alerts.md#peer-unreachable-or-behind
 
       - alert: SymbolonDiverged
@@ -108,8 +108,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} and a peer hold different data, and both think that they agree"
-          description: "This is a fault of Symbolon or of a disk. Keep the logs, and replace the database of the node that is wrong."
+          summary: "{{ $labels.instance }} and a peer have applied the same changes but have different data"
+          description: "This indicates a bug in Symbolon or disk corruption. Save the logs, and replace the database of the node that differs."
           runbook: docs/operate/alerts.md#data-divergence
 
       - alert: SymbolonImpersonated
@@ -117,8 +117,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "somebody else signs in the name of {{ $labels.instance }}"
-          description: "Its identity was copied. Unless you run it twice by mistake, put the node out with --compromised."
+          summary: "another process is signing messages as {{ $labels.instance }}"
+          description: "The node's identity was copied. If you started the node twice, stop one copy. Otherwise, expel it with `symbolon node expel --compromised`."
           runbook: docs/operate/alerts.md#node-impersonated
 
       - alert: SymbolonInvitationUsedTwice
@@ -126,8 +126,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "two nodes joined through one invitation"
-          description: "If you know only one of the two, put the other one out."
+          summary: "two nodes joined with the same invitation"
+          description: "Run `symbolon node list`, and expel any node that you do not recognize."
           runbook: docs/operate/alerts.md#invitation-used-twice
 
       - alert: SymbolonGuessing
@@ -138,8 +138,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ printf `%.0f` $value }} wrong passwords within 10 minutes, more than sign-ins"
-          description: "Somebody guesses at passwords. `symbolon audit --since 1` shows from where, and at whom."
+          summary: "{{ printf `%.0f` $value }} failed password attempts in 10 minutes, outnumbering successful sign-ins"
+          description: "This may be a password-guessing attack. `symbolon audit --since 1` shows the source addresses and the targeted users."
           runbook: docs/operate/alerts.md#password-guessing
 
       - alert: SymbolonNobodyToAsk
@@ -147,6 +147,6 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "people cannot sign in at {{ $labels.instance }}, since the {{ $labels.way }} does not answer"
-          description: "Look at the directory or the other provider, and at the way to it. Whoever is signed in stays so."
+          summary: "users cannot sign in at {{ $labels.instance }} because the {{ $labels.way }} is unreachable"
+          description: "Check the LDAP directory or upstream provider, and the network path to it. Existing sessions are unaffected."
           runbook: docs/operate/alerts.md#directory-or-provider-unreachable
