@@ -1,9 +1,11 @@
-# One Symbolon node in a container: `docker compose up -d`, and then `docker compose logs` shows the link to set it up.
+# Runs one Symbolon node. Start it with `docker compose up -d`, then find the setup link in `docker compose logs`.
 #
-# For two machines, take this file to both. Each has a file `.env` beside it, with a name for the node, and the address at which the other reaches it:
+# For a two-node cluster, copy this file to both hosts. Next to it, create a `.env` file with the node's name and the
+# URL at which its peer can reach it:
 #   SYMBOLON_NAME=a
 #   SYMBOLON_ADDRESS=https://a.example.org
-# The second one also gets what `docker compose exec symbolon /usr/bin/symbolon node invite` printed on the first one:
+# On the second host, also set the invitation that `docker compose exec symbolon /usr/bin/symbolon node invite` prints
+# on the first:
 #   SYMBOLON_JOIN=…
 
 name: symbolon
@@ -13,7 +15,7 @@ services:
     image: symbolon:${SYMBOLON_VERSION:-latest}
     hostname: ${SYMBOLON_NAME:-symbolon}
     restart: unless-stopped
-    # The same port inside, so that printed links are right.
+    # The container uses the same port as the host, so that printed links are correct.
     ports:
       - "${SYMBOLON_PORT:-443}:${SYMBOLON_PORT:-443}"
     sysctls:
@@ -21,7 +23,7 @@ services:
     environment:
       SYMBOLON_HTTP__LISTEN: 0.0.0.0:${SYMBOLON_PORT:-443}
       SYMBOLON_HTTP__ADDRESS: ${SYMBOLON_ADDRESS:-}
-      # Proxies in front, with commas between: docs/install/reverse-proxies.md.
+      # Trusted reverse proxies, comma-separated. See docs/install/reverse-proxies.md.
       SYMBOLON_HTTP__PROXIES: ${SYMBOLON_PROXIES:-}
       SYMBOLON_JOIN: ${SYMBOLON_JOIN:-}
     volumes:

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: symbolon
-description: Signs people and services in (OpenID Connect, OAuth 2.0), on any number of equal pods
+description: A leaderless OpenID Connect provider and OAuth 2.0 server
 type: application
 version: 0.1.0
 appVersion: "0.1.0"

@@ -1,50 +1,53 @@
-# The address that stands in every token and passkey: the public one, which leads to all pods. Needed; it cannot be changed later without new sign-ins.
+# Required. The public URL that routes to all pods. Tokens and passkeys are bound to it, so users must sign in again
+# if it changes.
 issuer: ""
 
-# All pods are equal. Three of them go on while one is away.
+# There is no leader. With three replicas, the service continues while one pod is down.
 replicas: 3
 
 image:
   repository: symbolon
-  # That of the chart's version, unless it is given.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Each pod keeps the whole state on a volume of its own.
+# Each pod stores a full copy of the data on its own volume.
 storage:
   size: 1Gi
-  # That of the cluster, unless it is given.
+  # Defaults to the cluster's default storage class.
   class: ""
 
 service:
   type: ClusterIP
   port: 443
 
-# The pods speak TLS. Without a certificate of yours each makes one that browsers do not know, which is enough behind an ingress.
-# A secret of the type kubernetes.io/tls, such as cert-manager makes; a renewed one is taken up by itself.
+# The pods serve TLS. By default, each pod generates a certificate that browsers do not trust, which is sufficient
+# behind an ingress.
+# To use your own certificate, name a kubernetes.io/tls Secret, such as one from cert-manager. Renewed certificates
+# are loaded automatically.
 tls:
   secretName: ""
 
-# A secret with the key `link.secret`, if you make it yourself. The chart makes one otherwise, and keeps it.
+# An existing Secret with the key `link.secret`. If empty, the chart generates one and keeps it across upgrades.
 link:
   secretName: ""
 
 ingress:
   enabled: false
   className: ""
-  # The ingress has to speak HTTPS with the pods. This is for ingress-nginx.
+  # The ingress must connect to the pods over HTTPS. This annotation configures that for ingress-nginx.
   annotations:
     nginx.ingress.kubernetes.io/backend-protocol: HTTPS
-  # A secret with the certificate that browsers see.
+  # The Secret with the certificate that the ingress presents to browsers.
   tlsSecretName: ""
 
-# Further options by their names in the environment, such as SYMBOLON_LOG__FORMAT: json.
+# Additional options as environment variables, such as SYMBOLON_LOG__FORMAT: json.
 env: {}
-# Secrets of yours as variables, as a pod takes them: [{ secretRef: { name: symbolon-mail } }].
+# Environment variables from Secrets, in the pod spec's format: [{ secretRef: { name: symbolon-mail } }].
 envFrom: []
 
-# For how long a pod that stops says "not ready" before it refuses connections.
+# How long a stopping pod reports "not ready" before it stops accepting connections.
 drainSeconds: 10
 
 resources:
@@ -59,6 +62,6 @@ tolerations: []
 affinity: {}
 podAnnotations: {}
 
-# Makes a ServiceMonitor for the operator of Prometheus.
+# Creates a ServiceMonitor for the Prometheus Operator.
 serviceMonitor:
   enabled: false

@@ -4,7 +4,7 @@ metadata:
   name: {{ include "symbolon.name" . }}
   labels: {{- include "symbolon.labels" . | nindent 4 }}
 ---
-# Members ask whose token a new pod shows (TokenReview), and may do nothing else.
+# Allows members to verify the service account token of a joining pod (TokenReview).
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:

@@ -1,7 +1,7 @@
 {{- if not .Values.link.secretName }}
 {{- $name := include "symbolon.link" . }}
 {{- $kept := lookup "v1" "Secret" .Release.Namespace $name }}
-# What all pods know, and nobody else. An upgrade keeps it.
+# The link secret that all pods share. It is kept across upgrades.
 apiVersion: v1
 kind: Secret
 metadata:

@@ -1,4 +1,4 @@
-{{- $issuer := required "issuer: give the public address, such as https://id.example.org" .Values.issuer }}
+{{- $issuer := required "issuer is required: set it to the public URL, such as https://id.example.org" .Values.issuer }}
 {{- $name := include "symbolon.name" . }}
 apiVersion: apps/v1
 kind: StatefulSet

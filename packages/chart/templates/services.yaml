@@ -1,4 +1,4 @@
-# For callers.
+# The service for clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,7 +12,7 @@ spec:
       port: {{ .Values.service.port }}
       targetPort: https
 ---
-# For the pods themselves: each has a name of its own here, and is found before it is ready.
+# The headless service for peers. It gives each pod a DNS name that resolves before the pod is ready.
 apiVersion: v1
 kind: Service
 metadata:
