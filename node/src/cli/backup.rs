@@ -32,13 +32,16 @@ const SNAPSHOT: &str = "symbolon.db.snapshot";
 pub(super) struct BackupArgs {
     /// The file to write, such as n1.tar.
     file: PathBuf,
-    /// Leave the private keys out. Whoever finds the file can read clients, password hashes and addresses, and can neither sign nor open anything.
+    /// Omit the private keys, and do not encrypt the backup.
+    ///
+    /// Anyone with access to the file can read app registrations, password hashes and email addresses, but cannot
+    /// sign tokens or decrypt secrets.
     #[arg(long, conflicts_with = "key_file")]
     without_identity: bool,
-    /// The file that holds the passphrase under which the backup is sealed; by default it is asked for.
+    /// Read the passphrase that encrypts the backup from this file instead of prompting for it.
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// Replace the file if there is one.
+    /// Overwrite the file if it exists.
     #[arg(long)]
     force: bool,
 }
@@ -50,7 +53,7 @@ pub(super) fn run(args: &BackupArgs, reach: &live::Reach) -> Result<(), Failure>
     if !settings.database().exists() {
         let path = settings.database();
         return Err(Failure::Failed(format!(
-            "{} is not there: serve the node once, and then back it up",
+            "{} does not exist: start the node once before backing it up",
             path.display()
         )));
     }
@@ -93,11 +96,11 @@ pub(super) fn run(args: &BackupArgs, reach: &live::Reach) -> Result<(), Failure>
 fn check_free(args: &BackupArgs) -> Result<(), Failure> {
     let file = args.file.display();
     if args.file.is_dir() {
-        return Err(Failure::Usage(format!("{file} is a directory: name the file, such as {file}/symbolon.tar")));
+        return Err(Failure::Usage(format!("{file} is a directory: specify a file, such as {file}/symbolon.tar")));
     }
     match args.file.symlink_metadata().is_ok() && !args.force {
         true => {
-            Err(Failure::Failed(format!("{file} is there already: name another file, or replace it with --force")))
+            Err(Failure::Failed(format!("{file} already exists: choose another file name, or pass --force to overwrite it")))
         }
         false => Ok(()),
     }
@@ -108,12 +111,12 @@ fn check_unconfirmed(target: &Path) -> Result<(), Failure> {
     let problem = "this node's database was lost, damaged or restored, and is still unconfirmed";
     if target.symlink_metadata().is_ok() {
         return Err(Failure::Failed(format!(
-            "{} was not replaced, because {problem}. Recover the node first, or name another file. \
-             See docs/operate/recovery.md.",
+            "{} was not replaced, because {problem}. Recover the node first, or choose another file \
+             name. See docs/operate/recovery.md.",
             target.display()
         )));
     }
-    eprintln!("symbolon: warning: {problem}, so this backup may lack data. Keep your earlier backups.");
+    eprintln!("symbolon: warning: {problem}, so this backup may be incomplete. Keep your earlier backups.");
     Ok(())
 }
 
@@ -121,7 +124,8 @@ fn passphrase(args: &BackupArgs) -> Result<ProtectionKey, Failure> {
     chosen(args.key_file.as_deref(), "Passphrase for the backup").map_err(|failure| {
         match args.key_file.is_none() && !stdin().is_terminal() {
             true => Failure::Usage(format!(
-                "the passphrase on standard input: {}\nWhere nobody types one, give --key-file FILE, or --without-identity",
+                "cannot use the passphrase from standard input: {}\n\
+                 For unattended backups, pass --key-file FILE or --without-identity",
                 failure.message()
             )),
             false => failure,
@@ -154,7 +158,7 @@ impl Work {
         match lock.try_lock() {
             Ok(()) => {}
             Err(fs::TryLockError::WouldBlock) => {
-                return Err(Failure::Failed(format!("another process is just writing {}", target.display())));
+                return Err(Failure::Failed(format!("another process is already writing {}", target.display())));
             }
             Err(fs::TryLockError::Error(problem)) => return Err(told(problem)),
         }
@@ -169,7 +173,9 @@ impl Work {
         let words = problem.to_string();
         let is_full = ["disk is full", "No space left"].iter().any(|sign| words.contains(sign));
         let hint = if is_full {
-            "\nNothing was kept. A backup needs as much free space as the database takes, both in the data directory and at the target"
+            "\n\
+             No backup was written. Both the data directory and the destination require free space equal \
+             to the size of the database"
         } else {
             ""
         };
@@ -251,7 +257,7 @@ fn check(work: &Work, taken: &[NodeFile], seal: Option<&Seal>, settings: &Settin
         let is_same = fs::read(&part.path).is_ok_and(|now| read.is_some_and(|read| *read == now));
         // The peers file may grow at any time, when other members sign statements.
         if !is_same && part.path != settings.peers_file() {
-            return Err(Failure::Failed(format!("{} changed while it was read: try again", part.path.display())));
+            return Err(Failure::Failed(format!("{} changed during the backup: try again", part.path.display())));
         }
     }
     backup.extract(DATABASE, seal, &mut io::sink()).map_err(failed).map(drop)
@@ -272,14 +278,16 @@ fn tell(
     let Manifest { name, node, .. } = manifest;
     let (made, size) = (date(manifest.made()), size(length));
     let about = match manifest.sealed {
-        Some(_) => "It is sealed: keep the passphrase where the backup is not. Nobody can open the file without it."
+        Some(_) => "The backup is encrypted and cannot be restored without the passphrase. Store the passphrase \
+         separately."
             .to_owned(),
         None => format!(
-            "Left out, with all private keys: {}. To restore it, the directory of the node has to be there, or a backup with the identity.",
+            "These files with private keys were omitted: {}. Restoring this backup requires the node's \
+             directory, or another backup that includes the identity.",
             left.join(", ")
         ),
     };
-    print(&format!("{file} holds node {name} ({node}) as of {made}, {size}, and was read again.\n{about}\n"))
+    print(&format!("Backed up node {name} ({node}) to {file} as of {made} ({size}, verified).\n{about}\n"))
 }
 
 /// A time, for people.

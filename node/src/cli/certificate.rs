@@ -19,24 +19,31 @@ const MAX_DAYS: i64 = 825;
 
 #[derive(clap::Subcommand)]
 pub(super) enum CertificateCommand {
-    /// Make an authority. Whoever has its key can make certificates that callers believe, so keep it away from the nodes.
+    /// Create a certificate authority (CA).
+    ///
+    /// Anyone who has the CA's key can issue certificates that your clients trust, so do not store it on a node.
     Authority {
-        /// Where it lies afterwards, in ca.pem and ca.key.
+        /// The directory in which to create ca.pem and ca.key.
         dir: PathBuf,
     },
-    /// Make or renew the certificate of the node of --config, in the place that its configuration names. A running node takes it up within a
-    /// minute.
+    /// Issue or renew the local node's TLS certificate.
+    ///
+    /// The files are written to the paths in tls.cert and tls.key. A running node loads the new certificate within
+    /// a minute.
     Issue {
-        /// The directory of the authority.
+        /// The directory that contains the CA's ca.pem and ca.key.
         #[arg(long, value_name = "DIR")]
         ca: PathBuf,
-        /// For how long it is good.
+        /// The certificate's validity period, in days.
         #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(i64).range(1..=MAX_DAYS))]
         days: i64,
-        /// A further name or address under which the node is called.
+        /// An additional host name or IP address to include in the certificate. Can be repeated.
         #[arg(long, value_name = "HOST")]
         host: Vec<String>,
-        /// Replace the private key too. Between the two files a restart would find a pair that does not fit, so by default the key stays.
+        /// Also generate a new private key.
+        ///
+        /// By default the key is kept, because a node that restarts between the two writes would find a key that
+        /// does not match its certificate.
         #[arg(long)]
         new_key: bool,
     },
@@ -57,7 +64,7 @@ fn failed(path: &Path) -> impl Fn(std::io::Error) -> Failure {
 }
 
 fn unmade(e: rcgen::Error) -> Failure {
-    Failure::Failed(format!("the certificate could not be made: {e}"))
+    Failure::Failed(format!("cannot create the certificate: {e}"))
 }
 
 /// Creates a CA. The key is written first, which fails if a key exists, so nothing is overwritten.
@@ -69,8 +76,8 @@ fn make(dir: &Path) -> Result<(), Failure> {
         write_new(&path, text.as_bytes(), mode).map_err(failed(&path))?;
     }
     print(&format!(
-        "The authority lies in {0}. Callers trust it by {0}/{CERTIFICATE}.\n\
-         Next: symbolon certificate issue --ca {0} --config FILE, for each node\n",
+        "Created a CA in {0}. Configure clients to trust {0}/{CERTIFICATE}.\n\
+         Next, for each node: symbolon certificate issue --ca {0} --config FILE\n",
         dir.display()
     ))
 }
@@ -86,7 +93,7 @@ fn issue(
     let (cert, key) = (&settings.tls_cert, &settings.tls_key);
     let pair = match fs::read_to_string(key).map(Zeroizing::new) {
         Ok(text) if !is_key_new => KeyPair::from_pem(&text)
-            .map_err(|e| Failure::Usage(format!("{}: {e}: --new-key replaces it", key.display())))?,
+            .map_err(|e| Failure::Usage(format!("{}: {e}: pass --new-key to replace the key", key.display())))?,
         Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(failed(key)(e)),
         _ => {
             let pair = authority::new_key().map_err(unmade)?;
@@ -104,12 +111,13 @@ fn issue(
     create_parent(cert)?;
     write_over(cert, text.as_bytes(), 0o644).map_err(failed(cert))?;
     let (name, days) = (&settings.node_name, length.as_secs() / DAY.as_secs());
-    print(&format!("{}: for {name} at {}, good for {days} days\n", cert.display(), hosts.join(", ")))?;
+    print(&format!("{}: issued to {name} for {}, valid for {days} days\n", cert.display(), hosts.join(", ")))?;
     match is_renewed {
         true if is_key_new => print(
-            "A running node takes it up within a minute, or at once when you send it SIGHUP. Until then, commands on this machine say UnknownIssuer.\n",
+            "A running node loads the certificate within a minute, or immediately on SIGHUP. Until then, \
+             local commands fail with UnknownIssuer.\n",
         ),
-        true => print("A running node takes it up within a minute, or at once when you send it SIGHUP.\n"),
+        true => print("A running node loads the certificate within a minute, or immediately on SIGHUP.\n"),
         false => Ok(()),
     }
 }

@@ -24,10 +24,14 @@ const START: Duration = Duration::from_secs(10);
 
 #[derive(clap::Subcommand)]
 pub(super) enum ClusterCommand {
-    /// Pin each node at each other, and wait until they hold one state. Members that these nodes know already are included.
-    /// Safe to repeat, and to extend.
+    /// Form a cluster from running nodes, and wait until they have converged.
+    ///
+    /// Each node pins the public keys of all the others, including existing members that you do not list. It is
+    /// safe to run the command again, with the same or additional nodes.
     Bootstrap(Bootstrap),
-    /// Print a new secret for the replica link. Write it into a file of mode 0600 on each node, and name that file as link.secret_file.
+    /// Generate a secret for the replica link.
+    ///
+    /// Save it on each node in a file with mode 0600, and set link.secret_file to that file.
     Secret,
     #[command(flatten)]
     Members(live::members::NodeCommand),
@@ -36,16 +40,16 @@ pub(super) enum ClusterCommand {
 /// The nodes to make one.
 #[derive(clap::Args)]
 pub(super) struct Bootstrap {
-    /// Their origins, such as <https://10.0.0.1:8443>.
+    /// The origins of the nodes, such as `https://10.0.0.1:8443`.
     #[arg(required = true, num_args = 2.., value_name = "ORIGIN")]
     nodes: Vec<String>,
-    /// The CA that signed their certificates; needed for nodes that are not on this machine.
+    /// The CA certificate that verifies the nodes' certificates. Required for remote nodes.
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
-    /// An administrator of all of them; the password is read from standard input.
+    /// An administrator who exists on all of the nodes. The password is read from standard input.
     #[arg(long, default_value = "admin")]
     user: String,
-    /// How long to wait until they are equal.
+    /// How long to wait for the nodes to converge, in seconds.
     #[arg(long, default_value_t = 30)]
     timeout_s: u64,
 }
@@ -90,10 +94,10 @@ impl Bootstrap {
                 let answer = client.ask(&member.origin, endpoint, Some(&member.cookie), Some(&other.seed)).await?;
                 answer.success(&member.origin)?;
             }
-            say(&format!("{}  {}  knows {} peers\n", member.name, member.origin, members.len() - 1));
+            say(&format!("{}  {}  pinned {} peers\n", member.name, member.origin, members.len() - 1));
         }
         match self.wait_until_equal(client, &members).await {
-            Ok(waited) => say(&format!("one state on all {}, {} ms later\n", members.len(), waited.as_millis())),
+            Ok(waited) => say(&format!("all {} nodes converged after {} ms\n", members.len(), waited.as_millis())),
             Err(problem) => problems.push(problem),
         }
         if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
@@ -121,8 +125,9 @@ impl Bootstrap {
                 match self.meet_known(client, address, password, id).await {
                     Ok(found) => members.push(found),
                     Err(problem) => problems.push(format!(
-                        "{name} ({address}) is a member too, but could not be reached: {problem}. Start it and repeat \
-                         this command; if it is gone for good, shut it out with gossip.allowed_nodes"
+                        "{name} ({address}) is also a member, but is unreachable: {problem}. Start it \
+                         and run this command again. If it is permanently gone, exclude it with \
+                         gossip.allowed_nodes"
                     )),
                 }
             }
@@ -139,7 +144,8 @@ impl Bootstrap {
         id: &str,
     ) -> Result<BootstrapNode, String> {
         if !address.starts_with("https://") && !Target::parse(address)?.is_loopback() {
-            return Err("plain HTTP would show the password to the network; name this node in the command".to_owned());
+            return Err("its address uses plain HTTP, which would expose the password; to connect anyway, list the \
+             node on the command line".to_owned());
         }
         self.meet(client, address, password, Some(id)).await
     }
@@ -154,15 +160,15 @@ impl Bootstrap {
     ) -> Result<BootstrapNode, String> {
         let origin = origin.trim_end_matches('/').to_owned();
         let info = ask_started(client, &origin, ("GET", "/api/gossip/kem-info"), None).await?.body;
-        let field = |name: &str| info.get(name).cloned().ok_or_else(|| format!("{origin}: kem-info has no {name}"));
+        let field = |name: &str| info.get(name).cloned().ok_or_else(|| format!("{origin}: the kem-info response has no {name} field"));
         let text = |name: &str| field(name).map(|value| value.as_str().unwrap_or_default().to_owned());
         let (found, name) = (text("node_id")?, text("name")?);
         if id.is_some_and(|id| id != found) {
-            return Err(format!("another node answers there, {name} ({found})"));
+            return Err(format!("a different node responds at that address: {name} ({found})"));
         }
         let who = json!({ "username": self.user, "password": password });
         let session = ask_started(client, &origin, ("POST", "/api/auth/login"), Some(&who)).await?;
-        let cookie = session.cookie.ok_or_else(|| format!("{origin}: the log-in brought no session"))?;
+        let cookie = session.cookie.ok_or_else(|| format!("{origin}: the sign-in response contains no session cookie"))?;
         let seed = json!({
             "node_id": field("node_id")?,
             "kem_public_key_der": field("kem_public_key_der")?,
@@ -196,7 +202,7 @@ impl Bootstrap {
             }
             if begin.elapsed() > Duration::from_secs(self.timeout_s) {
                 return Err(format!(
-                    "the nodes are not equal after {} s: look at their /readyz and logs",
+                    "the nodes have not converged after {} s: check their /readyz endpoints and logs",
                     self.timeout_s
                 ));
             }

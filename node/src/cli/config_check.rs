@@ -23,7 +23,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let notices: String = notices(&settings).iter().map(|notice| format!("note: {notice}\n")).collect();
     let flaws = flaws_of_certificate(&settings);
     let warnings: String = flaws.iter().map(|flaw| format!("warning: tls.cert: {flaw}\n")).collect();
-    let verdict = if flaws.is_empty() { "no problems" } else { "the node starts, but look at its certificate" };
+    let verdict = if flaws.is_empty() { "no problems" } else { "the node can start, but its certificate has problems" };
     print(&format!("{notices}{warnings}{}: {verdict}\n", path.display()))
 }
 
@@ -66,17 +66,18 @@ fn notices(settings: &Settings) -> Vec<String> {
     let users = node::users(settings).unwrap_or_default();
     let administers = |groups: &std::collections::BTreeSet<String>| groups.contains(&settings.admin_group);
     if settings.users_file.is_some() && !users.iter().any(|user| administers(&user.groups)) {
-        let meant = config::meant_admin_group(settings, &users).map(|group| format!("; the file has {group:?}"));
+        let meant = config::meant_admin_group(settings, &users).map(|group| format!("; the file contains the group {group:?}"));
         let (wanted, meant) = (&settings.admin_group, meant.unwrap_or_default());
         notices.push(format!(
-            "nobody in users.file is in the group {wanted:?}, which users.admin_group makes administrators{meant}"
+            "no user in users.file belongs to the administrator group {wanted:?} (users.admin_group){meant}"
         ));
     }
     let judged = if settings.plain { None } else { JudgedCertificate::in_file(settings) };
     if let Some(name) = judged.as_ref().and_then(JudgedCertificate::stranger) {
         notices.push(format!(
-            "tls.cert: {name} signed the certificate, which neither the file nor this machine knows. Callers have to trust it; if it is an \
-             intermediate authority, put its certificate behind the node's own"
+            "tls.cert: the certificate's issuer, {name}, is neither in the file nor in this host's trust \
+             store. Clients must trust it. If it is an intermediate CA, append its certificate to the \
+             file"
         ));
     }
     notices

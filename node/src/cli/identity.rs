@@ -18,14 +18,15 @@ const VARIABLE: &str = "SYMBOLON_IDENTITY_KEY";
 
 #[derive(clap::Subcommand)]
 pub(super) enum IdentityCommand {
-    /// Encrypt the identity file under a key, or under another one than before. The node needs the key at each start, and so do commands
-    /// on this machine.
+    /// Encrypt the identity file, or change its encryption key.
+    ///
+    /// The key is then required at every start of the node, and by local commands.
     Protect {
-        /// The file that holds the new key; by default it is asked for.
+        /// Read the new key from this file instead of prompting for it.
         #[arg(long, value_name = "FILE")]
         key_file: Option<PathBuf>,
     },
-    /// Write the identity file in the clear again.
+    /// Decrypt the identity file, and store it unencrypted.
     Unprotect,
 }
 
@@ -57,7 +58,7 @@ fn find(settings: &Settings) -> Result<Option<ProtectionKey>, Failure> {
     if let Some(text) = variable(VARIABLE) {
         return key(VARIABLE, text.into_bytes().into()).map(Some);
     }
-    stdin().is_terminal().then(|| typed(&format!("Key of {}", settings.identity_file.display()))).transpose()
+    stdin().is_terminal().then(|| typed(&format!("Key for {}", settings.identity_file.display()))).transpose()
 }
 
 fn read(name: &str, path: &Path) -> Result<ProtectionKey, Failure> {
@@ -67,7 +68,7 @@ fn read(name: &str, path: &Path) -> Result<ProtectionKey, Failure> {
 
 fn typed(prompt: &str) -> Result<ProtectionKey, Failure> {
     let mut typed = ask_password(prompt)?;
-    key("the typed key", std::mem::take(&mut *typed).into_bytes().into())
+    key("the entered key", std::mem::take(&mut *typed).into_bytes().into())
 }
 
 fn key(name: &str, bytes: Zeroizing<Vec<u8>>) -> Result<ProtectionKey, Failure> {
@@ -80,10 +81,10 @@ pub(super) fn run(command: IdentityCommand, reach: &live::Reach) -> Result<(), F
     let path = &settings.identity_file;
     let keys = identity::load(path, settings.identity_key.as_ref(), &crypto).map_err(failed)?;
     let (new, told) = match command {
-        IdentityCommand::Unprotect => (None, "lies in the clear now: whoever can read the file is this node"),
+        IdentityCommand::Unprotect => (None, "is now unencrypted: anyone who can read it can impersonate this node"),
         IdentityCommand::Protect { key_file } => (
             Some(chosen(key_file.as_deref(), "New key")?),
-            "is protected: try the key with `symbolon config check` before the next start",
+            "is now encrypted: test the key with `symbolon config check` before you restart the node",
         ),
     };
     identity::rewrite(path, &keys, new.as_ref(), &crypto).map_err(failed)?;
@@ -98,7 +99,7 @@ pub(super) fn chosen(key_file: Option<&Path>, prompt: &str) -> Result<Protection
     };
     match key.is_short() {
         true => {
-            Err(Failure::Usage("whoever has the disk would soon guess so short a key: take 12 bytes or more".into()))
+            Err(Failure::Usage("the key is too short to resist guessing: use at least 12 bytes".into()))
         }
         false => Ok(key),
     }
@@ -112,8 +113,8 @@ pub(super) fn given(key_file: Option<&Path>, prompt: &str) -> Result<ProtectionK
 /// A new key, typed twice at a terminal so that a slip locks nobody out.
 fn twice(prompt: &str) -> Result<ProtectionKey, Failure> {
     let first = ask_password(prompt)?;
-    if stdin().is_terminal() && first != ask_password("The same again")? {
-        return Err(Failure::Usage("the two keys differ: nothing was changed".into()));
+    if stdin().is_terminal() && first != ask_password("Repeat to confirm")? {
+        return Err(Failure::Usage("the two entries do not match; nothing was changed".into()));
     }
     key("the new key", first.as_bytes().to_vec().into())
 }

@@ -36,29 +36,34 @@ const PASSWORD_LETTERS: usize = 20;
 
 #[derive(clap::Args)]
 pub(super) struct InitArgs {
-    /// The directory to make; it must be empty, or not there yet.
+    /// The directory to create. If it exists, it must be empty.
     dir: PathBuf,
-    /// The node's name for people; by default that of the directory.
+    /// The node's display name. Defaults to the name of the directory.
     #[arg(long)]
     name: Option<String>,
     /// The IP address and port to listen on.
     #[arg(long, default_value = "127.0.0.1:8080")]
     listen: SocketAddr,
-    /// The origin at which others reach this node, if it is not the address that it listens on.
+    /// The origin at which clients and peers reach this node, if it differs from the listen address.
     #[arg(long)]
     address: Option<String>,
-    /// The cluster's name, the same on every node. By default `symbolon`, or that of the cluster that the node will join.
+    /// The cluster name, which must be the same on every node. Defaults to `symbolon`, or with --join to the name
+    /// of that cluster.
     #[arg(long, conflicts_with = "like")]
     cluster: Option<String>,
-    /// The issuer identifier, the same on every node: a name that leads to all of them, such as <https://id.example.org>. By
-    /// default that of the cluster that the node will join, or else the node's own origin, which suits a lone node.
+    /// The issuer URL, such as `https://id.example.org`.
+    ///
+    /// It must be the same on every node, and should resolve to all of them. Defaults to the node's own origin,
+    /// which is suitable for a single node, or with --join to the issuer URL of that cluster.
     #[arg(long, conflicts_with = "like")]
     issuer: Option<String>,
-    /// Make a node that joins the cluster which `symbolon cluster invite` printed this string for, when it is first served. It has the users and
-    /// the cluster key of that cluster, so it gets none of its own.
+    /// Join an existing cluster at first start, using an invitation from `symbolon node invite`.
+    ///
+    /// No administrator or cluster key is generated, because the node uses those of the cluster.
     #[arg(long, value_name = "INVITATION", conflicts_with = "like")]
     join: Option<String>,
-    /// Make it fit to join this other node's cluster: take cluster, issuer, users and development CA from its directory.
+    /// Copy the cluster name, issuer URL, users and CA from another node's directory, so that the two nodes can
+    /// form a cluster.
     #[arg(long, value_name = "DIR")]
     like: Option<PathBuf>,
 }
@@ -71,13 +76,14 @@ pub(super) fn run(args: &InitArgs) -> Result<(), Failure> {
     };
     if in_the_way(dir, &[]).is_some() {
         return Err(Failure::Usage(format!(
-            "{} is not empty: init makes a new directory and replaces nothing",
+            "{} is not empty: choose a new or empty directory, because init never overwrites files",
             dir.display()
         )));
     }
     if args.listen.ip().is_unspecified() && args.address.is_none() {
         return Err(Failure::Usage(format!(
-            "nobody can dial {}: say with --address where others reach it",
+            "{} is a wildcard address: pass --address with the origin at which clients and peers reach \
+             this node",
             args.listen
         )));
     }
@@ -111,7 +117,7 @@ pub(super) fn run(args: &InitArgs) -> Result<(), Failure> {
             let hash = password::hash(&password, &crypto).map_err(Failure::Failed)?;
             write("users.toml", &users_toml("admin", &hash), 0o600)?;
             let password = &*password;
-            format!("User admin has the password {password} (shown this once; users.toml holds its hash).\n").into()
+            format!("User admin has the password {password} (shown only once; users.toml stores its hash).\n").into()
         }
     };
     if args.like.is_some() {
@@ -127,7 +133,7 @@ pub(super) fn run(args: &InitArgs) -> Result<(), Failure> {
     let (id, dir, note) = (keys.node(), dir.display(), shared.note);
     let (users, cluster_key) = (&*users, &*cluster_key);
     let next = format!("Next: symbolon serve --config {dir}/symbolon.toml\n");
-    print(&Zeroizing::new(format!("Node {name} ({id}) lies in {dir}.\n{users}{cluster_key}{note}{next}")))
+    print(&Zeroizing::new(format!("Created node {name} ({id}) in {dir}.\n{users}{cluster_key}{note}{next}")))
 }
 
 /// The cluster file of the new node, and a text about the cluster key. The first node of a cluster gets a new cluster
@@ -145,9 +151,10 @@ fn belonging(
         let (secret, key) = crypto.generate_signing_key();
         let first = Statement::sign(&*key, &key.public(), (Word::In, keys.node()), None, now);
         let line = format!(
-            "The cluster key is {} (shown this once; it puts nodes out: keep it as you keep the key of a CA).\n\
-             Keep both if this is the first node of its cluster. One that joins has the users and the key of the others, and these two are void:\n\
-             make it with `symbolon init --join INVITATION`, which shows none.\n",
+            "The cluster key is {} (shown only once).\n\
+             You need it to expel a node. Protect it like a CA key, and do not store it on a node.\n\
+             This password and key are for a new cluster. To add a node to an existing one, use \
+             `symbolon init --join INVITATION`.\n",
             &*Zeroizing::new(URL_SAFE_NO_PAD.encode(&secret[..]))
         );
         return Ok((Some(ClusterFile { key: key.public(), statements: vec![first] }), line.into()));
@@ -173,7 +180,7 @@ fn name(args: &InitArgs) -> Result<String, Failure> {
     }
     let dir = std::path::absolute(&args.dir).unwrap_or_else(|_| args.dir.clone());
     let name = dir.file_name().and_then(|name| name.to_str());
-    let unnamed = || format!("{} gives the node no name: choose one with --name", args.dir.display());
+    let unnamed = || format!("cannot derive a node name from {}: pass --name", args.dir.display());
     name.map(str::to_owned).ok_or_else(|| Failure::Usage(unnamed()))
 }
 
@@ -207,15 +214,16 @@ impl ClusterBasics {
         };
         let settings = super::settings(&dir.join("symbolon.toml"))?;
         if settings.node_name == name {
-            let taken = format!("--like: the node in {} is named {name} already", dir.display());
-            return Err(Failure::Usage(format!("{taken}: give the new node another name with --name")));
+            let taken = format!("--like: the node in {} is already named {name}", dir.display());
+            return Err(Failure::Usage(format!("{taken}: choose a different name with --name")));
         }
         let file = settings.users_file.unwrap_or_else(|| dir.join("users.toml"));
         let users =
             fs::read_to_string(&file).map_err(|e| Failure::Usage(format!("--like: {}: {e}", file.display())))?;
         Ok(ClusterBasics {
             whose: format!(
-                "Its users are those of {}. They can sign in after `symbolon cluster bootstrap` has joined the nodes.",
+                "The users were copied from {}. They can sign in after `symbolon node bootstrap` has \
+                 joined the nodes.",
                 dir.display()
             ),
             note: if settings.issuer == settings.address { lone_issuer(&settings.issuer) } else { String::new() },
@@ -229,13 +237,13 @@ impl ClusterBasics {
     fn of_inviter(args: &InitArgs, invitation: &str) -> Result<ClusterBasics, Failure> {
         let Some(member) = join::member(invitation) else {
             return Err(Failure::Usage(
-                "--join: that is no invitation: `symbolon cluster invite` prints one on a member".into(),
+                "--join: invalid invitation: run `symbolon node invite` on a member to create one".into(),
             ));
         };
         let told = match (&args.cluster, &args.issuer) {
             (Some(cluster), Some(issuer)) => (cluster.clone(), issuer.clone()),
             _ => terms(&member).map_err(|problem| {
-                let right = "start that node, or name the cluster's --issuer and --cluster yourself";
+                let right = "start that node, or pass the cluster's --issuer and --cluster explicitly";
                 Failure::Failed(format!("--join: {problem}: {right}"))
             })?,
         };
@@ -243,7 +251,8 @@ impl ClusterBasics {
             cluster: args.cluster.clone().unwrap_or(told.0),
             issuer: Some(args.issuer.clone().unwrap_or(told.1)),
             users: Some(NO_USERS.to_owned().into()),
-            whose: "It joins when it is first served, and has the users and the cluster key of that cluster. The invitation is good for an hour.".into(),
+            whose: "The node joins the cluster at its first start, and uses that cluster's users and cluster \
+             key. Invitations are valid for one hour.".into(),
             note: String::new(),
         })
     }
@@ -252,7 +261,7 @@ impl ClusterBasics {
 /// The name and the issuer of the cluster to which the member at this origin belongs.
 pub(super) fn terms(member: &str) -> Result<(String, String), String> {
     let told = ask(member)?;
-    let issuer = told["issuer"].as_str().ok_or_else(|| format!("{member} does not tell its issuer"))?;
+    let issuer = told["issuer"].as_str().ok_or_else(|| format!("{member} did not report its issuer URL"))?;
     Ok((told["cluster"].as_str().unwrap_or(CLUSTER).to_owned(), issuer.to_owned()))
 }
 
@@ -262,16 +271,19 @@ fn ask(origin: &str) -> Result<Value, String> {
     runtime.block_on(async {
         let client = Client::trusting(Trust::Anybody, None)?;
         let answer = tokio::time::timeout(PATIENCE, client.send(origin, ("GET", "/api/gossip/kem-info"), &[], None));
-        let answer = answer.await.map_err(|_| format!("{origin} does not answer"))??;
+        let answer = answer.await.map_err(|_| format!("{origin} did not respond"))??;
         Ok(answer.success(origin)?.body)
     })
 }
 
 fn lone_issuer(issuer: &str) -> String {
     format!(
-        "Note: the issuer {issuer} is the address of one node. While that node is down, clients cannot read the\n\
-         metadata of the cluster. To change this, choose a name that leads to all nodes, such as\n\
-         https://id.example.org. Set it as cluster.issuer in the symbolon.toml of every node, give every node a\n\
+        "Note: the issuer URL {issuer} is the address of one node. While that node is down, apps cannot \
+         fetch\n\
+         the discovery document. For high availability, choose a name that resolves to all nodes, such \
+         as\n\
+         https://id.example.org. Set it as cluster.issuer in every node's symbolon.toml, give every node \
+         a\n\
          certificate that covers it, and restart the nodes. See docs/operate/issuer-url.md.\n"
     )
 }
@@ -279,7 +291,7 @@ fn lone_issuer(issuer: &str) -> String {
 /// A CA and a server certificate for development: P-256, valid for twenty years. The certificate covers the node's own
 /// addresses and the issuer.
 fn certificates(args: &InitArgs, name: &str, settings: &Settings) -> Result<Pems, Failure> {
-    let failed = |e: rcgen::Error| Failure::Failed(format!("the certificate could not be made: {e}"));
+    let failed = |e: rcgen::Error| Failure::Failed(format!("cannot create the certificate: {e}"));
     let ca = match &args.like {
         None => Authority::generate().map_err(failed)?,
         Some(other) => {

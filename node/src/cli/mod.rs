@@ -23,7 +23,7 @@ use self::ask_password::{ask_new_password, ask_password};
 use crate::config::{self, Problem, Settings, docs};
 use crate::{crypto, password, texts};
 
-/// A masterless OAuth 2.0 token service.
+/// A self-hosted OpenID Connect provider that runs as one node or as a leaderless cluster.
 #[derive(Parser)]
 #[command(name = "symbolon", version, arg_required_else_help = true, after_help = EXIT_CODES)]
 struct Cli {
@@ -33,43 +33,44 @@ struct Cli {
     command: Command,
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 done, 1 failed or refused, 2 wrong usage or configuration, \
-                          3 changed, but not held by as many nodes as --wait asked for, \
-                          4 the answer is no.";
+const EXIT_CODES: &str = "Exit codes: 0 success, 1 failure, 2 usage or configuration error, 3 change applied but not replicated \
+ as far as --wait requires, 4 access denied (`symbolon why`).";
 
 #[derive(Subcommand)]
 enum Command {
-    /// Make a directory from which a node can be served: configuration, identity, certificate, first user.
+    /// Create a node directory with a configuration, an identity, a certificate and an administrator.
     Init(init::InitArgs),
-    /// Serve a node until SIGTERM or SIGINT, and set it up first if there is none. SIGHUP reloads configuration and certificates.
+    /// Run a node, starting with browser-based setup if none exists yet.
+    ///
+    /// SIGTERM and SIGINT stop the node. SIGHUP reloads its configuration and certificates.
     Serve(serve::ServeArgs),
-    /// Print another link to the page on which a new node is set up.
+    /// Print a new link to the setup page of a node that is not set up yet.
     Setup {
-        /// The directory that `serve` was given.
+        /// The directory that was passed to `symbolon serve`.
         #[arg(long)]
         dir: Option<PathBuf>,
     },
-    /// Invite nodes, list them, let them leave, put them out.
+    /// Manage cluster membership: invite, list and expel nodes.
     #[command(subcommand, name = "node", alias = "cluster")]
     Cluster(cluster::ClusterCommand),
-    /// Write all that the node on this machine needs into one file. It may run meanwhile.
+    /// Back up the local node to a file. Safe while the node is running.
     Backup(backup::BackupArgs),
-    /// Bring a node back from such a file. It must not run.
+    /// Restore a node from a backup. The node must be stopped.
     Restore(restore::RestoreArgs),
-    /// Protect the private keys of a node by a key that is not on its disk.
+    /// Encrypt or decrypt the node's identity file, which contains its private keys.
     #[command(subcommand)]
     Identity(identity::IdentityCommand),
-    /// Make a certificate authority, and certificates with which nodes serve.
+    /// Create a certificate authority (CA), and issue TLS certificates for nodes.
     #[command(subcommand)]
     Certificate(certificate::CertificateCommand),
-    /// Check or document the configuration.
+    /// Validate the configuration, or print its reference.
     #[command(subcommand)]
     Config(ConfigCommand),
     #[command(flatten)]
     Live(live::LiveCommand),
-    /// Print completions for a shell.
+    /// Print a shell completion script.
     Completions {
-        /// The shell.
+        /// The shell to generate the script for.
         shell: clap_complete::Shell,
     },
     /// Print the manual page.
@@ -80,15 +81,15 @@ enum Command {
 
 #[derive(Subcommand)]
 enum ConfigCommand {
-    /// Print every problem of a configuration, or that there is none.
+    /// Validate the configuration and the files it refers to, and report all errors.
     Check {
-        /// The configuration file; else that of the node on this machine.
+        /// The configuration file. Defaults to the local node's.
         #[arg(long, short)]
         config: Option<PathBuf>,
     },
-    /// Print docs/reference/configuration.md.
+    /// Print the reference of all configuration options as Markdown.
     Docs,
-    /// Print the English words of the pages, as a file to translate: see the option pages.texts.
+    /// Print the English page texts as a template for translation (see the pages.texts option).
     Texts,
 }
 
@@ -232,7 +233,7 @@ fn environment() -> Result<Vec<(String, String)>, Failure> {
     let mut ours = Vec::new();
     for (name, value) in std::env::vars_os() {
         let Some(name) = name.into_string().ok().filter(|name| name.starts_with(config::PREFIX)) else { continue };
-        let value = value.into_string().map_err(|_| Failure::Usage(format!("{name}: takes UTF-8")))?;
+        let value = value.into_string().map_err(|_| Failure::Usage(format!("{name}: the value is not valid UTF-8")))?;
         ours.push((name, value));
     }
     Ok(ours)

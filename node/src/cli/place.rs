@@ -44,7 +44,8 @@ pub(super) fn of_server(config: Option<PathBuf>, dir: Option<PathBuf>) -> Result
         (Some(found), own) if own.as_ref() != Some(&found) => Ok(ServeTarget::File(found.join(CONFIG))),
         (_, Some(own)) => Ok(ServeTarget::Home(own)),
         (_, None) => Err(Failure::Usage(format!(
-            "no directory is named: give --dir DIR, or the variable {NAMED}, for a new node, or --config FILE for one that is there"
+            "no node directory specified: pass --dir DIR or set {NAMED} for a new node, or pass --config \
+             FILE for an existing one"
         ))),
     }
 }
@@ -68,11 +69,13 @@ pub(super) fn of_commands(config: Option<&Path>) -> Result<PathBuf, Failure> {
     }
     Err(Failure::Usage(match closed {
         Some(dir) => format!(
-            "the node in {} is that of another user: run this command as that user or with sudo, or give --url ORIGIN",
+            "the node in {} belongs to another user: run this command as that user or with sudo, or pass \
+             --url ORIGIN",
             dir.display()
         ),
         None => format!(
-            "no node is named: give --config FILE for one on this machine, or --url ORIGIN for one elsewhere (looked for {})",
+            "no node found: pass --config FILE for a local node, or --url ORIGIN for a remote one \
+             (looked for {})",
             directories().map(|dir| dir.join(CONFIG).display().to_string()).collect::<Vec<_>>().join(" and ")
         ),
     }))
@@ -101,15 +104,16 @@ pub(super) fn print_link(dir: Option<PathBuf>) -> Result<(), Failure> {
     let places: Vec<PathBuf> = dir.map_or_else(|| directories().collect(), |dir| vec![dir]);
     if let Some(dir) = places.iter().find(|dir| waits(dir)) {
         let link = first_start::another_link(dir).map_err(Failure::Failed)?;
-        let idle = || format!("no server runs in {}: `symbolon serve` starts one, and prints a link", shown(dir));
+        let idle = || format!("no server is running in {}: run `symbolon serve`, which prints a setup link", shown(dir));
         return print(&format!("{}\n", *link.ok_or_else(|| Failure::Failed(idle()))?));
     }
     Err(Failure::Failed(match places.iter().find(|dir| dir.join(CONFIG).exists()) {
         Some(dir) => format!(
-            "the node in {} is set up already: `symbolon user add NAME --group admins` adds an administrator",
+            "the node in {} is already set up: to add an administrator, run `symbolon user add NAME \
+             --group admins`",
             shown(dir)
         ),
-        None => "no server waits for its first start here: `symbolon serve` starts one, and prints a link".to_owned(),
+        None => "no server is waiting for setup on this host: run `symbolon serve`, which prints a setup link".to_owned(),
     }))
 }
 
@@ -125,7 +129,7 @@ fn not_yet(dir: &Path) -> Failure {
 }
 
 fn shown(dir: &Path) -> String {
-    if dir.as_os_str().is_empty() { "this directory".to_owned() } else { dir.display().to_string() }
+    if dir.as_os_str().is_empty() { "the current directory".to_owned() } else { dir.display().to_string() }
 }
 
 /// The directories in which a node is looked for if none is named, the current directory first.

@@ -38,20 +38,23 @@ const STACK_BYTES: usize = 1 << 20;
 
 #[derive(clap::Args)]
 pub(super) struct ServeArgs {
-    /// The configuration file of a node that is there.
+    /// The configuration file of an existing node.
     #[arg(long, short)]
     config: Option<PathBuf>,
-    /// The directory of a node, or one in which a new node is set up; else that of the variable SYMBOLON_DIR.
+    /// The directory of an existing node, or in which to set up a new one. Defaults to $SYMBOLON_DIR.
     #[arg(long, conflicts_with = "config")]
     dir: Option<PathBuf>,
-    /// Where a new node listens, such as 0.0.0.0:443. One that was set up listens where its configuration says.
+    /// The listen address of a new node, such as 0.0.0.0:443. An existing node uses http.listen from its
+    /// configuration.
     #[arg(long, value_name = "ADDRESS", conflicts_with = "config")]
     listen: Option<SocketAddr>,
-    /// Vouch for this machine's clock: it is right, though it lies behind what the node wrote before.
+    /// Accept the system clock as correct, even though it is behind timestamps that the node has already written.
     #[arg(long)]
     accept_clock: bool,
-    /// Join the cluster that `symbolon cluster invite` printed this string for; the variable SYMBOLON_JOIN can hold it, too. A node that has served
-    /// before ignores it, and one that was made with `init --join` does not need it.
+    /// Join a cluster, using an invitation from `symbolon node invite`. Defaults to $SYMBOLON_JOIN.
+    ///
+    /// A node that has run before ignores the invitation. A node created with `symbolon init --join` does not
+    /// require it.
     #[arg(long, value_name = "INVITATION")]
     join: Option<String>,
 }
@@ -108,12 +111,12 @@ fn environment(dir: &Path, listen: Option<SocketAddr>) -> Result<Vec<(String, St
 /// Makes a node as `init --join` does. Returns false for the first of all pods, if there is no member yet that it could
 /// ask: that pod starts the cluster.
 fn prepare_to_join(vacant: &Vacant, invitation: &str) -> Result<bool, Failure> {
-    let unread = "--join: that is no invitation: `symbolon cluster invite` prints one on a member";
+    let unread = "--join: invalid invitation: run `symbolon node invite` on a member to create one";
     let member = join::member(invitation).ok_or_else(|| Failure::Usage(unread.to_owned()))?;
     let (cluster, issuer) = match init::terms(&member) {
         Ok(terms) => terms,
         Err(problem) if join::is_for_pods(invitation) && vacant.settings.node_name.ends_with("-0") => {
-            tracing::info!(problem, "no member answers, so this first pod waits to be set up");
+            tracing::info!(problem, "no member is reachable, so this pod, as the first, is waiting for setup");
             return Ok(false);
         }
         Err(problem) => return Err(Failure::Failed(format!("--join: {problem}"))),
@@ -142,7 +145,7 @@ struct Signals {
 impl Signals {
     fn begin(runtime: &Runtime) -> Result<Signals, Failure> {
         let _inside = runtime.enter();
-        let hear = |kind| signal(kind).map_err(|problem| Failure::Failed(format!("signals: {problem}")));
+        let hear = |kind| signal(kind).map_err(|problem| Failure::Failed(format!("cannot install signal handlers: {problem}")));
         let (terminate, interrupt) = (hear(SignalKind::terminate())?, hear(SignalKind::interrupt())?);
         Ok(Signals { terminate, interrupt, hangup: hear(SignalKind::hangup())? })
     }
@@ -155,7 +158,7 @@ impl Process {
         let socket = opened_socket(settings).map_err(Failure::Usage)?;
         let manager = Manager::at(variable("NOTIFY_SOCKET").as_deref())
             .map_err(|problem| Failure::Usage(format!("NOTIFY_SOCKET: {problem}")))?;
-        let failed = |e: std::io::Error| Failure::Failed(format!("the runtime does not start: {e}"));
+        let failed = |e: std::io::Error| Failure::Failed(format!("cannot start the async runtime: {e}"));
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_all()
             .max_blocking_threads(settings.password_hashes + SPARE_BLOCKING_THREADS)
@@ -182,7 +185,7 @@ impl Process {
                     listeners = &mut made => return Ok(Some(listeners)),
                     _ = signals.terminate.recv() => return Ok(None),
                     _ = signals.interrupt.recv() => return Ok(None),
-                    _ = signals.hangup.recv() => tracing::info!("SIGHUP: there is no node yet, and nothing to reload"),
+                    _ = signals.hangup.recv() => tracing::info!("SIGHUP: nothing to reload, because the node is not set up yet"),
                 }
             }
         })
@@ -215,31 +218,33 @@ impl Process {
 fn announce(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
     let (dir, link, another) = (dir.display(), &*open.link, place::command_for_link(dir));
     let elsewhere = match &open.here {
-        Some(here) => format!("If that address does not lead here yet, write {here} in its place.\n"),
+        Some(here) => format!("If that address does not reach this host yet, replace it with {here}.\n"),
         None if open.is_anywhere => {
-            "From another machine, write the name of this one in place of localhost.\n".into()
+            "To open the link on another computer, replace localhost with this host's name.\n".into()
         }
         None => String::new(),
     };
     let warning = match open.warns {
         true => {
-            "The browser will warn you, since the certificate is one for development: go on to the page all the same.\n"
+            "Your browser will show a warning, because the certificate is signed by a private CA. Accept \
+             it to continue.\n"
         }
         false => "",
     };
-    tracing::info!(%dir, link, "there is no node yet: open the link within an hour to set it up");
+    tracing::info!(%dir, link, "the node is not set up yet: open the link within an hour");
     print(&Zeroizing::new(format!(
-        "There is no node in {dir} yet. Open this link within an hour to set it up:\n\n  {link}\n\n{elsewhere}{warning}`{another}` prints another link.\n"
+        "The node in {dir} is not set up yet. Open this link within an hour to set it up:\n\n  {link}\n\n\
+         {elsewhere}{warning}To get a new link, run `{another}`.\n"
     )))
 }
 
 /// The socket of http.listen, if the service manager opened it.
 fn opened_socket(settings: &Settings) -> Result<Option<Arc<TcpListener>>, String> {
     let Some(socket) = systemd::socket()? else { return Ok(None) };
-    let address = socket.local_addr().map_err(|problem| format!("the socket of the service manager: {problem}"))?;
+    let address = socket.local_addr().map_err(|problem| format!("cannot read the address of the service manager's socket: {problem}"))?;
     if !systemd::leads_to(settings.listen, address) {
         let listen = settings.listen;
-        tracing::warn!(%address, %listen, "the service manager opened another address than http.listen: commands on this machine look for the node there");
+        tracing::warn!(%address, %listen, "the service manager's socket does not match http.listen, which local commands use to reach the node");
     }
     Ok(Some(Arc::new(socket)))
 }
@@ -250,16 +255,18 @@ async fn enter(settings: &Settings, given: Option<&str>) -> Result<(), String> {
     let kept = if given.is_some() { None } else { join::kept_invitation(settings)? };
     let Some(invitation) = given.or(kept.as_deref().map(String::as_str)) else { return check_belongs(settings) };
     match join::join(settings, invitation).await {
-        Ok(()) => tracing::info!("the node has joined the cluster that invited it"),
+        Ok(()) => tracing::info!("joined the cluster"),
         // The node joined long ago and has lost its database, and its service unit still names the invitation.
         Err(problem) if knows_its_peers(settings) => {
-            tracing::warn!(%problem, "--join: the node has joined before, and gets its data back from the peers that it knows");
+            tracing::warn!(%problem, "--join failed, but the node is already a member and will recover its data from its peers");
         }
         Err(problem) if given.is_some() => return Err(format!("--join: {problem}")),
         Err(problem) => {
             return Err(format!(
-                "{}: {problem}\nThis node was made to join a cluster, so it does not serve alone. If its invitation is over, get another one with \
-                 `symbolon cluster invite` on a member, and start this node once with --join INVITATION",
+                "{}: {problem}\n\
+                 This node was created to join a cluster, and cannot start on its own. If its invitation \
+                 has expired, run `symbolon node invite` on a member, and start this node once with \
+                 --join INVITATION",
                 settings.invitation_file().display()
             ));
         }
@@ -275,8 +282,9 @@ fn check_belongs(settings: &Settings) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "This node belongs to no cluster and has no users, as one that was made to join. Move its invitation to {}, beside its identity, or get \
-         another one with `symbolon cluster invite` on a member, and start this node once with --join INVITATION",
+        "This node has no cluster and no users, so it was probably created to join a cluster. Move its \
+         invitation to {}, next to its identity file, or run `symbolon node invite` on a member and \
+         start this node once with --join INVITATION",
         settings.invitation_file().display()
     ))
 }
@@ -288,8 +296,9 @@ fn tell_of_late_invitation(node: &Node, settings: &Settings) {
     if view.pinned.is_empty() && view.roster.invitation_of(view.identity.node).is_none() {
         tracing::warn!(
             data_dir = %settings.data_dir.display(),
-            "--join is ignored: this node has served before, and is a cluster of its own. To have it join, stop it, remove its data directory with \
-             all that it holds, and start it with a new invitation"
+            "--join is ignored, because this node has already run as its own cluster. To join another \
+             cluster, stop the node, delete its data directory (all its data is lost), and start it with \
+             a new invitation"
         );
     }
 }
@@ -317,7 +326,7 @@ async fn serve(
     }
     if start.accept_clock {
         node.handle.accept_clock().await;
-        tracing::warn!("the operator vouches for this clock");
+        tracing::warn!("--accept-clock: accepted the system clock as correct");
     }
     let manager = source.manager.clone();
     manager.ready();
@@ -385,8 +394,8 @@ impl Source {
                     None => return,
                 },
                 renewed = reloader.renewed(CERTIFICATE_INTERVAL) => match renewed {
-                    Ok(()) => tracing::info!("the certificate has changed, and the new one is served"),
-                    Err(problem) => tracing::warn!(%problem, "the certificate has changed, and the former one is served on"),
+                    Ok(()) => tracing::info!("loaded the changed TLS certificate"),
+                    Err(problem) => tracing::warn!(%problem, "cannot load the changed TLS certificate; the previous one remains in use"),
                 },
             }
         }
@@ -400,7 +409,7 @@ impl Source {
             Ok(()) => tracing::info!("SIGHUP: configuration and certificates were reloaded"),
             Err(problems) => problems
                 .lines()
-                .for_each(|problem| tracing::error!(%problem, "SIGHUP: nothing was reloaded, all stays as it was")),
+                .for_each(|problem| tracing::error!(%problem, "SIGHUP: reload failed; the previous configuration remains in use")),
         }
     }
 
@@ -409,7 +418,7 @@ impl Source {
         let kept = reloader.reload(&new).await.map_err(|e| e.to_string())?;
         self.log_level.set(&new.log_level);
         for key in kept {
-            tracing::warn!(key, "SIGHUP: this option changes only at a restart, its old value stays");
+            tracing::warn!(key, "SIGHUP: changing this option requires a restart; the previous value remains in use");
         }
         Ok(())
     }

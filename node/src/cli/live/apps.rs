@@ -19,13 +19,15 @@ const WITHOUT: &str = "none";
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum AppCommand {
-    /// Connect an app: register it as it needs to be, and print its own settings. `symbolon recipe list` shows the apps that are known by name.
+    /// Register an app, and print the settings to enter in it.
+    ///
+    /// `symbolon recipe list` shows the apps that have a recipe. For any other app, pass its redirect URI.
     Add(Add),
-    /// Print the app's own settings again. Its secret was shown once.
+    /// Print the settings to enter in an app, without its client secret.
     Settings {
-        /// The id of the app, or its name.
+        /// The app's client ID or name.
         name: String,
-        /// The form of the settings, where an app takes several: env, compose, file …
+        /// The output format, if the app's recipe offers several, such as env, compose or file.
         #[arg(long = "as", value_name = "FORM")]
         way: Option<String>,
     },
@@ -36,13 +38,15 @@ pub(in crate::cli) enum AppCommand {
 /// A new app.
 #[derive(clap::Args)]
 pub(in crate::cli) struct Add {
-    /// Its name, which becomes its id: `grafana`, or any other with recipe=grafana.
+    /// The app's name, from which its client ID is derived. Selects the recipe of the same name, unless you pass
+    /// recipe=NAME.
     name: String,
-    /// Where people open the app, such as <https://grafana.example.org>; then fields as name=value, such as admin=it for the group whose members
-    /// administer it.
+    /// The app's URL, such as `https://grafana.example.org`, followed by fields as name=value.
+    ///
+    /// For example, admin=it gives members of the group `it` the recipe's admin role.
     #[arg(value_name = "ADDRESS|FIELD")]
     more: Vec<String>,
-    /// The form of the settings that are printed.
+    /// The output format, if the app's recipe offers several, such as env, compose or file.
     #[arg(long = "as", value_name = "FORM")]
     way: Option<String>,
     #[command(flatten)]
@@ -80,7 +84,7 @@ impl Add {
         let name = named.clone().unwrap_or_else(|| slug(&self.name));
         let recipe = found(&name)?;
         if recipe.is_none() && named.is_some() && name != WITHOUT {
-            return Err(Failure::Usage(format!("there is no recipe {name:?}: `symbolon recipe list` shows all")));
+            return Err(Failure::Usage(format!("recipe {name:?} not found: see `symbolon recipe list`")));
         }
         let addresses = addresses.iter().map(|address| wanted::origin(address)).collect::<Result<Vec<String>, _>>();
         let addresses = addresses.map_err(Failure::Usage)?;
@@ -107,7 +111,7 @@ impl Add {
         let (mut came, mut first) = (Ok(()), None);
         for (suffix, mut profile) in wanted.profiles(&values).map_err(Failure::Usage)? {
             if wanted::leave_out_uncallable(&mut profile) {
-                eprintln!("symbolon: the app is not told when somebody signs out, since its address is not https");
+                eprintln!("symbolon: back-channel logout is disabled for this app, because its URL does not use HTTPS");
             }
             let (id, dot) = of_suffix(&wanted.id, &suffix);
             let (answer, lag) = register(node, &id, profile, &self.wait).await?;
@@ -121,7 +125,7 @@ impl Add {
             let (answer, lag) = made(node, ("PUT", &path), Some(&body), &self.wait).await?;
             came = came.and(lag);
             if answer["changed"] == true && !node.json {
-                show::line(&format!("set group {group}{}", holders(node, &answer).await))?;
+                show::line(&format!("saved group {group}{}", holders(node, &answer).await))?;
             }
         }
         let filling = Filling { values, way: self.way.clone(), draw: Some(random), has_private_ca: false };
@@ -171,8 +175,9 @@ impl Add {
         let name = &self.name;
         let meant = nearest(&slug(name)).map(|known| format!(" (did you mean {known}?)")).unwrap_or_default();
         Failure::Usage(format!(
-            "there is no recipe for {name}{meant}: give the address to which people come back after signing in, as the guide of the app \
-             names it: symbolon app add {name} https://app.example/callback; a program that acts for nobody takes grant_types=client_credentials"
+            "no recipe found for {name}{meant}: pass the redirect URI from the app's documentation, as \
+             in `symbolon app add {name} https://app.example/callback`, or \
+             grant_types=client_credentials for a service without users"
         ))
     }
 }
@@ -189,7 +194,7 @@ async fn register(
     let registered = made(node, endpoint, Some(&Value::Object(profile)), wait).await;
     let (answer, came) = registered.map_err(|failure| match failure {
         Failure::Failed(message) if message.contains("exists already") => Failure::Failed(format!(
-            "{message}; give this one another name, such as: symbolon app add {id}-2 … recipe={id}"
+            "{message}; choose a different name, for example: symbolon app add {id}-2 … recipe={id}"
         )),
         other => other,
     })?;
@@ -232,7 +237,8 @@ async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<Stri
         client["token_endpoint_auth_method"].as_str().is_some_and(|how| how.starts_with("client_secret"));
     if has_secret {
         eprintln!(
-            "symbolon: the secret was shown once, so {NO_SECRET} stands for it; `symbolon app secret {name}` prints another one"
+            "symbolon: the client secret cannot be shown again, so {NO_SECRET} appears in its place; to \
+             generate a new one, run `symbolon app secret {name}`"
         );
     }
     let addresses = chosen.remove("address").unwrap_or_default();
@@ -243,12 +249,12 @@ async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<Stri
         values.extend(has_secret.then(|| ("secret".to_owned(), NO_SECRET.to_owned())));
         return print_filled(node, &values, None, &[general(&values, &client)]);
     };
-    let recipe = found(&recipe)?.ok_or_else(|| Failure::Failed(format!("this build has no recipe {recipe}")))?;
+    let recipe = found(&recipe)?.ok_or_else(|| Failure::Failed(format!("this version of Symbolon has no recipe {recipe}")))?;
     let (chosen, _) = choices(&recipe, chosen, Vec::new())?;
     values.extend(chosen);
     values.extend(values::shown_once(&recipe, name));
     if recipe.setting.iter().any(|setting| setting.text.contains("<<random>>")) {
-        eprintln!("symbolon: the app keeps the random key that it has, so {NO_RANDOM} stands for it");
+        eprintln!("symbolon: {NO_RANDOM} is a placeholder; keep the random key that the app already uses");
     }
     print_settings(node, reach, &recipe, Filling { values, way, ..Filling::default() }).await
 }
@@ -266,13 +272,13 @@ fn choices(recipe: &Recipe, mut chosen: Values, fields: Vec<String>) -> Result<(
     for role in &recipe.role {
         let group = chosen.entry(role.name.clone()).or_insert_with(|| role.group.clone());
         if role.fixed && *group != role.group {
-            let right = format!("{} knows this role by its group {} alone", recipe.title, role.group);
+            let right = format!("{} requires the group name {} for this role", recipe.title, role.group);
             return Err(Failure::Usage(format!("{}={group}: {right}", role.name)));
         }
     }
     for (name, ask) in &recipe.ask {
         if !chosen.contains_key(name) {
-            let missing = || Failure::Usage(format!("give {name}=…: {}", ask.about));
+            let missing = || Failure::Usage(format!("the field {name}=… is required: {}", ask.about));
             chosen.insert(name.clone(), ask.default.clone().ok_or_else(missing)?);
         }
     }
@@ -285,15 +291,16 @@ fn check_addresses(recipe: &Recipe, name: &str, addresses: &[String]) -> Result<
     }
     let more = recipe.required();
     let right = match recipe.addresses {
-        Addresses::None => format!("{} has no address: symbolon app add {name}{more}", recipe.title),
+        Addresses::None => format!("{} does not accept a URL: symbolon app add {name}{more}", recipe.title),
         Addresses::One => {
             format!(
-                "give the address at which people open {0}: symbolon app add {name} https://{name}.example.org{more}",
+                "{0} requires exactly one URL: symbolon app add {name} https://{name}.example.org{more}",
                 recipe.title
             )
         }
         Addresses::Several => format!(
-            "give each address at which people open {0}: symbolon app add {name} https://{name}-1.example.org https://{name}-2.example.org{more}",
+            "{0} requires the URL of each instance: symbolon app add {name} https://{name}-1.example.org \
+             https://{name}-2.example.org{more}",
             recipe.title
         ),
     };
@@ -309,7 +316,8 @@ fn warn_of_loopback(values: &Values) {
         && !is_loopback(address)
     {
         eprintln!(
-            "symbolon: warning: the server of {address} cannot reach {issuer}, which leads each machine to itself: set cluster.issuer to an address that leads here from everywhere"
+            "symbolon: warning: the app at {address} cannot reach the issuer URL {issuer}, which is a \
+             loopback address: set cluster.issuer to a URL that other hosts can reach"
         );
     }
 }
@@ -324,9 +332,10 @@ fn for_whom(id: &str, app: &Value) -> String {
     let groups: Option<Vec<&str>> =
         app[FOR].as_array().map(|groups| groups.iter().filter_map(Value::as_str).collect());
     let who = match groups.as_deref() {
-        None => "Everybody may use it".to_owned(),
-        Some([]) => "Nobody may use it, as it was with the deleted app of this id".to_owned(),
-        Some(groups) => format!("It is for {}, as the deleted app of this id was", groups.join(", ")),
+        None => "All users can access this app".to_owned(),
+        Some([]) => "No user can access this app, because it inherited the access rule of a deleted app with the same ID".to_owned(),
+        Some(groups) => format!("Access is limited to {}, because this app inherited the access rule of a deleted app with the \
+         same ID", groups.join(", ")),
     };
     format!("* {who}. To change that: symbolon app set {id} for=GROUP")
 }

@@ -19,25 +19,25 @@ const MAX_NEW: u32 = 1000;
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct AuditArgs {
-    /// Only lines of this actor, such as `user ada`, `operator` or `node n2`.
+    /// Show only entries from this actor, such as `user ada`, `operator` or `node n2`.
     #[arg(long)]
     actor: Option<String>,
-    /// Only lines whose subject holds this text.
+    /// Show only entries whose subject contains this text.
     #[arg(long)]
     subject: Option<String>,
-    /// Only lines of the last so many hours.
+    /// Show only entries newer than this, such as 30m, 24h or 7d. A number without a unit means hours.
     #[arg(long, value_name = "HOURS")]
     since: Option<u32>,
-    /// At most so many lines, the latest ones.
+    /// The maximum number of entries. The most recent ones are shown.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1000))]
     limit: u32,
-    /// Only the trail of this node, as it stands there.
+    /// Show only the named node's audit log, including changes that were replicated to it.
     #[arg(long, value_name = "NODE", conflicts_with = "here")]
     node: Option<String>,
-    /// Only the trail of the asked node, as it stands there.
+    /// Show only the audit log of the node that the command connects to.
     #[arg(long)]
     here: bool,
-    /// Go on with new lines as they come, until Ctrl-C. With --json each is a document on a line of its own.
+    /// Keep printing new entries until interrupted. With --json, prints one JSON object per line.
     #[arg(long)]
     follow: bool,
 }
@@ -84,7 +84,7 @@ impl AuditArgs {
             Err(Failure::Failed(why)) if why.contains("unknown field `nodes`") && self.node.is_none() => {
                 let mut answer = node.ask(("GET", &path), None).await?;
                 answer["silent"] =
-                    json!([{ "name": "each other node", "why": "the asked node has an older version" }]);
+                    json!([{ "name": "the other nodes", "why": "this node runs an older version" }]);
                 answer
             }
             answer => answer?,
@@ -93,7 +93,7 @@ impl AuditArgs {
         lines.reverse();
         let silent = answer["silent"].as_array().into_iter().flatten().map(|silent| {
             let (name, why) = (show::words(&silent["name"]), show::words(&silent["why"]));
-            format!("{name} does not tell its lines, and who signed in there is missing: {why}")
+            format!("cannot fetch the audit log of {name}, so sign-ins there are not shown: {why}")
         });
         Ok((lines, silent.collect()))
     }

@@ -17,7 +17,7 @@ const MAX_PAGES: usize = 500;
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct Since {
-    /// List entries that changed within the last so many hours.
+    /// List entries that changed within this period, such as 24h or 7d. A number without a unit means hours.
     #[arg(long = "since", value_name = "HOURS", default_value_t = 720)]
     hours: u32,
 }
@@ -87,9 +87,9 @@ impl Changed {
             return show::json(&json!({ "changed_entries": rows, "complete": self.is_whole }));
         }
         if !self.is_whole {
-            show::line("The audit trail is longer than this command reads: give a shorter --since, too.")?;
+            show::line("This list is incomplete, because the audit log is too long. Use a shorter --since period.")?;
         }
-        show::line(&format!("{} entries changed within {} hours:", rows.len(), self.hours))?;
+        show::line(&format!("{} entries changed since {}:", rows.len(), self.hours))?;
         show::table(&[field("entry"), column("last changed", "changed"), column("by", "by"), field("suspect")], &rows)
     }
 }

@@ -18,9 +18,9 @@ pub(super) const SECRETS: [&str; 2] = ["client_id", "client_secret"];
 /// `symbolon client`, the former name of `symbolon app`.
 #[derive(Subcommand)]
 pub(in crate::cli) enum ClientCommand {
-    /// Register a client, and print its id and its secret. The secret is shown once.
+    /// Register a client, and print its ID and secret. The secret is shown only once.
     Add {
-        /// Its name, for people.
+        /// The client's display name.
         name: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
@@ -36,48 +36,48 @@ pub(in crate::cli) enum ClientCommand {
 pub(in crate::cli) enum RegisteredClientCommand {
     /// List all apps.
     List,
-    /// Show one app, as it is registered.
+    /// Show an app's registration.
     Show {
-        /// Its id, or its name.
+        /// The app's client ID or name.
         id: String,
     },
-    /// Change fields of an app.
+    /// Change an app's fields.
     Set {
-        /// Its id, or its name.
+        /// The app's client ID or name.
         id: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Shut one person out of an app, whatever groups they are in.
+    /// Deny a user access to an app, regardless of their groups.
     Deny {
-        /// The id of the app, or its name.
+        /// The app's client ID or name.
         id: String,
-        /// The person's login name.
+        /// The username.
         user: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Let somebody use an app again who was shut out of it.
+    /// Undo `deny` for a user. The app's access rule still applies.
     Allow {
-        /// The id of the app, or its name.
+        /// The app's client ID or name.
         id: String,
-        /// The person's login name.
+        /// The username.
         user: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Give an app another secret, and print it. The former one is good for another hour.
+    /// Rotate an app's client secret, and print the new one. The old secret remains valid for one hour.
     Secret {
-        /// Its id, or its name.
+        /// The app's client ID or name.
         id: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Delete an app. Its tokens are void at once.
+    /// Delete an app, which immediately invalidates its tokens.
     Delete {
-        /// Its id.
+        /// The app's client ID.
         id: String,
         #[command(flatten)]
         wait: WaitArgs,
@@ -99,7 +99,7 @@ pub(super) async fn id_of(node: &RemoteNode, typed: &str) -> Result<String, Fail
         [] => Ok(typed.to_owned()),
         [one] => Ok((*one).to_owned()),
         _ => {
-            Err(Failure::Failed(format!("several apps are called {typed}: give the id of one, {}", ids.join(" or "))))
+            Err(Failure::Failed(format!("several apps are named {typed}: use the client ID instead ({})", ids.join(" or "))))
         }
     }
 }
@@ -118,7 +118,7 @@ impl ClientCommand {
         let fields = known_fields();
         if fields.is_field(&name) {
             return Err(Failure::Usage(format!(
-                "the name of the client is missing: symbolon client add NAME {name}"
+                "the client name is missing: symbolon client add NAME {name}"
             )));
         }
         let mut profile = fields.new_one(&typed)?;
@@ -193,14 +193,14 @@ impl RegisteredClientCommand {
                 if node.json { show::json(&client) } else { show::fields(&in_words(client)) }
             }
             RegisteredClientCommand::Deny { id, user, wait } => {
-                let (id, done) = (id_of(node, &id).await?, format!("{user} may not use {id}"));
+                let (id, done) = (id_of(node, &id).await?, format!("denied {user} access to {id}"));
                 let endpoint = ("PUT", &*format!("{}/denied/{}", path(&id), segment(&user)));
                 change(node, endpoint, None, &wait, &done).await.map(drop)
             }
             RegisteredClientCommand::Allow { id, user, wait } => {
                 let id = id_of(node, &id).await?;
                 let endpoint = ("DELETE", &*format!("{}/denied/{}", path(&id), segment(&user)));
-                let done = format!("{user} is not shut out of {id}");
+                let done = format!("{user} is not on the deny list of {id}");
                 change(node, endpoint, None, &wait, &done).await?;
                 let verdict = verdict(node, &id, &user).await?;
                 if verdict["may_use"] == false && !node.json {
@@ -213,10 +213,11 @@ impl RegisteredClientCommand {
                 let body = known_fields().change(node, &path(&id), &fields).await?;
                 if SECRETS.iter().any(|name| body.get(name).is_some()) {
                     let right =
-                        "id and secret of a client stay as they are; `symbolon app secret` draws another secret";
+                        "client_id and client_secret cannot be set; to rotate the secret, run `symbolon \
+                         app secret`";
                     return Err(Failure::Usage(right.into()));
                 }
-                let done = format!("changed client {id}");
+                let done = format!("updated client {id}");
                 let answer = change(node, ("PATCH", &path(&id)), Some(&body), &wait, &done).await?;
                 warn(&answer);
                 Ok(())
@@ -224,7 +225,7 @@ impl RegisteredClientCommand {
             RegisteredClientCommand::Secret { id, wait } => {
                 let id = id_of(node, &id).await?;
                 let endpoint = ("POST", &*format!("{}/secret", path(&id)));
-                secret(node, endpoint, None, &wait, "made another secret").await
+                secret(node, endpoint, None, &wait, "generated a new client secret").await
             }
             RegisteredClientCommand::Delete { id, wait } => {
                 let done = format!("deleted client {id}");
@@ -249,11 +250,12 @@ pub(super) async fn why(node: &RemoteNode, user: &str, app: &str) -> Result<(), 
     if verdict["may_use"] == true { Ok(()) } else { Err(Failure::No) }
 }
 
-/// Spells out who may use a client as "everybody" or "nobody", since a missing list and an empty one would print alike.
+/// Spells out who may use a client as "all users" or "no users", since a missing list and an empty one would print
+/// alike.
 fn in_words(mut client: Value) -> Value {
     match client[FOR].as_array().map(Vec::len) {
-        None => client[FOR] = "everybody".into(),
-        Some(0) => client[FOR] = "nobody".into(),
+        None => client[FOR] = "all users".into(),
+        Some(0) => client[FOR] = "no users".into(),
         Some(_) => {}
     }
     client
@@ -294,17 +296,19 @@ pub(super) fn show_secret(answer: &Value) -> Result<(), Failure> {
 pub(super) fn warn(answer: &Value) {
     if let Some(lists) = answer.get("for_each_of") {
         eprintln!(
-            "symbolon: warning: rules were set at several nodes at the same time, so people need a group of each of {lists}; `for=GROUP` replaces them"
+            "symbolon: warning: access rules were set concurrently on several nodes, so a user must \
+             belong to a group from each of {lists}; set `for=GROUP` to replace them"
         );
     }
     for scope in answer["undefined_scopes"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         eprintln!(
-            "symbolon: warning: there is no scope {scope}, so the client does not get it; `symbolon scope add {scope}` makes it"
+            "symbolon: warning: scope {scope} does not exist, so it is not granted to the app; create it \
+             with `symbolon scope add {scope}`"
         );
     }
     for group in answer["undefined_groups"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         eprintln!(
-            "symbolon: warning: there is no group {group}, so nobody is in it; `symbolon group add {group}` makes it"
+            "symbolon: warning: group {group} does not exist; create it with `symbolon group add {group}`"
         );
     }
 }

@@ -8,8 +8,8 @@ use crate::claim;
 use crate::cli::Failure;
 
 /// The help text for the field arguments of a command.
-pub(super) const HELP: &str = "Fields as name=value; several values with a comma between, or as JSON. Lists take += and -=, too; \
-                               `name=` takes the field away";
+pub(super) const HELP: &str = "Fields as name=value. Write a list as comma-separated values or JSON, and change it with name+=value or \
+ name-=value. `name=` clears a field";
 /// List fields whose values may contain spaces, so only commas separate the values.
 const OF_PHRASES: [&str; 4] = ["contacts", "token_groups", "groups", FOR];
 /// The field that lists who may use an app. An empty list means nobody, so it does not remove the field.
@@ -127,7 +127,7 @@ impl Fields {
             // Unlike other shells, cmd.exe does not strip single quotes.
             let typed = typed.strip_prefix('\'').and_then(|typed| typed.strip_suffix('\'')).unwrap_or(typed);
             let wrong =
-                || Failure::Usage(format!("{typed:?} is no field: write name=value, such as {}", self.example()));
+                || Failure::Usage(format!("{typed:?} is not a valid field: use name=value, such as {}", self.example()));
             let (name, value) = typed.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or_else(wrong)?;
             let (name, how) = match (name.strip_suffix('+'), name.strip_suffix('-')) {
                 (Some(name), _) => (name, How::Add),
@@ -161,7 +161,7 @@ impl Fields {
                 all.fields.insert(name.clone(), value);
             }
             (_, FieldKind::List | FieldKind::Words) => all.changes.push((name.clone(), how, values_of(&value))),
-            _ => return Err(Failure::Usage(format!("{name}: += and -= are for lists; write {name}=…"))),
+            _ => return Err(Failure::Usage(format!("{name}: += and -= apply only to lists; use {name}=…"))),
         }
         Ok(())
     }
@@ -177,8 +177,8 @@ impl Fields {
         let likeness = self.properties.keys().map(|known| (strsim::jaro_winkler(&name, known), known));
         let nearest = likeness.max_by(|(a, _), (b, _)| a.total_cmp(b)).filter(|(alike, _)| *alike >= ALIKE);
         Failure::Usage(match nearest {
-            Some((_, known)) => format!("there is no field {typed}; did you mean {known}?"),
-            None => format!("there is no field {typed}; --help lists all fields"),
+            Some((_, known)) => format!("unknown field {typed}; did you mean {known}?"),
+            None => format!("unknown field {typed}; --help lists all fields"),
         })
     }
 
@@ -202,7 +202,7 @@ impl Fields {
         match self.properties.contains_key("redirect_uris") {
             true => "redirect_uris=https://app.example/callback",
             false if self.properties.contains_key("email") => "email=eva@example.org",
-            false => "description=Words",
+            false => "description=TEXT",
         }
     }
 }
@@ -278,10 +278,10 @@ fn read_as(name: &str, kind: FieldKind, schema: &Value, typed: &str) -> Result<V
         (FieldKind::YesNo, _) => match typed.trim().to_ascii_lowercase().as_str() {
             "true" | "yes" | "on" | "1" => Ok(true.into()),
             "false" | "no" | "off" | "0" => Ok(false.into()),
-            _ => Err(format!("{typed:?} is neither yes nor no")),
+            _ => Err(format!("expected yes or no, found {typed:?}")),
         },
         (FieldKind::Number, Some(number @ Value::Number(_))) => Ok(number),
-        (FieldKind::Number, _) => Err(format!("{typed:?} is no whole number")),
+        (FieldKind::Number, _) => Err(format!("expected an integer, found {typed:?}")),
         (FieldKind::List, json) => Ok(list(name, json, typed).into()),
         (FieldKind::Object, Some(object @ (Value::Object(_) | Value::Array(_)))) => Ok(object),
         (FieldKind::Object, json) => object(schema, json, typed),
@@ -307,7 +307,7 @@ fn object(schema: &Value, json: Option<Value>, typed: &str) -> Result<Value, Str
     // An object with members of any kind, such as a key set, is sent as it was typed: the node reads it in several forms.
     match schema.get("additionalProperties") {
         Some(members) if members.get("type").is_some() => {
-            Err("takes JSON, or one member: write NAME.MEMBER=value".to_owned())
+            Err("expected a JSON object; to set one member, use NAME.MEMBER=value".to_owned())
         }
         _ => Ok(json.unwrap_or_else(|| typed.into())),
     }

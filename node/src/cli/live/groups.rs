@@ -13,50 +13,50 @@ use crate::cli::Failure;
 pub(in crate::cli) enum GroupCommand {
     /// List all groups.
     List,
-    /// Show one group.
+    /// Show a group.
     Show {
-        /// Its name.
+        /// The group name.
         name: String,
     },
     /// Add a group.
     Add {
-        /// Its name.
+        /// The group name.
         name: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Change fields of a group, or add it.
+    /// Change a group's fields, creating the group if it does not exist.
     Set {
-        /// Its name.
+        /// The group name.
         name: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Take a user into a group.
+    /// Add a user to a group.
     Join {
-        /// The group.
+        /// The group name.
         name: String,
-        /// The login name.
+        /// The username.
         user: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Take a user out of a group.
+    /// Remove a user from a group.
     Leave {
-        /// The group.
+        /// The group name.
         name: String,
-        /// The login name.
+        /// The username.
         user: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
     /// Delete a group.
     Delete {
-        /// Its name.
+        /// The group name.
         name: String,
         #[command(flatten)]
         wait: WaitArgs,
@@ -85,15 +85,15 @@ impl GroupCommand {
             }
             GroupCommand::Set { name, fields, wait } => {
                 let body = known_fields().change(node, &path(&name), &fields).await?;
-                let done = format!("set group {name}");
+                let done = format!("saved group {name}");
                 change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await.map(drop)
             }
             GroupCommand::Join { name, user, wait } => {
-                let done = format!("{user} belongs to {name}");
+                let done = format!("{user} is now a member of {name}");
                 change(node, ("PUT", &member(&name, &user)), None, &wait, &done).await.map(drop)
             }
             GroupCommand::Leave { name, user, wait } => {
-                let done = format!("{user} does not belong to {name}");
+                let done = format!("{user} is no longer a member of {name}");
                 change(node, ("DELETE", &member(&name, &user)), None, &wait, &done).await.map(drop)
             }
             GroupCommand::Delete { name, wait } => {

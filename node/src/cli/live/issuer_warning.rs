@@ -37,9 +37,9 @@ impl IssuerWarning {
     pub(super) fn print(&self) {
         let IssuerWarning { issuer, node, .. } = self;
         eprintln!(
-            "symbolon: warning: the issuer URL {issuer} leads only to node {node}, so the cluster is not highly \
-             available: no user can sign in while {node} is down.\n  \
-             Set cluster.issuer on every node to a name that leads to all nodes. See docs/operate/issuer-url.md."
+            "symbolon: warning: the issuer URL {issuer} points only to node {node}, so the cluster is \
+             not highly available: no user can sign in while {node} is down.\n  Set cluster.issuer on \
+             every node to a name that resolves to all nodes. See docs/operate/issuer-url.md."
         );
     }
 }

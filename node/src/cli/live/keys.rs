@@ -11,16 +11,18 @@ use crate::cli::Failure;
 pub(in crate::cli) enum KeyCommand {
     /// List the signing keys of all nodes.
     List,
-    /// Show one signing key.
+    /// Show a signing key.
     Show {
-        /// Its kid.
+        /// The key ID (`kid`).
         kid: String,
     },
-    /// Let the asked node take another signing key. The current one goes on until caches know the new one.
+    /// Rotate this node's signing key.
+    ///
+    /// The new key is published immediately. The current key keeps signing until cached key sets have expired.
     Rotate(WaitArgs),
-    /// Withdraw a signing key of any node at once: all its tokens are void.
+    /// Revoke any node's signing key, which immediately invalidates all tokens that it signed.
     Withdraw {
-        /// Its kid.
+        /// The key ID (`kid`).
         kid: String,
         #[command(flatten)]
         wait: WaitArgs,
@@ -36,17 +38,17 @@ impl KeyCommand {
             KeyCommand::Show { kid } => {
                 let all = node.ask(("GET", "/api/admin/keys"), None).await?;
                 let all = all["keys"].as_array().cloned().unwrap_or_default();
-                let unknown = || Failure::Failed(format!("there is no key {kid:?}"));
+                let unknown = || Failure::Failed(format!("signing key {kid:?} not found: see `symbolon key list`"));
                 let key = all.iter().find(|key| key["kid"] == *kid).ok_or_else(unknown)?;
                 if node.json { show::json(key) } else { show::fields(key) }
             }
             KeyCommand::Rotate(wait) => {
-                let done = "another signing key is published";
+                let done = "published a new signing key";
                 change(node, ("POST", "/api/admin/keys/rotate"), None, &wait, done).await.map(drop)
             }
             KeyCommand::Withdraw { kid, wait } => {
                 let path = format!("/api/admin/keys/{}", segment(&kid));
-                change(node, ("DELETE", &path), None, &wait, "withdrew the key").await.map(drop)
+                change(node, ("DELETE", &path), None, &wait, "revoked the signing key").await.map(drop)
             }
         }
     }

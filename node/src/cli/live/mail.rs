@@ -9,9 +9,9 @@ use crate::cli::Failure;
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum MailCommand {
-    /// Send a test mail, and tell what the mail server says.
+    /// Send a test email, and print the mail server's response.
     Test {
-        /// The address to which it goes.
+        /// The recipient's email address.
         address: String,
     },
 }
@@ -23,7 +23,7 @@ impl MailCommand {
         let said = answer["answer"].as_str().unwrap_or_default();
         match node.json {
             true => show::json(&answer),
-            false => show::line(&format!("the mail server took a test mail for {address}: {said}")),
+            false => show::line(&format!("the mail server accepted a test email for {address}: {said}")),
         }
     }
 }

@@ -30,33 +30,43 @@ const AT_ONCE: usize = 16;
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum NodeCommand {
-    /// Invite a node: prints what `symbolon serve --join` takes. It is good for one node, within an hour.
+    /// Create an invitation for `symbolon serve --join`. It is valid for one node, for one hour.
     Invite,
-    /// List the members, and who brought them in.
+    /// List the cluster's members, and who admitted each one.
     List,
-    /// Let the asked node leave. That is for ever: it returns with a new identity and an empty database.
+    /// Permanently remove this node from the cluster.
+    ///
+    /// To rejoin, the node requires a new identity and an empty database.
     Leave,
-    /// Put nodes out, with the cluster key. Nobody hears them any more.
+    /// Permanently expel nodes from the cluster. Requires the cluster key.
+    ///
+    /// Members reject all messages from an expelled node.
     Expel(Expulsion),
-    /// List the entries that changed, as this node knows, and who wrote them. After an expulsion, each node may know of others.
+    /// List recently changed entries and their authors, according to this node's audit log.
+    ///
+    /// After expelling a node, run this command on every member, because each may have received different changes.
     Changed(Since),
-    /// Sign all members in anew, with the cluster key: then nobody rests on another node, and each may leave.
+    /// Re-sign every membership with the cluster key.
+    ///
+    /// Afterwards no member depends on the node that invited it, so any node can leave.
     Renew(WaitArgs),
-    /// Accept this node's lost or restored database as the truth, if no peer can confirm it. Signs out all users, and revokes all grants, links,
-    /// invitations and keys in the whole cluster.
+    /// Accept this node's lost or restored database as authoritative when no peer can confirm it.
+    ///
+    /// Signs out all users, and revokes all grants, links, invitations and keys in the whole cluster.
     AcceptDatabase(WaitArgs),
 }
 
 /// Who goes, and what else.
 #[derive(clap::Args)]
 pub(in crate::cli) struct Expulsion {
-    /// Their names or ids.
+    /// The names or IDs of the nodes to expel.
     #[arg(required = true, value_name = "NODE")]
     nodes: Vec<String>,
-    /// Keep this member, though no cluster key ever signed it in. May be given again.
+    /// Keep this member, although its membership was not signed with the cluster key. Can be repeated.
     #[arg(long, value_name = "NODE")]
     keep: Vec<String>,
-    /// Somebody else had the node in their hands: end all sessions, replace the keys that sealed them, and give administrators new passwords.
+    /// Treat the nodes as compromised: revoke all sessions, replace the wrapping keys, and reset the passwords and
+    /// second factors of all administrators.
     #[arg(long)]
     compromised: bool,
     #[command(flatten)]
@@ -116,7 +126,7 @@ impl NodeCommand {
                 let anew = known.members.first().map(|member| says(&*key, Word::Anew, member));
                 let all = known.members.iter().map(|member| says(&*key, Word::In, member)).collect::<Vec<_>>();
                 let said = all.into_iter().chain(anew).collect::<Result<_, _>>()?;
-                tell(node, said, &wait, "signed all members in anew").await
+                tell(node, said, &wait, "re-signed all memberships").await
             }
         }
     }
@@ -145,14 +155,16 @@ async fn begin_cluster(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, F
     let shown = Zeroizing::new(URL_SAFE_NO_PAD.encode(&secret[..]));
     if !node.json {
         eprintln!(
-            "The cluster key is {} (shown this once).\n\
-             Only this key puts out a node that was stolen: keep it as you keep the key of a CA, and on no node. The invitation:",
+            "The cluster key is {} (shown only once).\n\
+             You need it to expel a compromised node. Protect it like a CA key, and do not store it on a \
+             node.\n\
+             Invitation:",
             &*shown
         );
     }
     // Without the cluster file the node finds the key on its disk, and writes the file when it starts again.
     if let Err(problem) = (ClusterFile { key: key.public(), statements: vec![first] }).write(file) {
-        eprintln!("symbolon: {}: {problem}: the node writes this file when it starts again", file.display());
+        eprintln!("symbolon: cannot write {}: {problem}; the node will write the file at its next start", file.display());
     }
     Ok(Some(shown))
 }
@@ -164,15 +176,16 @@ async fn leave(node: &RemoteNode) -> Result<(), Failure> {
         let resting = node.names(&answer["resting_on_it"]).await;
         match answer["state"].as_str() {
             Some("left") if node.json => return show::json(&answer),
-            Some("left") => return show::line("left the cluster: stop this node, and keep nothing of it"),
+            Some("left") => return show::line("left the cluster: stop this node, and delete its identity and data"),
             Some("waits") if begun.elapsed() < PATIENCE => tokio::time::sleep(POLL).await,
             Some("waits") => {
-                let problem = "still rest on this node, since no other one that could sign them in answers";
+                let problem = "still depend on this node, because no other member that could re-sign their memberships \
+                 is reachable";
                 return Err(Failure::Failed(format!("members{resting} {problem}: try again later")));
             }
             _ => {
-                let right = "run `symbolon cluster renew` first, which takes the cluster key";
-                return Err(Failure::Failed(format!("members{resting} rest on this node alone: {right}")));
+                let right = "run `symbolon node renew` first, which requires the cluster key";
+                return Err(Failure::Failed(format!("members{resting} depend on this node for their membership: {right}")));
             }
         }
     }
@@ -183,7 +196,8 @@ async fn expel(
     Expulsion { nodes, keep, compromised, since, wait }: Expulsion,
 ) -> Result<(), Failure> {
     if compromised && node.is_known_elsewhere() {
-        let why = "--compromised ends all sessions, also the one behind --url: run it on the machine of a member";
+        let why = "--compromised revokes all sessions, including the one that --url uses: run the command on a \
+         member's host";
         return Err(Failure::Usage(why.into()));
     }
     let known = Membership::read(node).await?;
@@ -199,7 +213,9 @@ async fn expel(
     let doubtful: Vec<String> = doubtful.map(described).collect();
     if !doubtful.is_empty() {
         return Err(Failure::Usage(format!(
-            "other nodes brought these members in, and a node that turned bad may have invented them:\n  {}\nSay of each whether it stays (--keep NODE), or goes too (name it)",
+            "these members were admitted without the cluster key, so a compromised node could have added \
+             them:\n  {}\n\
+             For each one, either pass --keep NODE or add it to the nodes to expel",
             doubtful.join("\n  ")
         )));
     }
@@ -209,7 +225,7 @@ async fn expel(
     let said = staying.map(|member| says(&*key, Word::In, member));
     let said = said.chain(leaving.iter().map(|member| says(&*key, Word::Out, member))).collect::<Result<_, _>>()?;
     let out: Vec<String> = leaving.iter().map(|member| described(member)).collect();
-    tell(node, said, &wait, &format!("put out {}", out.join(", "))).await?;
+    tell(node, said, &wait, &format!("expelled {}", out.join(", "))).await?;
     if !compromised {
         return advise(node, &leaving);
     }
@@ -226,17 +242,18 @@ fn advise(node: &RemoteNode, out: &[&Value]) -> Result<(), Failure> {
         return Ok(());
     }
     let places: Vec<&str> = out.iter().filter_map(|member| member["address"].as_str()).collect();
-    let places = if places.is_empty() { "its address".to_owned() } else { places.join(", ") };
+    let places = if places.is_empty() { "the node's address".to_owned() } else { places.join(", ") };
     show::line(&format!(
-        "Take {places} out of the balancer, and stop what runs there: it gives no more tokens, and answers /readyz with 503.\n\
-         Did somebody else have it in their hands? Then run this command again with --compromised."
+        "Remove {places} from your load balancer, and stop Symbolon there. An expelled node issues no \
+         tokens, and its /readyz returns 503.\n\
+         If the node may have been compromised, run this command again with --compromised."
     ))
 }
 
 /// Invalidates everything that an attacker with a stolen node may have read or made, as far as a command can.
 async fn start_over(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
     let wait = WaitArgs::default();
-    let done = "ended all sessions, and replaced the keys that sealed them";
+    let done = "revoked all sessions, and replaced the wrapping keys";
     let ended = change(node, ("DELETE", "/api/admin/sessions"), None, &wait, done).await?;
     let administrators = ended["administrators"].as_array().into_iter().flatten().filter_map(Value::as_str);
     for name in administrators {
@@ -253,9 +270,10 @@ async fn start_over(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
         return Ok(());
     }
     show::line(&format!(
-        "Change also what could be read on {}: people's passwords and authenticator apps, client secrets, the TLS key, the balancer's entry.\n\
-         Look through what changed, and confirm it or take it from a backup. Run `symbolon cluster changed` on the other members, too: \
-         each lists what it heard of.",
+        "Also replace the secrets that could be read on {}: users' passwords and TOTP secrets, client \
+         secrets and the TLS key. Remove the node from your load balancer.\n\
+         Review the changes below, and restore any that are not legitimate from a backup. Run `symbolon \
+         node changed` on the other members too, because each lists only the changes that it received.",
         out.join(", ")
     ))
 }
@@ -265,7 +283,7 @@ fn described(member: &Value) -> String {
     let text = |field: &str| member[field].as_str().unwrap_or("?").to_owned();
     let by = member["brought_in_by"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let by: Vec<&str> = by.collect();
-    format!("{} ({}, at {}, brought in by {})", text("name"), text("node_id"), text("address"), by.join(" and "))
+    format!("{} ({}, at {}, admitted by {})", text("name"), text("node_id"), text("address"), by.join(" and "))
 }
 
 /// Sends statements of the cluster key to a node, in several requests. Only the last one waits for other nodes, which receive the earlier
@@ -318,7 +336,8 @@ impl Membership {
         let fits = |key: &Arc<dyn SigningKey>| self.cluster_key == URL_SAFE_NO_PAD.encode(key.public());
         let wrong = || {
             Failure::Failed(
-                "that is not the key of this cluster, which `init` or the first `node invite` printed".into(),
+                "wrong cluster key: enter the key that `symbolon init` or the first `symbolon node \
+                 invite` printed".into(),
             )
         };
         key.filter(fits).ok_or_else(wrong)
@@ -338,8 +357,8 @@ impl Membership {
             false => find(&self.left, name),
             true if compromised => find(&self.put_out, name),
             true => {
-                let right = "if somebody else had it in their hands, say so with --compromised";
-                Err(Failure::Failed(format!("{name} was put out before: {right}")))
+                let right = "if it was compromised, pass --compromised";
+                Err(Failure::Failed(format!("{name} has already been expelled: {right}")))
             }
         }
     }
@@ -350,11 +369,11 @@ fn find<'a>(list: &'a [Value], name: &str) -> Result<&'a Value, Failure> {
     let of = |field: &str| list.iter().filter(|member| member[field] == name).collect::<Vec<_>>();
     match (of("node_id").as_slice(), of("name").as_slice()) {
         ([one], _) | ([], [one]) => Ok(one),
-        (_, []) => Err(Failure::Failed(format!("no member is called {name:?}, and no node that left"))),
+        (_, []) => Err(Failure::Failed(format!("no current or former member is named {name:?}: see `symbolon node list`"))),
         (_, several) => {
             let several: Vec<String> = several.iter().map(|member| described(member)).collect();
             Err(Failure::Failed(format!(
-                "several members are called {name:?}, so give the id: {}",
+                "several members are named {name:?}, so use the node ID instead: {}",
                 several.join(", ")
             )))
         }
@@ -364,7 +383,7 @@ fn find<'a>(list: &'a [Value], name: &str) -> Result<&'a Value, Failure> {
 /// A statement of the cluster key about this member.
 fn says(key: &dyn SigningKey, word: Word, member: &Value) -> Result<String, Failure> {
     let node: Option<NodeId> = member["node_id"].as_str().and_then(|id| id.parse().ok());
-    let node = node.ok_or_else(|| Failure::Failed("the node lists a member without an id".into()))?;
+    let node = node.ok_or_else(|| Failure::Failed("the node returned a member without a valid ID".into()))?;
     let said = Statement::sign(key, &key.public(), (word, node), None, now());
     Ok(URL_SAFE_NO_PAD.encode(said.to_bytes()))
 }

@@ -37,46 +37,50 @@ use show::TableColumn;
 /// A command on a running cluster.
 #[derive(Subcommand)]
 pub(super) enum LiveCommand {
-    /// Sign in at a node that is not on this machine. The session is kept in a file that only you can read.
+    /// Sign in to a remote node.
+    ///
+    /// The session is saved in a file that only you can read.
     Login(saved::LoginArgs),
-    /// Forget the session of `login`, and end it.
+    /// Sign out of a remote node, and delete the saved session.
     Logout,
-    /// Add, change, disable and list users.
+    /// Manage users.
     #[command(subcommand)]
     User(users::UserCommand),
-    /// Add, change and list groups, and who belongs to them.
+    /// Manage groups and their members.
     #[command(subcommand)]
     Group(groups::GroupCommand),
-    /// Connect apps, change and list them.
+    /// Manage apps (OAuth clients) and who can access them.
     #[command(subcommand)]
     App(apps::AppCommand),
-    /// Show the apps that `app add` knows by name.
+    /// Browse and validate recipes, the app presets that `symbolon app add` uses.
     #[command(subcommand)]
     Recipe(recipes::RecipeCommand),
-    /// Register, change and list OAuth clients.
+    /// Manage OAuth clients. Superseded by `symbolon app`.
     #[command(subcommand, hide = true)]
     Client(clients::ClientCommand),
-    /// List what a user has open, and end it.
+    /// List and revoke a user's sessions.
     #[command(subcommand)]
     Session(users::SessionCommand),
-    /// Rotate, withdraw and list signing keys.
+    /// List, rotate and revoke signing keys.
     #[command(subcommand)]
     Key(keys::KeyCommand),
-    /// Try the mail server.
+    /// Test the mail server configuration.
     #[command(subcommand)]
     Mail(mail::MailCommand),
-    /// Show all nodes: whether they serve, how far they are behind, and their clocks.
+    /// Show the readiness, replication lag and clock offset of every node.
     Status(status::StatusArgs),
-    /// Check that people and apps are served by every node. What it takes is made for the check, and removed again.
+    /// Run end-to-end tests against every node.
+    ///
+    /// The checks create temporary test objects, and delete them afterwards.
     #[command(subcommand)]
     Check(check::CheckCommand),
-    /// Show who did what, on all nodes: changes, log-ins and refusals.
+    /// Show the audit log of all nodes: changes, sign-ins and rejected requests.
     Audit(audit::AuditArgs),
-    /// Say whether somebody may use an app, and why. The exit code is 4 if they may not.
+    /// Explain whether a user can access an app. Exits with code 4 if access is denied.
     Why {
-        /// The person's login name.
+        /// The username.
         user: String,
-        /// The id of the app, or its name.
+        /// The app's client ID or name.
         app: String,
     },
 }
@@ -84,10 +88,11 @@ pub(super) enum LiveCommand {
 /// Which nodes must hold a change before the command ends.
 #[derive(Clone, Default, clap::Args)]
 pub(super) struct WaitArgs {
-    /// End with exit code 3 unless so many other nodes hold the change: a number, `majority` or `all`.
+    /// Wait until the change has replicated to this many peers: a number, `majority` or `all`. Exits with code 3 on
+    /// timeout.
     #[arg(long, value_name = "NODES")]
     wait: Option<String>,
-    /// How long to wait for them.
+    /// The timeout for --wait.
     #[arg(long, value_name = "SECONDS", default_value_t = 5.0)]
     timeout: f64,
 }
@@ -100,14 +105,14 @@ impl WaitArgs {
     fn query(&self) -> Result<String, Failure> {
         let timeout = match &self.wait {
             Some(_) => Duration::try_from_secs_f64(self.timeout)
-                .map_err(|_| Failure::Usage("--timeout takes seconds, such as 5 or 0.5".into()))?,
+                .map_err(|_| Failure::Usage("--timeout must be a number of seconds, such as 5 or 0.5".into()))?,
             None => SOON,
         };
         let nodes = self.wait.as_deref().unwrap_or("all");
         let known = nodes == "all" || nodes == "majority" || nodes.parse::<u32>().is_ok();
         match known {
             true => Ok(format!("?wait={nodes}&timeout_ms={}", timeout.as_millis())),
-            false => Err(Failure::Usage(format!("--wait takes a number, `majority` or `all`, not {nodes:?}"))),
+            false => Err(Failure::Usage(format!("--wait must be a number, `majority` or `all`, not {nodes:?}"))),
         }
     }
 }
@@ -212,7 +217,8 @@ async fn made(
     let is_met = answer["concern_met"].as_bool().unwrap_or(true);
     let came = match wait.wait.is_some() && !is_met {
         true => Err(Failure::Lagging(format!(
-            "the change is made and will spread, but after {} s {held} of {peers} other nodes held it, and not {}",
+            "the change was applied and will continue to replicate, but after {} s it had reached {held} \
+             of {peers} peers, which does not satisfy --wait {}",
             wait.timeout,
             wait.wait.as_deref().unwrap_or_default()
         ))),
@@ -225,8 +231,8 @@ async fn made(
 async fn holders(node: &RemoteNode, answer: &Value) -> String {
     let held = answer["held_by"].as_array().map_or(0, Vec::len);
     match answer["peers"].as_u64().unwrap_or(0) {
-        0 => "; this node is alone".to_owned(),
-        peers => format!("; held by {held} of {peers} other nodes{}", node.names(&answer["held_by"]).await),
+        0 => "; this node has no peers".to_owned(),
+        peers => format!("; replicated to {held} of {peers} peers{}", node.names(&answer["held_by"]).await),
     }
 }
 
@@ -234,7 +240,7 @@ async fn holders(node: &RemoteNode, answer: &Value) -> String {
 async fn check_free(node: &RemoteNode, path: &str, what: &str) -> Result<(), Failure> {
     let answer = node.send(&node.origin, ("GET", path), None).await.map_err(Failure::Failed)?;
     match answer.status {
-        200 => Err(Failure::Failed(format!("{what} exists already (unchanged)"))),
+        200 => Err(Failure::Failed(format!("{what} already exists; nothing was changed"))),
         404 => Ok(()),
         _ => answer.success(&node.origin).map(drop).map_err(Failure::Failed),
     }

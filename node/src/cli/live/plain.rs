@@ -92,12 +92,12 @@ impl CollectionCommand {
             }
             What::Set(name, typed, wait) => {
                 let body = fields.change(node, &path(&name), &typed).await?;
-                let done = format!("set {} {name}", plain.noun);
+                let done = format!("saved {} {name}", plain.noun);
                 change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await?;
                 if plain.noun == OF_CLIENTS {
                     let client = format!("/api/admin/clients/{}", segment(&name));
                     if node.ask(("GET", &client), None).await.is_err() {
-                        eprintln!("symbolon: warning: there is no client {name}, for which this {} is", plain.noun);
+                        eprintln!("symbolon: warning: this {} refers to client {name}, which does not exist", plain.noun);
                     }
                 }
                 Ok(())

@@ -32,13 +32,15 @@ const POLL: Duration = Duration::from_millis(100);
 /// Which node is asked, and how it answers.
 #[derive(clap::Args)]
 pub(in crate::cli) struct Reach {
-    /// The configuration of a node on this machine; else symbolon.toml here, in $SYMBOLON_DIR, /etc/symbolon or /var/lib/symbolon.
+    /// The local node's configuration file. Defaults to symbolon.toml in the current directory, $SYMBOLON_DIR,
+    /// /etc/symbolon, /var/lib/symbolon or ~/.local/share/symbolon.
     #[arg(long, global = true, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// A node elsewhere, such as <https://id.example.org>. Sign in there first with `symbolon login`. `symbolon check` takes several.
+    /// The URL of a remote node, such as `https://id.example.org`. Requires `symbolon login` first. Can be repeated
+    /// for `symbolon check`.
     #[arg(long, global = true, value_name = "ORIGIN", conflicts_with = "config")]
     pub(super) url: Vec<String>,
-    /// Print JSON.
+    /// Print the output as JSON.
     #[arg(long, global = true)]
     pub(super) json: bool,
 }
@@ -72,7 +74,7 @@ impl Reach {
         match self.url.as_slice() {
             [] => Ok(None),
             [one] => Ok(Some(one)),
-            _ => Err(Failure::Usage("this command asks one node: give --url once".into())),
+            _ => Err(Failure::Usage("this command accepts only one --url".into())),
         }
     }
 

@@ -15,19 +15,21 @@ use crate::recipes::{self, Addresses, Recipe, nearest, read, values};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum RecipeCommand {
-    /// List the apps that are known by name.
+    /// List the built-in recipes.
     List,
-    /// Show how an app is connected: what can be chosen, what does not work, and with which version it was tried.
+    /// Show a recipe's options and limitations, and the app version that it was tested with.
     Show {
-        /// The name of the app, or the file of a recipe of your own.
+        /// The name of a built-in recipe, or the path of a recipe file.
         name: String,
     },
-    /// Check the file of a recipe of your own. `symbolon app add NAME ADDRESS recipe=./FILE` takes it.
+    /// Validate a recipe file.
+    ///
+    /// To use the file, run `symbolon app add NAME ADDRESS recipe=./FILE`.
     Check {
-        /// The file.
+        /// The recipe file.
         file: PathBuf,
     },
-    /// Print docs/integrate/apps.md.
+    /// Print the documentation of all built-in recipes as Markdown.
     Docs,
 }
 
@@ -46,14 +48,14 @@ impl RecipeCommand {
             RecipeCommand::Show { name } => {
                 let unknown = || {
                     let meant = nearest(name).map(|known| format!("; did you mean {known}?"));
-                    Failure::Failed(format!("there is no recipe {name:?}{}", meant.unwrap_or_default()))
+                    Failure::Failed(format!("recipe {name:?} not found{}", meant.unwrap_or_default()))
                 };
                 let told = told(name, &found(name)?.ok_or_else(unknown)?);
                 if reach.json { show::json(&told) } else { show::fields(&told) }
             }
             RecipeCommand::Check { file } => {
                 found(&file.to_string_lossy())?;
-                show::line(&format!("{}: no mistakes", file.display()))
+                show::line(&format!("{}: no problems", file.display()))
             }
             RecipeCommand::Docs => show::line(recipes::docs::markdown().trim_end()),
         }

@@ -20,8 +20,10 @@ pub(super) async fn accept_database(node: &RemoteNode, wait: &WaitArgs) -> Resul
     let no_administrator =
         "none; check `symbolon user list`, and add one with `symbolon user add NAME --group GROUP`";
     show::line(&format!(
-        "Changes that this database lacks are lost: deleted or disabled users and apps, former passwords and former client \
-         secrets may be valid again. Review them, starting with these.\nAdministrators: {}\nProviders: {}",
+        "Changes that are missing from this database are lost: deleted or disabled users and apps, old \
+         passwords and old client secrets may be valid again. Review them, starting with these.\n\
+         Administrators: {}\n\
+         Providers: {}",
         list("administrators").as_deref().unwrap_or(no_administrator),
         list("providers").as_deref().unwrap_or("none"),
     ))

@@ -16,10 +16,10 @@ use crate::client::Client;
 /// Signs in.
 #[derive(clap::Args)]
 pub(in crate::cli) struct LoginArgs {
-    /// The CA that signed the node's certificate.
+    /// The CA certificate that verifies the node's certificate.
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
-    /// The user; the password is read from standard input, and so is a code if the user has a second factor.
+    /// The username. The password and, if required, a two-factor code are read from standard input.
     #[arg(long, default_value = "admin")]
     user: String,
 }
@@ -34,13 +34,13 @@ pub(super) struct Saved {
 
 impl LoginArgs {
     pub(super) fn run(&self, reach: &Reach) -> Result<(), Failure> {
-        let missing = || Failure::Usage("name the node with --url, such as --url https://id.example.org".into());
+        let missing = || Failure::Usage("login requires --url, such as --url https://id.example.org".into());
         let origin = reach.url()?.ok_or_else(missing)?.trim_end_matches('/').to_owned();
         let ca = self.ca.as_deref().map(std::path::absolute).transpose();
         let ca = ca.map_err(|problem| Failure::Usage(format!("--ca: {problem}")))?;
         let client = Client::new(ca.as_deref()).map_err(Failure::Usage)?;
         client.check(&origin).map_err(Failure::Usage)?;
-        let password = ask_password(&format!("Password of {} at {origin}", self.user))?;
+        let password = ask_password(&format!("Password for {} at {origin}", self.user))?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|problem| Failure::Failed(problem.to_string()))?;
         let mut body = json!({ "username": self.user, "password": &*password });
@@ -48,17 +48,17 @@ impl LoginArgs {
             |body: &Value| runtime.block_on(client.ask(&origin, ("POST", "/api/auth/login"), None, Some(body)));
         let mut answer = log_in(&body).map_err(Failure::Failed)?;
         if answer.body["error"] == "second_factor_required" {
-            body["code"] = json!(&*ask_password("Code of the authenticator app, or a recovery code")?);
+            body["code"] = json!(&*ask_password("Authenticator app code or recovery code")?);
             answer = log_in(&body).map_err(Failure::Failed)?;
         }
         let answer = answer.success(&origin).map_err(Failure::Failed)?;
         if answer.body["admin"] != true && answer.body["helper"] != true {
-            return Err(Failure::Failed(format!("{} is no administrator there, and no helper", self.user)));
+            return Err(Failure::Failed(format!("{} is neither an administrator nor a help desk member: sign in as another user with --user", self.user)));
         }
-        let cookie = answer.cookie.ok_or_else(|| Failure::Failed(format!("{origin}: it brought no session")))?;
+        let cookie = answer.cookie.ok_or_else(|| Failure::Failed(format!("{origin}: the sign-in response contains no session cookie")))?;
         let place = place()?;
         Saved { origin: origin.clone(), ca, cookie }.write(&place)?;
-        show::line(&format!("signed in as {} at {origin}; the session is in {}", self.user, place.display()))
+        show::line(&format!("signed in to {origin} as {}; the session is saved in {}", self.user, place.display()))
     }
 }
 
@@ -103,6 +103,6 @@ impl Saved {
 fn place() -> Result<PathBuf, Failure> {
     let home = variable("XDG_STATE_HOME").map(PathBuf::from);
     let home = home.or_else(|| variable("HOME").map(|home| Path::new(&home).join(".local/state")));
-    let home = home.ok_or_else(|| Failure::Usage("HOME is not set, so there is no place for the session".into()))?;
+    let home = home.ok_or_else(|| Failure::Usage("cannot locate the session file: set HOME or XDG_STATE_HOME".into()))?;
     Ok(home.join("symbolon/session.json"))
 }

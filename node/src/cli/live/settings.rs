@@ -90,11 +90,11 @@ pub(super) async fn notes(
     let mut notes = recipe.notes(chosen);
     for role in &recipe.role {
         let group = &chosen[&role.name];
-        notes.push(format!("Whoever is in the group {group} {}: symbolon group join {group} NAME", role.about));
+        notes.push(format!("A member of the group {group} {}. To add one: symbolon group add-member {group} NAME", role.about));
     }
     if let Some((path, _)) = authority(reach) {
         let path = path.display();
-        notes.push(format!("The app has to know the authority of this server's certificate, which is {path}"));
+        notes.push(format!("The app must trust this server's CA certificate: {path}"));
     }
     for claim in &recipe.needs {
         let users = all(node, "/api/admin/users", "users", "username").await?;
@@ -104,12 +104,13 @@ pub(super) async fn notes(
             let more = if without.len() > NAMED { " and others" } else { "" };
             let names = without[..without.len().min(NAMED)].join(", ");
             notes.push(format!(
-                "{} refuses people without {claim}: {names}{more}. To mend it: symbolon user set {} {claim}=…",
+                "{} rejects users who have no {claim}: {names}{more}. To fix this: symbolon user set {} \
+                 {claim}=…",
                 recipe.title, without[0]
             ));
         }
     }
-    notes.push(format!("These settings again: symbolon app settings {id}"));
+    notes.push(format!("To show these settings again: symbolon app settings {id}"));
     let notes = notes.iter().map(|note| format!("* {note}"));
     show::line(&format!("\n{}", notes.collect::<Vec<_>>().join("\n")))
 }

@@ -16,11 +16,12 @@ const PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct StatusArgs {
-    /// Look again every two seconds, until Ctrl-C.
+    /// Refresh every two seconds until interrupted.
     #[arg(long)]
     watch: bool,
-    /// Only find out whether this node serves: exit code 0 if it does, else 1 with the reason. For health checks: it is quick, and needs
-    /// neither a session nor the identity.
+    /// Check only whether this node is ready: exit with 0 if it is, or print the reason and exit with 1.
+    ///
+    /// Intended for health checks. Requires neither a session nor the identity file.
     #[arg(long, conflicts_with = "watch")]
     pub(super) check: bool,
 }
@@ -33,7 +34,7 @@ impl StatusArgs {
     pub(super) async fn check(&self, reach: &Reach) -> Result<(), Failure> {
         let (origin, client) = reach.watched()?;
         let look = tokio::time::timeout(PATIENCE, client.send(&origin, ("GET", "/readyz"), &[], None)).await;
-        let answer = look.unwrap_or_else(|_| Err(format!("{origin}: no answer within {PATIENCE:?}")));
+        let answer = look.unwrap_or_else(|_| Err(format!("{origin}: no response within {PATIENCE:?}")));
         let body = answer.map_err(Failure::Failed)?.body;
         if reach.json {
             show::json(&body)?;
@@ -46,7 +47,7 @@ impl StatusArgs {
                 let reasons = reasons.iter().map(reason).collect::<Vec<_>>().join("; ");
                 Err(Failure::Failed(format!("not ready: {reasons}")))
             }
-            (_, None) => Err(Failure::Failed(format!("{origin}: what answers there is no node"))),
+            (_, None) => Err(Failure::Failed(format!("{origin}: the server at this address is not a Symbolon node"))),
         }
     }
 
@@ -84,9 +85,9 @@ impl StatusArgs {
 const COLUMNS: [show::TableColumn; 7] = [
     field("name"),
     field("state"),
-    column("behind by", "lag"),
+    column("lag", "lag"),
     column("clock", "clock"),
-    column("last heard", "heard"),
+    column("last contact", "heard"),
     field("version"),
     field("address"),
 ];

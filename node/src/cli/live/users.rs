@@ -17,53 +17,57 @@ use crate::cli::{Failure, ask_new_password, hash};
 pub(in crate::cli) enum UserCommand {
     /// List all users.
     List,
-    /// Show one user.
+    /// Show a user.
     Show {
-        /// The login name.
+        /// The username.
         name: String,
     },
     /// Add a user. The password is read from standard input.
     Add {
-        /// The login name, which never changes.
+        /// The username, which cannot be changed later.
         name: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
-        /// A group that the user belongs to; may be given again.
+        /// Add the user to this group. Can be repeated.
         #[arg(long, value_name = "GROUP")]
         group: Vec<String>,
-        /// Set no password: the user cannot sign in yet.
+        /// Do not set a password. The user cannot sign in yet.
         #[arg(long)]
         no_password: bool,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Add a user, and print a link by which they get in and choose a password. It works once, within 7 days. Somebody who was added before, and
-    /// has no password yet, gets another link.
+    /// Add a user, and print an invitation link with which they choose a password.
+    ///
+    /// The link is single-use and valid for 7 days. For an existing user who has no password yet, the command
+    /// creates a new link.
     Invite {
-        /// The login name, which never changes.
+        /// The username, which cannot be changed later.
         name: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
-        /// A group that the user belongs to; may be given again.
+        /// Add the user to this group. Can be repeated.
         #[arg(long, value_name = "GROUP")]
         group: Vec<String>,
-        /// Only print the link, also where there is a mail server.
+        /// Print the link without emailing it, even if a mail server is configured.
         #[arg(long)]
         no_mail: bool,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Print a link by which a user chooses a new password. It works once, within a day; until then the former password counts.
+    /// Print a password reset link for a user.
+    ///
+    /// The link is single-use and valid for one day. The current password remains valid until the link is used.
     Reset {
-        /// The login name.
+        /// The username.
         name: String,
-        /// Only print the link, also where there is a mail server.
+        /// Print the link without emailing it, even if a mail server is configured.
         #[arg(long)]
         no_mail: bool,
     },
-    /// Change fields of a user, or the password, which ends the user's sessions.
+    /// Change a user's fields or password. Changing the password revokes the user's sessions.
     Set {
-        /// The login name.
+        /// The username.
         name: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
@@ -73,37 +77,39 @@ pub(in crate::cli) enum UserCommand {
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Shut a user out, everywhere and at once.
+    /// Disable a user, which blocks sign-in and revokes their sessions.
     Disable {
-        /// The login name.
+        /// The username.
         name: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Let a user in again.
+    /// Enable a disabled user.
     Enable {
-        /// The login name.
+        /// The username.
         name: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// End all sessions of a user.
+    /// Revoke all of a user's sessions.
     RevokeSessions {
-        /// The login name.
+        /// The username.
         name: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Forget the authenticator app, the passkeys and the recovery codes of a user who lost them, and end their sessions.
+    /// Remove a user's TOTP secret, passkeys and recovery codes, and revoke their sessions.
     ResetFactors {
-        /// The login name.
+        /// The username.
         name: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Delete a user. Whoever gets the name afterwards is another person.
+    /// Delete a user.
+    ///
+    /// A new user with the same username gets a different subject (`sub`), so apps treat them as a different user.
     Delete {
-        /// The login name.
+        /// The username.
         name: String,
         #[command(flatten)]
         wait: WaitArgs,
@@ -124,11 +130,11 @@ async fn set_groups(node: &RemoteNode, path: &str, groups: &Value, wait: &WaitAr
         list.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
     };
     let (known, groups) = (names(&known["groups"]), names(groups));
-    let new = groups.iter().filter(|group| !known.contains(group)).map(|group| ("PUT", group, "into"));
-    let old = known.iter().filter(|group| !groups.contains(group)).map(|group| ("DELETE", group, "out of"));
+    let new = groups.iter().filter(|group| !known.contains(group)).map(|group| ("PUT", group, "added the user to"));
+    let old = known.iter().filter(|group| !groups.contains(group)).map(|group| ("DELETE", group, "removed the user from"));
     for (method, group, way) in new.chain(old) {
         let endpoint = format!("{path}/groups/{}", segment(group));
-        change(node, (method, &endpoint), None, wait, &format!("took the user {way} {group}")).await?;
+        change(node, (method, &endpoint), None, wait, &format!("{way} {group}")).await?;
     }
     Ok(())
 }
@@ -145,17 +151,17 @@ fn new_user(name: &str, fields: &[String], groups: Vec<String>) -> Result<Value,
 /// Adds a user, unless they already exist, and prints a link for them.
 async fn invite(node: &RemoteNode, name: &str, body: &Value, wait: &WaitArgs, no_mail: bool) -> Result<(), Failure> {
     if body.get("password").or(body.get("password_hash")).is_some() {
-        let right = "who is invited chooses a password: leave it out, or use `symbolon user add`";
+        let right = "an invited user chooses their own password: omit the password, or use `symbolon user add`";
         return Err(Failure::Usage(right.to_owned()));
     }
     if known_fields().is_field(name) {
-        return Err(Failure::Usage(format!("{name} is a field: say first whom you invite, such as eva")));
+        return Err(Failure::Usage(format!("the username is missing: symbolon user invite NAME {name}")));
     }
     let path = format!("/api/admin/users/{}", segment(name));
     let (endpoint, known) = (format!("{path}/invitation"), node.answer(("GET", &path), None).await?);
     if known.status != 404 {
         known.success(&node.origin).map_err(Failure::Failed)?;
-        return print_link(node, &endpoint, "They were added before, and stay as they are. ", no_mail).await;
+        return print_link(node, &endpoint, "The user already exists and was not changed. ", no_mail).await;
     }
     let (answer, came) = made(node, ("POST", "/api/admin/users"), Some(body), wait).await?;
     let user = answer["username"].as_str().unwrap_or(name);
@@ -177,12 +183,13 @@ async fn print_link(node: &RemoteNode, endpoint: &str, note: &str, no_mail: bool
     let Some(link) = made["link"].as_str() else {
         let address = made["mailed_to"].as_str().unwrap_or_default();
         return show::line(&format!(
-            "{note}The link goes by mail to {address}, and helpers do not see it. It works once, until {until}."
+            "{note}The link is being emailed to {address}, and is not shown to the help desk. It is \
+             single-use and expires on {until}."
         ));
     };
     match made["mailed_to"].as_str() {
-        Some(address) => eprintln!("{note}This link goes by mail to {address}. It works once, until {until}:"),
-        None => eprintln!("{note}Give this link to {user} alone. It works once, until {until}:"),
+        Some(address) => eprintln!("{note}This link is being emailed to {address}. It is single-use and expires on {until}:"),
+        None => eprintln!("{note}Share this link only with {user}. It is single-use and expires on {until}:"),
     }
     show::line(link)
 }
@@ -226,7 +233,7 @@ impl UserCommand {
                         return Ok(());
                     }
                 }
-                let done = format!("changed user {name}");
+                let done = format!("updated user {name}");
                 change(node, ("PATCH", &path(&name)), Some(&body), &wait, &done).await.map(drop)
             }
             UserCommand::Disable { name, wait } => {
@@ -239,11 +246,11 @@ impl UserCommand {
             }
             UserCommand::RevokeSessions { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/sessions", path(&name)));
-                change(node, endpoint, None, &wait, &format!("ended all sessions of {name}")).await.map(drop)
+                change(node, endpoint, None, &wait, &format!("revoked all sessions of {name}")).await.map(drop)
             }
             UserCommand::ResetFactors { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/factors", path(&name)));
-                change(node, endpoint, None, &wait, &format!("reset the factors of {name}")).await.map(drop)
+                change(node, endpoint, None, &wait, &format!("reset the second factors of {name}")).await.map(drop)
             }
             UserCommand::Delete { name, wait } => {
                 let done = format!("deleted user {name}");
@@ -256,16 +263,19 @@ impl UserCommand {
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum SessionCommand {
-    /// List the browsers in which a user is signed in, and the apps that have access.
+    /// List a user's browser sessions, and the apps that have access to their account.
     List {
-        /// The login name.
+        /// The username.
         user: String,
     },
-    /// End one session, by the id that `session list` shows, and the audit trail. All of a user: `symbolon user revoke-sessions`.
+    /// Revoke a session, or an app's access to a user's account.
+    ///
+    /// To revoke all of a user's sessions, run `symbolon user revoke-sessions`.
     End {
-        /// 32 hexadecimal digits.
+        /// The session ID, as shown by `symbolon session list` and in the audit log. With --app-of, the app's
+        /// client ID.
         id: String,
-        /// The id is that of an app: take away its access to this user.
+        /// Revoke the app's access to this user's account.
         #[arg(long, value_name = "USER")]
         app_of: Option<String>,
         #[command(flatten)]
@@ -283,11 +293,11 @@ impl SessionCommand {
             }
             SessionCommand::End { id, app_of: None, wait } => {
                 let endpoint = ("DELETE", &*format!("/api/admin/sessions/{}", segment(&id)));
-                change(node, endpoint, None, &wait, "ended the session").await.map(drop)
+                change(node, endpoint, None, &wait, "revoked the session").await.map(drop)
             }
             SessionCommand::End { id, app_of: Some(user), wait } => {
                 let endpoint = ("DELETE", &*format!("{}/apps/{}", path(&user), segment(&id)));
-                let done = format!("{id} has no access to {user} any more");
+                let done = format!("revoked the access of {id} to the account of {user}");
                 change(node, endpoint, None, &wait, &done).await.map(drop)
             }
         }
@@ -301,7 +311,7 @@ fn show_open(open: &Value) -> Result<(), Failure> {
         let what = match (session["browser"].as_str(), session["system"].as_str()) {
             (Some(browser), Some(system)) => format!("{browser} on {system}"),
             (Some(one), None) | (None, Some(one)) => one.to_owned(),
-            (None, None) => "another browser or program".to_owned(),
+            (None, None) => "unknown browser or client".to_owned(),
         };
         json!({ "id": session["id"], "what": what, "from": session["address"], "since": date(&session["since"]) })
     };

@@ -32,14 +32,14 @@ const NEWER: [&str; 5] = [IDENTITY, "identity.peers", "identity.cluster", "ident
 
 #[derive(clap::Args)]
 pub(super) struct RestoreArgs {
-    /// What `symbolon backup` wrote.
+    /// A file written by `symbolon backup`.
     file: PathBuf,
-    /// The directory of the node, which is made if it is not there; by default the one that the node had.
+    /// The node directory, which is created if necessary. Defaults to the directory that was backed up.
     dir: Option<PathBuf>,
-    /// The file that holds the passphrase of the backup; by default it is asked for.
+    /// Read the backup's passphrase from this file instead of prompting for it.
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// Replace what is there without a question. It is kept under other names.
+    /// Replace existing files without asking for confirmation. They are renamed, not deleted.
     #[arg(long)]
     force: bool,
 }
@@ -54,12 +54,12 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure
     let database = plan.settings.database();
     // Detect a running node before prompting the operator, whose answer would otherwise be wasted.
     let running = |problem: StoreError| match problem {
-        StoreError::Locked(path) => Failure::Failed(format!("a node runs with {}: stop it first", path.display())),
+        StoreError::Locked(path) => Failure::Failed(format!("a running node is using {}: stop it first", path.display())),
         other => failed(other),
     };
     let held = if plan.settings.data_dir.is_dir() { Some(Stopped::take(&database).map_err(running)?) } else { None };
     if !args.force && !plan.is_agreed(&args.file, &backup.manifest)? {
-        return Err(Failure::Failed("nothing was changed".into()));
+        return Err(Failure::Failed("canceled; nothing was changed".into()));
     }
     if let Some(owner) = held.as_ref().and_then(Stopped::owner) {
         trust::check_owner(&database, owner, &backup.manifest)?;
@@ -85,7 +85,7 @@ fn place(args: &RestoreArgs, reach: &live::Reach, manifest: &Manifest) -> PathBu
 /// The key that decrypts the backup's files, if they are encrypted.
 fn seal(args: &RestoreArgs, manifest: &Manifest) -> Result<Option<Seal>, Failure> {
     let Some(derivation) = &manifest.sealed else { return Ok(None) };
-    let key = given(args.key_file.as_deref(), &format!("Passphrase of {}", args.file.display()))?;
+    let key = given(args.key_file.as_deref(), &format!("Passphrase for {}", args.file.display()))?;
     Ok(Some(Seal::new(crypto::production(), key.derived(derivation).map_err(failed)?)))
 }
 
@@ -130,7 +130,8 @@ impl Plan {
         trust::check_owner(parent(place), keys.node(), &backup.manifest)?;
         if !backup.is_by(&keys.gossip_key(), &crypto::production()) {
             let problem =
-                format!("the backup was not written by the node that it names, {name} ({node}): somebody changed it");
+                format!("the backup does not have a valid signature from node {name} ({node}), so it was \
+                 modified: use another backup");
             return Err(Failure::Failed(problem));
         }
         let mut plan =
@@ -161,13 +162,13 @@ impl Plan {
             return Ok(true);
         }
         let files: String = self.replaced.iter().map(|path| format!("  {}\n", path.display())).collect();
-        let about = format!("{} is of {}. It replaces:\n{files}", file.display(), date(manifest.made()));
+        let about = format!("{} was created on {}. Restoring it replaces:\n{files}", file.display(), date(manifest.made()));
         if !stdin().is_terminal() {
             return Err(Failure::Failed(format!(
-                "{about}To do so, give --force. What is there is kept under other names"
+                "{about}Pass --force to continue. The existing files are renamed, not deleted"
             )));
         }
-        eprint!("{about}What is there is kept under other names. Replace it? [y/N] ");
+        eprint!("{about}The existing files are renamed, not deleted. Continue?");
         let mut answer = String::new();
         stdin().lock().read_line(&mut answer).map_err(failed)?;
         Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
@@ -178,7 +179,7 @@ impl Plan {
         for (part, member) in &self.parts {
             staged.write(&part.path, member, |out| backup.extract(&member.name, seal, out).map_err(failed))?;
         }
-        let damaged = || Failure::Failed("the backup has no database".into());
+        let damaged = || Failure::Failed("the backup contains no database".into());
         let member = backup.members.iter().find(|member| member.name == DATABASE).ok_or_else(damaged)?;
         let path = self.settings.database();
         // The copy in the backup belongs to the user who made the backup, such as root.
@@ -207,7 +208,7 @@ impl Plan {
             File::open(parent(&part.path))?.sync_all()
         };
         let told = |part: &NodeFile, problem| {
-            Failure::Failed(format!("{}: {problem}: restore once more", part.path.display()))
+            Failure::Failed(format!("{}: {problem}: run the restore again", part.path.display()))
         };
         for (part, _) in first {
             place(part).map_err(|problem| told(part, problem))?;
@@ -224,7 +225,8 @@ impl Plan {
 
 fn directory_first(missing: &str) -> Failure {
     Failure::Failed(format!(
-        "{missing} is not there, and this backup was made without the identity: restore one that has it, or bring the directory of the node back, and then restore this one"
+        "{missing} does not exist, and this backup does not include the identity: first recover the \
+         node's directory or restore a backup that includes the identity, then restore this one"
     ))
 }
 
@@ -301,23 +303,26 @@ fn tell(
 ) -> Result<(), Failure> {
     let Manifest { name, node, .. } = manifest;
     let (made, place) = (date(manifest.made()), plan.place.display());
-    let mut text = format!("Node {name} ({node}) is restored as of {made}; its configuration is {place}.\n");
+    let mut text = format!("Restored node {name} ({node}) as of {made}. Its configuration is {place}.\n");
     for path in kept {
-        text += &format!("Kept what was there: {}\n", path.display());
+        text += &format!("Kept the previous file as {}\n", path.display());
     }
     for user in strangers {
         text += &format!(
-            "The files belonged to the user {user:?}, whom this machine does not know: give them to the user of the node (chown)\n"
+            "The files belonged to user {user:?}, who does not exist on this host. Use chown to assign \
+             them to the user that runs the node.\n"
         );
     }
     text += &match has_peers {
         false => format!(
-            "It knows no other node, so what changed after {made} is lost. Whoever was disabled since is enabled again: look with `symbolon user list`.\n\
-             When it starts, all sessions and grants end: everybody signs in anew.\n\
-             It also replaces its keys, and logs the administrators and providers that you should review.\n"
+            "The node has no peers, so changes made after {made} are lost. Users who were disabled since \
+             then are enabled again: check `symbolon user list`.\n\
+             When the node starts, it revokes all sessions and grants, so all users must sign in again.\n\
+             It also replaces its keys, and logs the administrators and providers that you should \
+             review.\n"
         ),
-        true => "It will not serve until it has synchronized with a peer whose database is intact. If no such peer is left, \
-                 start it and run `symbolon node accept-database`.\n"
+        true => "The node will not serve requests until it has synchronized with a peer whose database is \
+         intact. If no such peer is left, start the node and run `symbolon node accept-database`.\n"
             .to_owned(),
     };
     if plan.is_new && !has_peers {
@@ -325,7 +330,8 @@ fn tell(
                  them. First restore a backup that was made after they joined.\n";
     }
     if plan.is_new {
-        text += "Two nodes must never run with one identity. If the machine still runs that this backup is of, stop the node there for good.\n";
+        text += "Two nodes must never run with the same identity. If the original node is still running, stop it \
+         permanently.\n";
     }
     print(&format!("{text}Next: symbolon serve --config {place}\n"))
 }

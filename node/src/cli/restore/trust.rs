@@ -16,7 +16,8 @@ use crate::config::Settings;
 /// Refuses an unsealed archive with an identity, which would verify its own signature.
 pub(super) fn check_sealed(backup: &Backup) -> Result<(), Failure> {
     if backup.manifest.sealed.is_none() && backup.members.iter().any(|member| member.name == IDENTITY) {
-        let problem = "the archive contains an identity but is not sealed, so `symbolon backup` did not write it: use another backup";
+        let problem = "the archive contains an identity but is not encrypted, so `symbolon backup` did not write it: \
+         use another backup";
         return Err(Failure::Failed(problem.into()));
     }
     Ok(())
@@ -48,7 +49,8 @@ pub(super) fn check_owner(path: &Path, owner: NodeId, manifest: &Manifest) -> Re
     match owner.to_string() == *node {
         true => Ok(()),
         false => Err(Failure::Failed(format!(
-            "{} belongs to another node ({owner}), and the backup is of {name} ({node}): name an empty directory",
+            "{} belongs to node {owner}, but the backup is from {name} ({node}): restore into an empty \
+             directory",
             path.display()
         ))),
     }
@@ -67,7 +69,8 @@ pub(super) fn list_outside_paths(plan: &Plan, is_trusted: bool) -> Result<(), Fa
     let about = format!("The restore writes these files outside {}:\n{list}", directory.display());
     if !is_trusted {
         return Err(Failure::Failed(format!(
-            "{about}If that is the node's directory, name it after the backup file"
+            "{about}If that is the node's directory, confirm it by passing it explicitly: symbolon \
+             restore FILE DIR"
         )));
     }
     eprint!("{about}");

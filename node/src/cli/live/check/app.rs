@@ -54,7 +54,7 @@ impl CheckApp {
     /// Introspects a token at a node, and returns whether the token is active.
     pub(super) async fn introspect(&self, place: &CheckedNode, token: &str) -> Result<bool, String> {
         let told = self.post(place, "/introspect", &[("token", token)]).await?.success()?;
-        told["active"].as_bool().ok_or_else(|| "the answer does not say whether the token is active".to_owned())
+        told["active"].as_bool().ok_or_else(|| "the introspection response has no `active` field".to_owned())
     }
 
     async fn send(

@@ -105,8 +105,8 @@ impl Browser {
     fn path<'a>(&self, address: &'a str) -> Result<&'a str, String> {
         let path = address.strip_prefix(&self.root).filter(|path| path.starts_with('/') && !path.starts_with("//"));
         path.ok_or_else(|| match error_in(address) {
-            Some(error) => format!("the browser was sent back to the app: {error}"),
-            None => "the browser was sent away too early".to_owned(),
+            Some(error) => format!("the browser was redirected to the app with an error: {error}"),
+            None => "the browser was redirected away before the flow was complete".to_owned(),
         })
     }
 }
@@ -139,8 +139,8 @@ impl BrowserResponse {
             Some(unescaped(rest.split('<').next()?.trim())).filter(|text| !text.is_empty())
         };
         match between("role=\"alert\">").or_else(|| between("<h1>")) {
-            Some(said) => format!("the page says: {said}"),
-            None => "no page came".to_owned(),
+            Some(said) => format!("the page shows: {said}"),
+            None => "the response is not the expected page".to_owned(),
         }
     }
 }

@@ -30,14 +30,14 @@ pub(super) async fn judge(check: &Check) -> Result<(), Failure> {
                 false => Err(seen.flaws.into_values().collect::<Vec<_>>().join("; ")),
             }
         };
-        match check.report.step(place, "shows a certificate that apps take", seen).await {
+        match check.report.step(place, "presents a valid certificate", seen).await {
             Ok((judged, soon)) => {
                 notes.extend(soon);
                 let Some(judged) = judged else { continue };
                 let (name, known) = first.get_or_insert_with(|| (&place.name, judged.clone()));
                 if !known.is_like(&judged) {
                     notes.push(format!(
-                        "another authority signed the certificate of {} than that of {name}: an app has to trust both",
+                        "the certificates of {} and {name} are signed by different CAs: apps must trust both",
                         place.name
                     ));
                 }

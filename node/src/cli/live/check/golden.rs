@@ -24,7 +24,7 @@ const POLL: Duration = Duration::from_millis(10);
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct GoldenArgs {
-    /// How soon every node must refuse what was revoked or signed out at one of them.
+    /// The time within which every node must reject a revoked token.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = span::parse)]
     within: Duration,
 }
@@ -80,13 +80,13 @@ async fn look_around(check: &Check) -> Result<String, Failure> {
             let path = "/.well-known/openid-configuration";
             let told =
                 check.node.others.ask(&place.origin, ("GET", path), None, None).await?.success(&place.origin)?;
-            let told = told.body["issuer"].as_str().ok_or("its metadata names none")?.to_owned();
+            let told = told.body["issuer"].as_str().ok_or("the discovery document has no issuer")?.to_owned();
             match &issuer {
-                Some(known) if *known != told => Err(format!("it is {told} here, and {known} elsewhere")),
+                Some(known) if *known != told => Err(format!("the issuer URL is {told} on this node, but {known} on another")),
                 _ => Ok(told),
             }
         };
-        issuer = Some(check.report.step(place, "names the issuer", same).await?);
+        issuer = Some(check.report.step(place, "reports the cluster's issuer URL", same).await?);
     }
     Ok(issuer.expect("there is a node"))
 }
@@ -95,7 +95,7 @@ async fn is_ready(check: &Check, place: &CheckedNode) -> Result<(), String> {
     let answer = check.node.others.ask(&place.origin, ("GET", "/readyz"), None, None).await?;
     let reasons = answer.body["reasons"].as_array().into_iter().flatten();
     let reasons: Vec<&str> = reasons.filter_map(|reason| reason["name"].as_str()).collect();
-    if answer.body["ready"] == true { Ok(()) } else { Err(format!("it is not: {}", reasons.join(", "))) }
+    if answer.body["ready"] == true { Ok(()) } else { Err(format!("not ready: {}", reasons.join(", "))) }
 }
 
 impl Golden<'_> {
@@ -149,17 +149,17 @@ impl Golden<'_> {
 
         let address = format!("/authorize?{request}");
         let next =
-            self.step("asks who comes from the app", async |at| browser.open(at, &address).await?.next()).await?;
+            self.step("accepts the authorization request", async |at| browser.open(at, &address).await?.next()).await?;
         let form = self.step("shows the sign-in page", async |at| browser.open(at, &next).await?.form()).await?;
         let next =
-            self.step("signs the person in", async |at| browser.submit(at, &form, &login).await?.next()).await?;
+            self.step("signs the user in", async |at| browser.submit(at, &form, &login).await?.next()).await?;
         let code = self
-            .step("gives the app a code", async |at| code_in(&browser.open(at, &next).await?.next()?, &state))
+            .step("issues an authorization code", async |at| code_in(&browser.open(at, &next).await?.next()?, &state))
             .await?;
         let tokens =
-            self.step("takes the code for tokens", async |at| self.redeem(at, &code, &verifier).await).await?;
+            self.step("exchanges the code for tokens", async |at| self.redeem(at, &code, &verifier).await).await?;
         let subject = self.verify(&tokens, &nonce).await?;
-        self.step("tells the app who it is", async |at| self.is_the_person(at, &tokens, &subject).await).await?;
+        self.step("returns the user's claims", async |at| self.is_the_person(at, &tokens, &subject).await).await?;
         Ok(tokens)
     }
 
@@ -173,16 +173,16 @@ impl Golden<'_> {
         let answer = self.app.post(place, "/token", &form).await?.success()?;
         let scope = answer["scope"].as_str().unwrap_or_default();
         if !scope.split(' ').any(|name| name == self.things.name) {
-            return Err(format!("the token has the scope {scope:?}, and not {}", self.things.name));
+            return Err(format!("the token's scope {scope:?} does not include {}", self.things.name));
         }
-        let text = |name: &str| answer[name].as_str().map(str::to_owned).ok_or_else(|| format!("there is no {name}"));
+        let text = |name: &str| answer[name].as_str().map(str::to_owned).ok_or_else(|| format!("the token response has no {name}"));
         Ok(Tokens { id: text("id_token")?, access: text("access_token")?, refresh: text("refresh_token")? })
     }
 
     /// Verifies the ID token with the keys of every node. Returns the subject.
     async fn verify(&self, tokens: &Tokens, nonce: &str) -> Result<String, Failure> {
         let subject = Cell::new(String::new());
-        self.everywhere("has the key of the ID token", async |place| {
+        self.everywhere("publishes the ID token's signing key", async |place| {
             let client = &self.check.node.others;
             let keys = client.ask(&place.origin, ("GET", "/jwks"), None, None).await?.success(&place.origin)?.body;
             let now_s = reach::now().seconds();
@@ -198,12 +198,12 @@ impl Golden<'_> {
         let told = self.app.get(place, "/userinfo", &tokens.access).await?.success()?;
         match (&told["sub"], &told["preferred_username"]) {
             (Value::String(sub), Value::String(name)) if sub == subject && *name == self.things.name => Ok(()),
-            (sub, name) => Err(format!("it tells of {name} with the subject {sub}")),
+            (sub, name) => Err(format!("the UserInfo response is for the wrong user: {name}, subject {sub}")),
         }
     }
 
     async fn use_tokens(&self, tokens: &Tokens) -> Result<(), Failure> {
-        self.everywhere("calls the token active", async |place| {
+        self.everywhere("reports the token as active", async |place| {
             match self.app.introspect(place, &tokens.access).await? {
                 true => Ok(()),
                 false => Err("it does not".to_owned()),
@@ -216,7 +216,7 @@ impl Golden<'_> {
     async fn refresh(&self, tokens: &Tokens) -> Result<String, Failure> {
         self.step("refreshes the token", async |place| {
             let answer = self.ask_to_refresh(place, tokens).await?.success()?;
-            answer["access_token"].as_str().map(str::to_owned).ok_or_else(|| "there is no access_token".to_owned())
+            answer["access_token"].as_str().map(str::to_owned).ok_or_else(|| "the token response has no access_token".to_owned())
         })
         .await
     }
@@ -231,19 +231,19 @@ impl Golden<'_> {
             self.app.post(place, "/revoke", &[("token", access)]).await?.success().map(drop)
         })
         .await?;
-        self.until_refused("refuses the revoked token", async |place| Ok(!self.app.introspect(place, access).await?))
+        self.until_refused("rejects the revoked token", async |place| Ok(!self.app.introspect(place, access).await?))
             .await
     }
 
     async fn sign_out(&self, browser: &mut Browser, tokens: &Tokens) -> Result<(), Failure> {
         let form =
-            self.step("asks whether to sign out", async |at| browser.open(at, "/ui/sign-out").await?.form()).await?;
-        self.step("signs the person out", async |at| {
+            self.step("shows the sign-out page", async |at| browser.open(at, "/ui/sign-out").await?.form()).await?;
+        self.step("signs the user out", async |at| {
             browser.submit(at, &form, &[]).await?;
-            if browser.is_signed_in() { Err("the browser still has its session".to_owned()) } else { Ok(()) }
+            if browser.is_signed_in() { Err("the session cookie was not cleared".to_owned()) } else { Ok(()) }
         })
         .await?;
-        self.until_refused("refuses to refresh the token", async |place| {
+        self.until_refused("rejects the refresh token", async |place| {
             let reply = self.ask_to_refresh(place, tokens).await?;
             match reply.body["error"] == "invalid_grant" {
                 true => Ok(true),
@@ -290,13 +290,13 @@ impl Golden<'_> {
 /// Extracts the authorization code from the redirect back to the app.
 fn code_in(address: &str, state: &str) -> Result<Zeroizing<String>, String> {
     let query = address.strip_prefix(BACK).and_then(|rest| rest.strip_prefix('?'));
-    let query = query.ok_or("the browser was sent elsewhere than to the app")?;
+    let query = query.ok_or("the browser was not redirected to the app's redirect URI")?;
     if let Some(error) = error_in(address) {
-        return Err(format!("the app got an error: {error}"));
+        return Err(format!("the app received an error: {error}"));
     }
     let mut answer: BTreeMap<String, String> = serde_urlencoded::from_str(query).map_err(|e| e.to_string())?;
     if answer.get("state").map(String::as_str) != Some(state) {
-        return Err("the app got another state than it sent".into());
+        return Err("the returned state parameter does not match the request".into());
     }
-    answer.remove("code").map(Zeroizing::new).ok_or_else(|| "the app got no code".to_owned())
+    answer.remove("code").map(Zeroizing::new).ok_or_else(|| "the redirect contains no authorization code".to_owned())
 }

@@ -25,9 +25,9 @@ pub(super) fn subject(token: &str, keys: &Value, expected: &ExpectedClaims<'_>) 
     let key = keys.iter().find(|key| key["kid"] == header["kid"]);
     let key = key.ok_or("the key that signed the ID token is not in the key set")?;
     if !is_signed(key, signed, signature).ok_or("the ID token is not signed with ES256")? {
-        return Err("the signature of the ID token is wrong".into());
+        return Err("the ID token's signature is invalid".into());
     }
-    let wrong = |name: &str| Err(format!("the ID token has {} as {name}", claims[name]));
+    let wrong = |name: &str| Err(format!("the ID token has an unexpected {name} claim: {}", claims[name]));
     match () {
         () if claims["iss"] != expected.issuer => wrong("iss"),
         () if claims["aud"] != expected.client => wrong("aud"),

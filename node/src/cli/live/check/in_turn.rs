@@ -25,16 +25,16 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct InTurnArgs {
-    /// How long to go on. Ctrl-C ends it sooner, and the report comes all the same.
+    /// How long to run. Ctrl-C stops the check early and still prints the report.
     #[arg(long = "for", value_name = "TIME", default_value = "60s", value_parser = span::parse)]
     lasts: Duration,
-    /// How often to ask.
+    /// The interval between token requests.
     #[arg(long, value_name = "TIME", default_value = "50ms", value_parser = span::parse)]
     every: Duration,
-    /// The longest time without an answer that is good enough.
+    /// The longest acceptable time without a successful response.
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = span::parse)]
     longest_gap: Duration,
-    /// A node is stopped meanwhile: that one fails is expected, and that none does is not.
+    /// Expect a node to be stopped during the check. The check then fails if no node does.
     #[arg(long)]
     expect_failover: bool,
 }
@@ -58,11 +58,11 @@ impl InTurnArgs {
     pub(super) async fn run(&self, check: &Check) -> Result<(), Failure> {
         if self.every >= self.longest_gap {
             return Err(Failure::Usage(
-                "--longest-gap must be longer than --every, the time between two answers".into(),
+                "--longest-gap must be longer than --every, the interval between requests".into(),
             ));
         }
         with_things(check, CheckAppKind::Service, async |things, interrupts| {
-            check.report.line("Asks for tokens. Ctrl-C ends that, and the report comes all the same.");
+            check.report.line("Requesting tokens. Press Ctrl-C to stop early and print the report.");
             let (app, places) = (things.app(check), check.places.clone());
             let caller = RoundRobinCaller { app, places, begin: Instant::now(), patience: self.longest_gap };
             let tally = self.ask(check, Arc::new(caller), interrupts).await;
@@ -134,7 +134,7 @@ impl RoundRobinCaller {
             let longest = (self.patience / 2).min(self.patience.saturating_sub(begin.elapsed()));
             let answer = timeout(longest, self.at(&self.places[place], wish)).await;
             let answer = answer.unwrap_or_else(|_| {
-                Err(AnswerProblem::Silent(format!("no answer within {} ms", longest.as_millis())))
+                Err(AnswerProblem::Silent(format!("no response within {} ms", longest.as_millis())))
             });
             let (answer, problem) = match answer {
                 Ok(answer) => (Some(answer), None),
@@ -159,7 +159,7 @@ impl RoundRobinCaller {
                 let answer = self.app.post(place, "/token", &[("grant_type", "client_credentials")]).await;
                 let answer = answer.and_then(|reply| reply.success()).map_err(AnswerProblem::Silent)?;
                 let token = answer["access_token"].as_str().map(str::to_owned);
-                token.ok_or_else(|| AnswerProblem::Silent("there is no access_token".to_owned()))
+                token.ok_or_else(|| AnswerProblem::Silent("the token response has no access_token".to_owned()))
             }
             CheckRequest::Judgement(token) => {
                 match self.app.introspect(place, token).await.map_err(AnswerProblem::Silent)? {

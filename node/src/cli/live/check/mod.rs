@@ -21,11 +21,14 @@ use super::show;
 use crate::cli::Failure;
 use crate::dial::Target;
 
-const EXIT_CODES: &str = "Exit codes: 0 passed, 1 failed, 2 wrong usage or configuration.";
+const EXIT_CODES: &str = "Exit codes: 0 passed, 1 failed, 2 usage or configuration error.";
 
 #[derive(clap::Subcommand)]
 pub(in crate::cli) enum CheckCommand {
-    /// Sign a test user in at a test app, each step at another node, and see that every node hears of the end.
+    /// Test sign-in, token refresh, revocation and sign-out across all nodes.
+    ///
+    /// A test user signs in to a test app, with each step sent to a different node. Every node must then reject the
+    /// revoked tokens.
     #[command(after_help = EXIT_CODES)]
     Golden {
         #[command(flatten)]
@@ -33,7 +36,7 @@ pub(in crate::cli) enum CheckCommand {
         #[command(flatten)]
         args: golden::GoldenArgs,
     },
-    /// Ask the nodes in turn for tokens, and report each one that was missing, and the longest time without an answer.
+    /// Request tokens from the nodes in turn, and report failed requests and the longest outage.
     #[command(after_help = EXIT_CODES)]
     Loop {
         #[command(flatten)]
@@ -46,7 +49,7 @@ pub(in crate::cli) enum CheckCommand {
 /// Which nodes are checked: those that `--url` names, else all that the asked node knows.
 #[derive(clap::Args)]
 pub(in crate::cli) struct NodeSelection {
-    /// Leave out the node of this name; may be given again.
+    /// Skip the node with this name. Can be repeated.
     #[arg(long, value_name = "NODE")]
     skip: Vec<String>,
 }
@@ -115,10 +118,10 @@ impl NodeSelection {
     fn without_skipped(&self, mut places: Vec<CheckedNode>) -> Result<Vec<CheckedNode>, Failure> {
         if let Some(unknown) = self.skip.iter().find(|name| places.iter().all(|place| place.name != **name)) {
             let names: Vec<&str> = places.iter().map(|place| place.name.as_str()).collect();
-            return Err(Failure::Usage(format!("--skip {unknown}: the nodes are {}", names.join(", "))));
+            return Err(Failure::Usage(format!("--skip {unknown}: no such node; the nodes are {}", names.join(", "))));
         }
         places.retain(|place| !self.skip.contains(&place.name));
-        if places.is_empty() { Err(Failure::Usage("no node is left to check".into())) } else { Ok(places) }
+        if places.is_empty() { Err(Failure::Usage("--skip excludes every node".into())) } else { Ok(places) }
     }
 }
 

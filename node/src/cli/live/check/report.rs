@@ -125,5 +125,5 @@ impl CheckReport {
 
 /// The error that names the node and the step at which a check failed.
 pub(super) fn failed(place: &CheckedNode, what: &str, problem: &str) -> Failure {
-    Failure::Failed(format!("the check failed at {}, in the step \"{what}\": {problem}", place.name))
+    Failure::Failed(format!("the check failed on {} at step \"{what}\": {problem}", place.name))
 }

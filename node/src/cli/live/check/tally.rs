@@ -136,32 +136,32 @@ impl Tally {
     pub(super) fn summary(&self) -> String {
         let (asked, longest) = (self.asked, self.longest_gap.as_millis());
         let missing = match self.missing_count {
-            0 => "none missing".to_owned(),
-            some => format!("{some} missing ({})", self.missing().join(", ")),
+            0 => "none failed".to_owned(),
+            some => format!("{some} failed ({})", self.missing().join(", ")),
         };
-        format!("{asked} tokens, {missing}; the longest time without an answer was {longest} ms.")
+        format!("{asked} token requests, {missing}; the longest time without a response was {longest} ms.")
     }
 
     /// What is not good enough.
     pub(super) fn problems(&self, places: &[CheckedNode], limits: &Limits) -> Vec<String> {
         let mut problems = Vec::new();
         if self.missing_count > 0 {
-            problems.push(format!("{} of {} tokens are missing", self.missing_count, self.asked));
+            problems.push(format!("{} of {} token requests failed", self.missing_count, self.asked));
         }
         if self.longest_gap > limits.longest_gap {
             let [longest, limit] = [self.longest_gap, limits.longest_gap].map(|time| time.as_millis());
-            problems.push(format!("nobody answered for {longest} ms, and --longest-gap allows {limit} ms"));
+            problems.push(format!("no node responded for {longest} ms, but --longest-gap allows only {limit} ms"));
         }
         for (node, place) in self.nodes.iter().zip(places) {
             if node.wrong > 0 {
-                problems.push(format!("{} called good tokens inactive, {} times", place.name, node.wrong));
+                problems.push(format!("{} reported a valid token as inactive {} times", place.name, node.wrong));
             }
             if node.failures > 0 && !limits.expects_failure {
-                problems.push(format!("{} failed {} times, and nobody expected that", place.name, node.failures));
+                problems.push(format!("{} failed {} times; pass --expect-failover if this was intended", place.name, node.failures));
             }
         }
         if limits.expects_failure && self.nodes.iter().all(|node| node.failures == 0) {
-            problems.push("no node failed, though --expect-failover says that one is stopped".to_owned());
+            problems.push("--expect-failover was given, but no node failed".to_owned());
         }
         problems
     }
@@ -175,7 +175,7 @@ impl Health {
             Some(AnswerProblem::Silent(why)) => why,
             Some(AnswerProblem::Wrong) => {
                 self.wrong += 1;
-                return (self.wrong == 1).then(|| "calls a good token inactive".to_owned());
+                return (self.wrong == 1).then(|| "reported a valid token as inactive".to_owned());
             }
             None => {
                 self.last_success = self.last_success.max(*began);
@@ -186,7 +186,7 @@ impl Health {
                 if past.len() < MAX_TOLD {
                     past.push(outage);
                 }
-                return Some(format!("answers again, after {lasted} ms"));
+                return Some(format!("recovered after {lasted} ms"));
             }
         };
         self.failures += 1;
@@ -198,7 +198,7 @@ impl Health {
             None if *began < self.last_success => None,
             none => {
                 *none = Some(NodeOutage { place: *place, from: *began, last: *began, to: None, why: why.clone() });
-                Some(format!("fails: {why}"))
+                Some(format!("failed: {why}"))
             }
         }
     }

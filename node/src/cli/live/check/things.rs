@@ -60,7 +60,7 @@ pub(super) async fn with_things(
     kind: CheckAppKind,
     act: impl AsyncFnOnce(&Things, &mut Interrupts) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let mut interrupts = Interrupts::listen().map_err(|problem| Failure::Failed(format!("signals: {problem}")))?;
+    let mut interrupts = Interrupts::listen().map_err(|problem| Failure::Failed(format!("cannot install signal handlers: {problem}")))?;
     let mut things = Things::new(kind);
     // A signal has to wait until all objects are made: an object can only be removed if it is known.
     let made = check.report.step(&check.home, kind.made(), things.make(check)).await;
@@ -71,11 +71,11 @@ pub(super) async fn with_things(
     let begin = Instant::now();
     let left = things.remove(check, &mut interrupts).await;
     if left.is_empty() {
-        check.report.tell(&check.home, "removes them again", begin.elapsed(), None);
+        check.report.tell(&check.home, "deletes the test objects", begin.elapsed(), None);
         return outcome;
     }
-    let problem = format!("left behind; remove by hand with: {}", left.join("; "));
-    check.report.tell(&check.home, "removes them again", begin.elapsed(), Some(&problem));
+    let problem = format!("some test objects could not be deleted; delete them with: {}", left.join("; "));
+    check.report.tell(&check.home, "deletes the test objects", begin.elapsed(), Some(&problem));
     let first = outcome.err().map(|failure| failure.message().to_owned() + "\n").unwrap_or_default();
     Err(Failure::Failed(first + &problem))
 }
@@ -83,8 +83,8 @@ pub(super) async fn with_things(
 impl CheckAppKind {
     fn made(self) -> &'static str {
         match self {
-            CheckAppKind::Person => "takes up a test user, a scope and a client",
-            CheckAppKind::Service => "takes up a scope and a test client",
+            CheckAppKind::Person => "creates a test user, scope and client",
+            CheckAppKind::Service => "creates a test scope and client",
         }
     }
 }
@@ -105,12 +105,12 @@ impl Things {
     async fn make(&mut self, check: &Check) -> Result<(), String> {
         let name = self.name.clone();
         self.begin("scope", Some(name.clone()));
-        let scope = json!({ "description": "Made by `symbolon check`, which removes it again." });
+        let scope = json!({ "description": "Temporary scope created by `symbolon check`." });
         change(check, ("PUT", &format!("/api/admin/scopes/{name}")), &scope).await?;
         let mut client = json!({ "client_name": name, "scope": name });
         if self.kind == CheckAppKind::Person {
             self.begin("user", Some(name.clone()));
-            let user = json!({ "username": name, "password": *self.password, "name": "Test of `symbolon check`" });
+            let user = json!({ "username": name, "password": *self.password, "name": "Test user of `symbolon check`" });
             change(check, ("POST", "/api/admin/users"), &user).await?;
             client["redirect_uris"] = json!([BACK]);
         }
@@ -119,7 +119,7 @@ impl Things {
             check.places.iter().filter(|place| place.id.is_some() && place.origin != check.node.origin).collect();
         let path = format!("/api/admin/clients?wait={}&timeout_ms={}", others.len(), SPREAD.as_millis());
         let made = change(check, ("POST", &path), &client).await?;
-        let text = |name: &str| made[name].as_str().map(str::to_owned).ok_or_else(|| format!("it told no {name}"));
+        let text = |name: &str| made[name].as_str().map(str::to_owned).ok_or_else(|| format!("the response has no {name}"));
         self.client_secret = text("client_secret")?.into();
         self.begun.last_mut().expect("the client was begun").id = Some(text("client_id")?);
         // A node that has the last change has all earlier ones, too.
@@ -130,7 +130,7 @@ impl Things {
         }
         let lacks = |place: &&&CheckedNode| place.id.as_deref().is_none_or(|id| !held.contains(&id));
         let lacking: Vec<&str> = others.iter().filter(lacks).map(|place| place.name.as_str()).collect();
-        Err(format!("{} had not heard of them after {} s", lacking.join(" and "), SPREAD.as_secs()))
+        Err(format!("the test objects had not replicated to {} after {} s", lacking.join(" and "), SPREAD.as_secs()))
     }
 
     fn begin(&mut self, noun: &'static str, id: Option<String>) {
@@ -184,7 +184,7 @@ impl Thing {
     fn command(&self, name: &str) -> String {
         match &self.id {
             Some(id) => format!("symbolon {} delete {id}", self.noun),
-            None => format!("symbolon client delete ID, with the id that `symbolon client list` shows for {name}"),
+            None => format!("symbolon client delete ID, with the ID that `symbolon client list` shows for {name}"),
         }
     }
 }
