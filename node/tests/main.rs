@@ -14,6 +14,7 @@ mod certificate;
 mod certificate_flaws;
 mod certificate_year;
 mod check;
+mod cli_conventions;
 mod cluster;
 mod commands;
 mod config;

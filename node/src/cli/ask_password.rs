@@ -26,7 +26,9 @@ pub(super) fn ask_password(prompt: &str) -> Result<Zeroizing<String>, Failure> {
 pub(super) fn ask_new_password(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     let first = ask_password(prompt)?;
     if first.is_empty() {
-        return Err(Failure::Failed("the password is empty: type one, or pipe it to standard input; nothing was changed".into()));
+        return Err(Failure::Failed(
+            "the password is empty: type one, or pipe it to standard input; nothing was changed".into(),
+        ));
     }
     if io::stdin().is_terminal() && first != ask_password("Repeat password")? {
         return Err(Failure::Usage("the passwords do not match; nothing was changed".into()));

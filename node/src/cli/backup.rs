@@ -99,9 +99,9 @@ fn check_free(args: &BackupArgs) -> Result<(), Failure> {
         return Err(Failure::Usage(format!("{file} is a directory: specify a file, such as {file}/symbolon.tar")));
     }
     match args.file.symlink_metadata().is_ok() && !args.force {
-        true => {
-            Err(Failure::Failed(format!("{file} already exists: choose another file name, or pass --force to overwrite it")))
-        }
+        true => Err(Failure::Failed(format!(
+            "{file} already exists: choose another file name, or pass --force to overwrite it"
+        ))),
         false => Ok(()),
     }
 }

@@ -145,7 +145,8 @@ impl Bootstrap {
     ) -> Result<BootstrapNode, String> {
         if !address.starts_with("https://") && !Target::parse(address)?.is_loopback() {
             return Err("its address uses plain HTTP, which would expose the password; to connect anyway, list the \
-             node on the command line".to_owned());
+             node on the command line"
+                .to_owned());
         }
         self.meet(client, address, password, Some(id)).await
     }
@@ -160,7 +161,9 @@ impl Bootstrap {
     ) -> Result<BootstrapNode, String> {
         let origin = origin.trim_end_matches('/').to_owned();
         let info = ask_started(client, &origin, ("GET", "/api/gossip/kem-info"), None).await?.body;
-        let field = |name: &str| info.get(name).cloned().ok_or_else(|| format!("{origin}: the kem-info response has no {name} field"));
+        let field = |name: &str| {
+            info.get(name).cloned().ok_or_else(|| format!("{origin}: the kem-info response has no {name} field"))
+        };
         let text = |name: &str| field(name).map(|value| value.as_str().unwrap_or_default().to_owned());
         let (found, name) = (text("node_id")?, text("name")?);
         if id.is_some_and(|id| id != found) {
@@ -168,7 +171,8 @@ impl Bootstrap {
         }
         let who = json!({ "username": self.user, "password": password });
         let session = ask_started(client, &origin, ("POST", "/api/auth/login"), Some(&who)).await?;
-        let cookie = session.cookie.ok_or_else(|| format!("{origin}: the sign-in response contains no session cookie"))?;
+        let cookie =
+            session.cookie.ok_or_else(|| format!("{origin}: the sign-in response contains no session cookie"))?;
         let seed = json!({
             "node_id": field("node_id")?,
             "kem_public_key_der": field("kem_public_key_der")?,

@@ -23,7 +23,8 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let notices: String = notices(&settings).iter().map(|notice| format!("note: {notice}\n")).collect();
     let flaws = flaws_of_certificate(&settings);
     let warnings: String = flaws.iter().map(|flaw| format!("warning: tls.cert: {flaw}\n")).collect();
-    let verdict = if flaws.is_empty() { "no problems" } else { "the node can start, but its certificate has problems" };
+    let verdict =
+        if flaws.is_empty() { "no problems" } else { "the node can start, but its certificate has problems" };
     print(&format!("{notices}{warnings}{}: {verdict}\n", path.display()))
 }
 
@@ -66,7 +67,8 @@ fn notices(settings: &Settings) -> Vec<String> {
     let users = node::users(settings).unwrap_or_default();
     let administers = |groups: &std::collections::BTreeSet<String>| groups.contains(&settings.admin_group);
     if settings.users_file.is_some() && !users.iter().any(|user| administers(&user.groups)) {
-        let meant = config::meant_admin_group(settings, &users).map(|group| format!("; the file contains the group {group:?}"));
+        let meant = config::meant_admin_group(settings, &users)
+            .map(|group| format!("; the file contains the group {group:?}"));
         let (wanted, meant) = (&settings.admin_group, meant.unwrap_or_default());
         notices.push(format!(
             "no user in users.file belongs to the administrator group {wanted:?} (users.admin_group){meant}"

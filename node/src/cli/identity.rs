@@ -98,9 +98,7 @@ pub(super) fn chosen(key_file: Option<&Path>, prompt: &str) -> Result<Protection
         None => twice(prompt)?,
     };
     match key.is_short() {
-        true => {
-            Err(Failure::Usage("the key is too short to resist guessing: use at least 12 bytes".into()))
-        }
+        true => Err(Failure::Usage("the key is too short to resist guessing: use at least 12 bytes".into())),
         false => Ok(key),
     }
 }

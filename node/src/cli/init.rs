@@ -252,7 +252,8 @@ impl ClusterBasics {
             issuer: Some(args.issuer.clone().unwrap_or(told.1)),
             users: Some(NO_USERS.to_owned().into()),
             whose: "The node joins the cluster at its first start, and uses that cluster's users and cluster \
-             key. Invitations are valid for one hour.".into(),
+             key. Invitations are valid for one hour."
+                .into(),
             note: String::new(),
         })
     }

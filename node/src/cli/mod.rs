@@ -1,11 +1,13 @@
 //! The command line: arguments in, exit code out. Usage and configuration errors exit with 2, failures with 1, changes that too few
 //! nodes hold with 3, and questions whose answer is no with 4.
 
+mod aliases;
 mod ask_password;
 mod backup;
 mod certificate;
 mod cluster;
 mod config_check;
+mod confirm;
 mod identity;
 mod init;
 mod live;
@@ -33,8 +35,9 @@ struct Cli {
     command: Command,
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 success, 1 failure, 2 usage or configuration error, 3 change applied but not replicated \
- as far as --wait requires, 4 access denied (`symbolon why`).";
+const EXIT_CODES: &str = "Exit codes: 0 success, 1 failure, 2 usage or configuration error, \
+                          3 change applied but not replicated as far as --wait requires, \
+                          4 access denied (`symbolon why`).";
 
 #[derive(Subcommand)]
 enum Command {
@@ -118,6 +121,9 @@ impl Failure {
 /// Runs the command of this process.
 pub fn run() -> ExitCode {
     let matches = command().get_matches();
+    if let Err(failure) = confirm::check(&matches) {
+        return finish(Err(failure));
+    }
     let Cli { reach, command } = match Cli::from_arg_matches(&matches) {
         Ok(cli) => cli,
         // The commands of plain collections are not among those of `Cli`.
@@ -131,26 +137,14 @@ pub fn run() -> ExitCode {
     finish(run_command(command, &reach))
 }
 
-/// Aliases such as `add` and `delete` for the verbs of subcommands, as (command, verb, alias).
-const COMMON_VERBS: [(&str, &str, &str); 5] = [
-    ("node", "invite", "add"),
-    ("node", "expel", "delete"),
-    ("key", "rotate", "add"),
-    ("key", "withdraw", "delete"),
-    ("session", "end", "delete"),
-];
-
-/// The whole command line.
-fn command() -> clap::Command {
+/// The whole command line, with all subcommands and aliases.
+pub fn command() -> clap::Command {
     let mut whole = Cli::command().subcommands(live::plain_commands());
-    for (thing, verb, common) in COMMON_VERBS {
-        whole = whole.mut_subcommand(thing, |thing| thing.mut_subcommand(verb, |verb| verb.alias(common)));
-    }
     for (thing, verb, fields) in live::fields_of_commands() {
         whole = whole
             .mut_subcommand(thing, |thing| thing.mut_subcommand(verb, |verb| verb.after_long_help(fields.help())));
     }
-    whole
+    whole.mut_subcommands(|group| confirm::add_flags(aliases::add(group)))
 }
 
 fn run_command(command: Command, reach: &live::Reach) -> Result<(), Failure> {
@@ -233,7 +227,8 @@ fn environment() -> Result<Vec<(String, String)>, Failure> {
     let mut ours = Vec::new();
     for (name, value) in std::env::vars_os() {
         let Some(name) = name.into_string().ok().filter(|name| name.starts_with(config::PREFIX)) else { continue };
-        let value = value.into_string().map_err(|_| Failure::Usage(format!("{name}: the value is not valid UTF-8")))?;
+        let value =
+            value.into_string().map_err(|_| Failure::Usage(format!("{name}: the value is not valid UTF-8")))?;
         ours.push((name, value));
     }
     Ok(ours)

@@ -104,7 +104,8 @@ pub(super) fn print_link(dir: Option<PathBuf>) -> Result<(), Failure> {
     let places: Vec<PathBuf> = dir.map_or_else(|| directories().collect(), |dir| vec![dir]);
     if let Some(dir) = places.iter().find(|dir| waits(dir)) {
         let link = first_start::another_link(dir).map_err(Failure::Failed)?;
-        let idle = || format!("no server is running in {}: run `symbolon serve`, which prints a setup link", shown(dir));
+        let idle =
+            || format!("no server is running in {}: run `symbolon serve`, which prints a setup link", shown(dir));
         return print(&format!("{}\n", *link.ok_or_else(|| Failure::Failed(idle()))?));
     }
     Err(Failure::Failed(match places.iter().find(|dir| dir.join(CONFIG).exists()) {
@@ -113,7 +114,9 @@ pub(super) fn print_link(dir: Option<PathBuf>) -> Result<(), Failure> {
              --group admins`",
             shown(dir)
         ),
-        None => "no server is waiting for setup on this host: run `symbolon serve`, which prints a setup link".to_owned(),
+        None => {
+            "no server is waiting for setup on this host: run `symbolon serve`, which prints a setup link".to_owned()
+        }
     }))
 }
 

@@ -145,7 +145,9 @@ struct Signals {
 impl Signals {
     fn begin(runtime: &Runtime) -> Result<Signals, Failure> {
         let _inside = runtime.enter();
-        let hear = |kind| signal(kind).map_err(|problem| Failure::Failed(format!("cannot install signal handlers: {problem}")));
+        let hear = |kind| {
+            signal(kind).map_err(|problem| Failure::Failed(format!("cannot install signal handlers: {problem}")))
+        };
         let (terminate, interrupt) = (hear(SignalKind::terminate())?, hear(SignalKind::interrupt())?);
         Ok(Signals { terminate, interrupt, hangup: hear(SignalKind::hangup())? })
     }
@@ -176,7 +178,8 @@ impl Process {
         let signals = signals.insert(Signals::begin(runtime)?);
         vacant.settings.socket.clone_from(socket);
         runtime.block_on(async {
-            let open = vacant.open(SetupResponder::new, SetupResponder::for_health_checks).await.map_err(Failure::Failed)?;
+            let open =
+                vacant.open(SetupResponder::new, SetupResponder::for_health_checks).await.map_err(Failure::Failed)?;
             announce(&open, config.parent().unwrap_or(config))?;
             manager.waiting();
             let mut made = std::pin::pin!(open.made());
@@ -185,7 +188,7 @@ impl Process {
                     listeners = &mut made => return Ok(Some(listeners)),
                     _ = signals.terminate.recv() => return Ok(None),
                     _ = signals.interrupt.recv() => return Ok(None),
-                    _ = signals.hangup.recv() => tracing::info!("SIGHUP: nothing to reload, because the node is not set up yet"),
+                    _ = signals.hangup.recv() => tracing::info!("SIGHUP: nothing to reload before setup"),
                 }
             }
         })
@@ -241,10 +244,16 @@ fn announce(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
 /// The socket of http.listen, if the service manager opened it.
 fn opened_socket(settings: &Settings) -> Result<Option<Arc<TcpListener>>, String> {
     let Some(socket) = systemd::socket()? else { return Ok(None) };
-    let address = socket.local_addr().map_err(|problem| format!("cannot read the address of the service manager's socket: {problem}"))?;
+    let address = socket
+        .local_addr()
+        .map_err(|problem| format!("cannot read the address of the service manager's socket: {problem}"))?;
     if !systemd::leads_to(settings.listen, address) {
         let listen = settings.listen;
-        tracing::warn!(%address, %listen, "the service manager's socket does not match http.listen, which local commands use to reach the node");
+        tracing::warn!(
+            %address,
+            %listen,
+            "the service manager's socket does not match http.listen, which local commands use to reach the node"
+        );
     }
     Ok(Some(Arc::new(socket)))
 }
@@ -258,7 +267,10 @@ async fn enter(settings: &Settings, given: Option<&str>) -> Result<(), String> {
         Ok(()) => tracing::info!("joined the cluster"),
         // The node joined long ago and has lost its database, and its service unit still names the invitation.
         Err(problem) if knows_its_peers(settings) => {
-            tracing::warn!(%problem, "--join failed, but the node is already a member and will recover its data from its peers");
+            tracing::warn!(
+                %problem,
+                "--join failed, but the node is already a member and will recover its data from its peers"
+            );
         }
         Err(problem) if given.is_some() => return Err(format!("--join: {problem}")),
         Err(problem) => {
@@ -394,8 +406,10 @@ impl Source {
                     None => return,
                 },
                 renewed = reloader.renewed(CERTIFICATE_INTERVAL) => match renewed {
-                    Ok(()) => tracing::info!("loaded the changed TLS certificate"),
-                    Err(problem) => tracing::warn!(%problem, "cannot load the changed TLS certificate; the previous one remains in use"),
+                    Ok(()) => tracing::info!("loaded the new TLS certificate"),
+                    Err(problem) => {
+                        tracing::warn!(%problem, "cannot load the new TLS certificate; keeping the previous one");
+                    }
                 },
             }
         }
@@ -409,7 +423,7 @@ impl Source {
             Ok(()) => tracing::info!("SIGHUP: configuration and certificates were reloaded"),
             Err(problems) => problems
                 .lines()
-                .for_each(|problem| tracing::error!(%problem, "SIGHUP: reload failed; the previous configuration remains in use")),
+                .for_each(|problem| tracing::error!(%problem, "SIGHUP: reload failed; nothing was changed")),
         }
     }
 

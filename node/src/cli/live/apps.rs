@@ -111,7 +111,9 @@ impl Add {
         let (mut came, mut first) = (Ok(()), None);
         for (suffix, mut profile) in wanted.profiles(&values).map_err(Failure::Usage)? {
             if wanted::leave_out_uncallable(&mut profile) {
-                eprintln!("symbolon: back-channel logout is disabled for this app, because its URL does not use HTTPS");
+                eprintln!(
+                    "symbolon: back-channel logout is disabled for this app, because its URL does not use HTTPS"
+                );
             }
             let (id, dot) = of_suffix(&wanted.id, &suffix);
             let (answer, lag) = register(node, &id, profile, &self.wait).await?;
@@ -193,7 +195,7 @@ async fn register(
     let endpoint = ("POST", "/api/admin/clients");
     let registered = made(node, endpoint, Some(&Value::Object(profile)), wait).await;
     let (answer, came) = registered.map_err(|failure| match failure {
-        Failure::Failed(message) if message.contains("exists already") => Failure::Failed(format!(
+        Failure::Failed(message) if is_duplicate(&message) => Failure::Failed(format!(
             "{message}; choose a different name, for example: symbolon app add {id}-2 … recipe={id}"
         )),
         other => other,
@@ -203,6 +205,11 @@ async fn register(
     }
     clients::warn(&answer);
     Ok((answer, came))
+}
+
+/// Whether a node refused a client because its ID is in use. The wording depends on the node's version.
+fn is_duplicate(message: &str) -> bool {
+    message.contains("already exists") || message.contains("exists already")
 }
 
 /// The further clients that the recipe of an app registered.
@@ -249,7 +256,8 @@ async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<Stri
         values.extend(has_secret.then(|| ("secret".to_owned(), NO_SECRET.to_owned())));
         return print_filled(node, &values, None, &[general(&values, &client)]);
     };
-    let recipe = found(&recipe)?.ok_or_else(|| Failure::Failed(format!("this version of Symbolon has no recipe {recipe}")))?;
+    let recipe =
+        found(&recipe)?.ok_or_else(|| Failure::Failed(format!("this version of Symbolon has no recipe {recipe}")))?;
     let (chosen, _) = choices(&recipe, chosen, Vec::new())?;
     values.extend(chosen);
     values.extend(values::shown_once(&recipe, name));
@@ -333,9 +341,15 @@ fn for_whom(id: &str, app: &Value) -> String {
         app[FOR].as_array().map(|groups| groups.iter().filter_map(Value::as_str).collect());
     let who = match groups.as_deref() {
         None => "All users can access this app".to_owned(),
-        Some([]) => "No user can access this app, because it inherited the access rule of a deleted app with the same ID".to_owned(),
-        Some(groups) => format!("Access is limited to {}, because this app inherited the access rule of a deleted app with the \
-         same ID", groups.join(", ")),
+        Some([]) => {
+            "No user can access this app, because it inherited the access rule of a deleted app with the same ID"
+                .to_owned()
+        }
+        Some(groups) => format!(
+            "Access is limited to {}, because this app inherited the access rule of a deleted app with the \
+         same ID",
+            groups.join(", ")
+        ),
     };
     format!("* {who}. To change that: symbolon app set {id} for=GROUP")
 }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::reach::{RemoteNode, now, segment};
 use super::show::{self, column, field};
+use super::span;
 use crate::cli::Failure;
 
 /// The pause between two requests for new audit lines.
@@ -26,8 +27,8 @@ pub(in crate::cli) struct AuditArgs {
     #[arg(long)]
     subject: Option<String>,
     /// Show only entries newer than this, such as 30m, 24h or 7d. A number without a unit means hours.
-    #[arg(long, value_name = "HOURS")]
-    since: Option<u32>,
+    #[arg(long, value_name = "DURATION", value_parser = span::parse_since)]
+    since: Option<Duration>,
     /// The maximum number of entries. The most recent ones are shown.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1000))]
     limit: u32,
@@ -47,7 +48,7 @@ type Read = (Vec<Value>, Vec<String>);
 
 impl AuditArgs {
     pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
-        let since = self.since.map(|hours| now().seconds().saturating_sub(u64::from(hours) * 3600));
+        let since = self.since.map(|age| now().seconds().saturating_sub(age.as_secs()));
         if self.follow {
             return self.follow(node, since).await;
         }
@@ -56,10 +57,9 @@ impl AuditArgs {
         if node.json {
             return show::json(&Value::Array(lines));
         }
-        let mut columns =
-            vec![field("time"), column("who", "actor"), field("action"), field("subject"), field("outcome")];
+        let mut columns = vec![field("time"), field("actor"), field("action"), field("subject"), field("outcome")];
         if !self.here {
-            columns.insert(1, field("where"));
+            columns.insert(1, column("node", "where"));
         }
         show::table(&columns, &lines.into_iter().map(in_words).collect::<Vec<_>>())
     }
@@ -83,8 +83,7 @@ impl AuditArgs {
         let answer = match node.ask(("GET", &format!("{path}{nodes}")), None).await {
             Err(Failure::Failed(why)) if why.contains("unknown field `nodes`") && self.node.is_none() => {
                 let mut answer = node.ask(("GET", &path), None).await?;
-                answer["silent"] =
-                    json!([{ "name": "the other nodes", "why": "this node runs an older version" }]);
+                answer["silent"] = json!([{ "name": "the other nodes", "why": "this node runs an older version" }]);
                 answer
             }
             answer => answer?,

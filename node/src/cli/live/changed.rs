@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::reach::{self, RemoteNode};
 use super::show::{self, column, field};
+use super::span;
 use crate::cli::Failure;
 
 /// Lines that one request brings.
@@ -18,13 +19,13 @@ const MAX_PAGES: usize = 500;
 #[derive(clap::Args)]
 pub(in crate::cli) struct Since {
     /// List entries that changed within this period, such as 24h or 7d. A number without a unit means hours.
-    #[arg(long = "since", value_name = "HOURS", default_value_t = 720)]
-    hours: u32,
+    #[arg(long = "since", value_name = "DURATION", default_value = "30d", value_parser = span::parse_since)]
+    age: Duration,
 }
 
 /// Entries that changed, according to one node's audit trail.
 pub(super) struct Changed {
-    hours: u32,
+    since_s: u64,
     entries: BTreeMap<String, ChangedSubject>,
     is_whole: bool,
 }
@@ -40,8 +41,8 @@ struct ChangedSubject {
 impl Since {
     /// Reads the trail of a node. Entries that one of the `suspects` wrote, by their ids, come first in the list.
     pub(super) async fn read(&self, node: &RemoteNode, suspects: &[&str]) -> Result<Changed, Failure> {
-        let since = reach::now().seconds().saturating_sub(u64::from(self.hours) * 3600);
-        let mut changed = Changed { hours: self.hours, entries: BTreeMap::new(), is_whole: false };
+        let since = reach::now().seconds().saturating_sub(self.age.as_secs());
+        let mut changed = Changed { since_s: since, entries: BTreeMap::new(), is_whole: false };
         let mut before = String::new();
         for _ in 0..MAX_PAGES {
             let path = format!("/api/admin/audit?limit={PAGE}&since={since}{before}");
@@ -89,7 +90,8 @@ impl Changed {
         if !self.is_whole {
             show::line("This list is incomplete, because the audit log is too long. Use a shorter --since period.")?;
         }
-        show::line(&format!("{} entries changed since {}:", rows.len(), self.hours))?;
+        let since = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(self.since_s));
+        show::line(&format!("{} entries changed since {since}:", rows.len()))?;
         show::table(&[field("entry"), column("last changed", "changed"), column("by", "by"), field("suspect")], &rows)
     }
 }

@@ -98,9 +98,10 @@ pub(super) async fn id_of(node: &RemoteNode, typed: &str) -> Result<String, Fail
         // No client has this name, so it is sent as an id, and the node answers that there is none.
         [] => Ok(typed.to_owned()),
         [one] => Ok((*one).to_owned()),
-        _ => {
-            Err(Failure::Failed(format!("several apps are named {typed}: use the client ID instead ({})", ids.join(" or "))))
-        }
+        _ => Err(Failure::Failed(format!(
+            "several apps are named {typed}: use the client ID instead ({})",
+            ids.join(" or ")
+        ))),
     }
 }
 
@@ -117,9 +118,7 @@ impl ClientCommand {
         };
         let fields = known_fields();
         if fields.is_field(&name) {
-            return Err(Failure::Usage(format!(
-                "the client name is missing: symbolon client add NAME {name}"
-            )));
+            return Err(Failure::Usage(format!("the client name is missing: symbolon client add NAME {name}")));
         }
         let mut profile = fields.new_one(&typed)?;
         profile.insert("client_name".into(), json!(name));
@@ -212,8 +211,7 @@ impl RegisteredClientCommand {
                 let id = id_of(node, &id).await?;
                 let body = known_fields().change(node, &path(&id), &fields).await?;
                 if SECRETS.iter().any(|name| body.get(name).is_some()) {
-                    let right =
-                        "client_id and client_secret cannot be set; to rotate the secret, run `symbolon \
+                    let right = "client_id and client_secret cannot be set; to rotate the secret, run `symbolon \
                          app secret`";
                     return Err(Failure::Usage(right.into()));
                 }
@@ -307,8 +305,6 @@ pub(super) fn warn(answer: &Value) {
         );
     }
     for group in answer["undefined_groups"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-        eprintln!(
-            "symbolon: warning: group {group} does not exist; create it with `symbolon group add {group}`"
-        );
+        eprintln!("symbolon: warning: group {group} does not exist; create it with `symbolon group add {group}`");
     }
 }

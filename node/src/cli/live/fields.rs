@@ -8,8 +8,8 @@ use crate::claim;
 use crate::cli::Failure;
 
 /// The help text for the field arguments of a command.
-pub(super) const HELP: &str = "Fields as name=value. Write a list as comma-separated values or JSON, and change it with name+=value or \
- name-=value. `name=` clears a field";
+pub(super) const HELP: &str = "Fields as name=value. Write a list as comma-separated values or JSON, and change it \
+                               with name+=value or name-=value. `name=` clears a field";
 /// List fields whose values may contain spaces, so only commas separate the values.
 const OF_PHRASES: [&str; 4] = ["contacts", "token_groups", "groups", FOR];
 /// The field that lists who may use an app. An empty list means nobody, so it does not remove the field.
@@ -126,8 +126,9 @@ impl Fields {
         for typed in typed {
             // Unlike other shells, cmd.exe does not strip single quotes.
             let typed = typed.strip_prefix('\'').and_then(|typed| typed.strip_suffix('\'')).unwrap_or(typed);
-            let wrong =
-                || Failure::Usage(format!("{typed:?} is not a valid field: use name=value, such as {}", self.example()));
+            let wrong = || {
+                Failure::Usage(format!("{typed:?} is not a valid field: use name=value, such as {}", self.example()))
+            };
             let (name, value) = typed.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or_else(wrong)?;
             let (name, how) = match (name.strip_suffix('+'), name.strip_suffix('-')) {
                 (Some(name), _) => (name, How::Add),

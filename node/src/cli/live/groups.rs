@@ -37,6 +37,7 @@ pub(in crate::cli) enum GroupCommand {
         wait: WaitArgs,
     },
     /// Add a user to a group.
+    #[command(name = "add-member", alias = "join")]
     Join {
         /// The group name.
         name: String,
@@ -46,6 +47,7 @@ pub(in crate::cli) enum GroupCommand {
         wait: WaitArgs,
     },
     /// Remove a user from a group.
+    #[command(name = "remove-member", alias = "leave")]
     Leave {
         /// The group name.
         name: String,

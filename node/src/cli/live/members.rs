@@ -164,7 +164,10 @@ async fn begin_cluster(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, F
     }
     // Without the cluster file the node finds the key on its disk, and writes the file when it starts again.
     if let Err(problem) = (ClusterFile { key: key.public(), statements: vec![first] }).write(file) {
-        eprintln!("symbolon: cannot write {}: {problem}; the node will write the file at its next start", file.display());
+        eprintln!(
+            "symbolon: cannot write {}: {problem}; the node will write the file at its next start",
+            file.display()
+        );
     }
     Ok(Some(shown))
 }
@@ -185,7 +188,9 @@ async fn leave(node: &RemoteNode) -> Result<(), Failure> {
             }
             _ => {
                 let right = "run `symbolon node renew` first, which requires the cluster key";
-                return Err(Failure::Failed(format!("members{resting} depend on this node for their membership: {right}")));
+                return Err(Failure::Failed(format!(
+                    "members{resting} depend on this node for their membership: {right}"
+                )));
             }
         }
     }
@@ -315,15 +320,17 @@ impl Membership {
         let gone = self.left.iter().chain(&self.put_out).filter(|node| node["listed"] == true);
         let row = |node: &Value| {
             let standing = match node["standing"].as_str() {
-                Some(standing) => standing.replace('_', " "),
-                None => if node["member"] == true { "member" } else { "stranger" }.to_owned(),
+                Some("put_out") => "expelled",
+                None if node["member"] == true => "member",
+                Some("stranger") | None => "not a member",
+                Some(standing) => standing,
             };
             let mut row = node.clone();
             row["standing"] = standing.into();
             row
         };
         let rows: Vec<Value> = self.members.iter().chain(gone).map(row).collect();
-        let by = column("by", "brought_in_by");
+        let by = column("admitted by", "brought_in_by");
         show::table(&[field("name"), field("node_id"), field("address"), column("state", "standing"), by], &rows)
     }
 
@@ -337,7 +344,8 @@ impl Membership {
         let wrong = || {
             Failure::Failed(
                 "wrong cluster key: enter the key that `symbolon init` or the first `symbolon node \
-                 invite` printed".into(),
+                 invite` printed"
+                    .into(),
             )
         };
         key.filter(fits).ok_or_else(wrong)
@@ -369,7 +377,9 @@ fn find<'a>(list: &'a [Value], name: &str) -> Result<&'a Value, Failure> {
     let of = |field: &str| list.iter().filter(|member| member[field] == name).collect::<Vec<_>>();
     match (of("node_id").as_slice(), of("name").as_slice()) {
         ([one], _) | ([], [one]) => Ok(one),
-        (_, []) => Err(Failure::Failed(format!("no current or former member is named {name:?}: see `symbolon node list`"))),
+        (_, []) => {
+            Err(Failure::Failed(format!("no current or former member is named {name:?}: see `symbolon node list`")))
+        }
         (_, several) => {
             let several: Vec<String> = several.iter().map(|member| described(member)).collect();
             Err(Failure::Failed(format!(

@@ -19,6 +19,7 @@ mod recovery;
 mod saved;
 mod settings;
 mod show;
+mod span;
 mod status;
 mod users;
 
@@ -240,7 +241,7 @@ async fn holders(node: &RemoteNode, answer: &Value) -> String {
 async fn check_free(node: &RemoteNode, path: &str, what: &str) -> Result<(), Failure> {
     let answer = node.send(&node.origin, ("GET", path), None).await.map_err(Failure::Failed)?;
     match answer.status {
-        200 => Err(Failure::Failed(format!("{what} already exists; nothing was changed"))),
+        200 => Err(Failure::Failed(format!("{what} already exists (unchanged)"))),
         404 => Ok(()),
         _ => answer.success(&node.origin).map(drop).map_err(Failure::Failed),
     }

@@ -30,23 +30,31 @@ enum What {
 /// A command for each plain collection.
 pub(in crate::cli) fn commands() -> impl Iterator<Item = Clap> {
     Kind::plain().map(|(kind, plain)| {
-        let name = || Arg::new("name").required(true).help(format!("The name of the {}", plain.noun));
+        let (singular, plural) = (plain.noun.replace('-', " "), kind.name.replace('_', " "));
+        let article = if singular.starts_with(['a', 'e', 'i', 'o', 'u']) { "an" } else { "a" };
+        let one = format!("{article} {singular}");
+        let name_help = match plain.noun {
+            OF_CLIENTS => "The ID of the client that the rule applies to".to_owned(),
+            _ => format!("The name of the {singular}"),
+        };
+        let name = Arg::new("name").value_name("NAME").required(true).help(name_help);
         let field = Arg::new("fields").value_name("FIELD").num_args(0..).help(fields::HELP);
+        // `augment_args` overwrites the command's description, so that is set afterwards.
+        let changing = |verb: &'static str, about: String| {
+            WaitArgs::augment_args(Clap::new(verb).arg(name.clone())).about(about)
+        };
         let with_fields = |verb: &'static str, about: String| {
-            WaitArgs::augment_args(Clap::new(verb).about(about).arg(name()).arg(field.clone()))
-                .after_help(Fields::in_schema(&(plain.schema)(), &[]).help())
+            changing(verb, about).arg(field.clone()).after_help(Fields::in_schema(&(plain.schema)(), &[]).help())
         };
         Clap::new(plain.noun)
-            .about(format!("Add, change and list {}", kind.name.replace('_', " ")))
+            .about(format!("Manage {plural}"))
             .subcommand_required(true)
             .arg_required_else_help(true)
-            .subcommand(Clap::new("list").about(format!("List all {}", kind.name)))
-            .subcommand(Clap::new("show").about(format!("Show one {}", plain.noun)).arg(name()))
-            .subcommand(with_fields("add", format!("Add a {}", plain.noun)))
-            .subcommand(with_fields("set", format!("Change fields of a {}, or add it", plain.noun)))
-            .subcommand(WaitArgs::augment_args(
-                Clap::new("delete").about(format!("Delete a {}", plain.noun)).arg(name()),
-            ))
+            .subcommand(Clap::new("list").about(format!("List all {plural}")))
+            .subcommand(Clap::new("show").about(format!("Show {one}")).arg(name.clone()))
+            .subcommand(with_fields("add", format!("Add {one}")))
+            .subcommand(with_fields("set", format!("Change {one}'s fields, creating it if it does not exist")))
+            .subcommand(changing("delete", format!("Delete {one}")))
     })
 }
 
@@ -97,7 +105,10 @@ impl CollectionCommand {
                 if plain.noun == OF_CLIENTS {
                     let client = format!("/api/admin/clients/{}", segment(&name));
                     if node.ask(("GET", &client), None).await.is_err() {
-                        eprintln!("symbolon: warning: this {} refers to client {name}, which does not exist", plain.noun);
+                        eprintln!(
+                            "symbolon: warning: this {} refers to client {name}, which does not exist",
+                            plain.noun
+                        );
                     }
                 }
                 Ok(())

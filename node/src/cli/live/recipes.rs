@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::reach::Reach;
 use super::saved::Saved;
-use super::show::{self, field};
+use super::show::{self, column, field};
 use crate::certificate::CertificateFiles;
 use crate::cli::{Failure, settings};
 use crate::config::Settings;
@@ -42,7 +42,7 @@ impl RecipeCommand {
                 let rows: Vec<Value> = recipes::all().map(row).collect();
                 match reach.json {
                     true => show::json(&rows.into()),
-                    false => show::table(&[field("app"), field("about"), field("tried")], &rows),
+                    false => show::table(&[field("app"), field("about"), column("tested with", "tried")], &rows),
                 }
             }
             RecipeCommand::Show { name } => {

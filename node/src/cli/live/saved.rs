@@ -53,9 +53,14 @@ impl LoginArgs {
         }
         let answer = answer.success(&origin).map_err(Failure::Failed)?;
         if answer.body["admin"] != true && answer.body["helper"] != true {
-            return Err(Failure::Failed(format!("{} is neither an administrator nor a help desk member: sign in as another user with --user", self.user)));
+            return Err(Failure::Failed(format!(
+                "{} is neither an administrator nor a help desk member: sign in as another user with --user",
+                self.user
+            )));
         }
-        let cookie = answer.cookie.ok_or_else(|| Failure::Failed(format!("{origin}: the sign-in response contains no session cookie")))?;
+        let cookie = answer
+            .cookie
+            .ok_or_else(|| Failure::Failed(format!("{origin}: the sign-in response contains no session cookie")))?;
         let place = place()?;
         Saved { origin: origin.clone(), ca, cookie }.write(&place)?;
         show::line(&format!("signed in to {origin} as {}; the session is saved in {}", self.user, place.display()))
@@ -103,6 +108,7 @@ impl Saved {
 fn place() -> Result<PathBuf, Failure> {
     let home = variable("XDG_STATE_HOME").map(PathBuf::from);
     let home = home.or_else(|| variable("HOME").map(|home| Path::new(&home).join(".local/state")));
-    let home = home.ok_or_else(|| Failure::Usage("cannot locate the session file: set HOME or XDG_STATE_HOME".into()))?;
+    let home =
+        home.ok_or_else(|| Failure::Usage("cannot locate the session file: set HOME or XDG_STATE_HOME".into()))?;
     Ok(home.join("symbolon/session.json"))
 }

@@ -90,7 +90,10 @@ pub(super) async fn notes(
     let mut notes = recipe.notes(chosen);
     for role in &recipe.role {
         let group = &chosen[&role.name];
-        notes.push(format!("A member of the group {group} {}. To add one: symbolon group add-member {group} NAME", role.about));
+        notes.push(format!(
+            "A member of the group {group} {}. To add one: symbolon group add-member {group} NAME",
+            role.about
+        ));
     }
     if let Some((path, _)) = authority(reach) {
         let path = path.display();

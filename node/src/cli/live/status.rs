@@ -13,6 +13,9 @@ use crate::client::{Client, Trust};
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_secs(2);
+/// What precedes the reasons and the alarms in a node's state.
+const NOT_READY: &str = "not ready: ";
+const ALARM: &str = ", ALARM: ";
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct StatusArgs {
@@ -61,7 +64,7 @@ impl StatusArgs {
             match node.json {
                 true => show::json(&Value::Array(rows))?,
                 false => {
-                    show::table(&COLUMNS, &rows)?;
+                    show::table(&COLUMNS, &rows.iter().map(table_row).collect::<Vec<_>>())?;
                     for (name, why) in
                         rows.iter().filter_map(|row| Some((text(&row["name"]), row["store"].as_str()?)))
                     {
@@ -85,8 +88,8 @@ impl StatusArgs {
 const COLUMNS: [show::TableColumn; 7] = [
     field("name"),
     field("state"),
-    column("lag", "lag"),
-    column("clock", "clock"),
+    field("lag"),
+    column("clock offset", "clock"),
     column("last contact", "heard"),
     field("version"),
     field("address"),
@@ -94,6 +97,25 @@ const COLUMNS: [show::TableColumn; 7] = [
 
 fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
+}
+
+/// A node's row as the table shows it. Scripts parse the JSON value of `state`, so only the table rewords it.
+fn table_row(row: &Value) -> Value {
+    let mut shown = row.clone();
+    shown["state"] = match text(&row["state"]) {
+        "put out" => "expelled".into(),
+        "no answer" => "unreachable".into(),
+        state => without_repeated_alarms(state).into(),
+    };
+    shown
+}
+
+/// Omits the alarms that a state already lists as reasons for not being ready.
+fn without_repeated_alarms(state: &str) -> String {
+    let Some((readiness, alarms)) = state.split_once(ALARM) else { return state.to_owned() };
+    let reasons: Vec<&str> = readiness.strip_prefix(NOT_READY).unwrap_or_default().split(", ").collect();
+    let alarms: Vec<&str> = alarms.split(", ").filter(|alarm| !reasons.contains(alarm)).collect();
+    if alarms.is_empty() { readiness.to_owned() } else { format!("{readiness}{ALARM}{}", alarms.join(", ")) }
 }
 
 async fn look(node: &RemoteNode) -> Result<(Vec<Value>, Option<IssuerWarning>), Failure> {
@@ -161,12 +183,33 @@ fn said(ready: &Value) -> (String, Value, Value) {
         let names = ready[list].as_array().into_iter().flatten().filter_map(|one| one["name"].as_str());
         names.collect::<Vec<_>>().join(", ")
     };
-    let mut state = if ready["ready"] == true { "ready".into() } else { format!("not ready: {}", names("reasons")) };
+    let mut state = if ready["ready"] == true { "ready".into() } else { format!("{NOT_READY}{}", names("reasons")) };
     let alarms = names("alarms");
     if !alarms.is_empty() {
-        state += &format!(", ALARM: {alarms}");
+        state += &format!("{ALARM}{alarms}");
     }
     let reason = |name: &str| ready["reasons"].as_array()?.iter().find(|one| one["name"] == name);
     let store = reason("store").or_else(|| reason("unconfirmed"));
     (state, ready["version"].clone(), store.map_or(Value::Null, |one| one["detail"].clone()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_table_names_each_problem_once_and_json_keeps_both() {
+        let shown = |reasons: &[&str], alarms: &[&str]| {
+            let named = |names: &[&str]| names.iter().map(|name| json!({ "name": name })).collect::<Vec<_>>();
+            let ready = json!({ "ready": reasons.is_empty(), "reasons": named(reasons), "alarms": named(alarms) });
+            let (state, ..) = said(&ready);
+            (text(&table_row(&json!({ "state": state }))["state"]).to_owned(), state)
+        };
+        let (table, state) = shown(&["unconfirmed"], &["unconfirmed"]);
+        assert_eq!(table, "not ready: unconfirmed");
+        assert_eq!(state, "not ready: unconfirmed, ALARM: unconfirmed");
+        assert_eq!(shown(&["store", "clock"], &["clock", "other"]).0, "not ready: store, clock, ALARM: other");
+        assert_eq!(shown(&[], &["other"]).0, "ready, ALARM: other");
+        assert_eq!(shown(&[], &[]).0, "ready");
+    }
 }

@@ -28,6 +28,8 @@ pub(in crate::cli) enum UserCommand {
         name: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
+        #[command(flatten)]
+        profile: ProfileFlags,
         /// Add the user to this group. Can be repeated.
         #[arg(long, value_name = "GROUP")]
         group: Vec<String>,
@@ -46,6 +48,8 @@ pub(in crate::cli) enum UserCommand {
         name: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
+        #[command(flatten)]
+        profile: ProfileFlags,
         /// Add the user to this group. Can be repeated.
         #[arg(long, value_name = "GROUP")]
         group: Vec<String>,
@@ -71,6 +75,8 @@ pub(in crate::cli) enum UserCommand {
         name: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
+        #[command(flatten)]
+        profile: ProfileFlags,
         /// Read a new password from standard input.
         #[arg(long)]
         password: bool,
@@ -118,6 +124,49 @@ pub(in crate::cli) enum UserCommand {
     Hash,
 }
 
+/// Flags for the most common fields of a user.
+#[derive(clap::Args)]
+pub(in crate::cli) struct ProfileFlags {
+    /// The email address. Same as email=ADDRESS.
+    #[arg(long, value_name = "ADDRESS")]
+    email: Option<String>,
+    /// Mark the email address as verified. Same as email_verified=yes.
+    #[arg(long)]
+    email_verified: bool,
+    /// The display name. Same as name=TEXT.
+    #[arg(long = "name", alias = "display-name", value_name = "TEXT")]
+    display_name: Option<String>,
+    /// The given name. Same as given_name=TEXT.
+    #[arg(long, alias = "first-name", value_name = "TEXT")]
+    given_name: Option<String>,
+    /// The family name. Same as family_name=TEXT.
+    #[arg(long, alias = "last-name", value_name = "TEXT")]
+    family_name: Option<String>,
+}
+
+impl ProfileFlags {
+    /// Appends the flags to the `name=value` arguments. A field that is given both ways is an error.
+    fn merge(self, mut fields: Vec<String>) -> Result<Vec<String>, Failure> {
+        let flags = [
+            ("email", self.email),
+            ("email_verified", self.email_verified.then(|| "yes".to_owned())),
+            ("name", self.display_name),
+            ("given_name", self.given_name),
+            ("family_name", self.family_name),
+        ];
+        for (name, value) in flags {
+            let Some(value) = value else { continue };
+            let flag = name.replace('_', "-");
+            let mut given = fields.iter().filter_map(|field| field.split_once('='));
+            if given.any(|(other, _)| other.replace('_', "-").eq_ignore_ascii_case(&flag)) {
+                return Err(Failure::Usage(format!("--{flag} and {name}=… set the same field: use only one")));
+            }
+            fields.push(format!("{name}={value}"));
+        }
+        Ok(fields)
+    }
+}
+
 /// The fields that user commands accept: the profile, the username, the groups, and a password or its hash.
 pub(in crate::cli) fn known_fields() -> Fields {
     Fields::in_schema(&schema_of::<Profile>(), &["password", "password_hash", "username"]).and_list("groups")
@@ -131,7 +180,8 @@ async fn set_groups(node: &RemoteNode, path: &str, groups: &Value, wait: &WaitAr
     };
     let (known, groups) = (names(&known["groups"]), names(groups));
     let new = groups.iter().filter(|group| !known.contains(group)).map(|group| ("PUT", group, "added the user to"));
-    let old = known.iter().filter(|group| !groups.contains(group)).map(|group| ("DELETE", group, "removed the user from"));
+    let old =
+        known.iter().filter(|group| !groups.contains(group)).map(|group| ("DELETE", group, "removed the user from"));
     for (method, group, way) in new.chain(old) {
         let endpoint = format!("{path}/groups/{}", segment(group));
         change(node, (method, &endpoint), None, wait, &format!("{way} {group}")).await?;
@@ -188,7 +238,9 @@ async fn print_link(node: &RemoteNode, endpoint: &str, note: &str, no_mail: bool
         ));
     };
     match made["mailed_to"].as_str() {
-        Some(address) => eprintln!("{note}This link is being emailed to {address}. It is single-use and expires on {until}:"),
+        Some(address) => {
+            eprintln!("{note}This link is being emailed to {address}. It is single-use and expires on {until}:")
+        }
         None => eprintln!("{note}Share this link only with {user}. It is single-use and expires on {until}:"),
     }
     show::line(link)
@@ -206,23 +258,23 @@ impl UserCommand {
         match self {
             UserCommand::List => list(node, "/api/admin/users", "users", &columns).await,
             UserCommand::Show { name } => one(node, &path(&name)).await,
-            UserCommand::Add { name, fields, group, no_password, wait } => {
-                let mut body = new_user(&name, &fields, group)?;
+            UserCommand::Add { name, fields, profile, group, no_password, wait } => {
+                let mut body = new_user(&name, &profile.merge(fields)?, group)?;
                 if !no_password {
                     body["password"] = json!(&*ask_new_password(&format!("Password for {name}"))?);
                 }
                 let done = format!("added user {}", new_login_name(&name).unwrap_or(name));
                 change(node, ("POST", "/api/admin/users"), Some(&body), &wait, &done).await.map(drop)
             }
-            UserCommand::Invite { name, fields, group, no_mail, wait } => {
-                let body = new_user(&name, &fields, group)?;
+            UserCommand::Invite { name, fields, profile, group, no_mail, wait } => {
+                let body = new_user(&name, &profile.merge(fields)?, group)?;
                 invite(node, &name, &body, &wait, no_mail).await
             }
             UserCommand::Reset { name, no_mail } => {
                 print_link(node, &format!("{}/reset", path(&name)), "", no_mail).await
             }
-            UserCommand::Set { name, fields, password, wait } => {
-                let mut body = known_fields().change(node, &path(&name), &fields).await?;
+            UserCommand::Set { name, fields, profile, password, wait } => {
+                let mut body = known_fields().change(node, &path(&name), &profile.merge(fields)?).await?;
                 let groups = body.as_object_mut().and_then(|body| body.remove("groups"));
                 if password {
                     body["password"] = json!(&*ask_new_password(&format!("Password for {name}"))?);
@@ -322,7 +374,7 @@ fn show_open(open: &Value) -> Result<(), Failure> {
     };
     let lines: Vec<Value> =
         list("sessions").into_iter().map(browser).chain(list("apps").into_iter().map(app)).collect();
-    show::table(&[field("id"), field("what"), field("from"), field("since")], &lines)
+    show::table(&[field("id"), column("client", "what"), field("from"), field("since")], &lines)
 }
 
 fn date(seconds: &Value) -> String {

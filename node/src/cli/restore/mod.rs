@@ -5,7 +5,7 @@ mod trust;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, BufRead, IsTerminal, Write, stdin};
+use std::io::{self, IsTerminal, Write, stdin};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 
 use super::backup::{date, failed};
 use super::identity::{given, opened};
-use super::{Failure, live, print, settings_of};
+use super::{Failure, confirm, live, print, settings_of};
 use crate::backup::{
     ArchiveEntry, Backup, CONFIGURATION, DATABASE, FileOwner, IDENTITY, Manifest, NodeFile, Seal, parts,
 };
@@ -40,7 +40,7 @@ pub(super) struct RestoreArgs {
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
     /// Replace existing files without asking for confirmation. They are renamed, not deleted.
-    #[arg(long)]
+    #[arg(long, short = 'y', visible_alias = "yes")]
     force: bool,
 }
 
@@ -54,7 +54,9 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure
     let database = plan.settings.database();
     // Detect a running node before prompting the operator, whose answer would otherwise be wasted.
     let running = |problem: StoreError| match problem {
-        StoreError::Locked(path) => Failure::Failed(format!("a running node is using {}: stop it first", path.display())),
+        StoreError::Locked(path) => {
+            Failure::Failed(format!("a running node is using {}: stop it first", path.display()))
+        }
         other => failed(other),
     };
     let held = if plan.settings.data_dir.is_dir() { Some(Stopped::take(&database).map_err(running)?) } else { None };
@@ -129,9 +131,10 @@ impl Plan {
         let Manifest { node, name, .. } = &backup.manifest;
         trust::check_owner(parent(place), keys.node(), &backup.manifest)?;
         if !backup.is_by(&keys.gossip_key(), &crypto::production()) {
-            let problem =
-                format!("the backup does not have a valid signature from node {name} ({node}), so it was \
-                 modified: use another backup");
+            let problem = format!(
+                "the backup does not have a valid signature from node {name} ({node}), so it was \
+                 modified: use another backup"
+            );
             return Err(Failure::Failed(problem));
         }
         let mut plan =
@@ -162,16 +165,14 @@ impl Plan {
             return Ok(true);
         }
         let files: String = self.replaced.iter().map(|path| format!("  {}\n", path.display())).collect();
-        let about = format!("{} was created on {}. Restoring it replaces:\n{files}", file.display(), date(manifest.made()));
+        let about =
+            format!("{} was created on {}. Restoring it replaces:\n{files}", file.display(), date(manifest.made()));
         if !stdin().is_terminal() {
             return Err(Failure::Failed(format!(
                 "{about}Pass --force to continue. The existing files are renamed, not deleted"
             )));
         }
-        eprint!("{about}The existing files are renamed, not deleted. Continue?");
-        let mut answer = String::new();
-        stdin().lock().read_line(&mut answer).map_err(failed)?;
-        Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
+        confirm::ask(&format!("{about}The existing files are renamed, not deleted. Continue?"))
     }
 
     /// Writes each file beside its final path, and validates the database. Returns the number of peers in the database.

@@ -1,4 +1,4 @@
-//! `symbolon check golden`: a person signs in at an app and out again. Each step takes place at the next node, so all
+//! `symbolon check sign-in`: a person signs in at an app and out again. Each step takes place at the next node, so all
 //! of it works only if every node accepts what the others issued, and learns what they revoked.
 
 use std::cell::Cell;
@@ -15,9 +15,9 @@ use super::browser::{Browser, error_in};
 use super::id_token::{self, ExpectedClaims};
 use super::report::failed;
 use super::things::{BACK, CheckAppKind, Things, random_text, with_things};
-use super::{Check, CheckedNode, certificate, span};
+use super::{Check, CheckedNode, certificate};
 use crate::cli::Failure;
-use crate::cli::live::reach;
+use crate::cli::live::{reach, span};
 
 /// The pause between two checks whether a node refuses something yet.
 const POLL: Duration = Duration::from_millis(10);
@@ -82,7 +82,9 @@ async fn look_around(check: &Check) -> Result<String, Failure> {
                 check.node.others.ask(&place.origin, ("GET", path), None, None).await?.success(&place.origin)?;
             let told = told.body["issuer"].as_str().ok_or("the discovery document has no issuer")?.to_owned();
             match &issuer {
-                Some(known) if *known != told => Err(format!("the issuer URL is {told} on this node, but {known} on another")),
+                Some(known) if *known != told => {
+                    Err(format!("the issuer URL is {told} on this node, but {known} on another"))
+                }
                 _ => Ok(told),
             }
         };
@@ -148,11 +150,11 @@ impl Golden<'_> {
         let login = [("username", self.things.name.as_str()), ("password", &self.things.password)];
 
         let address = format!("/authorize?{request}");
-        let next =
-            self.step("accepts the authorization request", async |at| browser.open(at, &address).await?.next()).await?;
+        let next = self
+            .step("accepts the authorization request", async |at| browser.open(at, &address).await?.next())
+            .await?;
         let form = self.step("shows the sign-in page", async |at| browser.open(at, &next).await?.form()).await?;
-        let next =
-            self.step("signs the user in", async |at| browser.submit(at, &form, &login).await?.next()).await?;
+        let next = self.step("signs the user in", async |at| browser.submit(at, &form, &login).await?.next()).await?;
         let code = self
             .step("issues an authorization code", async |at| code_in(&browser.open(at, &next).await?.next()?, &state))
             .await?;
@@ -175,7 +177,9 @@ impl Golden<'_> {
         if !scope.split(' ').any(|name| name == self.things.name) {
             return Err(format!("the token's scope {scope:?} does not include {}", self.things.name));
         }
-        let text = |name: &str| answer[name].as_str().map(str::to_owned).ok_or_else(|| format!("the token response has no {name}"));
+        let text = |name: &str| {
+            answer[name].as_str().map(str::to_owned).ok_or_else(|| format!("the token response has no {name}"))
+        };
         Ok(Tokens { id: text("id_token")?, access: text("access_token")?, refresh: text("refresh_token")? })
     }
 
@@ -206,7 +210,7 @@ impl Golden<'_> {
         self.everywhere("reports the token as active", async |place| {
             match self.app.introspect(place, &tokens.access).await? {
                 true => Ok(()),
-                false => Err("it does not".to_owned()),
+                false => Err("the token is inactive".to_owned()),
             }
         })
         .await
@@ -216,7 +220,10 @@ impl Golden<'_> {
     async fn refresh(&self, tokens: &Tokens) -> Result<String, Failure> {
         self.step("refreshes the token", async |place| {
             let answer = self.ask_to_refresh(place, tokens).await?.success()?;
-            answer["access_token"].as_str().map(str::to_owned).ok_or_else(|| "the token response has no access_token".to_owned())
+            answer["access_token"]
+                .as_str()
+                .map(str::to_owned)
+                .ok_or_else(|| "the token response has no access_token".to_owned())
         })
         .await
     }
@@ -267,7 +274,7 @@ impl Golden<'_> {
             for place in open {
                 let problem = match refuses(place).await {
                     Ok(true) => None,
-                    Ok(false) => Some("it does not".to_owned()),
+                    Ok(false) => Some("the token is still accepted".to_owned()),
                     Err(problem) => Some(problem),
                 };
                 match problem {

@@ -10,11 +10,11 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::app::CheckApp;
-use super::span;
 use super::tally::{AnswerProblem, Attempt, Limits, RequestOutcome, Tally};
 use super::things::{CheckAppKind, Interrupts, with_things};
 use super::{Check, CheckedNode};
 use crate::cli::Failure;
+use crate::cli::live::span;
 
 /// The maximum number of token requests in flight. At this limit no new request starts.
 const MAX_OPEN: usize = 256;

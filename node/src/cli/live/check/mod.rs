@@ -8,7 +8,6 @@ mod golden;
 mod id_token;
 mod in_turn;
 mod report;
-mod span;
 mod tally;
 mod things;
 
@@ -29,7 +28,7 @@ pub(in crate::cli) enum CheckCommand {
     ///
     /// A test user signs in to a test app, with each step sent to a different node. Every node must then reject the
     /// revoked tokens.
-    #[command(after_help = EXIT_CODES)]
+    #[command(name = "sign-in", alias = "golden", after_help = EXIT_CODES)]
     Golden {
         #[command(flatten)]
         which: NodeSelection,
@@ -118,7 +117,10 @@ impl NodeSelection {
     fn without_skipped(&self, mut places: Vec<CheckedNode>) -> Result<Vec<CheckedNode>, Failure> {
         if let Some(unknown) = self.skip.iter().find(|name| places.iter().all(|place| place.name != **name)) {
             let names: Vec<&str> = places.iter().map(|place| place.name.as_str()).collect();
-            return Err(Failure::Usage(format!("--skip {unknown}: no such node; the nodes are {}", names.join(", "))));
+            return Err(Failure::Usage(format!(
+                "--skip {unknown}: no such node; the nodes are {}",
+                names.join(", ")
+            )));
         }
         places.retain(|place| !self.skip.contains(&place.name));
         if places.is_empty() { Err(Failure::Usage("--skip excludes every node".into())) } else { Ok(places) }

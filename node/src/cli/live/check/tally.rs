@@ -157,7 +157,10 @@ impl Tally {
                 problems.push(format!("{} reported a valid token as inactive {} times", place.name, node.wrong));
             }
             if node.failures > 0 && !limits.expects_failure {
-                problems.push(format!("{} failed {} times; pass --expect-failover if this was intended", place.name, node.failures));
+                problems.push(format!(
+                    "{} failed {} times; pass --expect-failover if this was intended",
+                    place.name, node.failures
+                ));
             }
         }
         if limits.expects_failure && self.nodes.iter().all(|node| node.failures == 0) {

@@ -60,7 +60,8 @@ pub(super) async fn with_things(
     kind: CheckAppKind,
     act: impl AsyncFnOnce(&Things, &mut Interrupts) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let mut interrupts = Interrupts::listen().map_err(|problem| Failure::Failed(format!("cannot install signal handlers: {problem}")))?;
+    let mut interrupts = Interrupts::listen()
+        .map_err(|problem| Failure::Failed(format!("cannot install signal handlers: {problem}")))?;
     let mut things = Things::new(kind);
     // A signal has to wait until all objects are made: an object can only be removed if it is known.
     let made = check.report.step(&check.home, kind.made(), things.make(check)).await;
@@ -110,7 +111,8 @@ impl Things {
         let mut client = json!({ "client_name": name, "scope": name });
         if self.kind == CheckAppKind::Person {
             self.begin("user", Some(name.clone()));
-            let user = json!({ "username": name, "password": *self.password, "name": "Test user of `symbolon check`" });
+            let user =
+                json!({ "username": name, "password": *self.password, "name": "Test user of `symbolon check`" });
             change(check, ("POST", "/api/admin/users"), &user).await?;
             client["redirect_uris"] = json!([BACK]);
         }
@@ -119,7 +121,8 @@ impl Things {
             check.places.iter().filter(|place| place.id.is_some() && place.origin != check.node.origin).collect();
         let path = format!("/api/admin/clients?wait={}&timeout_ms={}", others.len(), SPREAD.as_millis());
         let made = change(check, ("POST", &path), &client).await?;
-        let text = |name: &str| made[name].as_str().map(str::to_owned).ok_or_else(|| format!("the response has no {name}"));
+        let text =
+            |name: &str| made[name].as_str().map(str::to_owned).ok_or_else(|| format!("the response has no {name}"));
         self.client_secret = text("client_secret")?.into();
         self.begun.last_mut().expect("the client was begun").id = Some(text("client_id")?);
         // A node that has the last change has all earlier ones, too.

@@ -1,0 +1,26 @@
+//! Aliases for subcommands, so that the verbs of other tools work too: `create`, `get`, `ls`, `rm` and others.
+
+use clap::Command;
+
+/// Adds aliases to the subcommands of a group such as `user`.
+pub(super) fn add(group: Command) -> Command {
+    let noun = group.get_name().to_owned();
+    group.mut_subcommands(|verb| {
+        let aliases = aliases(&noun, verb.get_name());
+        verb.visible_aliases(aliases.iter().copied())
+    })
+}
+
+fn aliases(noun: &str, verb: &str) -> &'static [&'static str] {
+    match (noun, verb) {
+        (_, "add") => &["create"],
+        (_, "show") => &["get"],
+        (_, "list") => &["ls"],
+        (_, "set") => &["update"],
+        (_, "delete") => &["rm", "remove"],
+        ("node", "invite") | ("key", "rotate") => &["add", "create"],
+        ("node", "expel") => &["delete", "rm", "remove"],
+        ("key", "withdraw") | ("session", "end") => &["revoke", "delete", "rm", "remove"],
+        _ => &[],
+    }
+}

@@ -1,0 +1,65 @@
+//! Asks for confirmation before a command that cannot be undone, if standard input is a terminal and `--yes` is absent.
+
+use std::io::{self, BufRead, IsTerminal, Write};
+
+use clap::{Arg, ArgAction, ArgMatches, Command};
+
+use super::Failure;
+
+/// The ID and the long name of the flag that skips the question.
+const YES: &str = "yes";
+
+/// How to ask about a destructive command.
+struct Prompt {
+    /// The start of the question, which the names of the affected objects follow.
+    action: String,
+    /// The ID of the argument that names those objects.
+    argument: Option<&'static str>,
+}
+
+/// The prompt of a command, if it is destructive.
+fn prompt(noun: &str, verb: &str) -> Option<Prompt> {
+    let (action, argument) = match (noun, verb) {
+        ("app" | "client", "delete") => (format!("Delete {noun}"), Some("id")),
+        (_, "delete") => (format!("Delete {}", noun.replace('-', " ")), Some("name")),
+        ("user", "reset-factors") => ("Remove all second factors and passkeys of user".into(), Some("name")),
+        ("key", "withdraw") => ("Invalidate all tokens signed with key".into(), Some("kid")),
+        ("node", "expel") => ("Permanently expel".into(), Some("nodes")),
+        ("node", "leave") => ("Permanently remove this node from the cluster".into(), None),
+        ("node", "accept-database") => ("Accept this database, and revoke all sessions and keys".into(), None),
+        _ => return None,
+    };
+    Some(Prompt { action, argument })
+}
+
+/// Adds `--yes` to the destructive subcommands of a group such as `user`.
+pub(super) fn add_flags(group: Command) -> Command {
+    let noun = group.get_name().to_owned();
+    let help = "Do not ask for confirmation. The command asks only if standard input is a terminal";
+    let flag = Arg::new(YES).long(YES).short('y').action(ArgAction::SetTrue).help(help);
+    group.mut_subcommands(|verb| if prompt(&noun, verb.get_name()).is_some() { verb.arg(flag.clone()) } else { verb })
+}
+
+/// Fails if the command requires confirmation and the operator declines.
+pub(super) fn check(matches: &ArgMatches) -> Result<(), Failure> {
+    let Some((noun, matches)) = matches.subcommand() else { return Ok(()) };
+    let Some((verb, matches)) = matches.subcommand() else { return Ok(()) };
+    let Some(Prompt { action, argument }) = prompt(noun, verb) else { return Ok(()) };
+    if matches.get_flag(YES) || !io::stdin().is_terminal() {
+        return Ok(());
+    }
+    let names = argument.and_then(|id| matches.get_many::<String>(id)).into_iter().flatten();
+    let names: Vec<String> = names.map(|name| format!(" {name:?}")).collect();
+    match ask(&format!("{action}{}? This cannot be undone.", names.join(",")))? {
+        true => Ok(()),
+        false => Err(Failure::Failed("canceled; nothing was changed".into())),
+    }
+}
+
+/// Asks a question on standard error. Only `y` and `yes` confirm it.
+pub(super) fn ask(question: &str) -> Result<bool, Failure> {
+    write!(io::stderr(), "{question} [y/N] ").map_err(|e| Failure::Failed(format!("standard error: {e}")))?;
+    let mut answer = String::new();
+    io::stdin().lock().read_line(&mut answer).map_err(|e| Failure::Failed(format!("standard input: {e}")))?;
+    Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
+}
