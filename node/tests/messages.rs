@@ -7,7 +7,7 @@ mod source;
 
 use source::{Literal, Source};
 use symbolon_node::recipes;
-use symbolon_node::texts::{BUILT_IN, Messages, messages};
+use symbolon_node::texts::{Messages, messages, recognize};
 
 /// Where such sentences arise.
 const PLACES: &[&str] = &[
@@ -143,24 +143,21 @@ fn filled(text: &str) -> String {
     })
 }
 
-/// The translated messages of each language that has any.
-fn languages() -> Vec<Messages> {
-    BUILT_IN[1..].iter().map(|(language, _)| Messages::built_in(language)).collect()
+/// Whether the catalog has this sentence, and each message nested in it, in the current wording.
+fn is_current(sentence: &str) -> bool {
+    recognize(sentence).is_some_and(|found| found.is_current()) && Messages::default().say(sentence) == sentence
 }
 
 #[test]
 fn each_message_has_its_translations() {
-    let languages = languages();
-    let is_known = |said: &str| languages.iter().all(|language| language.find(said).is_some());
-    let missing = untranslated(source::project(), is_known);
+    let missing = untranslated(source::project(), is_current);
     let right =
-        "each language of node/texts/messages/ has them; what no page ever says is named in node/tests/messages.rs";
+        "each is the `en` of an entry in node/texts/messages/; node/tests/messages.rs lists what no page shows";
     assert!(missing.is_empty(), "these have no translation:\n{}\nright: {right}", missing.join("\n"));
 }
 
 #[test]
 fn each_sentence_of_a_recipe_has_its_translations() {
-    let languages = languages();
     let mut findings = Vec::new();
     for (name, recipe) in recipes::all() {
         // File names and an app's menu paths are not translated.
@@ -170,7 +167,7 @@ fn each_sentence_of_a_recipe_has_its_translations() {
         let said = said.chain(recipe.role.iter().map(|role| &role.about));
         let said = said.chain(recipe.setting.iter().map(|setting| &setting.place).filter(is_place));
         for sentence in said.filter(|sentence| !sentence.is_empty()) {
-            if !languages.iter().all(|language| language.find(sentence).is_some()) {
+            if !is_current(sentence) {
                 findings.push(format!("node/recipes/{name}.toml: {sentence:?}"));
             }
         }

@@ -11,6 +11,7 @@ use symbolon_node::texts::{BUILT_IN, ENGLISH, Languages, MAX_TEXTS_BYTES, MAX_WI
 use tempfile::TempDir;
 
 use crate::common::{FORM, World, directory, symbolon};
+use crate::message_catalog::{catalog, released};
 
 const GERMAN: &str = r#"
 [common]
@@ -44,6 +45,14 @@ fn problems(name: &str, words: &str) -> String {
     problems.replace(&format!("{}/", dir.path().display()), "")
 }
 
+/// The warnings about a file of texts that loads, without its directory.
+fn warnings(name: &str, words: &str) -> Vec<String> {
+    let (dir, paths) = files(&[(name, words)]);
+    let languages = Languages::read(&paths).expect("the file loads");
+    let directory = format!("{}/", dir.path().display());
+    languages.warnings().iter().map(|warning| warning.to_string().replace(&directory, "")).collect()
+}
+
 async fn page(world: &World, path: &str, accepted: &str) -> String {
     let request = Request::get(path).header("accept-language", accepted).body(Full::default());
     String::from_utf8(world.send(request.expect("a request")).await.body.to_vec()).expect("text")
@@ -53,13 +62,15 @@ async fn page(world: &World, path: &str, accepted: &str) -> String {
 fn the_english_file_has_each_key_that_pages_know_and_no_other() {
     let printed = symbolon(&["config", "texts"]);
     let printed = String::from_utf8(printed.stdout).expect("text");
-    assert!(
-        printed.starts_with(ENGLISH) && printed.contains("\n\"the link has ended\" = \"the link has ended\"\n"),
-        "{printed}"
-    );
+    assert!(printed.starts_with(ENGLISH), "{printed}");
+    let by_key = sentences(&printed);
+    for entry in catalog() {
+        assert_eq!(by_key.get(&format!("messages.{}", entry.id)), Some(&entry.en), "{}", entry.id);
+    }
     let (_dir, paths) = files(&[("en.toml", ENGLISH), ("pt-BR.toml", &printed)]);
     let languages = Languages::read(&paths).expect("a translation begins as a copy");
     assert_eq!(languages.tags().collect::<Vec<_>>(), ["en", "pt-BR", "de", "fr"]);
+    assert!(languages.warnings().is_empty(), "{:?}", languages.warnings());
 }
 
 /// The texts that are identical in English and in another built-in language.
@@ -89,7 +100,8 @@ fn german_and_french_have_each_sentence_in_their_own_words() {
     for (language, same) in SAME {
         let (_, words) = BUILT_IN.iter().find(|(known, _)| known == language).expect("it is built in");
         let (_dir, paths) = files(&[(&format!("{language}.toml"), words)]);
-        Languages::read(&paths).expect("each sentence has the places of the English one");
+        let languages = Languages::read(&paths).expect("each sentence has the places of the English one");
+        assert!(languages.warnings().is_empty(), "{:?}", languages.warnings());
         let translated = sentences(words);
         let lacks = |(key, text): &(&String, &String)| match translated.get(*key) {
             Some(own) => own == *text && !same.split(", ").any(|word| word == own),
@@ -168,20 +180,53 @@ async fn pages_speak_german_and_french_without_any_setting() {
 #[tokio::test]
 async fn an_operator_translates_the_reasons_of_refusals_too() {
     let dir = directory();
-    let italian =
-        "[messages]\n\"the link is not whole, or it is too old\" = \"x\"\n\"{name} is missing\" = \"manca {name}\"\n";
-    std::fs::write(dir.path().join("node/it.toml"), italian).expect("our directory");
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_PAGES__TEXTS", "it.toml")];
-    let world = World::of(dir, &options).await;
-    for (accepted, said) in [("it", "manca client_id"), ("de", "client_id fehlt"), ("en", "client_id is missing")] {
-        let page = page(&world, "/authorize?scope=openid", accepted).await;
-        assert!(page.contains(said), "{accepted}: {page}");
+    let entry = released("{name} is missing");
+    let keys = [("it", entry.id.as_str()), ("es", "{name} is missing"), ("nl", entry.en.as_str())];
+    for (language, key) in keys {
+        let words = format!("[messages]\nnot_in_the_catalog = \"x\"\n{key:?} = \"{language} lacks {{name}}\"\n");
+        std::fs::write(dir.path().join(format!("node/{language}.toml")), words).expect("our directory");
     }
-    let line = |words: &str| problems("it.toml", &format!("[messages]\n{words}\n"));
-    assert!(
-        line("\"nobody says this\" = \"x\"").contains("it.toml:2: messages.\"nobody says this\": unknown message")
+    let config = dir.path().join("node/symbolon.toml");
+    let text = std::fs::read_to_string(&config).expect("init made it");
+    let text = format!("{text}\n[pages]\ntexts = [\"it.toml\", \"es.toml\", \"nl.toml\"]\n");
+    std::fs::write(&config, text).expect("our directory");
+    let world = World::of(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
+    let own = keys.map(|(language, _)| (language, format!("{language} lacks {{name}}")));
+    for (accepted, pattern) in own.into_iter().chain([("de", entry.de.clone()), ("en", entry.en.clone())]) {
+        let page = page(&world, "/authorize?scope=openid", accepted).await;
+        assert!(page.contains(&pattern.replace("{name}", "client_id")), "{accepted}: {page}");
+    }
+    let problem = problems("it.toml", "[messages]\n\"{name} is missing\" = \"manca\"\n");
+    assert!(problem.ends_with("{name} is missing"), "a value is left out");
+}
+
+#[test]
+fn a_file_with_every_released_sentence_loads_without_warnings() {
+    let sentences = catalog().into_iter().filter_map(|entry| entry.released);
+    let section: BTreeMap<String, String> = sentences.map(|sentence| (sentence.clone(), sentence)).collect();
+    assert_eq!(section.len(), 744, "no released sentence is ever added or removed");
+    let words = toml::to_string(&BTreeMap::from([("messages", section)])).expect("TOML");
+    assert_eq!(warnings("it.toml", &words), Vec::<String>::new());
+}
+
+#[test]
+fn unknown_and_duplicate_keys_are_warnings() {
+    let id = released("the link has ended").id;
+    let words = format!(
+        "[sign_in]\nwrnog = \"x\"\n[zzz]\nb = \"x\"\n[messages]\n\"not in the catalog\" = \"x\"\n\
+         {id} = \"x\"\n\"the link has ended\" = \"y\"\n"
     );
-    assert!(line("\"{name} is missing\" = \"manca\"").ends_with("{name} is missing"), "a value is left out");
+    let expected = [
+        "it.toml:2: sign_in.wrnog: unknown key, ignored; did you mean sign_in.wrong?",
+        "it.toml:4: zzz.b: unknown key",
+        "it.toml:6: messages.\"not in the catalog\": unknown message",
+        "it.toml:8: messages.\"the link has ended\": duplicate message",
+    ];
+    let found = warnings("it.toml", &words);
+    assert_eq!(found.len(), expected.len(), "{found:?}");
+    for (warning, start) in found.iter().zip(expected) {
+        assert!(warning.starts_with(start), "{warning}");
+    }
 }
 
 #[test]
@@ -261,38 +306,45 @@ async fn pages_speak_the_language_of_who_asks() {
 #[test]
 fn what_is_wrong_in_a_translation_is_said_with_its_place() {
     let line = |words: &str| problems("de.toml", &format!("[sign_in]\n{words}\n"));
-    assert_eq!(line("wrnog = \"x\""), "de.toml:2: sign_in.wrnog: unknown key; did you mean sign_in.wrong?");
     assert_eq!(
         line("for_app = \"weiter zu {ap}\""),
-        "de.toml:2: sign_in.for_app: {ap} means nothing here: this sentence has {app}"
+        "de.toml:2: sign_in.for_app: unknown placeholder {ap}: this text uses {app}"
     );
     assert_eq!(
         line("for_us = \"{app}\""),
-        "de.toml:2: sign_in.for_us: {app} means nothing here: nothing is filled into this sentence"
+        "de.toml:2: sign_in.for_us: unknown placeholder {app}: this text has no placeholders"
     );
     assert_eq!(line("for_app = \"weiter\""), "de.toml:2: sign_in.for_app: {app} is missing");
     assert_eq!(line("done_lead = \"Weiter\""), "de.toml:2: sign_in.done_lead: <a>…</a> is missing");
     assert_eq!(line("wrong = \"<b>x\""), "de.toml:2: sign_in.wrong: </b> is missing");
-    assert_eq!(line("wrong = \"{app\""), "de.toml:2: sign_in.wrong: \"{app\" has no end");
-    assert_eq!(line("wrong = 1"), "de.toml:2: sign_in.wrong: takes text");
+    assert_eq!(line("wrong = \"{app\""), "de.toml:2: sign_in.wrong: \"{app\" has no closing bracket");
+    assert_eq!(line("wrong = 1"), "de.toml:2: sign_in.wrong: must be a string");
     for mark in ["<script>", "<a href=x>", "</b>", "<b><i>", "{link}", "{}"] {
         let problem = line(&format!("done_lead = \"<a>x</a>{mark}\""));
-        assert!(problem.contains("cannot stand here") || problem.contains("means nothing here"), "{mark}: {problem}");
+        assert!(
+            problem.contains("is not allowed here") || problem.contains("unknown placeholder"),
+            "{mark}: {problem}"
+        );
     }
-    assert_eq!(problems("de.toml", "wrong = \"x\""), "de.toml:1: wrong stands in no section such as [sign_in]");
+    assert_eq!(problems("de.toml", "wrong = \"x\""), "de.toml:1: wrong must be inside a section, such as [sign_in]");
     assert!(problems("de.toml", "\n[sign_in").starts_with("de.toml:2: "), "it is no TOML");
-    assert_eq!(line("a = \"x\"\n[zzz]\nb = \"x\"").lines().count(), 2, "all problems are told at once");
+    assert_eq!(line("for_app = \"x\"\nwrong = \"<b>\"").lines().count(), 2, "all problems are told at once");
     for name in ["german.toml", "de_DE.toml", "d.toml", "de-.toml"] {
         assert_eq!(
             problems(name, ""),
-            format!("{name}: is not named after a language, such as de.toml or pt-BR.toml")
+            format!("{name}: the file name must be a language tag, such as de.toml or pt-BR.toml")
         );
     }
     let (_dir, mut twice) = files(&[("de.toml", ""), ("DE.toml", "")]);
-    assert!(Languages::read(&twice).expect_err("two of one").to_string().contains("is the second file for DE"));
+    assert!(
+        Languages::read(&twice).expect_err("two of one").to_string().contains("already provides the language DE")
+    );
     twice[0].set_file_name("fr.toml");
     assert!(
-        Languages::read(&twice).expect_err("no file").to_string().contains("fr.toml: cannot be read: No such file")
+        Languages::read(&twice)
+            .expect_err("no file")
+            .to_string()
+            .contains("fr.toml: cannot read the file: No such file")
     );
 }
 
@@ -301,7 +353,7 @@ fn words_have_bounds() {
     let longest = usize::try_from(MAX_TEXTS_BYTES).expect("it is small");
     let (_dir, paths) = files(&[("de.toml", &" ".repeat(longest))]);
     Languages::read(&paths).expect("it is just short enough");
-    assert_eq!(problems("de.toml", &" ".repeat(longest + 1)), "de.toml: is longer than 256 KiB");
+    assert_eq!(problems("de.toml", &" ".repeat(longest + 1)), "de.toml: the file is larger than 256 KiB");
     let many =
         |count| parse(Path::new("/s.toml"), &format!("[pages]\ntexts = [{}]\n", "\"de.toml\",".repeat(count)), []);
     many(MAX_LANGUAGES).expect("so many are right");
@@ -316,10 +368,15 @@ fn a_check_of_the_configuration_reads_the_words() {
     let text = std::fs::read_to_string(&config).expect("init made it");
     std::fs::write(&config, format!("{text}\n[pages]\ntexts = [\"de.toml\"]\n")).expect("our directory");
     std::fs::write(dir.path().join("node/de.toml"), "[sign_in]\nwrnog = \"x\"\n").expect("our directory");
-    let checked = symbolon(&["config", "check", "--config", &config.display().to_string()]);
+    let check = || symbolon(&["config", "check", "--config", &config.display().to_string()]);
+    let checked = check();
+    assert_eq!(checked.status.code(), Some(0), "{checked:?}");
+    let printed = String::from_utf8_lossy(&checked.stdout);
+    let is_warning = |line: &str| line.starts_with("warning: ") && line.contains("de.toml:2: sign_in.wrnog: unknown");
+    assert!(printed.lines().any(is_warning), "{checked:?}");
+
+    std::fs::write(dir.path().join("node/de.toml"), "[sign_in]\nfor_app = \"x\"\n").expect("our directory");
+    let checked = check();
     assert_eq!(checked.status.code(), Some(2), "{checked:?}");
-    assert!(
-        String::from_utf8_lossy(&checked.stderr).contains("de.toml:2: sign_in.wrnog: unknown key"),
-        "{checked:?}"
-    );
+    assert!(String::from_utf8_lossy(&checked.stderr).contains("de.toml:2: sign_in.for_app: "), "{checked:?}");
 }

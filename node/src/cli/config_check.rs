@@ -11,6 +11,7 @@ use crate::config::{self, Settings};
 use crate::directory::{self, Ldap};
 use crate::fetch::Fetcher;
 use crate::ports::Clock as _;
+use crate::texts::Languages;
 use crate::tls::JudgedCertificate;
 use crate::{crypto, mail, node, tls};
 
@@ -21,6 +22,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
         return Err(Failure::Usage(problems.join("\n")));
     }
     let notices: String = notices(&settings).iter().map(|notice| format!("note: {notice}\n")).collect();
+    let notices = notices + &language_warnings(&settings);
     let flaws = flaws_of_certificate(&settings);
     let warnings: String = flaws.iter().map(|flaw| format!("warning: tls.cert: {flaw}\n")).collect();
     let verdict = if flaws.is_empty() { "no problems" } else { "the node starts, but look at its certificate" };
@@ -80,6 +82,12 @@ fn notices(settings: &Settings) -> Vec<String> {
         ));
     }
     notices
+}
+
+/// One line for each key in the language files that is ignored.
+fn language_warnings(settings: &Settings) -> String {
+    let Ok(languages) = Languages::read(&settings.pages_texts) else { return String::new() };
+    languages.warnings().iter().map(|warning| format!("warning: {warning}\n")).collect()
 }
 
 fn told<T, E: Display>(outcome: Result<T, E>) -> Option<String> {

@@ -212,6 +212,7 @@ impl Node {
         let has_cluster_file = cluster.is_some();
         let config = replica_config(settings, cluster, &keys, &ports)?;
         let branding = Branding::read(settings)?;
+        branding.languages.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
         let tls = match settings.plain {
             true => None,
             false => Some(tls::server_of(settings)?),

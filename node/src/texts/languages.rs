@@ -13,11 +13,14 @@ pub const MAX_WISHES: usize = 20;
 
 /// The languages that a node offers. English is always included, and comes first.
 #[derive(Clone)]
-pub struct Languages(Vec<Arc<Texts>>);
+pub struct Languages {
+    texts: Vec<Arc<Texts>>,
+    warnings: Vec<Problem>,
+}
 
 impl Default for Languages {
     fn default() -> Languages {
-        Languages::with(Vec::new())
+        Languages::with(Vec::new(), Vec::new())
     }
 }
 
@@ -31,46 +34,57 @@ impl Languages {
     /// Reads one file for each language. A file for a built-in language overrides texts of that language.
     ///
     /// # Errors
-    /// Everything that is wrong in these files.
+    /// Everything that makes one of these files unusable. Unknown keys are only [warnings](Languages::warnings).
     pub fn read(files: &[PathBuf]) -> Result<Languages, TextsError> {
-        let (mut own, mut problems) = (Vec::<Arc<Texts>>::new(), Vec::new());
+        let (mut own, mut problems, mut warnings) = (Vec::<Arc<Texts>>::new(), Vec::new(), Vec::new());
         for path in files {
             match read(path) {
-                Ok(texts) if own.iter().any(|known| known.language.eq_ignore_ascii_case(&texts.language)) => {
+                Ok((texts, _)) if own.iter().any(|known| known.language.eq_ignore_ascii_case(&texts.language)) => {
                     problems.push(Problem {
                         place: ProblemLocation::File { path: path.clone(), line: None },
                         key: None,
-                        message: format!("is the second file for {}: name one", texts.language),
+                        message: format!(
+                            "another file already provides the language {}: list only one",
+                            texts.language
+                        ),
                     });
                 }
-                Ok(texts) => own.push(Arc::new(texts)),
+                Ok((texts, ignored)) => {
+                    own.push(Arc::new(texts));
+                    warnings.extend(ignored);
+                }
                 Err(TextsError(found)) => problems.extend(found),
             }
         }
-        if problems.is_empty() { Ok(Languages::with(own)) } else { Err(TextsError(problems)) }
+        if problems.is_empty() { Ok(Languages::with(own, warnings)) } else { Err(TextsError(problems)) }
     }
 
     /// Combines the operator's languages with the built-in ones. If the operator's only German is `de-CH`, everybody
     /// who asks for German gets `de-CH`.
-    fn with(mut own: Vec<Arc<Texts>>) -> Languages {
+    fn with(mut own: Vec<Arc<Texts>>, warnings: Vec<Problem>) -> Languages {
         let english = own.iter().position(|texts| texts.language.eq_ignore_ascii_case("en"));
         let english = english.map_or_else(|| READY[0].clone(), |at| own.remove(at));
         let others =
             READY[1..].iter().filter(|ready| !own.iter().any(|texts| are_kin(&texts.language, &ready.language)));
         let others = others.cloned().collect();
-        Languages([vec![english], own, others].concat())
+        Languages { texts: [vec![english], own, others].concat(), warnings }
+    }
+
+    /// The keys in the operator's files that are ignored, each with its location and the reason.
+    pub fn warnings(&self) -> &[Problem] {
+        &self.warnings
     }
 
     /// The tags of all languages, English first.
     pub fn tags(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(|texts| texts.language.as_str())
+        self.texts.iter().map(|texts| texts.language.as_str())
     }
 
     /// Chooses the texts for a reader. `asked` is the app's `ui_locales`: space-separated, the preferred language
     /// first. `accepted` is the browser's `Accept-Language` (RFC 9110, section 12.5.4).
     pub(crate) fn choose(&self, asked: &str, accepted: &str) -> Arc<Texts> {
         let asked = asked.split(' ').take(MAX_WISHES).find_map(|tag| self.find(tag));
-        asked.or_else(|| self.accepted(accepted)).unwrap_or(&self.0[0]).clone()
+        asked.or_else(|| self.accepted(accepted)).unwrap_or(&self.texts[0]).clone()
     }
 
     fn accepted(&self, accepted: &str) -> Option<&Arc<Texts>> {
@@ -90,9 +104,9 @@ impl Languages {
     /// The language with this tag, or a wider one: `de` for `de-CH`. Where there is neither, another variant of the
     /// same language: `pt-BR` for `pt`.
     fn find(&self, tag: &str) -> Option<&Arc<Texts>> {
-        let known = |tag: &str| self.0.iter().find(|texts| texts.language.eq_ignore_ascii_case(tag));
+        let known = |tag: &str| self.texts.iter().find(|texts| texts.language.eq_ignore_ascii_case(tag));
         let wider = std::iter::successors(Some(tag), |tag| tag.rsplit_once('-').map(|(wider, _)| wider));
-        wider.clone().find_map(known).or_else(|| self.0.iter().find(|texts| are_kin(&texts.language, tag)))
+        wider.clone().find_map(known).or_else(|| self.texts.iter().find(|texts| are_kin(&texts.language, tag)))
     }
 }
 

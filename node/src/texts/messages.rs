@@ -1,182 +1,158 @@
-//! Messages: sentences that the code and the recipes produce in English. Pages translate them into the reader's
-//! language.
+//! Messages: sentences that the code and the recipes produce in English. Pages show them in the reader's language.
 //!
-//! `node/texts/messages/` has the German and French translations. The English sentence is the key, as in gettext, so
-//! the code that produces a message needs no change. A test lists each message that lacks a translation.
+//! The catalog in `node/texts/messages/` has one entry for each message:
+//!
+//! ```toml
+//! [group_limit_exceeded]
+//! en = "at most {count} groups are allowed"
+//! de = "höchstens {count} Gruppen sind erlaubt"
+//! fr = "{count} groupes au plus sont autorisés"
+//! released = "at most {count} groups"
+//! ```
+//!
+//! * The table name is the message ID: snake_case, and unique across all files. Audit entries and operators' language
+//!   files refer to it, so never change or reuse it.
+//! * `en` is the sentence exactly as the code formats it. It is matched against the code's output at run time, so the
+//!   code that produces a message does not name its ID.
+//! * `released` is the sentence of the releases that had no message IDs, and is absent from later messages. Their audit
+//!   entries, their nodes and language files written for them use it, so never change or remove it.
+//! * All sentences of an entry have the same placeholders. A placeholder's name consists of lowercase letters, and it
+//!   needs literal text beside it. The values of `{what}` and `{problem}` are messages themselves.
+//!
+//! A sentence that matches `en` or `released` yields an ID and arguments, which are rendered in the reader's language,
+//! or else in the current English wording. `node/tests/messages.rs` checks the catalog against the code.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::LazyLock;
 
+use serde_json::Value;
+
+use super::catalog::{CATALOG, NESTED, NOUN, RecognizedMessage, is_name};
 use super::languages::are_kin;
-use super::read;
+use super::pattern::Pattern;
 
-/// The name of the TOML section with messages, in built-in and operators' language files alike.
+/// The name of the TOML section with messages in operators' language files.
 pub(super) const SECTION: &str = "messages";
 
-/// The messages of each language that is built in, but for English.
-pub(super) const BUILT_IN: &[(&str, &str)] =
-    &[("de", include_str!("../../texts/messages/de.toml")), ("fr", include_str!("../../texts/messages/fr.toml"))];
+/// The maximum depth of messages within messages. Text that is nested deeper is left unchanged.
+const MAX_DEPTH: usize = 8;
 
-/// Values that are messages themselves.
-const NESTED: [&str; 2] = ["what", "problem"];
-
-/// The maximum number of colons after which a translatable message is looked for. Names of fields and errors may
-/// precede it.
-const MAX_COLONS: usize = 3;
-
-/// The English sentences.
-static ENGLISH: LazyLock<BTreeSet<String>> = LazyLock::new(|| section(BUILT_IN[0].1).into_keys().collect());
-
-/// The translations of messages into one language, keyed by the English sentence.
+/// The translations of messages into one language. The default has none, and so renders the current English wording.
 #[derive(Default)]
 pub struct Messages {
-    plain: BTreeMap<String, String>,
-    /// The messages that have placeholders. The one with the most literal text comes first.
-    filled: Vec<(Pattern, Pattern)>,
-}
-
-/// A sentence with placeholders, such as `at most {count} groups`.
-struct Pattern {
-    /// The literal text before each placeholder, and after the last one.
-    texts: Vec<String>,
-    names: Vec<String>,
+    /// Keyed by the index of the message in the catalog.
+    translations: BTreeMap<usize, Pattern>,
 }
 
 impl Messages {
     /// The messages of a built-in language, also for its regional variants. Empty for all other languages.
     pub fn built_in(language: &str) -> Messages {
-        Messages::with(language, BTreeMap::new())
+        let entries = CATALOG.entries.iter();
+        let sentences: Vec<&str> = if are_kin("de", language) {
+            entries.map(|entry| entry.text.de.as_str()).collect()
+        } else if are_kin("fr", language) {
+            entries.map(|entry| entry.text.fr.as_str()).collect()
+        } else {
+            Vec::new()
+        };
+        Messages { translations: sentences.into_iter().map(Pattern::parse).enumerate().collect() }
     }
 
     /// The built-in messages of a language, overridden by the operator's own translations.
-    pub(super) fn with(language: &str, own: BTreeMap<String, String>) -> Messages {
-        let known = BUILT_IN.iter().find(|(known, _)| are_kin(known, language));
-        let mut all = known.map(|(_, words)| section(words)).unwrap_or_default();
-        all.extend(own);
-        let (filled, plain) = all.into_iter().partition(|(english, _)| !Pattern::parse(english).names.is_empty());
-        let filled: BTreeMap<String, String> = filled;
-        let mut filled: Vec<_> =
-            filled.iter().map(|(english, own)| (Pattern::parse(english), Pattern::parse(own))).collect();
-        filled.sort_by_key(|(english, _)| std::cmp::Reverse(english.texts.iter().map(String::len).sum::<usize>()));
-        Messages { plain, filled }
+    pub(super) fn with(language: &str, own: BTreeMap<usize, Pattern>) -> Messages {
+        let mut messages = Messages::built_in(language);
+        messages.translations.extend(own);
+        messages
     }
 
-    /// Translates a message into this language. A message without a translation is returned unchanged.
+    /// Renders a message in this language, or in the current English wording if it has no translation. Any other
+    /// text is returned unchanged.
     pub fn say<'a>(&self, english: &'a str) -> Cow<'a, str> {
-        self.find(english).map_or(Cow::Borrowed(english), Cow::Owned)
+        self.say_nested(english, 0, false)
+    }
+
+    /// Renders a stored message by its [record](super::message_record). Without a usable record, this is
+    /// [`Messages::say`] for the English text that was stored with it.
+    pub fn say_recorded<'a>(&self, record: &Value, english: &'a str) -> Cow<'a, str> {
+        match CATALOG.read_record(record) {
+            Some(found) if self.translations.contains_key(&found.entry) => Cow::Owned(self.render(&found, 0)),
+            Some(found) => Cow::Owned(self.find(english).unwrap_or_else(|| Messages::default().render(&found, 0))),
+            None => self.say(english),
+        }
     }
 
     /// The translation of a message, if there is one.
     pub fn find(&self, english: &str) -> Option<String> {
-        if self.plain.is_empty() && self.filled.is_empty() {
+        self.translate(english, 0)
+    }
+
+    /// Considers only translated messages, so that a general pattern in an operator's file also covers the more
+    /// specific sentences that the file omits.
+    fn translate(&self, english: &str, depth: usize) -> Option<String> {
+        if self.translations.is_empty() {
             return None;
         }
-        self.whole(english).or_else(|| self.behind_name(english))
+        let found = CATALOG.recognize(english, |found| self.translations.contains_key(&found.entry))?;
+        Some(self.render(&found, depth))
     }
 
-    fn whole(&self, english: &str) -> Option<String> {
-        let filled = || {
-            let mut known = self.filled.iter();
-            known.find_map(|(pattern, own)| Some(self.fill(own, &pattern.names, &pattern.values(english)?)))
+    fn say_nested<'a>(&self, english: &'a str, depth: usize, is_noun: bool) -> Cow<'a, str> {
+        if depth > MAX_DEPTH {
+            return Cow::Borrowed(english);
+        }
+        // English text is already readable, so it is reworded only if it certainly is a message.
+        let reworded = || {
+            let found = CATALOG.recognize(english, |found| is_noun || !found.is_ambiguous)?;
+            Some(Messages::default().render(&found, depth))
         };
-        self.plain.get(english).cloned().or_else(filled)
+        self.translate(english, depth).or_else(reworded).map_or(Cow::Borrowed(english), Cow::Owned)
     }
 
-    /// Translates a message that begins with the name of a field or an error: `client_name: a text is needed`,
-    /// `subject_token is missing`.
-    fn behind_name(&self, english: &str) -> Option<String> {
-        let is_name = |name: &str| name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
-        let behind = |(at, colon): (usize, &str)| {
-            let (name, rest) = (&english[..at], self.whole(&english[at + colon.len()..])?);
-            let name = if is_name(name) { Cow::Borrowed(name) } else { self.say(name) };
-            Some(format!("{name}{colon}{rest}"))
+    fn render(&self, found: &RecognizedMessage<'_>, depth: usize) -> String {
+        let prefix = match found.prefix.strip_suffix(": ").filter(|name| !is_name(name)) {
+            Some(name) => format!("{}: ", self.say_nested(name, depth + 1, false)),
+            None => found.prefix.to_owned(),
         };
-        let of_field = || {
-            let (name, rest) = english.split_once(' ').filter(|(name, _)| is_name(name))?;
-            Some(format!("{name} {}", self.plain.get(rest)?))
-        };
-        english.match_indices(": ").take(MAX_COLONS).find_map(behind).or_else(of_field)
-    }
-
-    fn fill(&self, own: &Pattern, names: &[String], values: &[&str]) -> String {
-        let value = |name: &String| {
-            let value = names.iter().position(|known| known == name).map_or("", |at| values[at]);
-            if NESTED.contains(&name.as_str()) { self.say(value) } else { Cow::Borrowed(value) }
-        };
-        let ends = own.names.iter().map(value).chain([Cow::Borrowed("")]);
-        own.texts.iter().zip(ends).flat_map(|(text, value)| [text.clone(), value.into_owned()]).collect()
-    }
-}
-
-impl Pattern {
-    fn parse(text: &str) -> Pattern {
-        let (mut texts, mut names, mut rest) = (vec![String::new()], Vec::new(), text);
-        while let Some((before, behind)) = rest.split_once('{') {
-            texts.last_mut().expect("there is one at least").push_str(before);
-            let is_name = |name: &str| !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_lowercase());
-            match behind.split_once('}').filter(|(name, _)| is_name(name)) {
-                Some((name, after)) => {
-                    names.push(name.to_owned());
-                    texts.push(String::new());
-                    rest = after;
-                }
-                // A literal brace, as in JSON, and not a placeholder.
-                None => {
-                    texts.last_mut().expect("there is one at least").push('{');
-                    rest = behind;
-                }
+        let pattern = self.translations.get(&found.entry).unwrap_or(&CATALOG.entries[found.entry].english);
+        let sentence = pattern.fill(|name| {
+            let value = found.arguments.iter().find(|(known, _)| *known == name).map_or("", |(_, value)| *value);
+            if NESTED.contains(&name) {
+                self.say_nested(value, depth + 1, name == NOUN)
+            } else {
+                Cow::Borrowed(value)
             }
-        }
-        texts.last_mut().expect("there is one at least").push_str(rest);
-        Pattern { texts, names }
-    }
-
-    /// Extracts the placeholder values from a sentence that matches this pattern.
-    fn values<'a>(&self, sentence: &'a str) -> Option<Vec<&'a str>> {
-        let [first, middle @ .., last] = &self.texts[..] else { return None };
-        let mut rest = sentence.strip_prefix(first.as_str())?.strip_suffix(last.as_str())?;
-        let mut values = Vec::new();
-        for text in middle {
-            let (value, after) = rest.split_once(text.as_str())?;
-            values.push(value);
-            rest = after;
-        }
-        values.push(rest);
-        values.iter().all(|value| !value.is_empty()).then_some(values)
+        });
+        prefix + &sentence
     }
 }
 
-/// Parses the messages in a built-in language file.
-fn section(words: &str) -> BTreeMap<String, String> {
-    let lines = read::table(words).expect("our messages are TOML");
-    let of_section = |key: String| key.strip_prefix(SECTION)?.strip_prefix('.').map(str::to_owned);
-    lines.into_iter().filter_map(|(key, line)| Some((of_section(key)?, line.text))).collect()
-}
-
-/// The file that operators translate: the texts of the pages, and each message with its English sentence.
+/// The file that operators translate: the texts of the pages, and the ID and English sentence of each message.
 pub fn to_translate() -> String {
-    let keys: BTreeMap<&String, &String> = ENGLISH.iter().map(|english| (english, english)).collect();
-    let messages = BTreeMap::from([(SECTION, keys)]);
-    let messages = toml::to_string(&messages).expect("texts are TOML");
-    format!(
-        "{}\n# Messages: why something was refused, and what is said of apps. On the left stays the English sentence.\n{messages}",
-        super::ENGLISH
-    )
+    let sentences: BTreeMap<&str, &str> =
+        CATALOG.entries.iter().map(|entry| (entry.id.as_str(), entry.text.en.as_str())).collect();
+    let messages = toml::to_string(&BTreeMap::from([(SECTION, sentences)])).expect("texts are TOML");
+    let heading = "# Error messages and app descriptions. Keep the message ID on the left and translate the text.";
+    format!("{}\n{heading}\n{messages}", super::ENGLISH)
 }
 
-/// Each message, in English.
+/// Each message, in its current English wording.
 pub fn messages() -> impl Iterator<Item = &'static str> {
-    ENGLISH.iter().map(String::as_str)
+    CATALOG.entries.iter().map(|entry| entry.text.en.as_str())
 }
 
-/// What is wrong with the translation of a message.
-pub(super) fn problem(english: &str, own: &str) -> Option<String> {
-    if !ENGLISH.contains(english) {
-        return Some("unknown message; `symbolon config texts` prints all of them".to_owned());
+/// Parses an operator's translation of the message with this index in the catalog.
+///
+/// # Errors
+/// The translation's placeholders differ from those of the English sentence.
+pub(super) fn parse_translation(entry: usize, text: &str) -> Result<Pattern, String> {
+    let pattern = Pattern::parse(text);
+    let wanted: BTreeSet<&String> = CATALOG.entries[entry].english.names.iter().collect();
+    let given: BTreeSet<&String> = pattern.names.iter().collect();
+    if let Some(name) = wanted.difference(&given).next() {
+        return Err(format!("{{{name}}} is missing"));
     }
-    let names = |text: &str| Pattern::parse(text).names.into_iter().collect::<BTreeSet<_>>();
-    let (wanted, given) = (names(english), names(own));
-    let missing = wanted.difference(&given).next().map(|name| format!("{{{name}}} is missing"));
-    missing.or_else(|| given.difference(&wanted).next().map(|name| format!("{{{name}}} means nothing here")))
+    if let Some(name) = given.difference(&wanted).next() {
+        return Err(format!("unknown placeholder {{{name}}}: use only the placeholders of the English text"));
+    }
+    Ok(pattern)
 }

@@ -6,14 +6,17 @@
 //! back to English, and fails a test. The compiler notices a key that is not in the list, one that no page uses, and a
 //! missing argument.
 
+mod catalog;
 mod languages;
 mod messages;
+mod pattern;
 mod read;
 mod sentence;
 
 use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
+pub use self::catalog::{RecognizedMessage, message_record, recognize};
 pub use self::languages::{Languages, MAX_WISHES};
 pub use self::messages::{Messages, messages, to_translate};
 pub use self::read::{MAX_TEXTS_BYTES, TextsError};
@@ -52,6 +55,11 @@ impl Texts {
     /// Translates an English message, such as the reason for a refusal.
     pub(crate) fn say<'a>(&self, english: &'a str) -> Cow<'a, str> {
         self.messages.say(english)
+    }
+
+    /// Translates a message from the audit log, by its ID if the entry has one.
+    pub(crate) fn say_recorded<'a>(&self, record: &serde_json::Value, english: &'a str) -> Cow<'a, str> {
+        self.messages.say_recorded(record, english)
     }
 
     /// Formats a number with `digits` decimal places.

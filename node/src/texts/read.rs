@@ -7,7 +7,9 @@ use std::path::Path;
 
 use toml::de::{DeTable, DeValue};
 
+use super::catalog::CATALOG;
 use super::messages::{self, Messages};
+use super::pattern::Pattern;
 use super::sentence::Sentence;
 use super::{KEYS, Texts, built_in};
 use crate::config::{Problem, ProblemLocation};
@@ -29,6 +31,18 @@ pub(super) struct TextEntry {
     at: usize,
 }
 
+/// A problem with one key: its position in the file in bytes, the key, and the description.
+type Finding = (usize, String, String);
+
+/// The problems with the keys of one file.
+#[derive(Default)]
+struct Findings {
+    /// These make the file unusable.
+    errors: Vec<Finding>,
+    /// Keys that are ignored. The file may have been written for another version.
+    warnings: Vec<Finding>,
+}
+
 /// The keys of a file, each with its section.
 ///
 /// # Errors
@@ -40,12 +54,12 @@ pub(super) fn table(text: &str) -> Result<BTreeMap<String, TextEntry>, (usize, S
         let DeValue::Table(table) = table.get_ref() else {
             return Err((
                 section.span().start,
-                format!("{} stands in no section such as [sign_in]", section.get_ref()),
+                format!("{} must be inside a section, such as [sign_in]", section.get_ref()),
             ));
         };
         for (key, value) in table {
             let (at, key) = (key.span().start, format!("{}.{}", section.get_ref(), key.get_ref()));
-            let DeValue::String(text) = value.get_ref() else { return Err((at, format!("{key}: takes text"))) };
+            let DeValue::String(text) = value.get_ref() else { return Err((at, format!("{key}: must be a string"))) };
             lines.insert(key, TextEntry { text: text.to_string(), at });
         }
     }
@@ -53,11 +67,11 @@ pub(super) fn table(text: &str) -> Result<BTreeMap<String, TextEntry>, (usize, S
 }
 
 /// Reads a language file, whose name is the language tag. Missing keys fall back to the built-in translation, or else
-/// to English.
+/// to English. Also returns a warning for each key that is ignored.
 ///
 /// # Errors
 /// Everything that is wrong in the file.
-pub(super) fn read(path: &Path) -> Result<Texts, TextsError> {
+pub(super) fn read(path: &Path) -> Result<(Texts, Vec<Problem>), TextsError> {
     let problem =
         |line, key, message| Problem { place: ProblemLocation::File { path: path.to_owned(), line }, key, message };
     let whole = |message| TextsError(vec![problem(None, None, message)]);
@@ -65,47 +79,72 @@ pub(super) fn read(path: &Path) -> Result<Texts, TextsError> {
         .file_stem()
         .and_then(|name| name.to_str())
         .filter(|name| is_language(name))
-        .ok_or_else(|| whole("is not named after a language, such as de.toml or pt-BR.toml".to_owned()))?;
+        .ok_or_else(|| whole("the file name must be a language tag, such as de.toml or pt-BR.toml".to_owned()))?;
     let mut bytes = Vec::new();
     let file = std::fs::File::open(path).and_then(|file| file.take(MAX_TEXTS_BYTES + 1).read_to_end(&mut bytes));
-    file.map_err(|e| whole(format!("cannot be read: {e}")))?;
+    file.map_err(|e| whole(format!("cannot read the file: {e}")))?;
     if bytes.len() as u64 > MAX_TEXTS_BYTES {
-        return Err(whole(format!("is longer than {} KiB", MAX_TEXTS_BYTES >> 10)));
+        return Err(whole(format!("the file is larger than {} KiB", MAX_TEXTS_BYTES >> 10)));
     }
-    let text = String::from_utf8(bytes).map_err(|_| whole("is no UTF-8".to_owned()))?;
+    let text = String::from_utf8(bytes).map_err(|_| whole("the file is not valid UTF-8".to_owned()))?;
     let line_of = |at: usize| Some(text.as_bytes()[..at].iter().filter(|byte| **byte == b'\n').count() + 1);
     let own = table(&text).map_err(|(at, message)| TextsError(vec![problem(line_of(at), None, message)]))?;
 
-    let is_message =
-        |key: &str| key.strip_prefix(messages::SECTION).and_then(|rest| rest.strip_prefix('.')).is_some();
-    let (said, own): (BTreeMap<_, _>, BTreeMap<_, _>) = own.into_iter().partition(|(key, _)| is_message(key));
-    let said = said.into_iter().map(|(key, line)| (key[messages::SECTION.len() + 1..].to_owned(), line));
-    let said: BTreeMap<String, TextEntry> = said.collect();
-    let wrong = said.iter().filter_map(|(english, line)| {
-        Some((line.at, format!("{}.{english:?}", messages::SECTION), messages::problem(english, &line.text)?))
-    });
-
-    let strange = own.iter().filter(|(key, _)| !KEYS.iter().any(|(known, _)| known == key));
-    let strange = strange.map(|(key, line)| (line.at, key.clone(), unknown(key)));
-    let problems = RefCell::new(strange.chain(wrong).collect::<Vec<_>>());
+    let mut findings = Findings::default();
+    let messages = Messages::with(language, own_messages(&own, &mut findings));
+    for (key, line) in &own {
+        if message_key(key).is_none() && !KEYS.iter().any(|(known, _)| known == key) {
+            findings.warnings.push((line.at, key.clone(), unknown(key)));
+        }
+    }
+    let errors = RefCell::new(findings.errors);
     let others = built_in(language);
-    let messages = Messages::with(language, said.into_iter().map(|(english, line)| (english, line.text)).collect());
     let texts = Texts::made(language, messages, |key, values| {
         let translated = own.get(key).and_then(|line| {
             let parsed = Sentence::parse(&line.text, values);
-            parsed.map_err(|message| problems.borrow_mut().push((line.at, key.to_owned(), message))).ok()
+            parsed.map_err(|message| errors.borrow_mut().push((line.at, key.to_owned(), message))).ok()
         });
         translated.unwrap_or_else(|| others(key, values))
     });
-    let mut problems = problems.into_inner();
-    problems.sort();
-    match problems.is_empty() {
-        true => Ok(texts),
-        false => {
-            let problems = problems.into_iter().map(|(at, key, message)| problem(line_of(at), Some(key), message));
-            Err(TextsError(problems.collect()))
+    let located = |mut found: Vec<Finding>| -> Vec<Problem> {
+        found.sort();
+        found.into_iter().map(|(at, key, message)| problem(line_of(at), Some(key), message)).collect()
+    };
+    let errors = located(errors.into_inner());
+    if errors.is_empty() { Ok((texts, located(findings.warnings))) } else { Err(TextsError(errors)) }
+}
+
+/// The key without its section, if it is in the section of messages.
+fn message_key(key: &str) -> Option<&str> {
+    key.strip_prefix(messages::SECTION)?.strip_prefix('.')
+}
+
+/// The file's translations of messages, by their index in the catalog. If several keys name one message, the first in
+/// the file is used.
+fn own_messages(lines: &BTreeMap<String, TextEntry>, findings: &mut Findings) -> BTreeMap<usize, Pattern> {
+    let mut lines: Vec<(&str, &TextEntry)> =
+        lines.iter().filter_map(|(key, line)| Some((message_key(key)?, line))).collect();
+    lines.sort_by_key(|(_, line)| line.at);
+    let mut translations = BTreeMap::<usize, Pattern>::new();
+    for (key, line) in lines {
+        let finding = |message: &str| (line.at, format!("{}.{key:?}", messages::SECTION), message.to_owned());
+        let Some(entry) = CATALOG.index_of_key(key) else {
+            findings
+                .warnings
+                .push(finding("unknown message, ignored; `symbolon config texts` lists the message IDs"));
+            continue;
+        };
+        match messages::parse_translation(entry, &line.text) {
+            Ok(_) if translations.contains_key(&entry) => {
+                findings.warnings.push(finding("duplicate message, ignored; an earlier key translates it"));
+            }
+            Ok(pattern) => {
+                translations.insert(entry, pattern);
+            }
+            Err(message) => findings.errors.push(finding(&message)),
         }
     }
+    translations
 }
 
 /// Whether this could be the tag of a language (RFC 5646).
@@ -120,7 +159,7 @@ fn is_language(tag: &str) -> bool {
 fn unknown(key: &str) -> String {
     let likeness = KEYS.iter().map(|(known, _)| (strsim::jaro_winkler(key, known), *known));
     match likeness.max_by(|a, b| a.0.total_cmp(&b.0)).filter(|(likeness, _)| *likeness >= MIN_LIKENESS) {
-        Some((_, known)) => format!("unknown key; did you mean {known}?"),
-        None => "unknown key; `symbolon config texts` prints all of them".to_owned(),
+        Some((_, known)) => format!("unknown key, ignored; did you mean {known}?"),
+        None => "unknown key, ignored; `symbolon config texts` lists the valid keys".to_owned(),
     }
 }

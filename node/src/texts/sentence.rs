@@ -178,7 +178,8 @@ impl Sentence {
         let (mut parts, mut html, mut rest) = (Vec::new(), String::new(), text);
         let (mut open, mut missing) = (None, values.to_vec());
         while let Some(at) = rest.find(['{', '<']) {
-            let length = rest[at..].find(['}', '>']).ok_or_else(|| format!("{:?} has no end", &rest[at..]))? + 1;
+            let length =
+                rest[at..].find(['}', '>']).ok_or_else(|| format!("{:?} has no closing bracket", &rest[at..]))? + 1;
             let (before, mark) = (&rest[..at], &rest[at..at + length]);
             rest = &rest[at + length..];
             escape(&mut html, before);
@@ -186,7 +187,10 @@ impl Sentence {
                 Some(name) if name != LINK => name,
                 _ => {
                     html += tag(mark, &mut open).ok_or_else(|| {
-                        format!("{mark} cannot stand here: sentences have <a>…</a>, <b>…</b> and <i>…</i>, one after the other")
+                        format!(
+                            "{mark} is not allowed here: use only <a>…</a>, <b>…</b> and <i>…</i>, \
+                             without nesting"
+                        )
                     })?;
                     if mark != "<a>" {
                         continue;
@@ -250,7 +254,7 @@ fn shown(name: &str) -> String {
 fn unknown(name: &str, values: &[&str]) -> String {
     let known: Vec<String> = values.iter().map(|name| shown(name)).collect();
     match known.is_empty() {
-        true => format!("{} means nothing here: nothing is filled into this sentence", shown(name)),
-        false => format!("{} means nothing here: this sentence has {}", shown(name), known.join(" and ")),
+        true => format!("unknown placeholder {}: this text has no placeholders", shown(name)),
+        false => format!("unknown placeholder {}: this text uses {}", shown(name), known.join(" and ")),
     }
 }
