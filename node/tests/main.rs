@@ -43,6 +43,7 @@ mod invited;
 mod lost_files;
 mod mail;
 mod members;
+mod message_catalog;
 mod messages;
 mod metrics;
 mod mtls;

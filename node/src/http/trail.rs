@@ -20,6 +20,7 @@ use super::routing::{Routes, get};
 use super::trails::{self, TrailRequest};
 use super::{ApiError, App};
 use crate::ports::Past;
+use crate::texts::{Messages, message_record};
 
 /// Lines about refusals in one burst, and the milliseconds after which there is room for one more.
 const REFUSALS: (u64, u64) = (100, 100);
@@ -30,6 +31,45 @@ const REQUESTS: (u64, u64) = (50, 1000);
 const HOUR_MS: u64 = 3_600_000;
 /// The most lines in one answer.
 pub(super) const MAX_LINES: usize = 1000;
+
+/// The key in an entry's `details` for the message ID and arguments of its refusal.
+pub(super) const MESSAGE_DETAIL: &str = "message";
+
+/// The error codes of OAuth and its extensions. In the audit trail, a code precedes its description.
+const ERRORS: [&str; 21] = [
+    "access_denied",
+    "expired_token",
+    "invalid_authorization_details",
+    "invalid_client",
+    "invalid_client_metadata",
+    "invalid_dpop_proof",
+    "invalid_grant",
+    "invalid_redirect_uri",
+    "invalid_request",
+    "invalid_request_object",
+    "invalid_scope",
+    "invalid_session",
+    "invalid_target",
+    "invalid_token",
+    "request_uri_not_supported",
+    "slow_down",
+    "temporarily_unavailable",
+    "unauthorized_client",
+    "unsupported_grant_type",
+    "unsupported_response_type",
+    "use_dpop_nonce",
+];
+
+/// Splits the reason for a refusal into its OAuth error code, which may be empty, and its description.
+pub(super) fn split_error_code(refused: &str) -> (&str, &str) {
+    refused.split_once(": ").filter(|(code, why)| ERRORS.contains(code) && !why.is_empty()).unwrap_or(("", refused))
+}
+
+/// The reason for a refusal as this version words it. An older version may have recorded it.
+pub(super) fn in_current_wording(refused: &str) -> String {
+    let (_, why) = split_error_code(refused);
+    format!("{}{}", &refused[..refused.len() - why.len()], Messages::default().say(why))
+}
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/api/admin/audit", get(list))
@@ -114,8 +154,10 @@ impl App {
             self.handle.note(&line, self.now());
         }
         let (actor, refused) = (actor.to_string(), Some(why.to_owned()));
+        let message = message_record(split_error_code(why).1);
+        let details = message.into_iter().map(|message| (MESSAGE_DETAIL.to_owned(), message)).collect();
         self.handle.note(
-            &AuditEntry { actor, action: action.into(), subject, refused, ..AuditEntry::default() },
+            &AuditEntry { actor, action: action.into(), subject, refused, details, ..AuditEntry::default() },
             self.now(),
         );
     }

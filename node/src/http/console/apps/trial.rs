@@ -23,6 +23,7 @@ use crate::http::console::people::why;
 use crate::http::people::{go, render};
 use crate::http::read::{self, Named, Wait};
 use crate::http::routing::{Routes, get};
+use crate::http::trail::in_current_wording;
 use crate::http::trails::{self, TrailRequest};
 use crate::texts::Words;
 
@@ -127,8 +128,8 @@ async fn explain<'a>(
             is_own: true,
         });
     }
-    let cause = Cause::of(told);
-    let exact = Some(Refusal::of(&console.app.text, told));
+    let cause = Cause::of(&in_current_wording(told));
+    let exact = Some(Refusal::of(&console.app.text, line));
     (!cause.is_mended(app.1)).then(|| FailedTrial { at, trouble: cause.explain(console, app), exact, is_own: true })
 }
 
@@ -150,9 +151,9 @@ async fn stranger<'a>(
         let is_known = line["subject"].as_str().is_some_and(|id| view.get::<Client>(id).is_some());
         line["refused"].is_string() && !is_known
     })?;
-    let (named, told) = (line["subject"].as_str().unwrap_or_default(), line["refused"].as_str().unwrap_or_default());
+    let named = line["subject"].as_str().unwrap_or_default();
     let trouble = Trouble::unknown_id(console, app, named);
-    let exact = Some(Refusal::of(&console.app.text, told));
+    let exact = Some(Refusal::of(&console.app.text, line));
     Some(FailedTrial { at: frame.time(moment(line)), trouble, exact, is_own: false })
 }
 

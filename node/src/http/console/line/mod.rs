@@ -12,33 +12,9 @@ use symbolon_core::time::Wall;
 
 use super::cluster::clock;
 use crate::http::node_name::name_of;
+use crate::http::trail::{MESSAGE_DETAIL, split_error_code};
 use crate::ports::BY_SUBJECT;
 use crate::texts::{Texts, Words};
-
-/// The error codes of OAuth and its extensions. In the audit trail, a code precedes its description.
-const ERRORS: [&str; 21] = [
-    "access_denied",
-    "expired_token",
-    "invalid_authorization_details",
-    "invalid_client",
-    "invalid_client_metadata",
-    "invalid_dpop_proof",
-    "invalid_grant",
-    "invalid_redirect_uri",
-    "invalid_request",
-    "invalid_request_object",
-    "invalid_scope",
-    "invalid_session",
-    "invalid_target",
-    "invalid_token",
-    "request_uri_not_supported",
-    "slow_down",
-    "temporarily_unavailable",
-    "unauthorized_client",
-    "unsupported_grant_type",
-    "unsupported_response_type",
-    "use_dpop_nonce",
-];
 
 /// One line.
 pub(super) struct AuditRow {
@@ -109,7 +85,7 @@ impl Teller<'_> {
             who,
             from,
             what: self.sentence(&deed, refused.is_some()),
-            refused: refused.map(|told| Refusal::of(self.text, told)),
+            refused: refused.map(|_| Refusal::of(self.text, line)),
             why_page: refused.and_then(|_| self.why_page(&deed)),
             place: word("where").to_owned(),
         }
@@ -338,13 +314,14 @@ impl Teller<'_> {
 
 impl Refusal {
     /// Parses a refusal from the audit trail: an error code, a description, or both.
-    pub(super) fn of(text: &Texts, told: &str) -> Refusal {
-        let (words, code) = match (barred_in_words(text, told), told.split_once(": ")) {
-            (Some(words), _) => (words.into_owned(), told),
-            (None, Some((code, why))) if ERRORS.contains(&code) && !why.is_empty() => {
-                (Words::with_code(&text.say(why)), code)
+    pub(super) fn of(text: &Texts, line: &Value) -> Refusal {
+        let told = line["refused"].as_str().unwrap_or_default();
+        let (words, code) = match barred_in_words(text, told) {
+            Some(words) => (words.into_owned(), told),
+            None => {
+                let (code, why) = split_error_code(told);
+                (Words::with_code(&text.say_recorded(&line["details"][MESSAGE_DETAIL], why)), code)
             }
-            (None, _) => (Words::with_code(&text.say(told)), ""),
         };
         Refusal { words, code: code.to_owned() }
     }

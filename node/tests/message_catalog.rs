@@ -1,0 +1,197 @@
+//! The message catalog is consistent, and renders current, released and recorded messages in the reader's language.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use hyper::Request;
+use serde::Deserialize;
+use serde_json::json;
+use symbolon_core::time::Wall;
+use symbolon_core::wire::audit::AuditEntry;
+use symbolon_node::texts::{Messages, message_record, messages, recognize};
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::{World, directory};
+
+/// One message, as the catalog's files have it.
+#[derive(Deserialize)]
+pub struct Entry {
+    #[serde(default)]
+    pub id: String,
+    pub en: String,
+    pub de: String,
+    pub fr: String,
+    pub released: Option<String>,
+}
+
+impl Entry {
+    /// The current English sentence, and the released one.
+    fn wordings(&self) -> impl Iterator<Item = &String> {
+        [&self.en].into_iter().chain(&self.released)
+    }
+}
+
+/// The entries of all files of the catalog.
+pub fn catalog() -> Vec<Entry> {
+    let mut entries = Vec::new();
+    for file in std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("texts/messages")).expect("a directory")
+    {
+        let path = file.expect("a file").path();
+        let text = std::fs::read_to_string(&path).expect("text");
+        let tables: BTreeMap<String, Entry> =
+            toml::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+        entries.extend(tables.into_iter().map(|(id, entry)| Entry { id, ..entry }));
+    }
+    entries
+}
+
+/// The entry with this released sentence. Unlike the current wording, that sentence never changes.
+pub fn released(sentence: &str) -> Entry {
+    let entry = catalog().into_iter().find(|entry| entry.released.as_deref() == Some(sentence));
+    entry.unwrap_or_else(|| panic!("no entry has released = {sentence:?}"))
+}
+
+fn placeholders(sentence: &str) -> BTreeSet<&str> {
+    let names = sentence.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
+    names.filter(|name| !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_lowercase())).collect()
+}
+
+/// The sentence with a different value for each placeholder.
+fn filled(sentence: &str) -> String {
+    let fill = |text: String, name: &str| text.replace(&format!("{{{name}}}"), &format!("<{name}>"));
+    placeholders(sentence).into_iter().fold(sentence.to_owned(), fill)
+}
+
+#[test]
+fn ids_are_snake_case_and_no_key_names_two_messages() {
+    let entries = catalog();
+    assert_eq!(entries.len(), messages().count(), "node/src/texts/catalog.rs lists every file");
+    let mut keys = BTreeSet::new();
+    for entry in &entries {
+        let is_word = |word: &str| {
+            !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
+        };
+        assert!(entry.id.split('_').all(is_word), "{} is not snake_case", entry.id);
+        for key in entry.wordings().chain([&entry.id]).collect::<BTreeSet<_>>() {
+            assert!(keys.insert(key), "{}: another entry has {key:?} as its ID or sentence", entry.id);
+        }
+    }
+}
+
+#[test]
+fn all_sentences_of_an_entry_have_the_same_placeholders() {
+    for entry in catalog() {
+        for sentence in entry.wordings().chain([&entry.de, &entry.fr]) {
+            assert!(!sentence.is_empty(), "{} has an empty sentence", entry.id);
+            assert_eq!(placeholders(sentence), placeholders(&entry.en), "{}: {sentence}", entry.id);
+        }
+    }
+}
+
+#[test]
+fn current_and_released_sentences_resolve_to_their_own_entry() {
+    let (german, french) = (Messages::built_in("de-CH"), Messages::built_in("fr"));
+    for entry in catalog() {
+        for wording in entry.wordings() {
+            let sentence = filled(wording);
+            let found = recognize(&sentence).map(|found| (found.id(), found.is_current()));
+            assert_eq!(found, Some((entry.id.as_str(), *wording == entry.en)), "{sentence}");
+            assert_eq!(german.say(&sentence), filled(&entry.de), "{}", entry.id);
+            assert_eq!(french.say(&sentence), filled(&entry.fr), "{}", entry.id);
+        }
+    }
+}
+
+#[test]
+fn english_shows_the_current_wording() {
+    let english = Messages::built_in("en");
+    for entry in catalog() {
+        let current = filled(&entry.en);
+        assert_eq!(english.say(&current), current, "{}", entry.id);
+        // A shorter sentence without placeholders could be unrelated text.
+        let is_distinctive = |old: &&String| old.contains('{') || old.split(' ').count() > 2;
+        if let Some(old) = entry.released.as_ref().filter(is_distinctive) {
+            assert_eq!(english.say(&filled(old)), current, "{}", entry.id);
+        }
+    }
+}
+
+#[test]
+fn english_text_that_resembles_a_short_message_is_unchanged() {
+    let english = Messages::built_in("en");
+    for text in ["the key to the shed is missing", "takes a long time", "Old games", "our client", "a: Short notes"] {
+        assert!(recognize(text).is_some(), "{text}");
+        assert_eq!(english.say(text), text);
+    }
+}
+
+#[test]
+fn nested_messages_and_prefixes_are_rendered() {
+    let (outer, inner) = (released("the passkey was not accepted: {problem}"), released("a text is needed"));
+    let (missing, noun) = (released("there is no {what} \"{name}\""), released("cluster key"));
+    for (language, outer, inner, missing, noun) in
+        [("en", &outer.en, &inner.en, &missing.en, &noun.en), ("de", &outer.de, &inner.de, &missing.de, &noun.de)]
+    {
+        let messages = Messages::built_in(language);
+        assert_eq!(messages.say("client_name: a text is needed"), format!("client_name: {inner}"));
+        assert_eq!(messages.say("the passkey was not accepted: a text is needed"), outer.replace("{problem}", inner));
+        let expected = missing.replace("{what}", noun).replace("{name}", "a text is needed");
+        assert_eq!(messages.say("there is no cluster key \"a text is needed\""), expected, "names stay as they are");
+    }
+}
+
+#[test]
+fn nesting_has_a_limit() {
+    let sentence = "unavailable: ".repeat(10_000) + "a text is needed";
+    assert!(Messages::built_in("de").say(&sentence).ends_with("unavailable: a text is needed"));
+}
+
+#[test]
+fn record_is_preferred_unless_it_is_unusable() {
+    let (entry, german) = (released("at most {count} characters"), Messages::built_in("de"));
+    let sentence = format!("client_name: {}", entry.en.replace("{count}", "80"));
+    let record = message_record(&sentence).expect("it is a message");
+    assert_eq!(record, json!({ "id": entry.id, "args": { "count": "80" }, "prefix": "client_name: " }));
+    let expected = format!("client_name: {}", entry.de.replace("{count}", "80"));
+    assert_eq!(german.say_recorded(&record, "another wording"), expected);
+    assert_eq!(Messages::built_in("en").say_recorded(&record, "another wording"), sentence);
+    for unusable in [json!(null), json!(7), json!({ "id": "of_a_newer_version" }), json!({ "id": entry.id })] {
+        assert_eq!(german.say_recorded(&unusable, &sentence), expected, "{unusable}");
+    }
+    assert_eq!(message_record("in_no_group"), None);
+}
+
+#[tokio::test]
+async fn audit_log_records_message_ids_and_translates_entries_without_one() {
+    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+    let world = World::of(directory(), &options).await;
+    world.login("alice", "alice123").await.expect(200);
+    world.json("PUT", "/api/admin/users/bob/groups/absent", None).await.expect(404);
+    let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let line = log["lines"].as_array().expect("lines").iter().find(|line| line["refused"].is_string());
+    let (line, entry) = (line.expect("a refusal"), released("there is no {what} \"{name}\""));
+    let arguments = json!({ "what": released("group").en, "name": "absent" });
+    assert_eq!(line["details"]["message"], json!({ "id": entry.id, "args": arguments }), "{line}");
+
+    // One entry as a release without IDs stored it, and one whose text only its ID explains.
+    let (old, by_id) = (released("the link has ended"), released("a text is needed"));
+    let at = Wall(line["at_ms"].as_u64().expect("a time"));
+    let mut stored = AuditEntry { actor: "user bob".into(), action: "use_link".into(), ..AuditEntry::default() };
+    stored.refused = Some("invalid_grant: the link has ended".into());
+    world.node.handle.note(&stored, at);
+    stored.refused = Some("wording of another version".into());
+    stored.details.insert("message".into(), json!({ "id": by_id.id }));
+    world.node.handle.note(&stored, at);
+
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await;
+    for (language, sentences) in [("en", [&old.en, &by_id.en]), ("de", [&old.de, &by_id.de])] {
+        let request = Request::get("/ui/audit").header("accept-language", language);
+        let page = html(&alice.send(request, String::new()).await.expect(200));
+        let page = page.replace("&#39;", "'").replace("&#34;", "\"").replace("<code>", "`").replace("</code>", "`");
+        for sentence in sentences {
+            assert!(page.contains(sentence.as_str()), "{sentence:?} is missing: {page}");
+        }
+        assert!(!page.contains("wording of another version"), "{page}");
+    }
+}
