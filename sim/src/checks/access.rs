@@ -33,7 +33,7 @@ impl Check for Access {
                 for one in end.nodes.iter().filter(|one| !end.plan.is_older(one.node)) {
                     if let Some(what) = what_it_gives(one, client, sessions, &grants) {
                         let (there, here) = (end.name(logged.node), end.name(one.node));
-                        bail!("{user} was shut out of an app on {there}, and {here} {what}");
+                        bail!("{user} lost access to an app on {there}, but {here} {what}");
                     }
                 }
             }
@@ -68,12 +68,12 @@ fn what_it_gives(
     grants: &[LoggedGrant<'_>],
 ) -> Option<&'static str> {
     if client.is_some_and(|client| sessions.iter().any(|session| on.gives_code(client, session))) {
-        return Some("gives a code for them");
+        return Some("still issues a code for that user");
     }
     if grants.iter().any(|grant| grant.is_refreshed(on)) {
-        return Some("refreshes what it has of them");
+        return Some("still refreshes the app's tokens for that user");
     }
-    grants.iter().any(|grant| grant.is_served(on)).then_some("tells it who they are")
+    grants.iter().any(|grant| grant.is_served(on)).then_some("still accepts the app's access token for that user")
 }
 
 /// True if no step of the plan lets the user, or everybody, in again after this time, or deletes the user, so that

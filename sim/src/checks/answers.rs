@@ -27,7 +27,7 @@ impl Check for Answers {
             }
             Observation::Answered { call, .. } => {
                 let is_open = self.open.remove(&(moment.node, *call)).is_some();
-                ensure!(is_open, "call {} is answered, and nobody waits for it", call.0);
+                ensure!(is_open, "call {} received a response although it was not pending", call.0);
             }
             Observation::Ended => self.open.retain(|(node, _), _| *node != moment.node),
             _ => {}
@@ -38,7 +38,7 @@ impl Check for Answers {
     fn end(&mut self, end: &End<'_>, _: &Log) -> Result<()> {
         for ((node, call), since) in self.open.iter().filter(|(_, since)| **since + PATIENCE_MS < end.at_ms) {
             if let Some(here) = end.find(|one| one.node == *node) {
-                bail!("call {} of {since} ms at {here} was never answered", call.0);
+                bail!("call {}, sent to {here} at {since} ms, never received a response", call.0);
             }
         }
         Ok(())

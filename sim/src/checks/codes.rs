@@ -21,7 +21,7 @@ impl Check for Redemptions {
         match (grants.next(), grants.next()) {
             (Some(first), Some(_)) if is_strict => {
                 let first = &moment.plan.nodes[first.by];
-                bail!("a code gave tokens here, and on {first} before, though codes are strict")
+                bail!("a code was redeemed here and earlier on {first}, although codes are strict")
             }
             _ => Ok(()),
         }
@@ -36,10 +36,10 @@ impl Check for Redemptions {
             for (grant, one) in grants.iter().flat_map(|grant| end.nodes.iter().map(move |one| (grant, one))) {
                 let (by, here) = (end.name(grant.by), end.name(one.node));
                 if is_stolen && grant.is_served(one) {
-                    bail!("a code was redeemed twice, and {here} still serves the token that {by} gave");
+                    bail!("a code was redeemed twice, but {here} still accepts the token that {by} issued");
                 }
                 if let Some(why) = why.filter(|_| grant.is_refreshed(one)) {
-                    bail!("{why}, and {here} still refreshes what {by} gave");
+                    bail!("{why}, but {here} still accepts the refresh token that {by} issued");
                 }
             }
         }
@@ -51,7 +51,7 @@ impl Check for Redemptions {
 fn ending(end: &End<'_>, log: &Log, code: &str) -> Option<&'static str> {
     let code = log.code(code)?;
     if !code.how.offline && log.logout(code.session).is_some_and(|logout| log.is_known(end, logout.node)) {
-        return Some("a person signed out");
+        return Some("the user signed out");
     }
     let user = log.user(code.session)?;
     let takes_back = |logged: &Logged| match &logged.call {
@@ -60,5 +60,5 @@ fn ending(end: &End<'_>, log: &Log, code: &str) -> Option<&'static str> {
     };
     let is_over =
         |logged: &Logged| takes_back(logged) && code.at_ms < logged.asked_ms && log.is_known(end, logged.node);
-    log.calls().any(is_over).then_some("a person took back what an app may")
+    log.calls().any(is_over).then_some("the user revoked consent")
 }

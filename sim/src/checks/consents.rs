@@ -24,7 +24,7 @@ impl Check for Consents {
         if how.allows || !asks(moment.plan, how) || moment.plan.steps().any(allows) {
             return Ok(());
         }
-        bail!("client {} got code {}, and nobody allowed it", how.client, how.code)
+        bail!("client {} received code {} without the user's consent", how.client, how.code)
     }
 
     fn end(&mut self, end: &End<'_>, log: &Log) -> Result<()> {
@@ -45,14 +45,14 @@ impl Check for Consents {
             let holds = end.find(|one| one.view.consent(user, client).is_some());
             if let Some(here) = holds.filter(|_| !may_be_allowed_since(end.plan, logged.asked_ms, is_before)) {
                 let there = end.name(logged.node);
-                bail!("{user} took back on {there} what an app may, and {here} goes by it");
+                bail!("{user} revoked consent on {there}, but {here} still applies it");
             }
         }
         for (code, (logged, client, session)) in allowed {
             let user = log.user(session).unwrap_or_default();
             let is_kept = log.is_known(end, logged.node) && keeps_access(end.plan, code);
             if let Some(here) = end.find(|one| is_kept && one.view.consent(user, &client.id).is_none()) {
-                bail!("{user} allowed an app with code {code}, and {here} asks again");
+                bail!("{user} gave consent for code {code}, but {here} asks for it again");
             }
         }
         Ok(())

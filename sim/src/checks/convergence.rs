@@ -30,7 +30,11 @@ impl Check for Convergence {
         if told.is_empty() {
             told.push("a node is down, or its disk is always busy".into());
         }
-        bail!("no agreement within {} ms of the heal: {}", end.plan.settle_ms(), told.join("; "))
+        bail!(
+            "the nodes did not converge within {} ms after the faults ended: {}",
+            end.plan.settle_ms(),
+            told.join("; ")
+        )
     }
 }
 
@@ -74,7 +78,7 @@ fn strangers(end: &End<'_>) -> Vec<String> {
             let stage = names::stage(key.published.stage);
             told.extend(other.map(|other| {
                 let (here, there) = (end.name(one.node), end.name(other.node));
-                format!("{here} knows {kid} ({stage}), {there} does not")
+                format!("{here} has key {kid} ({stage}), but {there} does not")
             }));
         }
     }

@@ -19,7 +19,7 @@ impl Check for Denials {
         for (id, by) in deleted.collect::<BTreeMap<_, _>>() {
             let is_known = log.is_known(end, by);
             if let Some(here) = end.find(|one| is_known && !one.view.is_denied(status::CLIENTS, id)) {
-                bail!("{} deleted {id}, and {here} does not deny it", end.name(by));
+                bail!("{} deleted client {id}, but {here} does not deny it", end.name(by));
             }
         }
         Ok(())

@@ -23,7 +23,7 @@ impl Check for Devices {
     fn heard(&mut self, moment: Moment<'_>, last: &Logged, _: &Log) -> Result<()> {
         match &last.call {
             Call::Device(DeviceCall::Poll { device, .. }) if !is_allowed(moment.plan, device, moment.at_ms) => {
-                bail!("device {device} got tokens, and nobody allowed it")
+                bail!("device {device} received tokens without the user's approval")
             }
             _ => Ok(()),
         }
@@ -42,11 +42,11 @@ impl Check for Devices {
             for one in end.nodes {
                 let (here, gives) = (end.name(one.node), one.gives_tokens(client, polling(code)));
                 if gives && is_over {
-                    bail!("the code of device {name} is over, and {here} gives tokens for it");
+                    bail!("the code of device {name} has expired, but {here} issues tokens for it");
                 } else if gives && is_denied {
-                    bail!("device {name} was refused, and {here} gives it tokens");
+                    bail!("device {name} was denied, but {here} issues tokens to it");
                 } else if !gives && is_served && !is_denied {
-                    bail!("device {name} was allowed, and {here} gives it nothing");
+                    bail!("device {name} was approved, but {here} issues no tokens to it");
                 }
             }
         }

@@ -22,8 +22,8 @@ impl Digests {
         let (root, state) = (view.cells.root(), live(view));
         let same = *self.by_root.entry(root).or_insert(state) == state;
         let alike = *self.by_state.entry(state).or_insert(root) == root;
-        ensure!(same, "two states have the same digest");
-        ensure!(alike, "a state has two digests");
+        ensure!(same, "two different states have the same digest");
+        ensure!(alike, "the same state has two different digests");
         Ok(())
     }
 }

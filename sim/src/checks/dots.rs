@@ -52,7 +52,7 @@ impl Check for Dots {
                 let incarnation = ReplicaId { node, incarnation: view.identity.incarnation };
                 ensure!(
                     self.lives.insert(incarnation),
-                    "{} began an incarnation with the id of an earlier one",
+                    "{} started an incarnation with the ID of an earlier one",
                     moment.name()
                 );
             }
@@ -63,7 +63,7 @@ impl Check for Dots {
                         let known = self.ops.entry(op.dot).or_insert_with(|| (key.clone(), op.hlc));
                         if (&known.0, known.1) != (key, op.hlc) {
                             let (one, other) = (names::cell(&known.0), names::cell(key));
-                            bail!("{} names two changes: one of {one}, and one of {other}", op.dot);
+                            bail!("{} identifies two changes: one to {one} and one to {other}", op.dot);
                         }
                     }
                 }

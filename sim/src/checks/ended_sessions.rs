@@ -12,7 +12,7 @@ impl Check for EndedSessions {
             (Call::Authorize { session, .. }, Heard::Code(_)) => (session, "a code"),
             (Call::Refresh { how, .. }, Heard::Tokens { .. }) => {
                 match log.codes().rfind(|code| code.how.code == how.code && !code.how.offline) {
-                    Some(code) => (code.session, "fresh tokens"),
+                    Some(code) => (code.session, "new tokens"),
                     None => return Ok(()),
                 }
             }
@@ -20,7 +20,7 @@ impl Check for EndedSessions {
         };
         match log.kept_by(moment.node).find(|logged| logged.signs_out(session)).map(|logout| logout.at_ms) {
             Some(ended_ms) if ended_ms < last.asked_ms => {
-                bail!("{} ended a session at {ended_ms} ms, and gives {gives} by it", moment.name())
+                bail!("{} ended a session at {ended_ms} ms, but still issues {gives} for it", moment.name())
             }
             Some(_) | None => Ok(()),
         }

@@ -41,18 +41,20 @@ impl Check for Facts {
 /// The reason why a fact means a defect.
 fn words(fact: &Fact) -> String {
     match fact {
-        Fact::Unsound => "the disk does not hold what was written to it".into(),
-        Fact::Diverged { with } => format!("the node has the same changes as {with}, but another digest"),
-        Fact::StoreFailed { reason } => format!("the disk failed, and no step broke it: {reason}"),
-        Fact::Superseded { .. } => "a later incarnation of this node exists, and it gives up".into(),
+        Fact::Unsound => "the disk does not contain what was written to it".into(),
+        Fact::Diverged { with } => format!("the node has the same changes as {with}, but a different digest"),
+        Fact::StoreFailed { reason } => format!("the disk failed without an injected fault: {reason}"),
+        Fact::Superseded { .. } => "the node stops because a later incarnation of it exists".into(),
         Fact::Restored { from, ops } => {
-            format!("{from} holds {ops} changes that this node made and has lost, but no step took its disk")
+            format!("{from} has {ops} changes that this node wrote and has lost, but no step replaced its disk")
         }
         Fact::Impersonated { from, what } => {
-            format!("the node takes {what} that {from} shows it for somebody else's, and nobody has its identity")
+            format!("the node reports {what} received from {from} as impersonation, but its identity was not copied")
         }
-        Fact::Rejected { from: Some(from), reason } => format!("a frame of {from} is refused: {}", spaced(*reason)),
-        Fact::Rejected { from: None, reason } => format!("a frame is refused: {}", spaced(*reason)),
+        Fact::Rejected { from: Some(from), reason } => {
+            format!("a frame from {from} was rejected: {}", spaced(*reason))
+        }
+        Fact::Rejected { from: None, reason } => format!("a frame was rejected: {}", spaced(*reason)),
         other => format!("{other:?}"),
     }
 }

@@ -22,7 +22,7 @@ impl Frames {
         ensure!(self.taken.entry(moment.node).or_default().insert(name), "a frame was accepted twice");
         if sent <= began {
             let early_ms = began.distance(sent).as_millis();
-            bail!("a frame was accepted that was sent {early_ms} ms before this incarnation began");
+            bail!("a frame was accepted that was sent {early_ms} ms before this incarnation started");
         }
         let budget = moment.plan.gossip.config().max_clock_drift;
         if sent.distance(wall) > budget {

@@ -19,7 +19,7 @@ impl Check for GoodLinks {
             let is_good = knows_all(end.plan, log, made, [&link.user, maker]);
             if let Some(here) = end.find(|one| is_good && !one.shows_page_of(link)) {
                 let name = &link.name;
-                bail!("{here} refuses link {name}, which nobody used, and which nothing ended");
+                bail!("{here} rejects link {name}, which was neither used nor revoked");
             }
         }
         Ok(())

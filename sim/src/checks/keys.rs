@@ -60,7 +60,8 @@ impl Check for Keys {
                     self.holds(moment, after);
                 }
                 let unknown = after.signer.as_ref().filter(|signer| !after.token_keys.contains_key(&signer.kid));
-                return unknown.map_or(Ok(()), |signer| bail!("{} signs, and is not published", signer.kid));
+                return unknown
+                    .map_or(Ok(()), |signer| bail!("key {} signs tokens but is not published", signer.kid));
             }
             Observation::Issued(token) => {
                 self.used.insert(token.kid.clone());
@@ -91,7 +92,7 @@ impl Check for Keys {
                     && matches!(read.judge(one.view, one.wall, &Proof::default()), Err(Flaw::UnknownKey(_)))
             };
             if let Some(here) = end.find(lacks) {
-                bail!("{here} does not know the key of token {} of {issuer}", token.name);
+                bail!("{here} does not have the signing key for token {} from {issuer}", token.name);
             }
         }
         Ok(())

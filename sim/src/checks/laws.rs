@@ -55,12 +55,12 @@ fn hold(one: &Store, other: &Store) -> Result<()> {
     let swapped = merge(other, one.cut(other.vector()).delta())?;
     let again = merge(&merged, other.cut(one.vector()).delta())?;
     for (law, left) in [
-        ("a delta and the whole state", whole),
-        ("one order and the other", swapped),
-        ("merging once and twice", again),
+        ("merging a delta and merging the full state", whole),
+        ("the two merge orders", swapped),
+        ("merging once and merging twice", again),
     ] {
         if left.root() != merged.root() || left.vector() != merged.vector() {
-            bail!("{law} do not give the same result");
+            bail!("{law} produce different results");
         }
     }
     Ok(())
@@ -68,7 +68,7 @@ fn hold(one: &Store, other: &Store) -> Result<()> {
 
 fn merge(store: &Store, delta: Delta<CellId, Value>) -> Result<Store> {
     let mut merged = store.clone();
-    merged.merge(delta).map_err(|fault| anyhow!("a delta is refused: {fault:?}"))?;
+    merged.merge(delta).map_err(|fault| anyhow!("a delta was rejected: {fault:?}"))?;
     Ok(merged)
 }
 

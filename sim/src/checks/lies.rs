@@ -75,7 +75,7 @@ impl Lies {
         let is_new = |dot: Dot| dot.replica == own && !before.cells.vector().knows(dot);
         let mut ops = after.cells.iter().flat_map(|(_, cell)| cell.ops());
         let is_later = before.identity == after.identity && ops.any(|op| is_new(op.dot) && op.hlc.wall() > latest);
-        ensure!(!is_later, "a timestamp from the future moved the clock of the node");
+        ensure!(!is_later, "a timestamp from the future advanced the node's clock");
         Ok(())
     }
 
@@ -83,14 +83,14 @@ impl Lies {
     fn holds(&self, view: &View) -> Result<()> {
         let forged = self.told.values().filter(|lie| lie.shows == Shows::Always);
         let held = forged.into_iter().find(|lie| view.cells.get(&lie.key).is_some());
-        held.map_or(Ok(()), |lie| bail!("the node holds a change from a frame that {}", lie.what))
+        held.map_or(Ok(()), |lie| bail!("the node stored a change from a frame that {}", lie.what))
     }
 
     /// If a clone ran for long enough, it or its original must have stopped.
     fn ended(&mut self, moment: Moment<'_>) -> Result<()> {
         let began_ms = self.clones.remove(&moment.node);
         let had_time = began_ms.is_some_and(|began_ms| began_ms + moment.plan.settle_ms() <= moment.at_ms);
-        ensure!(!had_time || self.stopped, "a node and its clone ran side by side, and neither stopped");
+        ensure!(!had_time || self.stopped, "a node and its clone ran concurrently, and neither stopped");
         Ok(())
     }
 
@@ -105,7 +105,7 @@ impl Lies {
             let differing = said.windows(2).find(|pair| pair[0].1 != pair[1].1);
             if let Some(pair) = differing.filter(|_| self.alarmed.is_empty()) {
                 let (one, other) = (end.name(pair[0].0), end.name(pair[1].0));
-                bail!("{one} and {other} were told different things, and nobody raised an alarm");
+                bail!("{one} and {other} received different values for the same change, but no node raised an alarm");
             }
         }
         Ok(())
@@ -118,7 +118,7 @@ impl Lies {
             let has_warned = |node: &usize| self.latest.get(node).is_some_and(|view| view.identity.node == own);
             let mut made = self.believed.iter().map(|lie| lie.dot).filter(|dot| dot.replica.node == own);
             if made.any(|dot| one.view.cells.vector().knows(dot)) && !self.warned.iter().any(has_warned) {
-                bail!("somebody else made a change in the name of {}, which says nothing", end.name(one.node));
+                bail!("an attacker wrote a change as {}, but that node does not report it", end.name(one.node));
             }
         }
         Ok(())

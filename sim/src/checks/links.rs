@@ -46,19 +46,19 @@ impl Check for ReplicaLinks {
         let known = self.settled(moment.node, asked_ms).zip(self.settled(from, asked_ms));
         match (way, known.filter(|(own, other)| own.requires || other.requires)) {
             (Way::Swapped, _) => {
-                bail!("a link opened for somebody who says that {name} was called, and did not call")
+                bail!("a replica link was accepted from a caller that swapped the node IDs and posed as {name}")
             }
             (_, None) => Ok(()),
             (Way::Http | Way::Link, Some((own, other))) if own.shares_with(other) => Ok(()),
             (Way::Http | Way::Link, Some(_)) => {
-                bail!("it answers a frame of {name}, and they have no secret of the link in common")
+                bail!("the node responds to a frame from {name}, although they share no link secret")
             }
             (Way::Relay, Some(_)) => {
-                bail!("a link with {name} goes through somebody who does not know the secret")
+                bail!("a replica link with {name} passes through a relay that does not have the link secret")
             }
             (Way::Intruder, Some((own, _))) if !own.requires => Ok(()),
             (Way::Intruder, Some(_)) => {
-                bail!("a link opened for somebody with the identity of {name}, who does not know the secret")
+                bail!("a replica link was accepted from an attacker with the identity of {name} but no link secret")
             }
         }
     }

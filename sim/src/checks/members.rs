@@ -25,14 +25,10 @@ impl Check for Members {
         let is_known =
             |(said, node): &&(EntryId, NodeId)| after.entries.contains(said) && *node != after.identity.node;
         for (_, node) in self.out.iter().filter(is_known) {
-            ensure!(
-                !after.pinned.contains_key(node),
-                "{} still speaks with {node}, which was put out",
-                moment.name()
-            );
+            ensure!(!after.pinned.contains_key(node), "{} still pins {node}, which was expelled", moment.name());
             ensure!(
                 !after.token_keys.values().any(|key| key.owner == *node),
-                "{} still believes the keys of {node}, which was put out",
+                "{} still trusts the signing keys of {node}, which was expelled",
                 moment.name()
             );
         }
@@ -50,7 +46,7 @@ impl Check for Members {
     fn end(&mut self, end: &End<'_>, _: &Log) -> Result<()> {
         let lacks = |one: &FinalState<'_>| self.out.iter().any(|(said, _)| !one.view.entries.contains(said));
         match end.find(|one| end.converged_ms.is_some() && lacks(one)) {
-            Some(here) => bail!("{here} never heard who was put out"),
+            Some(here) => bail!("{here} never learned of an expulsion"),
             None => Ok(()),
         }
     }

@@ -50,7 +50,7 @@ impl Outsiders {
                 outsider.knows_since_ms.get_or_insert(moment.at_ms);
                 ensure!(
                     !own.readiness.is_ready(),
-                    "{} is ready, and knows that it was put out",
+                    "{} is ready, although it has learned that it was expelled",
                     moment.plan.nodes[*place]
                 );
             }
@@ -82,7 +82,10 @@ impl Check for Outsiders {
                 let since_ms = issuer.and_then(|issuer| self.out.get(&issuer)?.knows_since_ms);
                 let ago_ms = since_ms.map_or(0, |since_ms| moment.at_ms - since_ms);
                 let issuer = &moment.plan.nodes[token.issuer];
-                ensure!(ago_ms <= ON_ITS_WAY_MS, "{issuer} gives a token, and was put out {ago_ms} ms ago");
+                ensure!(
+                    ago_ms <= ON_ITS_WAY_MS,
+                    "{issuer} issued a token {ago_ms} ms after it learned that it was expelled"
+                );
                 Ok(())
             }
             _ => Ok(()),
@@ -103,7 +106,7 @@ impl Check for Outsiders {
                 replica.node == *node && seq < MAX_SEQ && seq > written.get(&replica).copied().unwrap_or(0)
             };
             if let Some(here) = end.find(|one| one.view.cells.vector().iter().any(is_late)) {
-                bail!("{here} holds a change that {node} wrote when all members knew that it was put out");
+                bail!("{here} stores a change that {node} wrote after all members had learned of its expulsion");
             }
         }
         Ok(())

@@ -17,11 +17,11 @@ impl Check for Quiet {
         let gossip = end.plan.gossip.config();
         let patience_ms = (gossip.heartbeat + gossip.interval * 3 / 2).as_millis() as u64;
         if asked == 0 && nodes > 1 && span_ms >= patience_ms {
-            bail!("no node asked a peer in {span_ms} ms without callers");
+            bail!("no node contacted a peer during {span_ms} ms of idle time");
         }
         ensure!(
             delivered <= most,
-            "{delivered} frames in {span_ms} ms without callers among {nodes} nodes; at most {most} are needed"
+            "{nodes} idle nodes exchanged {delivered} frames in {span_ms} ms; expected at most {most}"
         );
         Ok(())
     }

@@ -123,7 +123,7 @@ impl NodeHistory {
             bail!("the database was accepted, but its signing key {} still verifies tokens", key.kid);
         }
         let is_kept = booted.wrapping_keys().any(|(id, _)| now.wrapping.get(id).is_some());
-        ensure!(!is_kept, "the database was accepted, but one of its wrapping keys still opens sessions");
+        ensure!(!is_kept, "the database was accepted, but one of its wrapping keys still decrypts sessions");
         Ok(())
     }
 }

@@ -33,10 +33,10 @@ impl Check for Refreshes {
             for one in end.nodes {
                 let here = end.name(one.node);
                 if is_stolen && own.is_good(one) && copy.is_good(one) {
-                    bail!("{here} refreshes what code {code} gave for its app and for a thief");
+                    bail!("{here} accepts both the app's and the attacker's refresh token from code {code}");
                 }
                 if goes_on && !own.is_good(one) {
-                    bail!("{here} refuses an app that did nothing wrong, and that refreshes code {code}");
+                    bail!("{here} rejects the app's valid refresh token from code {code}");
                 }
             }
         }

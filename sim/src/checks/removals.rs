@@ -24,7 +24,7 @@ impl Check for Removals {
             if let Some((key, cell)) = left {
                 let (here, key) = (end.name(standing.node), names::cell(key));
                 let for_ms = standing.wall.after(since).distance(cell.touched().wall()).as_millis();
-                bail!("{here} still knows that {key} was removed, {for_ms} ms ago");
+                bail!("{here} still stores the tombstone for {key}, which was removed {for_ms} ms ago");
             }
         }
         Ok(())

@@ -24,7 +24,9 @@ impl Check for Resets {
             let Some(reset) = log.calls().find(ends).filter(|reset| log.is_known(end, reset.node)) else { continue };
             if let Some(here) = end.find(is_taken) {
                 let (there, at_ms) = (end.name(reset.node), logged.at_ms);
-                bail!("user {user} set a password by a link on {there}, and {here} takes {what} from {at_ms} ms");
+                bail!(
+                    "user {user} set a password with a link on {there}, but {here} still accepts {what} from {at_ms} ms"
+                );
             }
         }
         Ok(())

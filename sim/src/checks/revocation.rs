@@ -29,7 +29,7 @@ impl Check for Revocation {
             }
             Observation::Booted { disk: Continuity::Broken, .. } => known.clear(),
             Observation::Judged { token, active: true, .. } if known.contains(&token.id) => {
-                bail!("token {} was revoked here, and is good again", token.name);
+                bail!("token {} was revoked on this node, but is valid again", token.name);
             }
             _ => {}
         }
@@ -49,7 +49,7 @@ impl Check for Revocation {
             for id in known {
                 if let Some(other) = end.find(|other| !other.view.entries.contains(id)) {
                     let here = end.name(one.node);
-                    bail!("{here} knows that {id:?} is revoked, and {other} does not");
+                    bail!("{here} has the revocation of {id:?}, but {other} does not");
                 }
             }
         }
@@ -69,7 +69,11 @@ fn acknowledged_ones_hold(end: &End<'_>, log: &Log) -> Result<()> {
         let drift = end.plan.gossip.config().max_clock_drift;
         if let Some(here) = end.find(|one| verify(one.view, value, one.wall.after(drift), &Proof::default()).is_ok())
         {
-            bail!("{} said that token {} is revoked, and {here} accepts it", end.name(logged.node), token.name);
+            bail!(
+                "{} confirmed the revocation of token {}, but {here} accepts the token",
+                end.name(logged.node),
+                token.name
+            );
         }
     }
     Ok(())

@@ -12,7 +12,7 @@ impl Check for SecondFactors {
         let (name, user) = (&link.name, &link.user);
         match set_up(moment.plan, log, user) {
             Some(set) if set.node == moment.node && set.at_ms < last.asked_ms && log.is_whole() => {
-                bail!("link {name} set a password of user {user}, and nobody showed their second factor")
+                bail!("link {name} set the password of user {user} without their second factor")
             }
             _ => Ok(()),
         }
@@ -24,7 +24,7 @@ impl Check for SecondFactors {
             let (name, user) = (&link.name, &link.user);
             let has_factor = set_up(end.plan, log, user).is_some_and(|set| log.is_known(end, set.node));
             if let Some(here) = end.find(|one| has_factor && one.sets_password_by(link)) {
-                bail!("user {user} has a second factor, and {here} does not ask for it at link {name}");
+                bail!("user {user} has a second factor, but {here} does not require it for link {name}");
             }
         }
         Ok(())

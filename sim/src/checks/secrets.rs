@@ -90,7 +90,7 @@ impl Check for Secrets {
                 .rows()
                 .iter()
                 .try_for_each(|row| self.search(row.table.name(), row.value.as_deref().unwrap_or_default())),
-            Observation::Noted(fact) => self.search("a fact", format!("{fact:?}").as_bytes()),
+            Observation::Noted(fact) => self.search("a log event", format!("{fact:?}").as_bytes()),
             _ => Ok(()),
         }
     }

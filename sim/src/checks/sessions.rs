@@ -14,7 +14,7 @@ impl Check for Sessions {
         let shut = log.kept_by(moment.node).rfind(|logged| logged.shuts_out() == Some(user));
         match shut.map(|shut| shut.at_ms).filter(|shut_ms| *shut_ms < last.asked_ms) {
             Some(shut_ms) if !is_let_in(moment.plan, user) => {
-                bail!("user {user} signed in, who was shut out here at {shut_ms} ms")
+                bail!("user {user} signed in after being disabled or deleted on this node at {shut_ms} ms")
             }
             _ => Ok(()),
         }
@@ -31,12 +31,16 @@ impl Check for Sessions {
                     let is_known = log.is_known(end, ending.node);
                     if let Some(here) = end.find(|one| is_known && one.opens(session)) {
                         let there = end.name(ending.node);
-                        bail!("{there} ended a session of user {user} from {at_ms} ms, and {here} opens it");
+                        bail!(
+                            "{there} ended the session of user {user} from {at_ms} ms, but {here} still accepts it"
+                        );
                     }
                 }
                 None => {
                     if let Some(here) = end.find(|one| is_calm && !one.opens(session)) {
-                        bail!("nobody ended a session of user {user} from {at_ms} ms, and {here} refuses it");
+                        bail!(
+                            "the session that user {user} started at {at_ms} ms was never ended, but {here} rejects it"
+                        );
                     }
                 }
             }

@@ -67,7 +67,7 @@ impl Stages {
             ensure!(now >= before.stage, "{} is {} again", key.kid, names::stage(key.stage));
             let begins = before.stage == KeyPhase::Upcoming && now == KeyPhase::Active;
             if begins && takes_over && known_ms < tokens.jwks_max_age.as_millis() as u64 {
-                bail!("{} signs, but was published only {known_ms} ms ago", key.kid);
+                bail!("key {} signs tokens, but was published only {known_ms} ms ago", key.kid);
             }
             let until = match key.stage {
                 KeyStage::Retiring(until) => Some(until),
@@ -78,7 +78,7 @@ impl Stages {
                 && let Some(early) = until.filter(|until| *until < last)
             {
                 let early_ms = last.distance(early).as_millis();
-                bail!("{} is to go {early_ms} ms before its last token has expired", key.kid);
+                bail!("key {} is scheduled for removal {early_ms} ms before its last token expires", key.kid);
             }
             known.insert(key.kid.clone(), KeyHistory { stage: now, until, ..before });
         }
@@ -86,7 +86,7 @@ impl Stages {
         for (kid, incarnation) in known.iter_mut().filter(|(kid, _)| !names(kid)) {
             let needed = incarnation.stage == KeyPhase::Active || incarnation.until.is_some_and(|until| until > wall);
             if needed && !view.key_is_withdrawn(kid) && !self.broken.contains(&moment.node) {
-                bail!("{} is gone before its last token has expired", kid);
+                bail!("key {} was removed before its last token expired", kid);
             }
             (incarnation.stage, incarnation.until) = (KeyPhase::Over, None);
         }
@@ -133,7 +133,7 @@ impl Check for Stages {
             let Some(signer) = one.latest.signer.as_ref().map(|signer| &signer.kid) else { continue };
             let saw_retired = |other: usize| self.retired.get(&other).is_some_and(|retired| retired.contains(signer));
             if let Some(other) = end.find(|other| !self.broken.contains(&other.node) && saw_retired(other.node)) {
-                bail!("{} signs with {signer}, which {other} saw retired", end.name(one.node));
+                bail!("{} signs with key {signer}, which {other} has seen as retired", end.name(one.node));
             }
         }
         Ok(())

@@ -30,10 +30,13 @@ impl Check for Strangers {
                 self.known.insert(view.identity.node);
             }
             Observation::Published { after, .. } if !self.known.is_empty() && moment.plan.invites(moment.node) => {
-                ensure!(!after.nodes.keys().any(|node| self.known.contains(node)), "a record of a stranger is held");
+                ensure!(
+                    !after.nodes.keys().any(|node| self.known.contains(node)),
+                    "the node stores a record from an unknown node"
+                );
                 ensure!(
                     !after.cells.vector().iter().any(|(replica, _)| self.known.contains(&replica.node)),
-                    "an op of a stranger is held"
+                    "the node stores an operation from an unknown node"
                 );
             }
             _ => {}

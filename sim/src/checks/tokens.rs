@@ -21,12 +21,12 @@ impl Check for TokenValidity {
         match observation {
             Observation::Issued(token) if !self.ids.insert(token.id) => bail!("a jti was issued twice"),
             Observation::Judged { token, active: true, wall, .. } if *wall >= token.expires => {
-                bail!("token {} is good at {wall}, and expired at {}", token.name, token.expires)
+                bail!("token {} is accepted at {wall}, but expired at {}", token.name, token.expires)
             }
             Observation::Judged { token, active: true, view, .. }
                 if view.is_denied(status::CLIENTS, &token.client) =>
             {
-                bail!("token {} is good, and its client was deleted at {}", token.name, moment.name())
+                bail!("token {} is accepted, although its client was deleted on {}", token.name, moment.name())
             }
             _ => Ok(()),
         }
@@ -44,8 +44,8 @@ impl Check for TokenValidity {
                 let (well, ill) = if expected { (first, other) } else { (other, first) };
                 let (name, issuer) = (&token.name, end.name(token.issuer));
                 let (there, here) = (end.name(well.node), end.name(ill.node));
-                let why = verdicts::flaw(ill.view, token, first.wall).unwrap_or("nothing speaks against it");
-                bail!("token {name} of {issuer} is good at {there}, and not at {here}, where {why}");
+                let why = verdicts::flaw(ill.view, token, first.wall).unwrap_or("there is no reason to reject it");
+                bail!("token {name} from {issuer} is accepted on {there} but rejected on {here}, where {why}");
             }
         }
         Ok(())

@@ -35,7 +35,7 @@ impl Check for Trail {
                 let place = lines.position(|(node, known)| *node == moment.node && known.starts_with(line));
                 match place {
                     Some(place) => drop(self.lines.swap_remove(place)),
-                    None => bail!("{} made a change that left no line: {request}", moment.name()),
+                    None => bail!("{} made a change without an audit log entry: {request}", moment.name()),
                 }
             }
             _ => {}

@@ -44,7 +44,7 @@ impl Truth {
         for (replica, seq) in after.cells.vector().changes_since(before.cells.vector()) {
             if seq > self.model.durable(replica) {
                 let dot = replica.dot(seq);
-                bail!("{dot} is known here, and its author has not made it durable");
+                bail!("this node has {dot}, but its author has not made it durable");
             }
         }
         let node = self.nodes.entry(node).or_default();
@@ -105,7 +105,7 @@ impl Check for Truth {
             for (at_ms, (replica, seq)) in &self.promised {
                 let counts = *at_ms < end.stood_ms && replica.node == one.view.identity.node;
                 if let Some(other) = end.find(|other| counts && other.view.cells.vector().get(*replica) < *seq) {
-                    bail!("{} was acknowledged, and {other} lacks it", replica.dot(*seq));
+                    bail!("{} was acknowledged, but {other} does not have it", replica.dot(*seq));
                 }
             }
         }

@@ -10,7 +10,7 @@ impl Check for UsedLinks {
         let is_same = |logged: &Logged| logged.used_link().is_some_and(|used| used.value == link.value);
         let mut known = log.kept_by(moment.node).filter(|logged| logged.at_ms < last.asked_ms);
         known.find(|logged| is_same(logged)).map_or(Ok(()), |Logged { at_ms, .. }| {
-            bail!("link {} set a password here at {at_ms} ms, and sets another one", link.name)
+            bail!("link {} set a password on this node at {at_ms} ms, and was accepted again", link.name)
         })
     }
 
@@ -19,7 +19,7 @@ impl Check for UsedLinks {
             let Some(link) = logged.used_link() else { continue };
             if let Some(here) = end.find(|one| one.sets_password_by(link)) {
                 let (name, there, at_ms) = (&link.name, end.name(logged.node), logged.at_ms);
-                bail!("link {name} set a password on {there} at {at_ms} ms, and {here} lets it set another one");
+                bail!("link {name} set a password on {there} at {at_ms} ms, but {here} still accepts it");
             }
         }
         Ok(())

@@ -43,7 +43,7 @@ impl Check for Vector {
         if !view.cells.vector().covers(&held.vector) {
             let lost = held.vector.changes_since(view.cells.vector());
             let lost: Vec<_> = lost.into_iter().map(|(replica, seq)| replica.dot(seq).to_string()).collect();
-            bail!("changes are gone that were published: {}", lost.join(", "));
+            bail!("published changes were lost: {}", lost.join(", "));
         }
         held.vector = view.cells.vector().clone();
         // When an operator confirms a clock that was far ahead, all sessions and tokens end, and the purge mark may go back.
@@ -52,19 +52,19 @@ impl Check for Vector {
         // A purge mark that is ahead of the node's clock comes from a time when that clock was wrong, and may go back too.
         let latest = view.read.wall.after(moment.plan.gossip.config().max_clock_drift);
         if view.entries.mark() < held.mark && !is_new && held.mark <= latest {
-            bail!("the purge mark went back");
+            bail!("the purge mark moved backward");
         }
         held.mark = view.entries.mark();
         for record in view.nodes.values().filter(|_| !same_records) {
             let known = held.records.entry(record.node).or_default();
-            ensure!(record.version >= *known, "a record of {} went back", record.name);
+            ensure!(record.version >= *known, "the record of {} reverted to an older version", record.name);
             *known = record.version;
         }
         let is_gone = |(expiry, id): &&(Wall, EntryId)| {
             !view.entries.contains(id) && !view.entries.is_expired_for_ever(*expiry)
         };
         if let Some((_, id)) = held.revoked.iter().find(is_gone) {
-            bail!("the revocation of {id:?} is gone");
+            bail!("the revocation of {id:?} was lost");
         }
         if held.revoked.len() != view.entries.len() {
             // A build may drop entries of kinds that it does not support, so only supported kinds have to stay.

@@ -19,17 +19,20 @@ impl Check for Verdicts {
     fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Judged { token, view, .. } if !view.is_caught_up => {
-                bail!("token {} is judged by a node that has not heard its peers since it began", token.name)
+                bail!(
+                    "token {} was validated by a node that has not synchronized with its peers since it started",
+                    token.name
+                )
             }
             Observation::Judged { token, active, view, wall } => match (flaw(view, token, *wall), *active) {
                 (None, true) | (Some(_), false) => Ok(()),
-                (None, false) => bail!("token {} is refused, and nothing speaks against it", token.name),
-                (Some(flaw), true) => bail!("token {} is good, and {flaw}", token.name),
+                (None, false) => bail!("token {} is rejected, although it is valid", token.name),
+                (Some(flaw), true) => bail!("token {} is accepted, although {flaw}", token.name),
             },
             Observation::Overheard { token, active: true } => {
-                bail!("a client is told that token {} is good, which is none of its business", token.name)
+                bail!("introspection reports token {} as active to a client that may not inspect it", token.name)
             }
-            Observation::Forged { what, accepted: true } => bail!("a token is good that {what}"),
+            Observation::Forged { what, accepted: true } => bail!("the node accepts a token that {what}"),
             _ => Ok(()),
         }
     }
@@ -43,13 +46,13 @@ pub(super) fn flaw(view: &View, token: &Minted, wall: Wall) -> Option<&'static s
     let key = view.token_keys.get(&token.kid);
     let retired = key.is_some_and(|key| matches!(key.published.stage, KeyStage::Retiring(until) if over(until)));
     let flaws = [
-        (over(token.expires), "its time is over"),
-        (claims.as_ref().and_then(issued).is_none_or(|issued| issued > ahead), "it comes from the future"),
-        (view.key_is_withdrawn(&token.kid), "its key was withdrawn"),
-        (key.is_none(), "nobody here knows its key"),
-        (retired, "its key is over"),
+        (over(token.expires), "it has expired"),
+        (claims.as_ref().and_then(issued).is_none_or(|issued| issued > ahead), "its issue time is in the future"),
+        (view.key_is_withdrawn(&token.kid), "its signing key was revoked"),
+        (key.is_none(), "its signing key is unknown"),
+        (retired, "its signing key has expired"),
         (view.entries.contains(&token.id), "it was revoked"),
-        (claims.is_none_or(|claims| is_cut(view, &claims, &token.client)), "everything of its client ended"),
+        (claims.is_none_or(|claims| is_cut(view, &claims, &token.client)), "all tokens of its client were revoked"),
         (view.is_denied(status::CLIENTS, &token.client), "its client was deleted"),
     ];
     flaws.into_iter().find(|(holds, _)| *holds).map(|(_, flaw)| flaw)

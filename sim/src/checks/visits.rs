@@ -27,7 +27,7 @@ impl Check for Visits {
 
     fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         if let Observation::Told { app, token } = observation {
-            let sid = session_in(token).context("an app is told of the end of a session, and not of which")?;
+            let sid = session_in(token).context("a logout token does not identify its session")?;
             self.told.insert(((*app).to_owned(), sid));
         }
         Ok(())
@@ -50,7 +50,7 @@ impl Check for Visits {
             // notified.
             let all_know = ended.is_none_or(|logout| is_here(logout.node));
             if let Some(here) = end.find(|one| is_told && all_know && one.opens(code.session)) {
-                bail!("an app was told that a session is over, and {here} opens it");
+                bail!("an app received a logout token for a session that {here} still accepts");
             }
             let ends_all = |logged: &&Logged| {
                 let is_of_user =
@@ -63,7 +63,7 @@ impl Check for Visits {
             if !is_told && is_known() {
                 let there = end.name(logout.node);
                 if !has_to_tell() {
-                    bail!("{there} ended a session, and nobody tells the app in which it was used");
+                    bail!("{there} ended a session, but no node sends a logout token to the app that used it");
                 }
                 self.pending.insert(visit, there.to_owned());
             }
@@ -73,7 +73,7 @@ impl Check for Visits {
 
     fn outstanding(&self) -> Option<String> {
         let (_, node) = self.pending.iter().find(|(visit, _)| !self.told.contains(*visit))?;
-        Some(format!("{node} ended a session, and its app has not received a logout token"))
+        Some(format!("{node} ended a session, but its app has not received a logout token"))
     }
 }
 

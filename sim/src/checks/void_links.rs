@@ -13,7 +13,7 @@ impl Check for VoidLinks {
         let mut made = made(log).filter(|(_, made, _)| made.value == link.value);
         let is_known = |shut: &Logged| shut.node == moment.node && shut.at_ms < last.asked_ms;
         match made.next().and_then(|made| why(moment.plan, log, made, is_known)) {
-            Some(why) => bail!("link {} set a password, though {why} here before", link.name),
+            Some(why) => bail!("link {} set a password, although {why} earlier on this node", link.name),
             None => Ok(()),
         }
     }
@@ -22,7 +22,7 @@ impl Check for VoidLinks {
         for made in made(log) {
             let Some(why) = why(end.plan, log, made, |shut| log.is_known(end, shut.node)) else { continue };
             if let Some(here) = end.find(|one| one.sets_password_by(made.1)) {
-                bail!("{here} lets link {} set a password, though {why}", made.1.name);
+                bail!("{here} still accepts link {}, although {why}", made.1.name);
             }
         }
         Ok(())
@@ -52,8 +52,8 @@ fn why(
         let user = shut.shuts_out()?;
         let is_owner = user == link.user && made.at_ms < shut.asked_ms;
         let is_maker = user == maker && stays_out(plan, log, user, shut.asked_ms);
-        let whose = if is_owner { "owner" } else { "maker" };
-        (is_owner || is_maker).then(|| format!("its {whose} {user} was shut out"))
+        let whose = if is_owner { "owner" } else { "creator" };
+        (is_owner || is_maker).then(|| format!("its {whose} {user} was disabled or deleted"))
     })
 }
 

@@ -42,7 +42,7 @@ impl Check for WrappingKeys {
             if let Some(key) = unnamed {
                 let made = key.created.distance(standing.wall).as_millis();
                 bail!(
-                    "{} holds a wrapping key that was made {made} ms before, and its record does not name it",
+                    "{} has a wrapping key that was created {made} ms ago, but its record does not list the key",
                     end.name(standing.node)
                 );
             }
