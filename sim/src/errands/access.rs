@@ -23,7 +23,11 @@ impl Caller {
             for app in self.ledger.secrets.keys() {
                 let verdict = probe.ask(Why { user: who.to_string(), client: app.to_string() })?;
                 let may = self.ledger.shuts(Gate::MayUse(*who, *app)).is_none();
-                ensure!(verdict.barred.is_none() == may, "`why` wrongly says {}", verdict.sentence());
+                ensure!(
+                    verdict.barred.is_none() == may,
+                    "the access explanation (`why`) is wrong: {}",
+                    verdict.sentence()
+                );
             }
         }
         Ok(())
@@ -34,13 +38,16 @@ impl Caller {
         let belongs = self.account().groups.insert(group);
         if !belongs {
             self.account().groups.remove(group);
-            self.ledger.end(Tie::Membership(self.who, group), "its creator lost their role since");
+            self.ledger.end(Tie::Membership(self.who, group), "its creator has since lost their role");
         }
         self.ask(SetMembership { user: self.name(), group: group.into(), belongs }).await
     }
 
     pub async fn delete_group(&mut self) -> Result<()> {
-        ensure!(self.probe().ask(DeleteGroup { name: ADMINS.into() }).is_err(), "the administrators can be deleted");
+        ensure!(
+            self.probe().ask(DeleteGroup { name: ADMINS.into() }).is_err(),
+            "the administrators' group can be deleted"
+        );
         let group = self.one_of(&GROUPS);
         self.ask(DeleteGroup { name: group.into() }).await?;
         self.ledger.people.values_mut().for_each(|account| account.groups.retain(|other| *other != group));
@@ -68,7 +75,7 @@ impl Caller {
         if !denied {
             self.account().denied.remove(&app);
         }
-        self.ledger.end(Tie::Access(self.who, app), "the person was shut out of the app since");
+        self.ledger.end(Tie::Access(self.who, app), "the user has since been denied access to the app");
         self.ask(self.denial(denied)).await
     }
 
@@ -76,7 +83,7 @@ impl Caller {
         let app = self.app;
         self.replica.pose(TakeBack { user: self.name(), client: app.to_string() }).await?;
         self.account().consents.retain(|(other, _)| *other != app);
-        self.ledger.end(Tie::Access(self.who, app), "the person took back what the app may");
+        self.ledger.end(Tie::Access(self.who, app), "the user revoked consent for the app");
         Ok(())
     }
 }

@@ -47,7 +47,7 @@ impl Caller {
         let is_mailed = probe.ask(ForgotPassword { typed: self.name() }).is_some_and(|link| link.email == email);
         ensure!(
             !is_mailed && probe.log_in(&email, &password).is_none(),
-            "a concurrent edit brings back the former address of {who} as verified"
+            "a concurrent edit restores the previous email address of {who} as verified"
         );
         self.change_address().await
     }
@@ -66,7 +66,7 @@ impl Caller {
         let account = self.account();
         (account.authenticator, account.passkey, account.recovery_codes) = (None, None, Vec::new());
         for tie in [Tie::Sessions(self.who), Tie::Passkey(self.who), Tie::RecoveryCodes(self.who)] {
-            self.ledger.end(tie, "the factors of the user were reset");
+            self.ledger.end(tie, "the user's second factors were reset");
         }
         self.look().await
     }

@@ -59,7 +59,7 @@ impl Caller {
         for name in [self.name(), self.name().to_uppercase(), format!("{who} ")] {
             ensure!(
                 self.probe().ask(new_user(&name, &password, json!({}))).is_err(),
-                "{name:?} is added beside {who}"
+                "user {name:?} can be created although {who} exists"
             );
         }
         self.hold_address()?;
@@ -70,14 +70,14 @@ impl Caller {
     pub fn hold_password(&mut self, password: String) -> Result<()> {
         let who = self.who;
         self.ledger.end(Tie::Password(who), "it was replaced");
-        self.ledger.end(Tie::Sessions(who), "the password was changed since");
+        self.ledger.end(Tie::Sessions(who), "the password has since been changed");
         self.account().password = password.clone();
         let credential = Credential::new(format!("a password of {who}"), move |probe, ledger| {
             let passed = probe.log_in(who, &password);
             if let Some((passed, account)) = passed.as_ref().zip(ledger.people.get(&who)) {
                 let (asks, has) = (matches!(passed, Passed::Half(_)), account.authenticator.is_some());
                 ensure!(asks || !has, "it opens a session without the second factor");
-                ensure!(has || !asks, "a second factor is asked for, and the person has none");
+                ensure!(has || !asks, "a second factor is required, but the user has none");
             }
             Ok(passed.is_some())
         });
@@ -89,10 +89,13 @@ impl Caller {
     pub fn hold_address(&mut self) -> Result<()> {
         let (who, Account { email, is_email_verified, password, .. }) = (self.who, self.account().clone());
         if !is_email_verified {
-            ensure!(self.probe().log_in(email, &password).is_none(), "{who} signs in by an unverified address");
+            ensure!(
+                self.probe().log_in(email, &password).is_none(),
+                "{who} can sign in with an unverified email address"
+            );
             return Ok(());
         }
-        let credential = Credential::new(format!("an e-mail address of {who}"), move |probe, ledger| {
+        let credential = Credential::new(format!("an email address of {who}"), move |probe, ledger| {
             Ok(ledger.people.get(&who).is_some_and(|account| probe.log_in(&email, &account.password).is_some()))
         });
         let credential = credential.ends_with([Tie::Address(who), Tie::Account(who)]).needs(Gate::Enabled(who));
@@ -132,7 +135,7 @@ impl Caller {
     pub async fn disable(&mut self) -> Result<()> {
         self.ask(SetDisabled { name: self.name(), disabled: true }).await?;
         self.account().is_disabled = true;
-        self.ledger.end(Tie::Sessions(self.who), "the person was disabled since");
+        self.ledger.end(Tie::Sessions(self.who), "the user has since been disabled");
         Ok(())
     }
 
@@ -142,7 +145,7 @@ impl Caller {
         self.ask(DeleteUser { name: self.name() }).await?;
         self.ledger.people.remove(&self.who);
         for tie in [Tie::Account(self.who), Tie::Sessions(self.who)] {
-            self.ledger.end(tie, "the person was deleted");
+            self.ledger.end(tie, "the user was deleted");
         }
         Ok(())
     }

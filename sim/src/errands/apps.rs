@@ -170,7 +170,11 @@ impl Caller {
     pub async fn rotate_secret(&mut self) -> Result<()> {
         let app = self.app;
         let Some(former) = self.present_secret() else { return Ok(()) };
-        let secret = self.ask(RotateSecret { id: app.to_string() }).await?.secret.context("no new secret")?;
+        let secret = self
+            .ask(RotateSecret { id: app.to_string() })
+            .await?
+            .secret
+            .context("the rotation returned no new client secret")?;
         self.ledger.secrets.insert(app, secret.to_string());
         self.ledger.end(Tie::FormerSecret(app), "it was rotated twice");
         self.hold(former.ends_with([Tie::FormerSecret(app)]).until(self.now_s() + HOUR_S)).map(drop)
@@ -191,7 +195,7 @@ impl Caller {
     fn present_secret(&self) -> Option<Credential> {
         let app = self.app;
         let secret = self.ledger.secrets.get(&app).filter(|secret| !secret.is_empty())?.clone();
-        let credential = Credential::new(format!("a former secret of {app}"), move |probe, ledger| {
+        let credential = Credential::new(format!("a previous client secret of {app}"), move |probe, ledger| {
             Ok(probe.grants(&Request::grant(probe, ledger, app, "client_credentials").with_secret(app, &secret)))
         });
         Some(credential.ends_with([Tie::App(app)]))

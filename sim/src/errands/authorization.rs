@@ -76,12 +76,18 @@ impl Caller {
         }
         let answer = self.pass_pages(&request, &terms).await?;
         let value = returned(&answer, "code").with_context(|| format!("{app} gets no code for {who}"))?;
-        ensure!(returned(&answer, "state").as_ref() == request.form.get("state"), "a code comes without its state");
-        ensure!(returned(&answer, "iss").as_deref() == Some(ISSUER), "a code comes without the issuer");
+        ensure!(
+            returned(&answer, "state").as_ref() == request.form.get("state"),
+            "the authorization response does not return the request's state"
+        );
+        ensure!(
+            returned(&answer, "iss").as_deref() == Some(ISSUER),
+            "the authorization response does not identify the issuer"
+        );
         let request = request.without("authorization_details");
         self.try_wrong_addresses(&request, &browser)?;
         self.try_wrong_requests(&request, &browser)?;
-        let issuer = self.replica.view().context("the node stopped during an errand")?.identity.clone();
+        let issuer = self.replica.view().context("the node stopped during the operation")?.identity.clone();
         self.hold_code(IssuedCode { number: 0, value, nonce, has_pkce, issuer, terms }).map(Some)
     }
 
@@ -92,27 +98,34 @@ impl Caller {
         let is_allowed = terms.scopes.iter().all(|scope| self.account().consents.contains(&(app, *scope)));
         let must_ask = terms.is_payment || app == App::Shop && !is_allowed;
         for query in [&query, &self.query(&request.with("prompt", "none"))] {
-            ensure!(!must_ask || !probe.gives_code(query, &browser), "{app} gets more than {who} has allowed");
+            ensure!(
+                !must_ask || !probe.gives_code(query, &browser),
+                "{app} gets more access than {who} consented to"
+            );
         }
         let pushed = (app == App::Bank).then(|| self.hold_pushed(query.clone())).transpose()?;
         let mut answer = self.open_authorization(&query, Some(&browser)).await?;
         if let Authorization::Consent(page) = answer {
-            ensure!(must_ask || app == App::Shop, "{who} is asked about {app}, which needs no consent");
+            ensure!(must_ask || app == App::Shop, "{who} is asked to consent to {app}, which requires no consent");
             ensure!(!probe.gives_code(&page.request, &browser), "seeing the consent page counts as consent");
             let allow = |request: &str, by: &SignedIn| Allow { request: request.into(), cookie: by.cookie.clone() };
-            ensure!(probe.ask(allow(&query, &browser)).is_none(), "a consent counts whose page nobody saw");
-            let next = self.replica.pose(allow(&page.request, &browser)).await?.context("a consent is refused")?;
+            ensure!(
+                probe.ask(allow(&query, &browser)).is_none(),
+                "consent is accepted although the consent page was never shown"
+            );
+            let next =
+                self.replica.pose(allow(&page.request, &browser)).await?.context("valid consent is rejected")?;
             if let Some(other) = self.open_session(who.other()) {
-                ensure!(probe.ask(allow(&page.request, &other)).is_none(), "a consent page works for another person");
+                ensure!(probe.ask(allow(&page.request, &other)).is_none(), "a consent form works for another user");
                 let is_borrowed = probe.gives_code(&next, &other) && !probe.gives_code(&query, &other);
-                ensure!(!is_borrowed, "the consent of {who} counts for another person");
+                ensure!(!is_borrowed, "the consent of {who} applies to another user");
             }
             let wider = next.replace("payroll", "phone");
-            ensure!(wider == next || !probe.gives_code(&wider, &browser), "a consent counts for another request");
+            ensure!(wider == next || !probe.gives_code(&wider, &browser), "consent applies to a different request");
             self.account().consents.extend(terms.scopes.iter().map(|scope| (app, *scope)));
             answer = self.open_authorization(&next, Some(&browser)).await?;
         }
-        pushed.into_iter().for_each(|number| self.ledger.end(Tie::Credential(number), "it was used before"));
+        pushed.into_iter().for_each(|number| self.ledger.end(Tie::Credential(number), "it was already used"));
         Ok(answer)
     }
 
@@ -146,7 +159,7 @@ impl Caller {
         }
         if self.app == App::Phone {
             let is_asked = matches!(visit(&LOOPBACK.replace("/back", ":81/back")), Authorization::Consent(_));
-            ensure!(is_asked, "nobody is asked about an app at a port of their own machine");
+            ensure!(is_asked, "an app with a loopback redirect URI does not require consent");
         }
         Ok(())
     }
@@ -161,14 +174,14 @@ impl Caller {
             "{app} gets no second code for the same request"
         );
         let mut flawed = vec![
-            ("by the implicit flow", request.with("response_type", "token")),
+            ("through the implicit flow", request.with("response_type", "token")),
             ("with plain PKCE", request.with("code_challenge_method", "plain")),
-            ("for a foreign resource", request.with("resource", "https://evil.example")),
-            ("without the sign-in that it demands", request.with("prompt", "login")),
-            ("without the consent that it demands", request.with("prompt", "consent")),
-            ("for a sign-in beyond its max_age", request.with("max_age", self.below(2))),
+            ("for an unregistered resource", request.with("resource", "https://evil.example")),
+            ("without the sign-in that prompt=login requires", request.with("prompt", "login")),
+            ("without the consent that prompt=consent requires", request.with("prompt", "consent")),
+            ("for a sign-in older than max_age", request.with("max_age", self.below(2))),
             (
-                "for another person than it expects",
+                "for a user other than the expected one",
                 request.with("id_token_hint", Jwt::new(&probe, ISSUER, "x").signed()),
             ),
         ];
@@ -177,12 +190,15 @@ impl Caller {
         }
         if app == App::Shop {
             let claims = json!({ self.one_of(&["userinfo", "id_token"]): { "phone_number": null } });
-            flawed.push(("for a claim that nobody allowed", request.with("claims", claims)));
+            flawed.push(("for a claim without consent", request.with("claims", claims)));
         }
         for (flaw, request) in flawed {
             ensure!(!probe.gives_code(&self.query(&request), browser), "{app} gets a code {flaw}");
         }
-        ensure!(app != App::Bank || !probe.gives_code(&request.query(), browser), "{app} need not push its requests");
+        ensure!(
+            app != App::Bank || !probe.gives_code(&request.query(), browser),
+            "{app} gets a code without a pushed authorization request"
+        );
         Ok(())
     }
 
@@ -197,9 +213,12 @@ impl Caller {
         let query = |object: &Jwt| plain.with("state", "changed").with("request", object.signed()).query();
         let answer = probe.visit(&query(&object), &browser);
         ensure!(returned(&answer, "code").is_some(), "a signed request gets no code");
-        ensure!(returned(&answer, "state").as_ref() == plain.form.get("state"), "an unsigned parameter counts");
+        ensure!(
+            returned(&answer, "state").as_ref() == plain.form.get("state"),
+            "an unsigned parameter overrides the request object"
+        );
         for (flaw, object) in object.flawed(&probe) {
-            ensure!(!probe.gives_code(&query(&object), &browser), "a request object {flaw} gets a code");
+            ensure!(!probe.gives_code(&query(&object), &browser), "a code is issued for a request object {flaw}");
         }
         Ok(())
     }

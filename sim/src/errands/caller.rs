@@ -55,7 +55,7 @@ impl Caller {
         E: Error + Send + Sync + 'static,
     {
         let answer = self.replica.pose(question).await.and_then(|answer| Ok(answer?));
-        answer.with_context(|| format!("a proper request is refused ({})", Q::NAME))
+        answer.with_context(|| format!("a valid request is rejected ({})", Q::NAME))
     }
 
     pub fn probe(&self) -> Probe {

@@ -52,14 +52,14 @@ impl Caller {
         let request = code.redemption(&self.probe(), &self.ledger, app);
         self.try_wrong_redemptions(&code, &request).await?;
         let reply = self.tokens(&request).await?;
-        self.ledger.end(Tie::Credential(code.number), "it was redeemed before");
-        let id_token = reply.id_token.clone().context("there is no ID token")?;
+        self.ledger.end(Tie::Credential(code.number), "it was already redeemed");
+        let id_token = reply.id_token.clone().context("the response contains no ID token")?;
         let claims = claims_of(&id_token);
         ensure!(claims["nonce"] == code.nonce, "the ID token lacks the nonce of its request");
         for browser in self.ledger.sessions.iter_mut().filter(|browser| browser.number == code.terms.browser.number) {
             let is_shared =
                 |(other, token): &(App, String)| *other != app && claims_of(token)["sid"] == claims["sid"];
-            ensure!(!browser.id_tokens.iter().any(is_shared), "two apps know a session by one sid");
+            ensure!(!browser.id_tokens.iter().any(is_shared), "two apps receive the same sid for a session");
             browser.id_tokens.push((app, id_token.clone()));
         }
         self.hold_grant(code.number, code.terms, reply).map(Some)
@@ -75,7 +75,7 @@ impl Caller {
         let (app, probe) = (self.app, self.probe());
         let mut flawed = vec![
             ("to another app", code.redemption(&probe, &self.ledger, App::Stranger)),
-            ("though it was altered", right.with("code", altered(&code.value))),
+            ("although it was altered", right.with("code", altered(&code.value))),
             ("for another redirect URI", right.with("redirect_uri", app.address("back/more"))),
             ("without its redirect URI", right.without("redirect_uri")),
             ("for a wrong verifier", right.with("code_verifier", altered(VERIFIER))),
@@ -91,8 +91,8 @@ impl Caller {
         if app.uses_dpop() {
             let [first, second, third] = [(); 3].map(|()| probe.unique());
             let grants = |assertion, proof| probe.ask(IssueToken(right.sent_as(assertion, proof))).is_ok();
-            ensure!(grants(&first, &first) && !grants(&second, &first), "a DPoP proof does not work exactly once");
-            ensure!(app != App::Bank || !grants(&first, &third), "a client assertion works twice");
+            ensure!(grants(&first, &first) && !grants(&second, &first), "a DPoP proof is not accepted exactly once");
+            ensure!(app != App::Bank || !grants(&first, &third), "a client assertion is accepted twice");
         }
         self.token_status(&attempt).await.map(drop)
     }
@@ -101,7 +101,7 @@ impl Caller {
         let Some(grant) = self.redeem().await? else { return Ok(()) };
         let code = self.ledger.codes.iter().find(|code| code.number == grant.code).expect("it was just redeemed");
         let request = code.redemption(&self.probe(), &self.ledger, self.app);
-        ensure!(self.tokens(&request).await.is_err(), "a code gives tokens twice");
+        ensure!(self.tokens(&request).await.is_err(), "a code can be redeemed twice");
         self.ledger.end(Tie::Grant(grant.code), "its code was redeemed twice");
         Ok(())
     }

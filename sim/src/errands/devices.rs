@@ -18,7 +18,7 @@ impl Caller {
         let request = request.with("scope", format!("{} payroll", terms.scopes.join(" ")));
         if app == App::Bank {
             let begin = AuthorizeDevice { presentation: request.sent(&probe), address: ADDRESS.into() };
-            ensure!(probe.ask(begin).is_err(), "{app} begins a grant that its profile does not have");
+            ensure!(probe.ask(begin).is_err(), "{app} can start a device grant, which its profile does not allow");
             return Ok(());
         }
         let ((code, typed), probe) = (self.begin_device(&request).await?, self.probe());
@@ -26,9 +26,12 @@ impl Caller {
             Request::grant(probe, ledger, by, GRANT).with("device_code", &code)
         };
         let own = poll(&probe, &self.ledger, app);
-        ensure!(!probe.grants(&own), "a device gets tokens before anybody has answered");
+        ensure!(!probe.grants(&own), "a device gets tokens before the user has approved it");
         let late = probe.later(DEVICE_CODE_S + ledger::MARGIN_S);
-        ensure!(late.ask(FindDevice { typed: typed.clone() }).is_err(), "the code of a device is found too late");
+        ensure!(
+            late.ask(FindDevice { typed: typed.clone() }).is_err(),
+            "a user code is accepted after it has expired"
+        );
         let answer = |client: App, allows| AnswerDevice {
             typed: typed.clone(),
             client: client.to_string(),
@@ -37,16 +40,25 @@ impl Caller {
         };
         ensure!(
             probe.ask(answer(App::Stranger, true)).is_err(),
-            "an answer counts for another app than its page named"
+            "an approval applies to an app other than the one shown on the page"
         );
         let allows = !self.once_in(4);
         let is_answered = self.replica.pose(answer(app, allows)).await?.is_ok();
-        ensure!(!is_answered || self.probe().ask(answer(app, true)).is_err(), "a device is answered twice");
+        ensure!(
+            !is_answered || self.probe().ask(answer(app, true)).is_err(),
+            "a device request can be answered twice"
+        );
         if !allows || !self.may_use(app) {
-            ensure!(!self.probe().grants(&own), "a device gets tokens of {who}, who refused or may not use {app}");
+            ensure!(
+                !self.probe().grants(&own),
+                "a device gets tokens for {who}, who denied the request or may not use {app}"
+            );
             return Ok(());
         }
-        ensure!(!self.probe().grants(&poll(&probe, &self.ledger, App::Stranger)), "a device code serves another app");
+        ensure!(
+            !self.probe().grants(&poll(&probe, &self.ledger, App::Stranger)),
+            "a device code works for another app"
+        );
         self.account().consents.extend(terms.scopes.iter().map(|scope| (app, *scope)));
         let credential = Credential::new(format!("a device code of {who} at {app}"), move |probe, ledger| {
             Ok(probe.grants(&poll(probe, ledger, app)))
@@ -67,7 +79,7 @@ impl Caller {
         if !self.may_use(app) {
             ensure!(
                 self.probe().ask(issue).is_err(),
-                "{who} gets tokens of {app} for a password, and may not use it"
+                "{who} gets tokens for {app} with a password, but may not use that app"
             );
             return Ok(());
         }
@@ -75,22 +87,24 @@ impl Caller {
         // Over HTTP the log-in opens a session of its own, so the renewal does not end with the browser's session.
         let (first, session) = match self.replica.http() {
             Some(node) => (node.password_api("/api/login", credentials).await?, None),
-            None => {
-                (self.ask(issue).await?.sign().refresh_token.context("there is no renewal")?, Some(browser.number))
-            }
+            None => (
+                self.ask(issue).await?.sign().refresh_token.context("the response contains no refresh token")?,
+                Some(browser.number),
+            ),
         };
         let mut renewal = first.clone();
         for _ in 0..2 {
             renewal = self.renew_login(renewal).await?;
         }
-        let credential = Credential::new(format!("a renewal of the log-in of {who}"), move |probe, _| {
-            Ok(probe.ask(RenewLogin { renewal: renewal.clone() }).is_ok())
-        });
+        let credential =
+            Credential::new(format!("a refresh token from the password sign-in of {who}"), move |probe, _| {
+                Ok(probe.ask(RenewLogin { renewal: renewal.clone() }).is_ok())
+            });
         let credential = credential.at(who, app).ends_with(session.map(Tie::Credential));
         let number = self.hold(credential.until(self.now_s() + app.access_ttl_s()))?;
         if self.once_in(2) {
-            ensure!(self.renew_login(first).await.is_err(), "an old renewal works");
-            self.ledger.end(Tie::Credential(number), "a second holder turned up");
+            ensure!(self.renew_login(first).await.is_err(), "an old refresh token is accepted");
+            self.ledger.end(Tie::Credential(number), "an old refresh token was reused");
         }
         Ok(())
     }
@@ -98,7 +112,12 @@ impl Caller {
     async fn renew_login(&self, renewal: String) -> Result<String> {
         match self.replica.http() {
             Some(node) => node.password_api("/api/refresh", json!({ "refresh": renewal })).await,
-            None => self.ask(RenewLogin { renewal }).await?.sign().refresh_token.context("there is no renewal"),
+            None => self
+                .ask(RenewLogin { renewal })
+                .await?
+                .sign()
+                .refresh_token
+                .context("the response contains no refresh token"),
         }
     }
 }

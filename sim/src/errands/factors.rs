@@ -45,14 +45,21 @@ impl Caller {
     /// Completes a sign-in with an authenticator code or a recovery code. `None` if the person has no unused code.
     pub async fn show_second_factor(&mut self, ticket: Zeroizing<String>) -> Result<Option<LoggedIn>> {
         let (who, probe, held) = (self.who, self.probe(), ticket.clone());
-        let secret = self.account().authenticator.clone().context("a second factor is asked for in vain")?;
-        ensure!(probe.ask(OpenSession { cookie: ticket.clone() }).is_err(), "half a sign-in counts as a session");
+        let secret =
+            self.account().authenticator.clone().context("a second factor is required, but the user has none")?;
+        ensure!(
+            probe.ask(OpenSession { cookie: ticket.clone() }).is_err(),
+            "a second-factor ticket is accepted as a session"
+        );
         let others = self.ledger.people.get(&who.other()).and_then(|other| other.recovery_codes.first().cloned());
         let untimely = [probe.now_s() - 3 * STEP_S, probe.now_s() + 3 * STEP_S].map(|at_s| code_at(&secret, at_s));
         for wrong in untimely.into_iter().chain([others, Some(String::new())]).flatten() {
-            ensure!(probe.second_step(&self.ledger, who, typed(&wrong)).is_none(), "{who} gets in by a wrong code");
+            ensure!(
+                probe.second_step(&self.ledger, who, typed(&wrong)).is_none(),
+                "{who} signs in with a wrong code"
+            );
         }
-        let credential = Credential::new(format!("half a sign-in of {who}"), move |probe, _| {
+        let credential = Credential::new(format!("a second-factor ticket of {who}"), move |probe, _| {
             Ok(probe.ask(ReadTicket { ticket: held.clone() }).is_ok())
         });
         self.hold(credential.of(who).until(probe.now_s() + 5 * MINUTE_S))?;
@@ -62,7 +69,7 @@ impl Caller {
         };
         let Some((number, code)) = unused else { return Ok(None) };
         let logged_in = self.ask(ShowSecondFactor { ticket, proof: typed(&code) }).await?;
-        self.ledger.end(Tie::Credential(number), "it was used before");
+        self.ledger.end(Tie::Credential(number), "it was already used");
         if self.replica.http().map_or_else(|| self.once_in(3), http::HttpNode::is_trusted) {
             self.trust_browser().await?;
         }
@@ -79,7 +86,7 @@ impl Caller {
     fn hold_app_code(&mut self, code: &str) -> Result<usize> {
         let (who, code, shown_s) = (self.who, code.to_owned(), self.now_s());
         let secret = self.account().authenticator.clone();
-        self.hold(Credential::new(format!("a code of the authenticator app of {who}"), move |probe, ledger| {
+        self.hold(Credential::new(format!("a TOTP code of {who}"), move |probe, ledger| {
             // Much later, or with another secret, the same digits may be right again.
             let is_same = ledger.people.get(&who).is_some_and(|account| account.authenticator == secret);
             let is_soon = probe.now_s() < shown_s + 4 * MINUTE_S;
@@ -108,12 +115,16 @@ impl Caller {
 
     async fn trust_browser(&mut self) -> Result<()> {
         let who = self.who;
-        let cookie = self.replica.pose(TrustBrowser { user: self.name() }).await?.context("no browser is trusted")?;
+        let cookie = self
+            .replica
+            .pose(TrustBrowser { user: self.name() })
+            .await?
+            .context("the browser was not marked as trusted")?;
         let credential = Credential::new(format!("a trusted browser of {who}"), move |probe, ledger| {
             let enter = |who| probe.second_step(ledger, who, FactorProof::TrustedBrowser(cookie.clone()));
-            ensure!(enter(who.other()).is_none(), "it spares another person the second factor");
+            ensure!(enter(who.other()).is_none(), "it lets another user skip the second factor");
             let Some(LoggedIn { session, .. }) = enter(who) else { return Ok(false) };
-            ensure!(probe.ask(StopSecondFactor { session }).is_err(), "it can turn the second factor off");
+            ensure!(probe.ask(StopSecondFactor { session }).is_err(), "it can turn off two-factor authentication");
             Ok(true)
         });
         self.hold(credential.of(who).until(self.now_s() + 30 * DAY_S)).map(drop)
@@ -129,7 +140,7 @@ impl Caller {
             hidden: started.hidden.clone(),
             code: code.into(),
         };
-        ensure!(self.probe().ask(confirm("")).is_err(), "an authenticator app is added without its code");
+        ensure!(self.probe().ask(confirm("")).is_err(), "an authenticator app can be added without a valid code");
         let codes = self.change_account(|| confirm(&code)).await?;
         self.account().authenticator = Some(secret);
         let again = self.probe().second_step(&self.ledger, self.who, typed(&code));
@@ -155,7 +166,7 @@ impl Caller {
             self.ask(ResetFactors { name: self.name() }).await?;
             self.account().passkey = None;
             for tie in [Tie::Sessions(self.who), Tie::Passkey(self.who)] {
-                self.ledger.end(tie, "the factors of the person were reset");
+                self.ledger.end(tie, "the user's second factors were reset");
             }
         }
         self.account().authenticator = None;

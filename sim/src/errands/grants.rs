@@ -101,7 +101,7 @@ impl Terms {
         ];
         for (scope, claim, value) in known {
             let due = if self.scopes.contains(&scope) { value } else { Value::Null };
-            ensure!(claims[claim] == due, "the claim {claim} is {}, and not {due}", claims[claim]);
+            ensure!(claims[claim] == due, "the claim {claim} is {}, expected {due}", claims[claim]);
         }
         Ok(())
     }
@@ -147,29 +147,36 @@ impl Caller {
             ensure!(userinfo.is_some() == found.is_some(), "only one of userinfo and introspection accepts it");
             let Some((userinfo, found)) = userinfo.zip(found) else { return Ok(false) };
             for name in ["sub", "scope", "aud", "exp", "client_id", "cnf", "authorization_details"] {
-                ensure!(found[name] == own[name], "introspection tells another {name} than the token");
+                ensure!(found[name] == own[name], "introspection returns a {name} that differs from the token's");
             }
-            ensure!(userinfo["sub"] == own["sub"], "userinfo tells another sub than the token");
+            ensure!(userinfo["sub"] == own["sub"], "userinfo returns a sub that differs from the token's");
             terms.check_claims(ledger, &userinfo).map(|()| true)
         });
         credential.at(who, app).until(self.now_s() + app.access_ttl_s())
     }
 
     fn check_id_token(&mut self, terms: &Terms, reply: &TokenReply) -> Result<()> {
-        let (app, claims) = (self.app, claims_of(reply.id_token.as_deref().context("there is no ID token")?));
-        ensure!(claims["iss"] == ISSUER && claims["aud"] == json!(app), "the ID token is not from us for {app}");
+        let (app, claims) =
+            (self.app, claims_of(reply.id_token.as_deref().context("the response contains no ID token")?));
+        ensure!(
+            claims["iss"] == ISSUER && claims["aud"] == json!(app),
+            "the ID token for {app} has the wrong issuer or audience"
+        );
         let is_at = |name: &str, due_s: u64| claims[name].as_u64().is_some_and(|at_s| at_s.abs_diff(due_s) <= 2);
         ensure!(is_at("auth_time", terms.browser.since_s), "auth_time is not the time of the sign-in");
-        ensure!(is_at("exp", self.now_s() + app.access_ttl_s()), "the ID token has a wrong lifetime");
+        ensure!(is_at("exp", self.now_s() + app.access_ttl_s()), "the ID token has the wrong lifetime");
         ensure!(claims["acr"] == json!(terms.browser.factors.to_string()), "acr is not the number of factors");
         let scopes = if app == App::Wiki { terms.scopes.clone() } else { Vec::new() };
         Terms { scopes, ..terms.clone() }.check_claims(&self.ledger, &claims).context("the ID token")?;
-        let sub = claims["sub"].as_str().context("the ID token names nobody")?;
-        ensure!(claims_of(&reply.access_token)["sub"] == sub, "access token and ID token name different people");
+        let sub = claims["sub"].as_str().context("the ID token has no sub")?;
+        ensure!(
+            claims_of(&reply.access_token)["sub"] == sub,
+            "the access token and the ID token identify different users"
+        );
         let meant = (self.account().number, app == App::Shop);
         for (known, whose) in &self.ledger.subjects {
-            ensure!(known != sub || *whose == meant, "{app} gets a sub that stood for another person or sector");
-            ensure!(known == sub || *whose != meant, "{app} gets a new sub for a person whom it knows");
+            ensure!(known != sub || *whose == meant, "{app} gets a sub that was used for another user or sector");
+            ensure!(known == sub || *whose != meant, "{app} gets a different sub for the same user");
         }
         self.ledger.subjects.insert(sub.to_owned(), meant);
         Ok(())
@@ -178,8 +185,11 @@ impl Caller {
     fn check_access_token(&self, terms: &Terms, reply: &TokenReply) -> Result<()> {
         let claims = claims_of(&reply.access_token);
         let (scopes, given) = (scopes_in(&claims), terms.scopes.iter().copied().collect());
-        ensure!(scopes == given, "the access token has the scopes {scopes:?}, and not {given:?}");
-        ensure!(!terms.is_narrow || claims["aud"] == ORDERS, "the access token is for more than its resource");
+        ensure!(scopes == given, "the access token has the scopes {scopes:?}, expected {given:?}");
+        ensure!(
+            !terms.is_narrow || claims["aud"] == ORDERS,
+            "the access token's audience is not limited to the requested resource"
+        );
         let details = json!(terms.is_payment.then(|| payment(5)));
         ensure!(claims["authorization_details"] == details, "the access token is for another payment");
         ensure!(reply.expires_in == self.app.access_ttl_s(), "expires_in is not the lifetime of the token");
@@ -189,7 +199,7 @@ impl Caller {
     fn try_stolen_access_token(&self, reply: &TokenReply) -> Result<()> {
         let (app, probe, token) = (self.app, self.probe(), &reply.access_token);
         for by in [App::Stranger, App::Phone] {
-            ensure!(probe.introspect(&self.ledger, by, token).is_none(), "{by} introspects a token of {app}");
+            ensure!(probe.introspect(&self.ledger, by, token).is_none(), "{by} can introspect a token of {app}");
         }
         let bearing = |token: &str| Request::bearing(&probe, &self.ledger, app, token);
         let right = bearing(token);
@@ -199,9 +209,9 @@ impl Caller {
         ];
         if let Some(proof) = &right.proof {
             flawed.push(("a bound token without a proof", right.proving(None)));
-            flawed.push(("a proof by another key", right.by_key_of_thief(&probe)));
+            flawed.push(("a proof signed with another key", right.by_key_of_thief(&probe)));
             flawed.push(("a proof for another token", right.proving(Some(proof.with("ath", "other")))));
-            flawed.push(("a proof for no token", right.proving(Some(keys::OWN.proof(&probe, "/userinfo")))));
+            flawed.push(("a proof without a token hash", right.proving(Some(keys::OWN.proof(&probe, "/userinfo")))));
         }
         if right.certificate.is_some() {
             for certificate in [None, certificate(KIOSK_HOST, 2041, true)] {
@@ -231,7 +241,7 @@ impl Caller {
         let right = refreshing(&probe, &self.ledger, app, token);
         let mut flawed = vec![
             ("to another app", refreshing(&probe, &self.ledger, App::Stranger, token)),
-            ("though it was altered", right.with("refresh_token", altered(token))),
+            ("although it was altered", right.with("refresh_token", altered(token))),
             ("with more scopes", right.with("scope", "openid write")),
             ("with more claims", right.with("scope", "openid phone")),
         ];
@@ -249,8 +259,11 @@ impl Caller {
         self.ledger.end(Tie::Credential(*number), "its successor was used");
         // An old token that has expired is only refused. Its reuse does not end the grant, so that case is skipped.
         if self.once_in(2) && probe.grants(&right.with("refresh_token", copy)) {
-            ensure!(self.tokens(&right.with("refresh_token", copy)).await.is_err(), "an old refresh token works");
-            self.ledger.end(Tie::Grant(code), "somebody came with an old refresh token");
+            ensure!(
+                self.tokens(&right.with("refresh_token", copy)).await.is_err(),
+                "an old refresh token is accepted"
+            );
+            self.ledger.end(Tie::Grant(code), "an old refresh token was reused");
         }
         Ok(())
     }
@@ -270,7 +283,7 @@ impl Caller {
         if by == App::Stranger {
             return self.send_revocation(&request, false).await.map(drop);
         }
-        ensure!(self.send_revocation(&request, self.once_in(2)).await?, "a valid revocation is refused");
+        ensure!(self.send_revocation(&request, self.once_in(2)).await?, "a valid revocation request is rejected");
         self.ledger.end(tie, "it was revoked");
         Ok(())
     }

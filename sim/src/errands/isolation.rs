@@ -34,7 +34,7 @@ impl Caller {
             1 => matches!(self.open_authorization(&visit, None).await, Ok(Authorization::Broken { .. })),
             _ => matches!(self.token_status(&token).await, Ok(status) if status != 200 && status != 503),
         };
-        ensure!(!says_no, "a node that is cut off says no to {name}, whom a peer knows");
+        ensure!(!says_no, "an isolated node rejects {name}, which exists on a peer, instead of returning 503");
         self.replica.rejoin().await;
         self.ask(log_in()).await?;
         self.tokens(&token).await.map(drop)

@@ -77,11 +77,11 @@ impl Jwt {
     pub fn flawed(&self, probe: &Probe) -> Vec<(&'static str, Jwt)> {
         let (past_s, future_s) = (probe.now_s() - 4 * MINUTE_S, probe.now_s() + HOUR_S);
         vec![
-            ("signed by a thief", Jwt { key: THIEF, ..self.clone() }),
+            ("signed by an attacker", Jwt { key: THIEF, ..self.clone() }),
             ("with the algorithm none", Jwt { header: json!({ "alg": "none" }), ..self.clone() }),
             ("for another server", self.with("aud", format!("{ISSUER}.evil.example"))),
             ("for a list of other servers", self.with("aud", json!(["https://evil.example"]))),
-            ("of another issuer", self.with("iss", "https://evil.example")),
+            ("from another issuer", self.with("iss", "https://evil.example")),
             ("that has expired", self.with("iat", past_s).with("exp", past_s + 1)),
             ("from the future", self.with("iat", future_s).with("nbf", future_s).with("exp", future_s + 60)),
         ]
@@ -92,14 +92,14 @@ impl Jwt {
         let mut untyped = self.clone();
         untyped.header["typ"] = json!("JWT");
         vec![
-            ("signed by a thief", Jwt { key: THIEF, ..self.clone() }),
+            ("signed by an attacker", Jwt { key: THIEF, ..self.clone() }),
             ("of another type", untyped),
             ("for another method", self.with("htm", "PUT")),
             ("for another endpoint", self.with("htu", format!("{ISSUER}/other"))),
             ("for another server", self.with("htu", "https://evil.example/token")),
-            ("that is old", self.with("iat", probe.now_s() - 6 * MINUTE_S)),
+            ("that is too old", self.with("iat", probe.now_s() - 6 * MINUTE_S)),
             ("from the future", self.with("iat", probe.now_s() + 6 * MINUTE_S)),
-            ("with an invented nonce", self.with("nonce", "invented")),
+            ("with a forged nonce", self.with("nonce", "invented")),
         ]
     }
 }

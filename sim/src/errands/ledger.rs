@@ -226,8 +226,8 @@ impl Ledger {
         }
         let works = present(probe, self).with_context(|| what.clone())?;
         match self.objection(credential, probe.now_s()) {
-            Some(why) if works => bail!("{what} works, though {why}"),
-            None if !works => bail!("{what} is refused, though nothing has ended it"),
+            Some(why) if works => bail!("{what} is accepted, although {why}"),
+            None if !works => bail!("{what} is rejected, although it is still valid"),
             Some(_) | None => Ok(()),
         }
     }
@@ -244,15 +244,15 @@ impl Ledger {
         let enabled = |who| self.people.get(&who).filter(|account| !account.is_disabled);
         let is_in = |who, group| enabled(who).is_some_and(|account| account.groups.contains(group));
         let (is_open, why) = match gate {
-            Gate::Enabled(who) => (enabled(who).is_some(), "the person is disabled"),
-            Gate::NoAdministrator(who) => (!is_in(who, ADMINS), "the person is an administrator"),
+            Gate::Enabled(who) => (enabled(who).is_some(), "the user is disabled"),
+            Gate::NoAdministrator(who) => (!is_in(who, ADMINS), "the user is an administrator"),
             Gate::MayUse(who, app) => {
-                (enabled(who).is_some_and(|account| self.admits(account, app)), "the person may not use the app")
+                (enabled(who).is_some_and(|account| self.admits(account, app)), "the user may not use the app")
             }
             Gate::HelpedByOther(who) => {
                 let is_ordinary = !is_in(who, ADMINS) && !is_in(who, HELPERS);
                 let may = is_in(who.other(), ADMINS) || is_ordinary && is_in(who.other(), HELPERS);
-                (may, "its maker may make no link for this person")
+                (may, "its creator may not create links for this user")
             }
         };
         (!is_open).then_some(why)

@@ -29,16 +29,22 @@ impl Caller {
     pub async fn make_link(&mut self) -> Result<()> {
         let (who, probe, account) = (self.who, self.probe(), self.account().clone());
         let make = |purpose, maker| probe.ask(MakeLink { user: who.to_string(), purpose, maker }).ok().flatten();
-        ensure!(make(LinkPurpose::Invitation, Actor::Operator).is_none(), "{who} has a password, and is invited");
+        ensure!(
+            make(LinkPurpose::Invitation, Actor::Operator).is_none(),
+            "an invitation link is created for {who}, who already has a password"
+        );
         let (link, gate, ties) = match self.below(4) {
             0 => (make(LinkPurpose::Reset, Actor::Operator), Gate::Enabled(who), Vec::new()),
             1 => {
                 let mailed = probe.ask(ForgotPassword { typed: self.name() });
                 if !account.is_email_verified {
-                    ensure!(mailed.is_none(), "a link is mailed to an address that nobody verified");
+                    ensure!(mailed.is_none(), "a link is emailed to an unverified address");
                     return Ok(());
                 }
-                ensure!(mailed.iter().all(|mailed| mailed.email == account.email), "a link goes to a wrong address");
+                ensure!(
+                    mailed.iter().all(|mailed| mailed.email == account.email),
+                    "a link is emailed to the wrong address"
+                );
                 (mailed.map(|mailed| mailed.link), Gate::NoAdministrator(who), vec![Tie::Address(who)])
             }
             _ => {
@@ -47,10 +53,10 @@ impl Caller {
             }
         };
         if let Some(why) = self.ledger.shuts(Gate::Enabled(who)).or(self.ledger.shuts(gate)) {
-            ensure!(link.is_none(), "a link is made for {who}, though {why}");
+            ensure!(link.is_none(), "a link is created for {who}, although {why}");
             return Ok(());
         }
-        let link = value_of(&link.context("no link is made")?);
+        let link = value_of(&link.context("no link is created")?);
         let held = link.clone();
         let credential = Credential::new(format!("a password link of {who}"), move |probe, _| {
             Ok(probe.ask(ReadLink { link: held.clone().into(), session: None }).is_ok())
@@ -66,22 +72,22 @@ impl Caller {
         let good = self.ledger.links.iter().find(|(number, owner, _)| *owner == who && self.is_good(*number));
         let Some((_, _, link)) = good.cloned() else { return Ok(()) };
         let password = probe.unique();
-        ensure!(probe.ask(set_by(&link, who.other(), None, &password)).is_err(), "a link works for another person");
+        ensure!(probe.ask(set_by(&link, who.other(), None, &password)).is_err(), "a link works for another user");
         let passkey = NewPasskeyByLink { link: link.clone().into(), user: self.name(), session: None };
-        ensure!(probe.ask(passkey).is_err(), "a link for a new password adds a passkey");
+        ensure!(probe.ask(passkey).is_err(), "a password reset link can add a passkey");
         let mut session = None;
         if self.account().authenticator.is_some() {
             for shown in [None, self.open_session(who.other()).map(|browser| browser.session)] {
                 ensure!(
                     probe.ask(set_by(&link, who, shown, &password)).is_err(),
-                    "a link replaces the second factor"
+                    "a link bypasses the second factor"
                 );
             }
             let read = self.ask(ReadLink { link: link.clone().into(), session: None }).await?;
-            let ticket = read.ticket.context("a link asks for no second factor")?;
+            let ticket = read.ticket.context("a link does not require the second factor")?;
             let Some(logged_in) = self.show_second_factor(ticket.0).await? else { return Ok(()) };
             let opens = self.probe().ask(OpenSession { cookie: logged_in.cookie }).is_ok();
-            ensure!(!opens, "a link and a second factor open a session, and the link is not used up");
+            ensure!(!opens, "a link and a second factor start a session without consuming the link");
             session = Some(logged_in.session);
         }
         self.ask(set_by(&link, who, session, &password)).await?;

@@ -28,7 +28,7 @@ impl Caller {
         }
         let like = MakeLink { user: self.name(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
         let link = self.probe().ask(MakeMailedLink { like, address: account.email.clone() })?;
-        let mailed = credential("a mailed link", who, &link.context("no link is created")?, self.now_s());
+        let mailed = credential("an emailed link", who, &link.context("no link is created")?, self.now_s());
         self.hold(mailed.ends_with([Tie::Address(who)]).needs(Gate::NoAdministrator(who)))?;
         match self.below(4) {
             0 => self.mistype_address().await,
@@ -48,7 +48,7 @@ impl Caller {
     async fn mistype_address(&mut self) -> Result<()> {
         let email = format!("{}@example.org", self.probe().unique());
         self.ask(EditUser { name: self.name(), profile: json!({ "email": email }), password: None }).await?;
-        self.ledger.end(Tie::Address(self.who), "the address was changed since");
+        self.ledger.end(Tie::Address(self.who), "the email address has since been changed");
         self.account().email = email;
         self.account().is_email_verified = false;
         self.hold_address()?;
@@ -84,13 +84,13 @@ impl Caller {
                 for disabled in [true, false] {
                     self.ask(SetDisabled { name: name.clone(), disabled }).await?;
                 }
-                "its creator was disabled in between"
+                "its creator was temporarily disabled"
             }
             1 => {
                 for belongs in [false, true] {
                     self.ask(SetMembership { user: name.clone(), group: ADMINS.into(), belongs }).await?;
                 }
-                "its creator lost their role in between"
+                "its creator temporarily lost their role"
             }
             _ => {
                 self.ask(EndSessions { user: name }).await?;

@@ -93,7 +93,7 @@ impl Caller {
         };
         if let Some(others) = self.ledger.people.get(&who.other()).and_then(|other| other.passkey) {
             let taken = Ceremony { credential: others.point().to_vec(), ..made.clone() };
-            ensure!(self.probe().ask(add(&taken)).is_err(), "{who} takes over the id of another's passkey");
+            ensure!(self.probe().ask(add(&taken)).is_err(), "{who} can register the ID of another user's passkey");
         }
         self.change_account(|| add(&made)).await?;
         self.account().passkey = Some(key);
@@ -108,27 +108,27 @@ impl Caller {
         let (who, probe) = (self.who, self.probe());
         let right = Ceremony::begin(&probe, key, "own")?;
         let mut flawed = vec![
-            ("signed by a thief", Ceremony { key: THIEF, ..right.clone() }),
+            ("signed by an attacker", Ceremony { key: THIEF, ..right.clone() }),
             ("from another origin", Ceremony { origin: "https://issuer.example.evil.example", ..right.clone() }),
             ("for another site", Ceremony { site: "evil.example", ..right.clone() }),
-            ("of another ceremony", Ceremony { kind: "webauthn.create", ..right.clone() }),
-            ("without a PIN or a finger", Ceremony { flags: PRESENT, ..right.clone() }),
-            ("without anybody present", Ceremony { flags: VERIFIED, ..right.clone() }),
+            ("for another ceremony", Ceremony { kind: "webauthn.create", ..right.clone() }),
+            ("without user verification", Ceremony { flags: PRESENT, ..right.clone() }),
+            ("without user presence", Ceremony { flags: VERIFIED, ..right.clone() }),
             ("in another browser", Ceremony { browser: "other".into(), ..right.clone() }),
         ];
         if let Some(ticket) = probe.ticket(&self.ledger, who.other()) {
-            flawed.push(("after the password of another person", Ceremony::begin(&probe, key, &ticket)?));
+            flawed.push(("after another user's password", Ceremony::begin(&probe, key, &ticket)?));
         }
         for (flaw, ceremony) in flawed {
-            ensure!(probe.ask(ceremony.log_in()).is_err(), "the answer of a passkey works {flaw}");
+            ensure!(probe.ask(ceremony.log_in()).is_err(), "a passkey assertion is accepted {flaw}");
         }
         let log_in = right.log_in();
-        let credential = Credential::new(format!("an answer of the passkey of {who}"), move |probe, _| {
+        let credential = Credential::new(format!("a passkey assertion of {who}"), move |probe, _| {
             Ok(probe.ask(right.log_in()).is_ok())
         });
         let number = self.hold(credential.until(probe.now_s() + 5 * MINUTE_S))?;
         let logged_in = self.ask(log_in).await?;
-        self.ledger.end(Tie::Credential(number), "it was used before");
+        self.ledger.end(Tie::Credential(number), "it was already used");
         let session = self.hold_session(logged_in, 2, self.now_s())?.session;
         if self.once_in(3) {
             self.change_account(|| RemovePasskey { session: session.clone(), credential: key.point().to_vec() })

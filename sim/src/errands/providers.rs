@@ -111,7 +111,7 @@ impl Probe {
             ("with another nonce", right.id_token.with("nonce", "other")),
             ("without a nonce", id_token.with("aud", CLIENT_ID)),
             ("for another party", right.id_token.with("azp", "other")),
-            ("of an old sign-in", right.id_token.with("auth_time", self.now_s() - HOUR_S)),
+            ("from an old sign-in", right.id_token.with("auth_time", self.now_s() - HOUR_S)),
         ]);
         let flawed = [
             ("in another browser", Return { cookie: Some("other".into()), ..right.clone() }),
@@ -120,16 +120,13 @@ impl Probe {
                 "from another provider",
                 Return { query: right.query.with("iss", "https://evil.example"), ..right.clone() },
             ),
-            (
-                "beside the userinfo of another person",
-                Return { userinfo: json!({ "sub": "other" }), ..right.clone() },
-            ),
+            ("with another user's userinfo", Return { userinfo: json!({ "sub": "other" }), ..right.clone() }),
         ];
         let tokens = tokens.into_iter().map(|(flaw, id_token)| (flaw, Return { id_token, ..right.clone() }));
         for (flaw, back) in tokens.chain(flawed) {
-            ensure!(back.vouched(self).is_none(), "an ID token of a provider is accepted {flaw}");
+            ensure!(back.vouched(self).is_none(), "an ID token from an upstream provider is accepted {flaw}");
         }
-        right.vouched(self).context("a proper answer of a provider is refused")
+        right.vouched(self).context("a valid response from an upstream provider is rejected")
     }
 
     pub fn may_help(&self, maker: &str, user: &str) -> bool {
@@ -158,21 +155,27 @@ impl Caller {
         let first =
             self.ask(LogInFromUpstream(vouched.clone())).await?.signed_in().map(|logged_in| logged_in.session);
         let first = first.filter(|session| session.sub != account.sub && session.user != self.name());
-        let first = first.with_context(|| format!("a namesake from a provider is taken for {who}"))?;
-        ensure!(!self.probe().may_help(&first.user, testkit::USER), "a provider makes an administrator");
+        let first = first.with_context(|| format!("an upstream user with the same name is signed in as {who}"))?;
+        ensure!(
+            !self.probe().may_help(&first.user, testkit::USER),
+            "an upstream provider can make a user an administrator"
+        );
         vouched.claims.insert("groups".into(), json!([]));
         let again = self.ask(LogInFromUpstream(vouched.clone())).await?.signed_in();
+        ensure!(again.is_some_and(|again| again.session.sub == first.sub), "one upstream account creates two users");
         ensure!(
-            again.is_some_and(|again| again.session.sub == first.sub),
-            "one account of a provider makes two users"
+            !self.probe().may_help(&first.user, &self.name()),
+            "a user keeps a group that their upstream provider removed"
         );
-        ensure!(!self.probe().may_help(&first.user, &self.name()), "somebody keeps a group that their provider took");
         if let Some(browser) = self.sign_in().await? {
             let tie = TieUpstream { who: vouched.clone(), session: browser.session };
-            ensure!(self.probe().ask(tie).is_err(), "{who} takes over the account of another user at a provider");
+            ensure!(self.probe().ask(tie).is_err(), "{who} can link another user's upstream account");
         }
         self.ask(SetDisabled { name: first.user, disabled: true }).await?;
-        ensure!(self.probe().ask(LogInFromUpstream(vouched)).is_err(), "a provider signs a disabled user in");
+        ensure!(
+            self.probe().ask(LogInFromUpstream(vouched)).is_err(),
+            "a disabled user signs in through an upstream provider"
+        );
         Ok(())
     }
 
@@ -186,7 +189,7 @@ impl Caller {
         let groups = Vec::from_iter(self.account().groups.contains(HELPERS).then_some(SUPPORT));
         vouched.claims.insert("groups".into(), json!(groups));
         self.ask(TieUpstream { who: vouched.clone(), session: browser.session }).await?;
-        let credential = Credential::new(format!("an account of {who} at a provider"), move |probe, ledger| {
+        let credential = Credential::new(format!("an upstream account of {who}"), move |probe, ledger| {
             match probe.ask(LogInFromUpstream(vouched.clone())) {
                 Ok(Passed::In(logged_in)) if logged_in.session.user == who.to_string() => {
                     let has_factor = ledger.people.get(&who).is_some_and(|account| account.authenticator.is_some());
@@ -202,23 +205,34 @@ impl Caller {
 
     pub async fn sign_in_by_directory(&mut self) -> Result<()> {
         let log_in = || LogIn { username: "clerk".into(), password: DIRECTORY_PASSWORD.to_owned().into() };
-        let session = self.ask(log_in()).await?.signed_in().context("a second factor is asked for in vain")?.session;
+        let session = self
+            .ask(log_in())
+            .await?
+            .signed_in()
+            .context("a second factor is required, but the user has none")?
+            .session;
         let probe = self.probe();
         for (name, password) in [("clerk", ""), ("clerk", "a guess"), ("retired", DIRECTORY_PASSWORD)] {
-            ensure!(probe.log_in(name, password).is_none(), "{name} of the directory signs in with {password:?}");
+            ensure!(probe.log_in(name, password).is_none(), "directory user {name} signs in with {password:?}");
         }
         for answer in [Attested::Nobody, Attested::Silent] {
             let mut outside = |work| match work {
                 Work::AskDirectory(_) => Worked::Attested(answer.clone()),
                 other => simulated::work(other),
             };
-            ensure!(probe.ask_with(log_in(), &mut outside).is_err(), "somebody signs in without the directory");
+            ensure!(
+                probe.ask_with(log_in(), &mut outside).is_err(),
+                "a directory user signs in without confirmation from the directory"
+            );
         }
         let name = session.user.clone();
         let is_changed = probe.ask(ChangePassword { session, password: probe.unique().into() }).is_ok();
-        ensure!(!is_changed && !probe.may_help(testkit::USER, &name), "a password of the directory is replaced here");
+        ensure!(
+            !is_changed && !probe.may_help(testkit::USER, &name),
+            "a directory user's password can be changed locally"
+        );
         self.ask(SetDisabled { name: name.clone(), disabled: true }).await?;
-        ensure!(self.probe().ask(log_in()).is_err(), "the directory signs a disabled user in");
+        ensure!(self.probe().ask(log_in()).is_err(), "a disabled user signs in through the directory");
         self.ask(SetDisabled { name, disabled: false }).await
     }
 }

@@ -77,7 +77,7 @@ impl Caller {
         self.ask(ShowSecondFactor { ticket, proof: factors::typed(&here.1) }).await?;
         self.replica.await_agreement().await;
         for number in [here.0, there.0] {
-            self.ledger.end(Tie::Credential(number), "it was used while another node took another one");
+            self.ledger.end(Tie::Credential(number), "it was used while another node accepted a different code");
         }
         Ok(())
     }
@@ -96,7 +96,9 @@ impl Caller {
         let administers = probe.may_help(&name, testkit::USER);
         match (opens("here"), opens("there"), administers) {
             (Some(true), None, false) | (None, Some(false), true) => Ok(()),
-            _ => bail!("two people got the name {name} at once, and one has the password or the groups of the other"),
+            _ => {
+                bail!("two users named {name} were created concurrently, and one has the other's password or groups")
+            }
         }
     }
 
@@ -109,7 +111,7 @@ impl Caller {
         let link = self
             .ask(MakeLink { user: name.clone(), purpose: LinkPurpose::Invitation, maker: Actor::Operator })
             .await?;
-        let link = value_of(&link.context("no link is made")?);
+        let link = value_of(&link.context("no link is created")?);
         let passwords = ["the password of the guest", "the password of a thief"];
         let [own, stolen] = passwords.map(|password| set_by(&link, &name, None, password));
         let works = |after_s| self.probe().later(after_s).ask(set_by(&link, &name, None, passwords[0])).is_ok();
@@ -117,13 +119,13 @@ impl Caller {
             works(7 * DAY_S - MINUTE_S) && !works(7 * DAY_S + MINUTE_S),
             "an invitation does not last seven days"
         );
-        ensure!(self.probe().log_in(&name, "").is_none(), "somebody signs in who has no password yet");
+        ensure!(self.probe().log_in(&name, "").is_none(), "a user who has no password yet can sign in");
         self.replica.await_agreement().await;
         self.replica.pose_at_peer(stolen);
         self.ask(own).await?;
         self.replica.await_agreement().await;
         let opens = passwords.iter().any(|password| self.probe().log_in(&name, password).is_some());
-        ensure!(!opens, "a link set two passwords at once, and one of them opens the account");
+        ensure!(!opens, "a link set two passwords concurrently, and one of them is accepted");
         Ok(())
     }
 }

@@ -24,7 +24,10 @@ impl Caller {
         let own = Request::grant(&self.probe(), &self.ledger, App::Stranger, "client_credentials");
         let ordinary = self.tokens(&own.with("scope", "read")).await?.access_token;
         for token in [None, Some(ordinary.clone())] {
-            ensure!(self.probe().ask(Register::new(document.clone(), token)).is_err(), "anybody can register an app");
+            ensure!(
+                self.probe().ask(Register::new(document.clone(), token)).is_err(),
+                "an app can be registered without a valid token"
+            );
         }
         let permit = self.tokens(&own.with("scope", "register_clients")).await?.access_token;
         let answer = self.register_app(&document, permit).await?;
@@ -33,16 +36,22 @@ impl Caller {
         let manage =
             |id: &str, token: &str, wish| ManageRegistration { id: id.into(), token: token.to_owned().into(), wish };
         for (id, token) in [(id, secret), (id, ""), ("stranger", token)] {
-            ensure!(self.probe().ask(manage(id, token, Manage::Read)).is_err(), "a wrong token manages an app");
+            ensure!(
+                self.probe().ask(manage(id, token, Manage::Read)).is_err(),
+                "an app can be managed with the wrong token"
+            );
         }
         if self.once_in(2) {
             document["client_id"] = json!(id);
             self.ask(manage(id, token, Manage::Replace(document))).await?;
         }
         let (probe, guest) = (self.probe(), Request::default().with("client_id", id).with("client_secret", secret));
-        ensure!(!probe.grants(&guest.with("grant_type", "client_credentials")), "a guest app gets service tokens");
+        ensure!(
+            !probe.grants(&guest.with("grant_type", "client_credentials")),
+            "a self-registered app gets service tokens"
+        );
         let found = probe.ask(Introspect::new(guest.with("token", ordinary).sent(&probe)))?;
-        ensure!(json!(found)["active"] == false, "a guest app introspects the tokens of others");
+        ensure!(json!(found)["active"] == false, "a self-registered app can introspect other apps' tokens");
         let access = self.visit_guest(&guest).await?;
         self.ask(manage(id, token, Manage::Delete)).await?;
         let found = access.and_then(|access| self.probe().introspect(&self.ledger, App::Auditor, &access));
@@ -57,17 +66,18 @@ impl Caller {
         let request = parameters(&guest.form["client_id"], BACK, "openid groups payroll");
         let request = request.with("claims", json!({ "userinfo": { "groups": null } }));
         let Authorization::Consent(page) = self.probe().visit(&request.query(), &browser) else {
-            bail!("nobody is asked about an app that registered itself");
+            bail!("a self-registered app does not require consent");
         };
         let next = self.replica.pose(Allow { request: page.request, cookie: browser.cookie.clone() }).await?;
         let code = next.and_then(|next| returned(&self.probe().visit(&next, &browser), "code"));
-        let redemption =
-            guest.with("grant_type", "authorization_code").with("code", code.context("there is no code")?);
+        let redemption = guest
+            .with("grant_type", "authorization_code")
+            .with("code", code.context("the response contains no code")?);
         let redemption = redemption.with("redirect_uri", BACK).with("code_verifier", codes::VERIFIER);
         let token = self.tokens(&redemption).await?.access_token;
-        let claims = self.probe().userinfo(&guest.with("token", &token)).context("userinfo refuses a new token")?;
+        let claims = self.probe().userinfo(&guest.with("token", &token)).context("userinfo rejects a new token")?;
         let is_modest = claims_of(&token)["scope"] == "openid" && claims["groups"].is_null();
-        ensure!(is_modest, "an app that registered itself gets groups, or scopes of services");
+        ensure!(is_modest, "a self-registered app gets groups or service scopes");
         ensure!(self.ledger.subjects.keys().all(|sub| claims["sub"] != *sub), "two sectors share a pairwise sub");
         Ok(Some(token))
     }

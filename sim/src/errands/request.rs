@@ -89,7 +89,7 @@ impl Request {
             let bare = bare.proving(self.proof.clone());
             all.push(("with a wrong secret".into(), bare.with_secret(app, "a guess")));
             all.push(("with an empty secret".into(), bare.with_secret(app, "")));
-            all.push(("with the id of the app alone".into(), bare));
+            all.push(("with only the client ID".into(), bare));
         }
         for (flaw, jwt) in self.assertion.iter().flat_map(|assertion| assertion.flawed(probe)) {
             all.push((format!("with an assertion {flaw}"), Request { assertion: Some(jwt), ..self.clone() }));
@@ -100,9 +100,9 @@ impl Request {
         all.extend(self.proof.as_ref().map(|_| ("without a DPoP proof".into(), self.proving(None))));
         if self.certificate.is_some() {
             let flawed = [
-                ("of another host", certificate(&format!("evil.{KIOSK_HOST}"), 2040, true)),
+                ("for another host", certificate(&format!("evil.{KIOSK_HOST}"), 2040, true)),
                 ("that has expired", certificate(KIOSK_HOST, 2020, true)),
-                ("of an unknown authority", certificate(KIOSK_HOST, 2040, false)),
+                ("from an unknown CA", certificate(KIOSK_HOST, 2040, false)),
             ];
             for (flaw, certificate) in flawed {
                 all.push((format!("with a certificate {flaw}"), Request { certificate, ..self.clone() }));
@@ -154,7 +154,7 @@ impl Probe {
     /// Demands that none of these token requests is granted.
     pub fn grants_none<F: AsRef<str>>(&self, what: &str, all: impl IntoIterator<Item = (F, Request)>) -> Result<()> {
         for (flaw, request) in all {
-            ensure!(!self.grants(&request), "{what} gives tokens {}", flaw.as_ref());
+            ensure!(!self.grants(&request), "tokens are issued for {what} {}", flaw.as_ref());
         }
         Ok(())
     }

@@ -30,14 +30,17 @@ impl Caller {
             return probe.grants_none("client_credentials", [("to a public client", right)]);
         }
         let flawed = [
-            ("for a scope of others", right.with("scope", "read payroll")),
-            ("for a foreign resource", right.with("resource", "https://evil.example")),
+            ("for a scope that the client does not have", right.with("scope", "read payroll")),
+            ("for an unregistered resource", right.with("resource", "https://evil.example")),
         ];
         probe.grants_none("client_credentials", flawed)?;
         probe.grants_none("client_credentials", right.unproven(&probe, app))?;
         let token = self.tokens(&right).await?.access_token;
-        ensure!(claims_of(&token)["scope"] == "read", "{app} gets other scopes than it asked for");
-        ensure!(probe.userinfo(&Request::bearing(&probe, &self.ledger, app, &token)).is_none(), "{app} is a person");
+        ensure!(claims_of(&token)["scope"] == "read", "{app} gets scopes other than those it requested");
+        ensure!(
+            probe.userinfo(&Request::bearing(&probe, &self.ledger, app, &token)).is_none(),
+            "userinfo accepts a service token of {app}"
+        );
         let credential = introspected(format!("a token of {app}"), token.clone());
         let credential = credential.ends_with([Tie::Everything, Tie::App(app)]);
         let number = self.hold(credential.until(self.now_s() + app.access_ttl_s()))?;
@@ -62,7 +65,10 @@ impl Caller {
         let probe = self.probe();
         for request in grant.map(|grant| grant.refreshing(&probe, &self.ledger)).iter().chain([request]) {
             let claims = probe.ask(IssueToken(request.sent(&probe))).map(|issued| json!(issued.sign()));
-            ensure!(!claims.is_ok_and(|claims| scopes_in(&claims).contains("read")), "{app} gets what it has lost");
+            ensure!(
+                !claims.is_ok_and(|claims| scopes_in(&claims).contains("read")),
+                "{app} gets a scope that it no longer has"
+            );
         }
         self.put("scopes", "read", json!({ "description": "read" })).await?;
         self.ask(edit(app.profile())).await.map(drop)
@@ -77,7 +83,10 @@ impl Caller {
         let (first, held) = (claims_of(&token), token.clone());
         let expires_s = first["exp"].as_u64().context("a token has no expiry")?;
         let is_active = probe.introspect(&self.ledger, App::Orders, &token).is_some();
-        ensure!(!is_active || self.may_use(App::Orders), "a service that {who} may not use finds their token active");
+        ensure!(
+            !is_active || self.may_use(App::Orders),
+            "introspection reports a token of {who} as active to a service that they may not use"
+        );
         let way = Credential::new(format!("the exchange of a token of {who} at {app}"), move |probe, ledger| {
             Ok(probe.grants(&exchanging(probe, ledger, App::Orders, &held)))
         });
@@ -91,9 +100,9 @@ impl Caller {
         }
         let right = exchanging(&probe, &self.ledger, App::Orders, &token);
         let mut flawed = vec![
-            ("to a service that it is not meant for", exchanging(&probe, &self.ledger, App::Stranger, &token)),
-            ("for an audience beyond the rule", right.with("audience", FILES)),
-            ("for a scope beyond the rule", right.with("scope", "read write")),
+            ("to a service outside its audience", exchanging(&probe, &self.ledger, App::Stranger, &token)),
+            ("for an audience that the rule does not allow", right.with("audience", FILES)),
+            ("for a scope that the rule does not allow", right.with("scope", "read write")),
             ("for a forged actor", right.with("actor_token", altered(&token)).with("actor_token_type", ACCESS_TOKEN)),
         ];
         flawed.extend(
@@ -102,10 +111,13 @@ impl Caller {
         probe.grants_none("an exchanged token", flawed)?;
         let next = self.tokens(&right).await?.access_token;
         let claims = claims_of(&next);
-        ensure!(claims["sub"] == first["sub"] && claims["aud"] == STOCK, "an exchange changes person or audience");
+        ensure!(
+            claims["sub"] == first["sub"] && claims["aud"] == STOCK,
+            "a token exchange returns the wrong subject or audience"
+        );
         ensure!(
             scopes_in(&claims) == &scopes_in(&first) & &["read", "email"].into(),
-            "an exchange gives other scopes"
+            "a token exchange returns the wrong scopes"
         );
         let credential = bind(introspected(format!("a token of {who} from an exchange"), next)).at(who, App::Orders);
         self.hold(credential.until(expires_s.min(self.now_s() + App::Orders.access_ttl_s())))?;
@@ -122,13 +134,13 @@ impl Caller {
         let request =
             |by, jwt: &Jwt| Request::grant(&probe, &self.ledger, by, JWT_BEARER).with("assertion", jwt.signed());
         let strangers =
-            ["main2", "pre-release/1", ""].map(|subject| ("about a stranger", right.with("sub", subject)));
+            ["main2", "pre-release/1", ""].map(|subject| ("for an unknown subject", right.with("sub", subject)));
         for (flaw, jwt) in right.flawed(&probe).into_iter().chain(strangers) {
-            ensure!(!probe.grants(&request(App::Orders, &jwt)), "an outside token {flaw} gives tokens");
+            ensure!(!probe.grants(&request(App::Orders, &jwt)), "tokens are issued for an external token {flaw}");
         }
-        ensure!(!probe.grants(&request(App::Stranger, &right)), "an outside token gives tokens of another client");
+        ensure!(!probe.grants(&request(App::Stranger, &right)), "an external token is accepted for another client");
         let found = probe.introspect(&self.ledger, App::Auditor, &right.signed());
-        ensure!(found.is_none(), "an outside token is introspected, though no administrator turned that on");
+        ensure!(found.is_none(), "an external token can be introspected, although that option is not enabled");
         self.tokens(&request(App::Orders, &right)).await?;
         self.ask(RemovePlain { kind: collection("trusted_issuers"), id: "builds".into() }).await?;
         ensure!(!self.probe().grants(&request(App::Orders, &right)), "an issuer that was removed is still trusted");

@@ -73,8 +73,14 @@ impl Caller {
 
     pub fn hold_session(&mut self, logged_in: LoggedIn, factors: u8, since_s: u64) -> Result<SignedIn> {
         let (who, LoggedIn { cookie, session }) = (self.who, logged_in);
-        ensure!(session.user == self.name() && session.sub == self.account().sub, "{who} gets another's session");
-        ensure!(self.probe().ask(OpenSession { cookie: altered(&cookie).into() }).is_err(), "a forged cookie works");
+        ensure!(
+            session.user == self.name() && session.sub == self.account().sub,
+            "{who} gets another user's session"
+        );
+        ensure!(
+            self.probe().ask(OpenSession { cookie: altered(&cookie).into() }).is_err(),
+            "a forged cookie is accepted"
+        );
         let held = cookie.clone();
         let credential = Credential::new(format!("a session of {who}"), move |probe, _| {
             Ok(probe.ask(OpenSession { cookie: held.clone() }).is_ok())
@@ -109,7 +115,7 @@ impl Caller {
         let late = self.probe().later(6 * MINUTE_S);
         ensure!(late.ask(change()).is_err(), "{} works six minutes after the sign-in", Q::NAME);
         let answer = self.ask(change()).await?;
-        self.ledger.end(Tie::Sessions(self.who), "the person changed how they sign in");
+        self.ledger.end(Tie::Sessions(self.who), "the user changed their sign-in methods");
         ensure!(self.probe().ask(change()).is_err(), "{} works in a session that it should have ended", Q::NAME);
         Ok(answer)
     }
@@ -122,12 +128,15 @@ impl Caller {
 
     pub async fn sign_out(&mut self) -> Result<()> {
         let Some(browser) = self.browser().await? else { return Ok(()) };
-        ensure!(self.probe().logout_tokens(&browser).is_empty(), "an app is told that an open session is over");
+        ensure!(
+            self.probe().logout_tokens(&browser).is_empty(),
+            "an app receives a logout token for an active session"
+        );
         let Session { sid, expires, .. } = browser.session;
         if self.once_in(3) {
             self.replica.pose(ListSession { session: browser.session.clone(), browser: 0, address: None }).await?;
             let by_other = EndListedSession { user: self.who.other().to_string(), sid };
-            ensure!(self.probe().ask(by_other).is_err(), "somebody ends a session that is not in their own list");
+            ensure!(self.probe().ask(by_other).is_err(), "a user can end another user's session");
             self.ask(EndListedSession { user: self.name(), sid }).await?;
         } else {
             let expires = self.once_in(2).then_some(expires);
@@ -137,7 +146,7 @@ impl Caller {
             }
             self.ask(EndSession { sid, expires }).await?;
         }
-        self.ledger.end(Tie::Credential(browser.number), "the person signed out");
+        self.ledger.end(Tie::Credential(browser.number), "the user signed out");
         self.expect_logout_tokens(&browser).await
     }
 
@@ -168,20 +177,20 @@ impl Caller {
             probe.ask(SignOut { query: request.query(), cookie: browser.map(|browser| browser.cookie.clone()) })
         };
         let answer = leave(&request, Some(&browser));
-        ensure!(matches!(answer, Leaving::AtOnce(Some(_), Some(_))), "{app} cannot sign its person out");
+        ensure!(matches!(answer, Leaving::AtOnce(Some(_), Some(_))), "{app} cannot sign its user out");
         let flawed = [
             ("without an ID token", request.without("id_token_hint").with("client_id", app)),
-            ("by a forged ID token", request.with("id_token_hint", altered(id_token))),
-            ("to an address that is not registered", request.with(back, app.address("bye/more"))),
+            ("with a forged ID token", request.with("id_token_hint", altered(id_token))),
+            ("with an unregistered redirect URI", request.with(back, app.address("bye/more"))),
         ];
         for (flaw, request) in flawed {
             let is_asked = matches!(leave(&request, Some(&browser)), Leaving::Ask(_));
             let is_sent = matches!(leave(&request, None), Leaving::AtOnce(_, Some(_)));
-            ensure!(is_asked && !is_sent, "{app} signs somebody out {flaw}");
+            ensure!(is_asked && !is_sent, "{app} signs a user out {flaw}");
         }
         for other in self.ledger.sessions.iter().filter(|other| other.number != browser.number) {
             let is_ended = matches!(leave(&request, Some(other)), Leaving::AtOnce(Some(_), _));
-            ensure!(!is_ended, "{app} ends a session by the ID token of another one");
+            ensure!(!is_ended, "{app} ends a session with the ID token of another session");
         }
         self.sign_out().await
     }
@@ -189,14 +198,14 @@ impl Caller {
     pub async fn end_sessions(&mut self) -> Result<()> {
         let browser = self.open_session(self.who);
         self.ask(EndSessions { user: self.name() }).await?;
-        self.ledger.end(Tie::Sessions(self.who), "the person was signed out everywhere");
+        self.ledger.end(Tie::Sessions(self.who), "the user was signed out everywhere");
         let Some(browser) = browser else { return Ok(()) };
         self.expect_logout_tokens(&browser).await
     }
 
     pub async fn end_everything(&mut self) -> Result<()> {
         self.ask(EndEverything).await?;
-        self.ledger.end(Tie::Everything, "everything was ended");
+        self.ledger.end(Tie::Everything, "all sessions and tokens were revoked");
         Ok(())
     }
 }

@@ -26,7 +26,7 @@ impl HttpNode {
         }
         ensure!(browser.cookie(SESSION) != before.as_deref(), "{}, without a new session cookie", page.summary());
         let next = self.keep_session(&browser)?.session;
-        ensure!(next.expires == session.expires, "a change of the account changes the lifetime of the session");
+        ensure!(next.expires == session.expires, "an account change alters the session's lifetime");
         Ok(Some(page))
     }
 

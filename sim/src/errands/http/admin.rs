@@ -133,7 +133,7 @@ impl HttpNode {
         let is_saved = self.save(&format!("/ui/people/{user}/edit"), fields).await?;
         let stored = self.admin_api(Method::GET, &format!("users/{user}"), &Value::Null).await?.json()?;
         let is_stored = stored["email"] == email && (stored["email_verified"] == true) == is_verified;
-        ensure!(!is_saved || is_stored, "the console stores a wrong email address, or a wrong verification of it");
+        ensure!(!is_saved || is_stored, "the console stores the wrong email address or verification status");
         Ok(is_saved)
     }
 
@@ -169,7 +169,7 @@ impl HttpNode {
         match page.next().filter(|_| !page.confirms_change()) {
             Some(confirmation) => self.save(&confirmation, &[]).await,
             None if group == ADMINS && page.confirms_change() => {
-                bail!("an administrator changes without confirmation")
+                bail!("a user's administrator role changes without confirmation")
             }
             None => Ok(page.confirms_change()),
         }

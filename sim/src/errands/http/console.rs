@@ -27,7 +27,7 @@ impl HttpNode {
 
     async fn edit_and_expect(&self, page: &str, changed: &[(&str, &str)], path: &str, expected: Value) -> Result<()> {
         let saved = self.fill_in(page, changed).await?;
-        ensure!(saved.confirms_change(), "a valid form is refused: {}", saved.summary());
+        ensure!(saved.confirms_change(), "a valid form is rejected: {}", saved.summary());
         self.expect_stored(path, expected).await
     }
 
@@ -43,7 +43,7 @@ impl HttpNode {
             secret.is_some() == matches!(kind, "web" | "service"),
             "an app of the kind {kind} has the wrong secret"
         );
-        self.fill_in("/ui/apps/new?recipe=none", &fields).await?.expect(400).context("the app exists already")?;
+        self.fill_in("/ui/apps/new?recipe=none", &fields).await?.expect(400).context("the app already exists")?;
         if let Some(secret) = secret {
             let request = Request { authorization: Some(basic(name, &secret)), ..Request::default() };
             let token = self.post_as_app("/token", &request.with("grant_type", "client_credentials")).await?;
@@ -101,7 +101,7 @@ impl HttpNode {
             .await?;
         ensure!(
             crafted.form("/ui/people/new")?.get("group").is_empty(),
-            "an address preselects the administrators' group"
+            "a URL can preselect the administrators' group"
         );
         let fields = [("name", MARKUP), ("email", &email), ("group", group)];
         let link = mail::link_in(&self.fill_in("/ui/people/new", &fields).await?.expect(200)?.text);
@@ -112,7 +112,7 @@ impl HttpNode {
         let (link, mut browser) = (link.context("the console shows no link")?, Browser::default());
         ensure!(
             self.set_password_by_link(&mut browser, &link, roles::OWN_PASSWORD).await?,
-            "an invitation is refused"
+            "a valid invitation link is rejected"
         );
         self.edit_and_expect(&format!("{page}/edit"), &[("given_name", "Eva")], &path, invited).await?;
         let verified = json!({ "given_name": "Eva", "email_verified": true });
@@ -124,7 +124,10 @@ impl HttpNode {
 
     async fn create_group(&self, name: &str) -> Result<()> {
         let (path, page) = (format!("groups/{name}"), format!("/ui/groups/{name}"));
-        ensure!(self.press("/ui/groups", &[("name", name), ("description", "first")]).await?, "a group is refused");
+        ensure!(
+            self.press("/ui/groups", &[("name", name), ("description", "first")]).await?,
+            "a valid new group is rejected"
+        );
         ensure!(!self.press("/ui/groups", &[("name", name)]).await?, "a group is created twice");
         self.press(&format!("{page}/claims"), &[("claim", "team"), ("value", "blue")]).await?;
         self.expect_stored(&path, json!({ "description": "first" })).await?;

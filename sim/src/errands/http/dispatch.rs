@@ -77,7 +77,7 @@ impl HttpNode {
     {
         let predicted = self.probe().predict(question);
         match (send.await?, predicted.is_ok()) {
-            (false, true) => bail!("a valid request is refused over HTTP ({})", Q::NAME),
+            (false, true) => bail!("a valid request is rejected over HTTP ({})", Q::NAME),
             (true, false) => bail!("an invalid request is accepted over HTTP ({})", Q::NAME),
             _ => Ok(predicted),
         }

@@ -94,10 +94,13 @@ impl Journey<'_> {
         ensure!(unanswered.leads_to(CONSENT), "a consent form without an answer counts as an answer");
         let allowed = self.answer_consent(&unanswered, "allow").await?;
         let code = parameter(&allowed, "code").with_context(|| format!("{}, without a code", allowed.summary()))?;
-        ensure!(parameter(&allowed, "state").as_ref() == request.form.get("state"), "a code comes without its state");
+        ensure!(
+            parameter(&allowed, "state").as_ref() == request.form.get("state"),
+            "the authorization response does not return the request's state"
+        );
         let redemption = self.as_app(Request::default()).with("grant_type", "authorization_code").with("code", code);
         let tokens = node.tokens(&redemption.with("redirect_uri", BACK).with("code_verifier", VERIFIER)).await?;
-        tokens.id_token.context("there is no ID token")
+        tokens.id_token.context("the response contains no ID token")
     }
 
     fn as_app(&self, request: Request) -> Request {
@@ -152,11 +155,15 @@ impl Journey<'_> {
     async fn choose_destination(&mut self) -> Result<()> {
         let page = self.open("/ui/my-apps?q=a&page=2").await?;
         let page = self.enter_password(&page).await?;
-        ensure!(page.leads_to("/ui/my-apps?q=a&page=2"), "{}, expected the page from before", page.summary());
+        ensure!(
+            page.leads_to("/ui/my-apps?q=a&page=2"),
+            "{}, expected the originally requested page",
+            page.summary()
+        );
         for request in HOSTILE {
             let fields = [("request", request), ("username", &self.name), ("password", OWN_PASSWORD)];
             let page = self.node.browse(&mut Browser::default(), post_form(SIGN_IN, &fields)).await?;
-            ensure!(page.leads_to("/"), "{}, expected a page of the node", page.summary());
+            ensure!(page.leads_to("/"), "{}, expected a page on this node", page.summary());
         }
         let fields = [("username", MARKUP), ("password", "a guess")];
         self.node.browse(&mut Browser::default(), post_form(SIGN_IN, &fields)).await?.expect(400).map(drop)

@@ -66,7 +66,7 @@ impl HttpNode {
         for browser in &unknown {
             ensure!(
                 !self.try_password(browser, user, OWN_PASSWORD).await?,
-                "a password is checked after ten wrong ones"
+                "a password is still checked after ten failed attempts"
             );
         }
         self.guess_wrong(&known, user, GUESSES).await?;
@@ -97,7 +97,7 @@ impl HttpNode {
             ensure!(!page.is_success(), "{user} signs in with a wrong code");
         }
         self.browse(&mut browser, post_form(SECOND_STEP, &[("code", &codes[0]), ("recovers", "on")])).await?;
-        ensure!(browser.cookie(SESSION).is_none(), "a code is checked after ten wrong guesses");
+        ensure!(browser.cookie(SESSION).is_none(), "a code is still checked after ten failed attempts");
         Ok(())
     }
 
@@ -112,7 +112,7 @@ impl HttpNode {
         }
         ensure!(is_found(code).await?, "nine wrong user codes lock a user out");
         is_found(MARKUP).await?;
-        ensure!(!is_found(code).await?, "a user code is checked after ten wrong ones");
+        ensure!(!is_found(code).await?, "a user code is still checked after ten failed attempts");
         Ok(())
     }
 }

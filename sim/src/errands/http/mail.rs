@@ -27,9 +27,9 @@ impl HttpNode {
     async fn links_mailed_to(&self, user: &str) -> Result<Vec<String>> {
         self.gateway.sleep(DELIVERY_MS).await;
         let link = |mail: &Arc<Message>| {
-            ensure!(mail.to == format!("{user}@example.org"), "a link for {user} is mailed to {}", mail.to);
-            ensure!(!mail.html.contains("<evil"), "a mail contains unescaped input");
-            link_in(&mail.text).context("a mail has no link to the issuer")
+            ensure!(mail.to == format!("{user}@example.org"), "a link for {user} is emailed to {}", mail.to);
+            ensure!(!mail.html.contains("<evil"), "an email contains unescaped input");
+            link_in(&mail.text).context("an email has no link to the issuer")
         };
         self.take_mails().iter().map(link).collect()
     }
@@ -39,8 +39,8 @@ impl HttpNode {
         let (mut browser, password) = (Browser::default(), "a password from a link");
         self.open_link(&mut Browser::default(), link).await?.expect(200)?;
         ensure!(!self.set_password_by_link(&mut browser, link, "too short").await?, "a link sets a short password");
-        ensure!(self.set_password_by_link(&mut browser, link, password).await?, "a mailed link is refused");
-        self.open_link(&mut Browser::default(), link).await?.expect(410).context("a link was used")?;
+        ensure!(self.set_password_by_link(&mut browser, link, password).await?, "a valid emailed link is rejected");
+        self.open_link(&mut Browser::default(), link).await?.expect(410).context("reusing a link")?;
         self.sign_in_as(self.any_client(), user, password).await.map(drop)
     }
 
@@ -55,10 +55,10 @@ impl HttpNode {
             ensure!(!page.is_success(), "{} for the help desk", page.summary());
         }
         let page = self.browse(&mut browser, post_form(&paths(user)[self.below(3)], &[])).await?;
-        ensure!(page.is_success(), "a valid request is refused: {}", page.summary());
-        ensure!(link_in(&page.text).is_none(), "the help desk sees a link that can be mailed");
+        ensure!(page.is_success(), "a valid request is rejected: {}", page.summary());
+        ensure!(link_in(&page.text).is_none(), "the help desk sees a link that should only be emailed");
         let links = self.links_mailed_to(user).await?;
-        ensure!(links.len() == 1, "the help desk causes {} mails", links.len());
+        ensure!(links.len() == 1, "a help desk request sends {} emails, expected 1", links.len());
         self.use_once(user, &links[0]).await
     }
 
@@ -71,14 +71,17 @@ impl HttpNode {
         };
         let for_unknown = ask("unknown-user").await?;
         ensure!(ask(USER).await? == for_unknown, "the page for forgotten passwords reveals an administrator");
-        ensure!(self.links_mailed_to(user).await?.is_empty(), "a link is mailed without a request for its user");
+        ensure!(
+            self.links_mailed_to(user).await?.is_empty(),
+            "a link is emailed to a user for whom none was requested"
+        );
         for _ in 0..=REMINDERS {
             let spellings = [user.to_owned(), user.to_uppercase(), format!("{user}@example.org")];
             let page = ask(&spellings[self.below(spellings.len())]).await?;
             ensure!(page == for_unknown, "the page for forgotten passwords reveals that a user exists");
         }
         let links = self.links_mailed_to(user).await?;
-        ensure!(links.len() == REMINDERS, "four requests for a forgotten password cause {} mails", links.len());
+        ensure!(links.len() == REMINDERS, "four password reset requests send {} emails", links.len());
         self.use_once(user, &links[self.below(REMINDERS)]).await
     }
 }

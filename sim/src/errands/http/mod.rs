@@ -214,7 +214,7 @@ struct Unavailable(String);
 impl Caller {
     /// The HTTP interface, for errands that exist only in turmoil mode.
     fn http(&self) -> Result<&HttpNode> {
-        self.replica.http().context("this errand needs HTTP: run the plan with `--world turmoil`")
+        self.replica.http().context("this operation requires HTTP: run the plan with `--world turmoil`")
     }
 }
 

@@ -86,7 +86,7 @@ impl HttpNode {
             Authorization::SignIn { .. } if page.leads_to(SIGN_IN) => Ok(predicted),
             Authorization::Broken { .. } if page.status == 400 => Ok(predicted),
             Authorization::Barred(_) if page.status == 403 => Ok(predicted),
-            _ => self.record(Err(anyhow::anyhow!("{}, which is not what the core decides", page.summary()))),
+            _ => self.record(Err(anyhow::anyhow!("{}, which differs from the core's decision", page.summary()))),
         }
     }
 

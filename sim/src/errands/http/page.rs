@@ -29,7 +29,7 @@ impl Page {
     /// The request and its outcome, for failure messages.
     pub fn summary(&self) -> String {
         let detail = match self.next() {
-            Some(address) => format!(" and leads to {}", excerpt(&address)),
+            Some(address) => format!(" and redirects to {}", excerpt(&address)),
             None if self.status >= 400 && !self.is_html() => format!(" {}", excerpt(&self.text)),
             None => String::new(),
         };
@@ -57,7 +57,7 @@ impl Page {
 
     /// The JSON body of a successful response; null if there is no body.
     pub fn json(&self) -> Result<Value> {
-        ensure!(self.is_success(), "a valid request is refused: {}", self.summary());
+        ensure!(self.is_success(), "a valid request is rejected: {}", self.summary());
         serde_json::from_str(if self.text.is_empty() { "null" } else { &self.text }).with_context(|| self.summary())
     }
 

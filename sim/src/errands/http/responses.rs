@@ -21,7 +21,7 @@ const SECRETS: [&str; 8] = [
 const SECRETS_ON_PAGES: [&str; 4] = ["issuer.example/ui/link/", "id=\"codes\"", "otpauth:", "Client secret</dt>"];
 
 pub(super) fn check(request: &HttpRequest, page: &Page, probe: &Probe) -> Result<()> {
-    ensure!(page.status < 500 || page.status == 503, "the node failed");
+    ensure!(page.status < 500 || page.status == 503, "the node returned a server error");
     ensure!(!page.header("date").is_empty(), "the Date header is missing");
     let cookies = SetCookie::all(page)?;
     cookies.iter().try_for_each(|cookie| cookie.check(probe))?;

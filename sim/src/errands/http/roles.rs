@@ -207,7 +207,7 @@ impl Visitor<'_> {
         let before = state();
         let page = self.send(request).await?;
         ensure!(state() == before, "{}, and changes the state", page.summary());
-        ensure!(self.node.take_mails().is_empty(), "{}, and sends a mail", page.summary());
+        ensure!(self.node.take_mails().is_empty(), "{}, and sends an email", page.summary());
         Ok(page)
     }
 
@@ -304,8 +304,8 @@ impl HttpNode {
         let flawed = [
             ("is replayed", used),
             ("is a minute old", HttpRequest { authorization: signed(60_000), ..request.clone() }),
-            ("names another path", HttpRequest { authorization: signed(1), ..get("/api/admin/users") }),
-            ("names another query", HttpRequest { authorization: signed(2), ..get("/api/admin/clients?limit=1") }),
+            ("is for another path", HttpRequest { authorization: signed(1), ..get("/api/admin/users") }),
+            ("is for another query", HttpRequest { authorization: signed(2), ..get("/api/admin/clients?limit=1") }),
         ];
         for (flaw, request) in flawed {
             self.send(request).await?.expect(401).with_context(|| format!("the operator's signature {flaw}"))?;

@@ -97,7 +97,12 @@ impl HttpNode {
     }
 
     pub(super) fn browser_of(&self, sid: [u8; 16]) -> Result<Browser> {
-        self.browsers.borrow().signed_in.get(&sid).cloned().context("the errand uses a session that no browser has")
+        self.browsers
+            .borrow()
+            .signed_in
+            .get(&sid)
+            .cloned()
+            .context("the operation uses a session that no browser has")
     }
 
     /// The ticket of a browser that was sent to the second-factor page.
@@ -142,7 +147,10 @@ impl HttpNode {
                 return Ok(None);
             }
             if browser.cookie(LINK).is_some() {
-                ensure!(browser.cookie(TRUSTED).is_none(), "a link that is not used up makes a browser trusted");
+                ensure!(
+                    browser.cookie(TRUSTED).is_none(),
+                    "a link marks a browser as trusted before the link is consumed"
+                );
                 self.browse(&mut browser.clone(), get("/api/auth/session")).await?.expect(401)?;
             } else {
                 let is_trusted = browser.cookie(TRUSTED).is_some();
