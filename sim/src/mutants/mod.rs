@@ -13,7 +13,8 @@ pub use catalogue::CATALOGUE;
 pub use member::{CatalogueEntry, Directed, Noticed};
 
 /// The error message of builds that cannot plant bugs in the core.
-pub const NOT_BUILT: &str = "this build cannot plant bugs in the core; build one that can: cargo build --release -p symbolon-sim --features mutants";
+pub const NOT_BUILT: &str = "this binary does not include the core's mutants; rebuild it with: \
+                             cargo build --release -p symbolon-sim --features mutants";
 
 impl Planted {
     /// The name on the command line.
@@ -27,7 +28,7 @@ impl FromStr for Planted {
 
     fn from_str(name: &str) -> Result<Planted, String> {
         match CATALOGUE.iter().find(|member| member.name == name).map(|member| member.planted) {
-            None => Err("no planted bug has this name; `symbolon-sim mutants --list` lists them".into()),
+            None => Err("unknown mutant; list the mutants with `symbolon-sim mutants --list`".into()),
             Some(Planted::Core(_)) if !cfg!(feature = "mutants") => Err(NOT_BUILT.into()),
             Some(planted) => Ok(planted),
         }
