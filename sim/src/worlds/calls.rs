@@ -230,13 +230,13 @@ impl Heard {
     pub fn words(&self) -> String {
         match self {
             Heard::Client(client) => format!("{}, {}", client.auth.name(), client.id),
-            Heard::Secret(_) => "another secret".into(),
+            Heard::Secret(_) => "a new secret".into(),
             Heard::Session(session) if session.admin => "an administrator".into(),
             Heard::Session(_) => "a user".into(),
             Heard::Code(_) => "a code".into(),
             Heard::Invitation(_) => "an invitation".into(),
             Heard::Admitted(_) => "admitted".into(),
-            Heard::Device(_) => "a code to show".into(),
+            Heard::Device(_) => "a user code".into(),
             Heard::Tokens { refresh, .. } => if refresh.is_some() { "two tokens" } else { "a token" }.into(),
             Heard::Token(token) => format!("ES256 JWT, {} bytes", token.len()),
             Heard::Link(_) => "a link".into(),

@@ -48,15 +48,15 @@ impl Stand<'_> {
             presence(self.view.get::<Scope>(&wanted.id).is_some(), wanted.is)?;
         }
         if let Some(wanted) = &expect.token {
-            let active = self.accepts(run.token(&wanted.id).ok_or("it was never issued")?);
+            let active = self.accepts(run.token(&wanted.id).ok_or("the token was never issued")?);
             if active != (wanted.is == Activity::Active) {
                 return Err(format!("active: {active}"));
             }
         }
         if let Some(wanted) = &expect.session {
-            let alive = self.opens(run.names.sessions.get(&wanted.id).ok_or("it was never opened")?);
+            let alive = self.opens(run.names.sessions.get(&wanted.id).ok_or("the session was never started")?);
             if alive != (wanted.is == Pulse::Alive) {
-                return Err(if alive { "still alive".into() } else { "not alive".into() });
+                return Err(if alive { "still valid".into() } else { "not valid".into() });
             }
         }
         Ok(())
@@ -77,7 +77,7 @@ impl Stand<'_> {
 fn presence(found: bool, wanted: Presence) -> Result<(), String> {
     match (found, wanted) {
         (true, Presence::Visible) | (false, Presence::Gone) => Ok(()),
-        (true, Presence::Gone) => Err("still there".into()),
-        (false, Presence::Visible) => Err("not there".into()),
+        (true, Presence::Gone) => Err("still present".into()),
+        (false, Presence::Visible) => Err("not found".into()),
     }
 }

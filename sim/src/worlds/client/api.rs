@@ -121,7 +121,7 @@ impl Api {
         let reply = self.call(None, Method::POST, "/api/auth/login", body).await?;
         let answer = reply.json()?;
         let cookie = reply.headers.get(SET_COOKIE).and_then(|value| value.to_str().ok()?.split(';').next());
-        let cookie = cookie.context("the login was answered without a cookie")?.to_owned();
+        let cookie = cookie.context("the sign-in response contains no cookie")?.to_owned();
         Ok(Session { admin: answer["admin"] == true, cookie })
     }
 
@@ -141,7 +141,7 @@ impl Api {
         let order = create.order();
         match (order.read)(self.order(admin, order.method, &order.path, order.body).await?)? {
             Heard::Client(client) => Ok(client),
-            other => anyhow::bail!("the answer is no client: {other:?}"),
+            other => anyhow::bail!("the response is not a client: {other:?}"),
         }
     }
 
@@ -204,14 +204,14 @@ impl Api {
         let mut form = vec![("grant_type", "client_credentials")];
         form.extend(scope.map(|scope| ("scope", scope)));
         let answer = self.form("/token", client, form).await?.json()?;
-        Ok(answer["access_token"].as_str().context("no access_token")?.to_owned())
+        Ok(answer["access_token"].as_str().context("the response contains no `access_token`")?.to_owned())
     }
 
     /// `POST /token` with a grant on behalf of a user. Returns the access token, and any refresh and ID token.
     pub async fn tokens(&self, client: &Client, form: Vec<(&str, &str)>) -> Result<Heard> {
         let answer = self.form("/token", client, form).await?.json()?;
         let word = |name: &str| answer[name].as_str().map(str::to_owned);
-        let access = word("access_token").context("no access_token")?;
+        let access = word("access_token").context("the response contains no `access_token`")?;
         Ok(Heard::Tokens { access, refresh: word("refresh_token"), id: word("id_token") })
     }
 
@@ -219,14 +219,16 @@ impl Api {
     pub async fn introspect(&self, client: &Client, token: &str) -> Result<bool> {
         self.form("/introspect", client, vec![("token", token)]).await?.json()?["active"]
             .as_bool()
-            .context("no `active`")
+            .context("the response contains no `active`")
     }
 
     /// `POST /device_authorization`: the codes that a device gets.
     pub async fn begin_device(&self, client: &Client) -> Result<DeviceCodes> {
         let answer = self.form("/device_authorization", client, vec![("scope", "openid")]).await?.json()?;
-        let word = |name: &str| answer[name].as_str().map(str::to_owned).with_context(|| format!("no {name}"));
-        let expires_in_s = answer["expires_in"].as_u64().context("no expires_in")?;
+        let word = |name: &str| {
+            answer[name].as_str().map(str::to_owned).with_context(|| format!("the response contains no `{name}`"))
+        };
+        let expires_in_s = answer["expires_in"].as_u64().context("the response contains no `expires_in`")?;
         Ok(DeviceCodes { device_code: word("device_code")?, user_code: word("user_code")?, expires_in_s })
     }
 
@@ -258,7 +260,7 @@ impl Api {
     /// `GET /api/gossip/stats`: the digest of the state, which anybody may ask for.
     pub async fn digest(&self) -> Result<String> {
         let stats = self.call(None, Method::GET, "/api/gossip/stats", Value::Null).await?.json()?;
-        GossipStats::of(&stats).digest.context("the statistics show no digest")
+        GossipStats::of(&stats).digest.context("the statistics contain no digest")
     }
 
     async fn call(&self, session: Option<&Session>, method: Method, path: &str, body: Value) -> Result<Reply> {
@@ -297,7 +299,7 @@ impl Reply {
     pub fn json(&self) -> Result<Value> {
         self.succeeded()?;
         let text = if self.body.is_empty() { b"null" } else { &self.body[..] };
-        serde_json::from_slice(text).context("the answer is no JSON")
+        serde_json::from_slice(text).context("the response is not valid JSON")
     }
 
     pub fn succeeded(&self) -> Result<()> {

@@ -44,7 +44,7 @@ impl Browser<'_> {
     }
 
     pub async fn send(&mut self, path: &str, form: &[(&str, &str)]) -> Result<Reply> {
-        let form = serde_urlencoded::to_string(form).context("a form is made of pairs of strings")?;
+        let form = serde_urlencoded::to_string(form).context("cannot encode the form")?;
         let body = Some((FORM, form.into_bytes()));
         self.call(HttpRequest { method: Method::POST, path: path.into(), body, ..HttpRequest::default() }).await
     }
@@ -69,11 +69,12 @@ impl Api {
         let query = authorization_query(client, how.offline);
         let mut address = place(&Browser::of(self, session).get(&format!("{AUTHORIZE}{query}")).await?)?;
         if let Some((_, request)) = address.split_once(CONSENT) {
-            ensure!(how.allows, "the person is asked first");
+            ensure!(how.allows, "the app requires the user's consent");
             let form = [("request", request), ("answer", "allow")];
             let page = Browser::of(self, session).send("/ui/consent", &form).await?.text();
             let page = page.replace("&#38;", "&").replace("&amp;", "&");
-            let next = between(&page, AUTHORIZE, "\"").context("the page after the consent leads nowhere")?;
+            let next = between(&page, AUTHORIZE, "\"")
+                .context("the page after consent does not link to the authorization endpoint")?;
             address = place(&Browser::of(self, session).get(&format!("{AUTHORIZE}{next}")).await?)?;
         }
         code_in(&address)
@@ -83,7 +84,7 @@ impl Api {
     pub async fn take_back(&self, session: &Session, client: &str) -> Result<()> {
         let reply = Browser::of(self, session).send("/ui/account/apps/remove", &[("remove", client)]).await?;
         let address = place(&reply)?;
-        ensure!(address.ends_with("done=app-removed"), "the person is sent to {address}");
+        ensure!(address.ends_with("done=app-removed"), "unexpected redirect to {address}");
         Ok(())
     }
 

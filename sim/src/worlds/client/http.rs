@@ -66,7 +66,7 @@ pub struct Reply {
 
 /// The error for a request that timed out.
 #[derive(Debug, thiserror::Error)]
-#[error("no answer from {from} within {} s", TIMEOUT.as_secs())]
+#[error("no response from {from} within {} s", TIMEOUT.as_secs())]
 pub struct Silence {
     /// The host and port of the server that did not respond.
     pub from: Arc<str>,
@@ -163,7 +163,7 @@ impl Http {
     async fn read(&self, sender: Sender, response: hyper::Response<hyper::body::Incoming>) -> Result<Reply> {
         let (head, body) = response.into_parts();
         let Ok(body) = Limited::new(body, MAX_REPLY_BYTES).collect().await else {
-            bail!("the answer broke off, or is beyond {MAX_REPLY_BYTES} bytes");
+            bail!("the response was truncated or exceeds {MAX_REPLY_BYTES} bytes");
         };
         let mut idle = self.idle.lock().expect("nobody panics while holding it");
         if idle.len() < MAX_IDLE {

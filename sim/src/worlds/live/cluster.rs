@@ -86,7 +86,7 @@ impl Cluster {
         let network = layout.proxies.then(|| Arc::new(Network::new(layout.seed)));
         config::write_private(&dir.path().join("users.toml"), &config::users()?)?;
         let scheme = if layout.tls { "https" } else { "http" };
-        let issuer = format!("{scheme}://127.0.0.1:{}", ports.first().context("a cluster has a node")?);
+        let issuer = format!("{scheme}://127.0.0.1:{}", ports.first().context("the cluster has no nodes")?);
         let mut nodes = Vec::with_capacity(ports.len());
         for (place, (name, port)) in layout.names.iter().zip(ports).enumerate() {
             let proxy = match &network {
@@ -135,7 +135,8 @@ impl Cluster {
     pub(super) async fn introduce(&self, place: usize) -> Result<()> {
         if let Some(network) = &self.network {
             let info = self.nodes[place].info().await?;
-            network.admit(info["node_id"].as_str().context("kem-info shows no node_id")?.into(), place);
+            network
+                .admit(info["node_id"].as_str().context("the output of kem-info contains no node_id")?.into(), place);
         }
         Ok(())
     }
@@ -194,7 +195,7 @@ impl Cluster {
     /// Starts a node that is down, and waits until it is ready.
     pub async fn restart(&self, place: usize) -> Result<()> {
         if !self.nodes[place].launch(ClockTrust::Judged).await? {
-            bail!("{} is up; kill or stop it first", self.nodes[place].name);
+            bail!("{} is running; kill or stop it first", self.nodes[place].name);
         }
         self.ready(place).await
     }
@@ -243,12 +244,12 @@ fn prepare(
 }
 
 fn text(path: &Path) -> Result<&str> {
-    path.to_str().context("temporary directories have plain names")
+    path.to_str().context("the path of the temporary directory is not valid UTF-8")
 }
 
 /// Draws a 256-bit key from the system's random number generator.
 pub(super) fn random_key() -> Result<[u8; 32]> {
     let mut key = [0; 32];
-    aws_lc_rs::rand::fill(&mut key).map_err(|_| anyhow!("the system gives no randomness"))?;
+    aws_lc_rs::rand::fill(&mut key).map_err(|_| anyhow!("cannot read from the system's random number generator"))?;
     Ok(key)
 }

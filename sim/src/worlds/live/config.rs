@@ -104,7 +104,7 @@ fn ms(span: Span) -> Value {
 fn seconds(key: &str, span: Option<Span>) -> Result<Option<Value>> {
     match span {
         Some(span) if span.ms() % 1000 != 0 => {
-            bail!(Misconfigured(format!("{key} = \"{span}\": a real node takes whole seconds here")))
+            bail!(Misconfigured(format!("{key} = \"{span}\": live mode requires whole seconds for this option")))
         }
         span => Ok(span.map(|span| Value::Integer(span.0.as_secs() as i64))),
     }
@@ -113,10 +113,10 @@ fn seconds(key: &str, span: Option<Span>) -> Result<Option<Value>> {
 /// The users file: alice and the operator, both administrators with one password.
 pub(super) fn users() -> Result<String> {
     let mut salt = [0; 16];
-    aws_lc_rs::rand::fill(&mut salt).map_err(|_| anyhow!("the system gives no randomness"))?;
+    aws_lc_rs::rand::fill(&mut salt).map_err(|_| anyhow!("cannot read from the system's random number generator"))?;
     let hash = argon2::Argon2::default()
         .hash_password_with_salt(PASSWORD.as_bytes(), &salt)
-        .map_err(|error| anyhow!("no password hash: {error}"))?;
+        .map_err(|error| anyhow!("cannot hash the password: {error}"))?;
     let user = |name| format!("[[user]]\nname = \"{name}\"\npassword_hash = \"{hash}\"\ngroups = [\"{ADMINS}\"]\n");
     Ok([USER, OPERATOR].map(user).concat())
 }

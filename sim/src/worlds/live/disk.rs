@@ -32,7 +32,7 @@ pub(super) fn back_up(database: &Path, copy: &Path) -> Result<()> {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(error.into()),
         Ok(()) | Err(_) => {}
     }
-    let to = copy.to_str().context("temporary directories have plain names")?;
+    let to = copy.to_str().context("the path of the temporary directory is not valid UTF-8")?;
     open(database)?.execute("VACUUM INTO ?1", [to])?;
     // The copy contains secrets, and a node refuses files that others may read.
     Ok(fs::set_permissions(copy, fs::Permissions::from_mode(0o600))?)
@@ -59,7 +59,7 @@ pub(super) fn tear(database: &Path, chance: Chance) -> Result<()> {
     let connection = open(database)?;
     let rows: u32 = connection.query_row("SELECT count(*) FROM cells", [], |row| row.get(0))?;
     if rows == 0 {
-        bail!("nothing is written there that could be torn");
+        bail!("the database contains no rows to corrupt");
     }
     let half = "UPDATE cells SET value = substr(value, 1, length(value) / 2) \
                 WHERE key = (SELECT key FROM cells ORDER BY key LIMIT 1 OFFSET ?1)";
@@ -130,7 +130,7 @@ fn on_each_table(database: &Path, statement: impl Fn(&str) -> String) -> Result<
 
 fn open(database: &Path) -> Result<Connection> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    Connection::open_with_flags(database, flags).with_context(|| format!("{} does not open", database.display()))
+    Connection::open_with_flags(database, flags).with_context(|| format!("cannot open {}", database.display()))
 }
 
 /// Removes a database with all its files. Returns how many files there were.

@@ -50,8 +50,8 @@ impl LiveStage {
             Some(format!("{} {:.1} ms", self.node(*index).name, crate::numbers::milliseconds((*held)?)))
         };
         match (expect.converged, expect.within) {
-            (Some(true), _) => Ok("one digest".into()),
-            (_, None) => Ok("at once".into()),
+            (Some(true), _) => Ok("digests match".into()),
+            (_, None) => Ok("immediately".into()),
             (_, Some(_)) => Ok(nodes.iter().zip(&held).filter_map(label).collect::<Vec<_>>().join(" · ")),
         }
     }
@@ -96,7 +96,7 @@ impl LiveStage {
         if let Some(wanted) = &expect.session {
             let alive = api.session_alive(&self.session(&wanted.id)?).await?;
             if alive != (wanted.is == Pulse::Alive) {
-                return Ok(Err(if alive { "still alive".into() } else { "not alive".into() }));
+                return Ok(Err(if alive { "still valid".into() } else { "not valid".into() }));
             }
         }
         Ok(Ok(()))
@@ -107,7 +107,7 @@ impl LiveStage {
     async fn accepts(&self, wanted: &TokenIs, index: usize) -> Result<bool> {
         let api = &self.node(index).api;
         let token = self.token(&wanted.id)?;
-        let owner = || self.state().names.owner(&wanted.id).cloned().context("a token has a client");
+        let owner = || self.state().names.owner(&wanted.id).cloned().context("the token has no client");
         let by = wanted.by.as_ref().map_or_else(owner, |by| self.client(by))?;
         match api.introspect(&by, &token.value).await {
             Err(error) if wanted.by.is_none() && error.is::<Refused>() => {
@@ -134,7 +134,7 @@ impl LiveStage {
 }
 
 fn presence(found: bool) -> String {
-    if found { "still there".into() } else { "not there".into() }
+    if found { "still present".into() } else { "not found".into() }
 }
 
 fn after(within: Duration) -> String {

@@ -78,7 +78,7 @@ impl LiveStage {
             }
         }
         if !self.start(place, ClockTrust::Judged, READY_WITHIN).await? {
-            bail!("it is up; kill or stop it first");
+            bail!("the node is running; kill or stop it first");
         }
         Ok(())
     }
@@ -102,10 +102,10 @@ impl Hand {
     /// Sends bytes to the gossip endpoint of a node.
     fn send(&mut self, to: usize, frame: Option<Vec<u8>>, must_fail: bool) {
         self.then(move |stage| async move {
-            let frame = frame.filter(|frame| !frame.is_empty()).context("no frame went by yet")?;
+            let frame = frame.filter(|frame| !frame.is_empty()).context("no frame has been captured yet")?;
             let status = stage.node(to).api.frame(Vec::new(), frame).await?.status;
             if must_fail && status.is_success() {
-                bail!("the bytes of a stranger were answered with {status}");
+                bail!("a forged frame was accepted with status {status}");
             }
             Ok(status.to_string())
         });
@@ -194,7 +194,7 @@ impl Nodes for Hand {
             return false;
         }
         self.then(move |stage| async move {
-            let words = if copy.is_some() { "an older database" } else { "the identity stays" };
+            let words = if copy.is_some() { "older database restored" } else { "identity kept" };
             let change = |database: &std::path::Path| match copy {
                 Some(copy) => disk::put_back(database, &copy),
                 None => disk::wipe(database),
@@ -208,7 +208,7 @@ impl Nodes for Hand {
         let chance = self.chance(node);
         self.then(move |stage| async move {
             stage.change_disk(node, |database| disk::tear(database, chance)).await?;
-            Ok("half a row is left".into())
+            Ok("one row truncated".into())
         });
     }
 
@@ -224,7 +224,7 @@ impl Nodes for Hand {
             }
             let spells = disk::slow(stage.node(node).database(), by.0, chance);
             stage.state().slow.insert(node, spells);
-            Ok("somebody else holds the database, again and again".into())
+            Ok("another connection repeatedly locks the database".into())
         });
     }
 
@@ -233,7 +233,7 @@ impl Nodes for Hand {
         self.then(move |stage| async move {
             disk::fill(&stage.node(node).database())?;
             stage.state().full.insert(node);
-            Ok("no room for another row".into())
+            Ok("all inserts fail".into())
         });
     }
 
@@ -288,7 +288,7 @@ impl Nodes for Hand {
             for other in (0..stage.plan.nodes.len()).filter(|other| *other != node && stage.plan.invites(*other)) {
                 stage.cluster.pin(node, &admin, other).await?;
             }
-            Ok("ML-KEM-768 and P-256 keys of each pair".into())
+            Ok("ML-KEM-768 and P-256 keys pinned for each pair".into())
         });
     }
 }

@@ -123,7 +123,7 @@ impl LiveNode {
         if process.is_some() {
             return Ok(false);
         }
-        let config = self.files.config.to_str().context("temporary directories have plain names")?;
+        let config = self.files.config.to_str().context("the path of the temporary directory is not valid UTF-8")?;
         let mut arguments = vec!["serve", "--config", config];
         if clock == ClockTrust::Accepted {
             arguments.push("--accept-clock");
@@ -148,7 +148,7 @@ impl LiveNode {
             };
             if begin.elapsed() >= within {
                 let (name, tail) = (&self.name, self.tail());
-                bail!("{name} is not ready after {} s ({reason}); the end of its log:\n{tail}", within.as_secs());
+                bail!("{name} is not ready after {} s ({reason}); last lines of its log:\n{tail}", within.as_secs());
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }
@@ -176,17 +176,17 @@ impl LiveNode {
     pub(super) async fn while_down<T>(&self, action: impl FnOnce(&Path) -> Result<T>) -> Result<T> {
         let process = self.process.lock().await;
         if process.is_some() {
-            bail!("{} is up; kill or stop it first", self.name);
+            bail!("{} is running; kill or stop it first", self.name);
         }
         action(&self.database())
     }
 
     async fn notice_end(&self) -> Result<()> {
         let mut process = self.process.lock().await;
-        let Some(running) = process.as_mut() else { bail!("{} was ended meanwhile", self.name) };
+        let Some(running) = process.as_mut() else { bail!("{} was stopped while it was starting", self.name) };
         if let Some(status) = running.ended() {
             *process = None;
-            bail!("{} ended ({status}); the end of its log:\n{}", self.name, self.tail());
+            bail!("{} exited ({status}); last lines of its log:\n{}", self.name, self.tail());
         }
         Ok(())
     }

@@ -26,7 +26,7 @@ impl std::str::FromStr for Ports {
             "auto" => Ok(Ports::Auto),
             number => match number.parse() {
                 Ok(port @ 1024..=u16::MAX) => Ok(Ports::From(port)),
-                Ok(_) | Err(_) => Err("write `auto`, or the first port of the nodes, from 1024 up".into()),
+                Ok(_) | Err(_) => Err("expected `auto` or the first node's port (1024 or higher)".into()),
             },
         }
     }
@@ -47,18 +47,26 @@ impl Ports {
             Ports::Auto => {
                 let held: Vec<_> = candidates().filter_map(listen).take(count).collect();
                 if held.len() < count {
-                    bail!("of {count} ports only {} are free below those of outgoing connections", held.len());
+                    bail!(
+                        "{count} ports are required, but only {} are free below the ephemeral port range",
+                        held.len()
+                    );
                 }
                 held.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
             }
             Ports::From(first) => {
                 let ports: Vec<u16> = (0..count).map_while(|n| first.checked_add(u16::try_from(n).ok()?)).collect();
                 if ports.len() < count {
-                    bail!("there are no {count} ports from {first} on; choose a lower one with --ports");
+                    bail!(
+                        "{count} ports starting at {first} exceed the port range; choose a lower port with --ports"
+                    );
                 }
                 let busy: Vec<String> = ports.iter().filter_map(|port| busy(*port)).collect();
                 if !busy.is_empty() {
-                    bail!("{}\nend what holds it, or choose others with --ports auto", busy.join("\n"));
+                    bail!(
+                        "{}\nstop the process that uses the port, or select free ports with --ports auto",
+                        busy.join("\n")
+                    );
                 }
                 Ok(ports)
             }
@@ -95,6 +103,8 @@ fn busy(port: u16) -> Option<String> {
     let error = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).err()?;
     Some(match proc::listener_of(port) {
         Some(holder) => format!("port {port} is in use by process {} ({})", holder.pid, holder.command),
-        None => format!("port {port} cannot be had: {error}; its holder belongs to another user, or is ending"),
+        None => format!(
+            "cannot bind port {port}: {error}; the process that uses it belongs to another user or is exiting"
+        ),
     })
 }

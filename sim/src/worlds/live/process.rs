@@ -44,8 +44,8 @@ impl Process {
             // Ctrl-C at the terminal must reach only the testbed, which then ends the nodes in order.
             .process_group(0)
             .spawn()
-            .with_context(|| format!("{} does not start", program.display()))?;
-        let pid = child.id().ok_or_else(|| anyhow!("the process ended at once"))?;
+            .with_context(|| format!("cannot start {}", program.display()))?;
+        let pid = child.id().ok_or_else(|| anyhow!("the process exited immediately"))?;
         Ok(Process { child, pid })
     }
 
@@ -60,7 +60,7 @@ impl Process {
 
     /// Kills the process, and waits until it is gone.
     pub async fn kill(mut self) -> Result<()> {
-        self.child.kill().await.context("a process cannot be killed")
+        self.child.kill().await.context("cannot kill the process")
     }
 
     /// Asks the process to end, and kills it if it does not within the grace period.
@@ -84,8 +84,8 @@ impl Process {
     fn signal(&self, signal: Signal) -> Result<()> {
         // The child has no id any more once it was reaped, so the signal never reaches another process.
         let pid = self.child.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
-        let pid = pid.context("the process has ended")?;
-        kill_process(pid, signal).with_context(|| format!("no signal for process {}", self.pid))
+        let pid = pid.context("the process has exited")?;
+        kill_process(pid, signal).with_context(|| format!("cannot send a signal to process {}", self.pid))
     }
 }
 
@@ -95,10 +95,10 @@ impl Process {
 /// The program does not start, or fails; the error shows its output.
 pub fn run(program: &Path, arguments: &[&str]) -> Result<()> {
     let output = std::process::Command::new(program).args(arguments).stdin(Stdio::null()).output();
-    let output = output.with_context(|| format!("{} does not start", program.display()))?;
+    let output = output.with_context(|| format!("cannot start {}", program.display()))?;
     if !output.status.success() {
         let said = String::from_utf8_lossy(&output.stderr);
-        bail!("{} {} ended with {}: {said}", program.display(), arguments.join(" "), output.status);
+        bail!("{} {} failed with {}: {said}", program.display(), arguments.join(" "), output.status);
     }
     Ok(())
 }
@@ -128,6 +128,6 @@ pub fn node_binary() -> Result<PathBuf> {
     found.ok_or_else(|| {
         let release = if cfg!(debug_assertions) { "" } else { " --release" };
         let dir = own.parent().unwrap_or(Path::new(".")).display();
-        anyhow!("the node's program `symbolon` is not in {dir}; build it with: cargo build -p symbolon-node{release}")
+        anyhow!("the `symbolon` binary is not in {dir}; build it with: cargo build -p symbolon-node{release}")
     })
 }

@@ -181,8 +181,8 @@ impl Parcel {
     async fn read(request: Request<Incoming>) -> Result<Parcel> {
         let (head, body) = request.into_parts();
         let header = |name: &str| head.headers.get(name).and_then(|value| value.to_str().ok());
-        let sender = header(NODE_ID).context("nobody says who sends this")?.to_owned();
-        let path = head.uri.path_and_query().context("a request has a path")?.to_string();
+        let sender = header(NODE_ID).context("the request has no node ID header")?.to_owned();
+        let path = head.uri.path_and_query().context("the request has no path")?.to_string();
         let frame = match header(IN_HEADER) {
             Some(text) => URL_SAFE_NO_PAD.decode(text)?,
             None => {

@@ -10,25 +10,21 @@ pub fn cannot(plan: &Plan) -> Option<Cannot> {
     let head = [
         (
             plan.start == Start::Acquainted,
-            "`start = \"acquainted\"`: real nodes are pinned by operators; run this plan in another world".to_owned(),
+            "`start = \"acquainted\"`: live nodes must be pinned by an operator; use a simulated mode".to_owned(),
         ),
-        (
-            plan.link != Link::None,
-            "`link` is not done in the live world: its proxies know HTTP alone; run this plan in the whole world"
-                .into(),
-        ),
+        (plan.link != Link::None, "`link`: the proxies in live mode support only HTTP; use turmoil mode".into()),
         (plan.callers != Default::default(), "`callers`: only turmoil mode checks receipts and readiness".into()),
-        (!plan.older.is_empty(), "`older`: here all nodes are of this build; run this plan in another world".into()),
+        (!plan.older.is_empty(), "`older`: live nodes all run this version; use a simulated mode".into()),
         (
             !plan.previous_release.is_empty(),
-            "`previous-release`: live nodes all run this build; use a simulated mode".into(),
+            "`previous-release`: live nodes all run this version; use a simulated mode".into(),
         ),
         (!plan.newcomers.is_empty(), "`newcomers`: live clusters have no cluster key; use a simulated mode".into()),
         (plan.patterns, "`patterns`: live mode requires concrete names; use a simulated mode".into()),
         (!plan.clocks.is_empty(), format!("`clocks`: {REAL_CLOCKS}")),
         (
             !plan.forgiving && plan.gossip.part_cells.is_some(),
-            "`gossip.part-cells`: real nodes have no such option; run this plan in another world".into(),
+            "`gossip.part-cells`: live nodes have no such option; use a simulated mode".into(),
         ),
     ];
     if let Some((_, problem)) = head.into_iter().find(|(asks, _)| *asks) {
@@ -43,11 +39,11 @@ pub fn cannot(plan: &Plan) -> Option<Cannot> {
 /// The reason why this world cannot do a step, if it cannot.
 pub(super) fn of_verb(verb: &Verb) -> Option<String> {
     let reason = match verb {
-        of_the_link if of_the_link.is_of_the_link() => "only the whole world has a port for links",
-        hostile if hostile.is_hostile() => "only simulated worlds lend the keys of a node",
+        of_the_link if of_the_link.is_of_the_link() => "only turmoil mode has a port for replica links",
+        hostile if hostile.is_hostile() => "only simulated modes can give an attacker a node's keys",
         other => other.describe().action().unreal?,
     };
-    Some(format!("`{}` cannot be done in the live world: {reason}", verb.key()))
+    Some(format!("`{}` is not supported in live mode: {reason}", verb.key()))
 }
 
 /// Whether the plan has network faults, and so needs a proxy in front of each node.

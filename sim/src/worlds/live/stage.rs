@@ -81,8 +81,8 @@ impl LiveStage {
             if members.len() > 1 {
                 let names = members.iter().map(|place| self.plan.nodes[*place].clone()).collect();
                 let agreement = agreement(On::Many(names), Span(READY_WITHIN));
-                self.expect(&agreement).await.context("the nodes did not become one cluster")?;
-                saw += ", every pair pinned, one digest";
+                self.expect(&agreement).await.context("the nodes did not form a cluster")?;
+                saw += ", all peers pinned, digests match";
             }
         }
         if let Some(network) = self.cluster.network() {
@@ -202,7 +202,7 @@ impl LiveStage {
         }
         Ok(match started {
             0 => "ready".into(),
-            some => format!("ready, {some} started again"),
+            some => format!("ready, {some} restarted"),
         })
     }
 
@@ -260,7 +260,7 @@ impl LiveStage {
         let state = self.state();
         let operator = state.operators.get(&place);
         let operator =
-            operator.with_context(|| format!("no administrator has logged in on {}", self.plan.nodes[place]))?;
+            operator.with_context(|| format!("no administrator has signed in on {}", self.plan.nodes[place]))?;
         Ok(operator.session.clone())
     }
 
@@ -276,7 +276,7 @@ impl LiveStage {
 
     pub(super) fn session(&self, name: &str) -> Result<Session> {
         let session = self.state().names.sessions.get(name).cloned();
-        session.with_context(|| format!("the session {name} was never opened"))
+        session.with_context(|| format!("the session {name} was never started"))
     }
 
     /// The path of a node's backup with this name.

@@ -47,7 +47,7 @@ impl LiveStage {
                 for one in create.each() {
                     Box::pin(self.ask(&one.into(), place)).await?;
                 }
-                return Ok(format!("{} of them", create.count));
+                return Ok(format!("{} created", create.count));
             }
             Verb::SetClusterKey(set) => {
                 let fresh = random_key()?;
@@ -59,7 +59,10 @@ impl LiveStage {
             }
             _ => {}
         }
-        let ask = verb.describe().ask(&self.state().names).context("it names what no earlier step made")?;
+        let ask = verb
+            .describe()
+            .ask(&self.state().names)
+            .context("the step refers to an object that no earlier step created")?;
         let (call, _, requests, learn) = ask.parts();
         let admin = if requests.need_admin() { Some(self.operator(place)?) } else { None };
         let heard = requests.send(&self.node(place).api, admin.as_ref()).await?;
@@ -75,7 +78,7 @@ impl LiveStage {
             self.relieve(user).await?;
         }
         Ok(match verb {
-            Verb::SetClusterKey(set) => format!("the same on each, {}", set.key),
+            Verb::SetClusterKey(set) => format!("{}, identical on each node", set.key),
             _ => heard.words(),
         })
     }
@@ -84,7 +87,8 @@ impl LiveStage {
     async fn signer(&self, name: &str) -> Result<String> {
         let signer = self.plan.place(name).with_context(|| format!("there is no node {name}"))?;
         let stats = self.node(signer).api.stats(&self.operator(signer)?).await?;
-        let kid = stats["active_signing_kid"].as_str().with_context(|| format!("{name} signs with no key"))?;
+        let kid =
+            stats["active_signing_kid"].as_str().with_context(|| format!("{name} has no active signing key"))?;
         Ok(kid.to_owned())
     }
 

@@ -102,7 +102,7 @@ async fn round(turn: usize, apis: &[Api], clients: &[Client], seen: &mut [NodeTr
     let begin = Instant::now();
     let failure = match apis[reader].introspect(client, &token).await {
         Ok(true) => None,
-        Ok(false) => Some("a token just issued by the node before is not active".into()),
+        Ok(false) => Some("a token just issued by the previous node is not active".into()),
         Err(error) => Some(format!("introspect: {error:#}")),
     };
     seen[reader].count(begin.elapsed(), counters, failure);
@@ -152,7 +152,7 @@ impl TrafficReport {
             bail!("{failures} of {requests} requests failed, the first with: {first}");
         }
         if self.nodes.iter().any(|node| node.requests == 0) {
-            bail!("a node saw no request at all");
+            bail!("a node received no requests");
         }
         let per_s = requests as f64 / self.elapsed.as_secs_f64();
         let (requests, per_s) = (thousands(requests), thousands(per_s as u64));

@@ -70,8 +70,8 @@ impl Live {
         let mut live = Live { stage, begin, former: None, others: Vec::new() };
         let saw = live.stage.open().await?;
         let title = match plan.start {
-            Start::Cluster | Start::Acquainted => "start on fresh databases as a cluster",
-            Start::Strangers => "start on fresh databases",
+            Start::Cluster | Start::Acquainted => "start as a cluster with empty databases",
+            Start::Strangers => "start with empty databases",
         };
         let outcome =
             ActOutcome { line: 0, on: "all".into(), title: title.into(), saw: Ok(saw), elapsed: begin.elapsed() };
@@ -188,9 +188,9 @@ impl LiveStage {
     async fn do_step(self: &Arc<Self>, line: usize, step: &Step, progress: &dyn Progress) -> ActOutcome {
         let begin = Instant::now();
         let saw = match self.step(step, progress).await {
-            Err(error) if step.refused => Ok(format!("refused, as it must be: {error:#}")),
-            Ok(_) if step.refused => Err("it was not refused".into()),
-            Err(error) if self.plan.forgiving => Ok(format!("passed over: {error:#}")),
+            Err(error) if step.refused => Ok(format!("rejected as expected: {error:#}")),
+            Ok(_) if step.refused => Err("the step succeeded, but was expected to be rejected".into()),
+            Err(error) if self.plan.forgiving => Ok(format!("skipped: {error:#}")),
             saw => saw.map_err(|error| format!("{error:#}")),
         };
         ActOutcome { line, on: step.on.label(), title: step.verb.title(), saw, elapsed: begin.elapsed() }

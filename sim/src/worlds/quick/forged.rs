@@ -26,7 +26,7 @@ pub(super) fn forgeries(token: &str, key: &TokenKey) -> Vec<(&'static str, Strin
     let signed = URL_SAFE_NO_PAD.encode(sign_as(point, foreign.as_bytes()));
     let nothing = URL_SAFE_NO_PAD.encode([0; 64]);
     vec![
-        ("nobody signed", format!("{}.{claims}.{nothing}", encoded(&unsigned))),
+        ("is unsigned", format!("{}.{claims}.{nothing}", encoded(&unsigned))),
         ("was altered", format!("{header}.{longer}.{signature}")),
         ("another issuer signed", format!("{foreign}.{signed}")),
     ]

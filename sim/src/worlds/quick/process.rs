@@ -155,12 +155,14 @@ impl QuickWorld<'_> {
             match Replica::boot_with((envelope, crypto), config, keys, recovered, seed, now) {
                 Ok(booted) => return Some(booted),
                 Err(BootError::Unsound | BootError::BadRow { .. }) if tears => {
-                    self.told(|recorder| recorder.answer(node, "the data is unsound and set aside".into(), &[]));
+                    self.told(|recorder| {
+                        recorder.answer(node, "the database is corrupt and is moved aside".into(), &[])
+                    });
                     let pins = self.nodes[node].disk.stored.exchanged(None);
                     self.replace_disk(node, pins.unwrap_or_default());
                 }
                 Err(error) => {
-                    self.run.trouble = Some(format!("{} does not boot: {error}", self.run.plan.nodes[node]));
+                    self.run.trouble = Some(format!("{} failed to start: {error}", self.run.plan.nodes[node]));
                     return None;
                 }
             }

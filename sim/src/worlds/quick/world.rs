@@ -167,8 +167,10 @@ impl QuickWorld<'_> {
         (place.ticked_at, place.ticks) = (self.at_ms, again);
         if again > MOST_TICKS {
             let why = place.replica.as_ref().map(|replica| replica.deadline().1);
-            self.run.trouble =
-                Some(format!("{} asks to be woken at once, without end: {why:?}", self.run.plan.nodes[node]));
+            self.run.trouble = Some(format!(
+                "{} is in a busy loop, requesting immediate wake-ups: {why:?}",
+                self.run.plan.nodes[node]
+            ));
             return;
         }
         self.run.counts.ticks += 1;

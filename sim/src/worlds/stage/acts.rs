@@ -45,7 +45,7 @@ impl Script {
     pub fn take_results(&mut self) -> Vec<Done> {
         for done in &mut self.done {
             if let (Ok(saw), Some(why)) = (&mut done.saw, self.refused_unawaited.get(&done.act)) {
-                *saw = format!("refused, and nobody waited: {why}");
+                *saw = format!("rejected (the step was not awaited): {why}");
             }
         }
         std::mem::take(&mut self.done)
@@ -124,8 +124,10 @@ fn ended(stage: &mut dyn Stage, act: &Act) {
     let is_skipped = |step: &Step| step.on.resolve(&stage.plan().nodes).is_ok_and(|nodes| nodes.len() <= skips.len());
     let skip = skips.first().filter(|_| matches!(&act.what, What::Step(step) if is_skipped(step)));
     match stage.run_mut().script.refusal.take() {
-        Some(why) if must_fail => done(stage, Ok(format!("refused, as it must be: {why}"))),
-        None if must_fail => fails(stage, act.line, "step", "it was not refused".into()),
+        Some(why) if must_fail => done(stage, Ok(format!("rejected as expected: {why}"))),
+        None if must_fail => {
+            fails(stage, act.line, "step", "the step succeeded, but was expected to be rejected".into())
+        }
         _ => done(stage, Ok(skip.map_or(String::new(), |why| format!("{}{why}", skipped::PREFIX)))),
     }
 }
@@ -174,7 +176,7 @@ fn wait_until(stage: &mut dyn Stage, at_ms: u64) -> bool {
 fn wait_on(stage: &mut dyn Stage, act: &Act, awaits: Awaits, since_ms: u64) -> bool {
     let now_ms = stage.at_ms();
     if now_ms >= since_ms + PATIENCE_MS {
-        fails(stage, act.line, "step", "it did not end".into());
+        fails(stage, act.line, "step", "the step did not finish".into());
         return false;
     }
     stage.run_mut().script.awaits = Some((awaits, since_ms));

@@ -140,7 +140,7 @@ fn issued(stage: &mut dyn Stage, node: usize, name: &str, value: String) {
             run.tokens.push(minted);
         }
         None => {
-            let problem = format!("{} issued what is no token", stage.plan().nodes[node]);
+            let problem = format!("{} issued a malformed token", stage.plan().nodes[node]);
             stage.run_mut().trouble.get_or_insert(problem);
         }
     }

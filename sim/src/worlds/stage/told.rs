@@ -26,12 +26,12 @@ pub fn issued(recorder: &mut Recorder, node: usize, token: &Minted) {
 pub fn judged(recorder: &mut Recorder, node: usize, token: &Minted, active: bool) {
     let name = recorder.known(&format!("{:?}", token.id)).unwrap_or_default();
     let client = recorder.known(&token.client).unwrap_or_default();
-    let verdict = if active { "good" } else { "not good" };
+    let verdict = if active { "valid" } else { "not valid" };
     recorder.answer(node, format!("{name} is {verdict}"), &[name, client]);
 }
 
 /// Records that a node notified an app that a session has ended.
 pub fn app_told(recorder: &mut Recorder, node: usize, app: &str) {
     let client = recorder.known(app).unwrap_or_default();
-    recorder.answer(node, format!("tell {client} that a session is over"), &[client]);
+    recorder.answer(node, format!("send a logout token to {client}"), &[client]);
 }

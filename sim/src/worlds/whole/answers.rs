@@ -60,7 +60,7 @@ impl WholeWorld {
     fn unanswered(&mut self, node: usize, number: u64, life: Uptime) {
         let Some(open) = self.run.open.get(&number) else { return };
         if self.stays(node) && life == self.life(node) {
-            let what = format!("nobody answers who wants to {}", open.verb.title());
+            let what = format!("no response to the request: {}", open.verb.title());
             self.run.checks.fail(Failure { check: ANSWERS, at_ms: self.at_ms, node: Some(node), what });
         }
     }

@@ -171,7 +171,7 @@ impl WholeWorld {
 
     fn poll_errand(&mut self, errand: &mut RunningErrand) -> Poll<Result<Heard>> {
         if !self.runs(errand.node) || self.incarnation(errand.node) != errand.incarnation {
-            return Poll::Ready(Err(anyhow::anyhow!("the node stopped during the errand")));
+            return Poll::Ready(Err(anyhow::anyhow!("the node stopped during the operation")));
         }
         let shared = errand.gateway.0.clone();
         shared.at_ms.set(self.at_ms);

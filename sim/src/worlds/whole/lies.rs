@@ -97,11 +97,16 @@ impl WholeWorld {
                 Ok(Body::Message(_)) => self.took(posted),
                 Ok(Body::Refusal(_)) => {}
                 Err(reject) => {
-                    self.run.trouble.get_or_insert(format!("{name} answers a lie with what is {}", reject.name()));
+                    self.run.trouble.get_or_insert(format!(
+                        "{name} responded to a forged frame with an invalid frame ({})",
+                        reject.name()
+                    ));
                 }
             },
             StatusCode::INTERNAL_SERVER_ERROR => {
-                self.run.trouble.get_or_insert(format!("{name} failed inside when it was lied to"));
+                self.run
+                    .trouble
+                    .get_or_insert(format!("{name} returned an internal server error for a forged frame"));
             }
             _ => {}
         }

@@ -66,7 +66,7 @@ fn required(timeline: &Timeline, from_ms: u64) -> impl Iterator<Item = (&'static
         (is_current && timeline.unwritten.covers(from_ms), "its first write is not durable", &["starting"]),
         (is_current && timeline.expelled.covers(from_ms), "it has stored its expulsion", &["not_a_member"]),
         (is_current && has_jumped, "its clock has jumped", &["clock_jumped"]),
-        (timeline.refused.covers(from_ms), "every peer that answers refuses it", &[]),
+        (timeline.refused.covers(from_ms), "every reachable peer rejects it", &[]),
     ];
     all.into_iter().filter(|(applies, _, _)| *applies).map(|(_, fault, reasons)| (fault, reasons))
 }
