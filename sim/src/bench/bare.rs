@@ -83,7 +83,8 @@ struct TokenReply {
 pub fn bare(arguments: &Bare) -> Result<Ended> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
-        let pair = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).map_err(|_| anyhow!("no key"))?;
+        let pair = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING)
+            .map_err(|_| anyhow!("cannot generate a signing key"))?;
         let public = ParsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, pair.public_key().as_ref())?;
         let header = URL_SAFE_NO_PAD
             .encode(r#"{"alg":"ES256","kid":"-x0bare0x-x0bare0x-x0bare0x-x0bare0x-x0bare0x-","typ":"at+jwt"}"#);

@@ -106,7 +106,7 @@ fn start_store(path: &Path) -> Result<mpsc::Sender<Redeemed>> {
         Ok(())
     };
     // After an error the thread ends, and waiting requests find their channels closed.
-    std::thread::spawn(move || write().unwrap_or_else(|problem| eprintln!("the database: {problem}")));
+    std::thread::spawn(move || write().unwrap_or_else(|problem| eprintln!("database error: {problem}")));
     Ok(redeemed)
 }
 

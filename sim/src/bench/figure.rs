@@ -74,7 +74,7 @@ fn mark(good: bool) -> char {
 /// Standard output cannot be written.
 pub fn print(figures: &[Figure]) -> io::Result<()> {
     let width = figures.iter().map(|figure| figure.name.len()).max().unwrap_or_default().max(8);
-    let head = format!("{:<width$}  {:>12} {:<6} {:>12}  {:>6}  wanted", "figure", "value", "unit", "bare", "ratio");
+    let head = format!("{:<width$}  {:>12} {:<6} {:>12}  {:>6}  target", "figure", "value", "unit", "bare", "ratio");
     writeln!(out(), "\n{head}")?;
     for figure in figures {
         let bare = figure.ceiling.as_ref().map(|ceiling| number(ceiling.value)).unwrap_or_default();

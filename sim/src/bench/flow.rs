@@ -47,12 +47,14 @@ struct FlowCost {
 pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
     let mut cluster = Cluster::lay_out(&Layout::of(1)).await?;
     cluster.start().await?;
-    let node = cluster.nodes().first().context("one node")?;
+    let node = cluster.nodes().first().context("the cluster has no nodes")?;
     let mut ours =
         FlowServer { pid: node.pid().await?, people: sign_in(&node.api, register(&node.api).await?).await? };
-    let dir = cluster.dir().to_str().context("the directory has a plain name")?;
+    let dir = cluster.dir().to_str().context("the directory path is not valid UTF-8")?;
     let (process, port) = launch_bare(&["--flows", dir], None, &cluster.dir().join("bare.log")).await?;
-    let trust = Trust::pinned(CertificateDer::from_pem_file(cluster.ca_file().context("there is TLS")?)?)?;
+    let trust = Trust::pinned(CertificateDer::from_pem_file(
+        cluster.ca_file().context("the cluster has no CA certificate")?,
+    )?)?;
     let mut bare =
         FlowServer { pid: process.pid(), people: sign_in(&Api::new(loopback(port, trust)), bare_client()).await? };
     let mut figures = Vec::new();
@@ -98,7 +100,7 @@ fn name(number: usize) -> String {
 impl FlowServer {
     /// Has all people get tokens at the same time, again and again for this long.
     async fn slice(&mut self, by_refresh: bool, lasts: Duration, sum: &mut FlowCost) -> Result<()> {
-        let cpu = || proc::cpu(self.pid).context("the processor time of the server cannot be read");
+        let cpu = || proc::cpu(self.pid).context("cannot read the server's CPU time");
         let (before, until) = (cpu()?, Instant::now() + lasts);
         let mut tasks = JoinSet::new();
         for mut person in self.people.drain(..) {
@@ -139,7 +141,7 @@ impl Person {
             redemption(&code)
         };
         let Heard::Tokens { refresh, id: Some(_), .. } = self.api.tokens(&self.app, form).await? else {
-            bail!("there is no ID token");
+            bail!("the response contains no ID token");
         };
         self.refresh = refresh.unwrap_or_else(|| std::mem::take(&mut self.refresh));
         Ok(())

@@ -43,7 +43,7 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
     spread::settled(&cluster, &admins, SETTLES_WITHIN).await?;
     let (mut figures, mut open) = (Vec::new(), 0);
     for wanted in pace.grants {
-        remark(&format!("{wanted} open grants …"));
+        remark(&format!("measuring {wanted} active grants …"));
         let before = GossipStats::of(&cluster.nodes()[0].api.stats(&admins[0]).await?);
         let (begin, added) = (Instant::now(), wanted - open);
         people = together(PEOPLE, people, |person| person.open_grants(added / PEOPLE)).await?;
@@ -62,7 +62,7 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
         let name = |figure: &str| format!("grants.{wanted}.{figure}");
         let ms = |share| f64::from(quantile(&latencies_us, share).unwrap_or_default()) / 1000.0;
         for (node, which) in cluster.nodes().iter().zip(["resident", "resident_elsewhere"]) {
-            let resident = proc::resident(node.pid().await?).context("the memory of the node cannot be read")?;
+            let resident = proc::resident(node.pid().await?).context("cannot read the node's memory usage")?;
             figures.push(Figure::new(name(which), resident as f64 / f64::from(1 << 20), "MiB"));
         }
         figures.extend([
@@ -97,14 +97,18 @@ async fn agreed(cluster: &Cluster, admins: &[Session]) -> Result<()> {
     while begin.elapsed() < SETTLES_WITHIN {
         let mut known = Vec::new();
         for (node, admin) in cluster.nodes().iter().zip(admins) {
-            known.push(node.api.stats(admin).await?["counts"]["revoked"].as_u64().context("no count")?);
+            known.push(
+                node.api.stats(admin).await?["counts"]["revoked"]
+                    .as_u64()
+                    .context("the response contains no count of revocations")?,
+            );
         }
         if known.iter().all(|count| *count == known[0]) {
             return Ok(());
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    bail!("the second node does not hear of all grants")
+    bail!("not all grants were replicated to the second node")
 }
 
 impl GrantHolder {
@@ -132,7 +136,7 @@ impl GrantHolder {
     async fn asks(&self, form: Vec<(&str, &str)>) -> Result<String> {
         match self.api.tokens(&self.client, form).await? {
             Heard::Tokens { refresh: Some(refresh), .. } => Ok(refresh),
-            other => bail!("an app without a secret gets a refresh token each time, and not {other:?}"),
+            other => bail!("expected a new refresh token for a public client, but received {other:?}"),
         }
     }
 }

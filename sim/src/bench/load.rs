@@ -37,7 +37,7 @@ pub async fn slice(port: u16, request: Vec<u8>, lasts: Duration) -> Result<Slice
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime
             .block_on(tokio::time::timeout(lasts + PATIENCE, drive(port, request, lasts)))
-            .context("the load did not end in time")?
+            .context("the load test timed out")?
     })
     .await?
 }
@@ -89,13 +89,13 @@ async fn answer(stream: &mut TcpStream, buffer: &mut [u8]) -> Result<()> {
     while whole.is_none_or(|whole| filled < whole) {
         let read = stream.read(&mut buffer[filled..]).await?;
         if read == 0 {
-            bail!("the server closed the connection, or its answer is beyond {MAX_REPLY_BYTES} bytes");
+            bail!("the server closed the connection, or its response exceeds {MAX_REPLY_BYTES} bytes");
         }
         filled += read;
         whole = whole.or_else(|| length(&buffer[..filled]));
     }
     if !buffer.starts_with(b"HTTP/1.1 200") {
-        bail!("an answer has another status than 200: {}", String::from_utf8_lossy(&buffer[..filled]));
+        bail!("a response has a status other than 200: {}", String::from_utf8_lossy(&buffer[..filled]));
     }
     Ok(())
 }

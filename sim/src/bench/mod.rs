@@ -117,7 +117,7 @@ const QUICK: Pace = Pace {
 
 pub fn bench(arguments: &Bench) -> Result<Ended> {
     if cfg!(debug_assertions) && !arguments.quick {
-        let problem = "the figures of a debug build mean nothing; first run: cargo build --release --bins";
+        let problem = "benchmarks require a release build; first run: cargo build --release --bins";
         bail!(Misasked(problem.into()));
     }
     let pace = if arguments.quick { QUICK } else { FULL };
@@ -126,11 +126,11 @@ pub fn bench(arguments: &Bench) -> Result<Ended> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let mut figures: Vec<Figure> = Vec::new();
     if wanted(Part::Tokens) {
-        remark("tokens and introspection against bare handlers …");
+        remark("comparing token issuance and introspection with bare handlers …");
         figures.extend(runtime.block_on(tokens::measure(&pace))?);
     }
     if wanted(Part::Flow) {
-        remark("code flows against bare handlers …");
+        remark("comparing authorization code flows with bare handlers …");
         figures.extend(runtime.block_on(flow::measure(&pace))?);
     }
     if wanted(Part::Spread) || wanted(Part::Idle) {
@@ -147,11 +147,11 @@ pub fn bench(arguments: &Bench) -> Result<Ended> {
         figures.extend(runtime.block_on(grants::measure(&pace))?);
     }
     if wanted(Part::Worlds) {
-        remark("seeds of the quick world …");
+        remark("running seeds in core mode …");
         figures.extend(worlds::quick_world(3 * pace.slice)?);
     }
     if wanted(Part::Worlds) || wanted(Part::Whole) {
-        remark("seeds of the whole world …");
+        remark("running seeds in turmoil mode …");
         figures.extend(worlds::whole_world(6 * pace.slice)?);
     }
     if wanted(Part::Criterion) {
@@ -202,11 +202,11 @@ async fn cluster(pace: &Pace, spread: bool, idle: bool) -> Result<Vec<Figure>> {
     spread::settled(&cluster, &admins, spread::VISIBLE_WITHIN).await?;
     let mut figures = Vec::new();
     if idle {
-        remark(&format!("a quiet cluster, {} s …", pace.idle.as_secs()));
+        remark(&format!("measuring an idle cluster for {} s …", pace.idle.as_secs()));
         figures.extend(spread::idle(&cluster, &admins, pace.idle).await?);
     }
     if spread {
-        remark(&format!("{} changes and their spreading …", pace.changes));
+        remark(&format!("measuring the replication of {} changes …", pace.changes));
         figures.extend(spread::changes(&cluster, &admins, pace.changes).await?);
     }
     cluster.end().await?;

@@ -45,13 +45,13 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
     let layout = Layout { tls: false, ..Layout::of(1) };
     let mut cluster = Cluster::lay_out(&layout).await?;
     cluster.start().await?;
-    let api = cluster.nodes().first().context("one node")?.api.clone();
+    let api = cluster.nodes().first().context("the cluster has no nodes")?.api.clone();
     let admin = api.login(USER, PASSWORD).await?;
     let apps = pace.people.div_ceil(PEOPLE_PER_APP);
-    remark(&format!("{} people and {apps} apps …", pace.people));
+    remark(&format!("creating {} users and {apps} apps …", pace.people));
     let app = fill(&api, &admin, pace.people, apps).await?;
 
-    remark(&format!("{} visits of each page …", pace.visits));
+    remark(&format!("requesting each page {} times …", pace.visits));
     let mut pages = pages(&api, &admin, &app).await?;
     let newcomers = tokio::spawn(add_on(api.clone(), admin.clone(), pace.people));
     for _ in 0..pace.visits {
@@ -60,10 +60,10 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
             get(&api, &admin, &page.path).await?;
             page.times_us.push(u32::try_from(begin.elapsed().as_micros())?);
         }
-        ensure!(!newcomers.is_finished(), "nobody is added any more: {:?}", newcomers.await);
+        ensure!(!newcomers.is_finished(), "the task that adds users has stopped: {:?}", newcomers.await);
     }
     newcomers.abort();
-    let pid = cluster.nodes().first().context("one node")?.pid().await?;
+    let pid = cluster.nodes().first().context("the cluster has no nodes")?.pid().await?;
     let watched = watch_overviews(&api, &admin, pid).await?;
     cluster.end().await?;
     Ok(pages.iter_mut().flat_map(Page::figures).chain([watched]).collect())
@@ -82,7 +82,7 @@ async fn watch_overviews(api: &Api, admin: &Session, pid: u32) -> Result<Figure>
             }
         });
     }
-    let cpu = || proc::cpu(pid).context("the processor time of the node cannot be read");
+    let cpu = || proc::cpu(pid).context("cannot read the node's CPU time");
     let (before, begin, mut turns) = (cpu()?, Instant::now(), tokio::time::interval(Duration::from_millis(100)));
     for number in 0..50 {
         turns.tick().await;
@@ -113,7 +113,7 @@ impl Page {
 async fn pages(api: &Api, admin: &Session, app: &str) -> Result<Vec<Page>> {
     let first = get(api, admin, "/ui/audit").await?;
     let older = first.split_once("before=").and_then(|(_, rest)| rest.split('"').next());
-    let older = format!("/ui/audit?before={}", older.context("the audit log has one page")?);
+    let older = format!("/ui/audit?before={}", older.context("the audit log has only one page")?);
     let (rare, person) = (RARE.replace(' ', "+"), login_name(7));
     let pages = [
         ("overview", "/ui/overview".to_owned()),
@@ -186,7 +186,7 @@ async fn fill(api: &Api, admin: &Session, people: u64, apps: u64) -> Result<Stri
     for client in clients.iter().take(MANY) {
         api.authorize(client, admin, &allowed()).await?;
     }
-    let app = clients.first().context("one app")?.id.clone();
+    let app = clients.first().context("no app was created")?.id.clone();
     for number in 0..people.min(MANY as u64) {
         api.set_denial(admin, &app, &login_name(number), true).await?;
         api.set_disabled(admin, &login_name(number + people / 2), true).await?;
@@ -201,7 +201,7 @@ async fn add_on(api: Api, admin: Session, from: u64) -> Result<()> {
         if number % 50 == 0 {
             let name = login_name(number);
             let found = get(&api, &admin, &format!("/ui/people?q={}", name.replace('@', "%40"))).await?;
-            ensure!(found.contains(&format!("/ui/people/{name}\"")), "{name} is not found");
+            ensure!(found.contains(&format!("/ui/people/{name}\"")), "the search did not find {name}");
         }
     }
     Ok(())

@@ -35,7 +35,7 @@ pub(super) async fn settled(cluster: &Cluster, admins: &[Session], within: Durat
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    bail!("the nodes do not converge within {} s", within.as_secs())
+    bail!("the nodes did not converge within {} s", within.as_secs())
 }
 
 /// Measures how long changes take to the other nodes, and what they cost.
@@ -104,7 +104,7 @@ pub(super) async fn idle(cluster: &Cluster, admins: &[Session], lasts: Duration)
     let mut resident: u64 = 0;
     for node in cluster.nodes() {
         let pid = node.pid().await?;
-        resident = resident.max(proc::resident(pid).context("the memory of the node cannot be read")?);
+        resident = resident.max(proc::resident(pid).context("cannot read the node's memory usage")?);
     }
     Ok(vec![
         Figure::new("idle.frame_bytes_per_node", greatest(&per_s), "B/s").wanted(Wanted::AtMost(400.0)),

@@ -60,7 +60,7 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
         figures.extend(compare(kind, our_sum, bare_sum, cpu_goal));
     }
     figures.push(blocked(&cluster, &ours, pace).await?);
-    let resident = proc::resident(ours.pid).context("the memory of the node cannot be read")?;
+    let resident = proc::resident(ours.pid).context("cannot read the node's memory usage")?;
     figures.push(Figure::new("node.resident_after_load", resident as f64 / (1 << 20) as f64, "MiB"));
     process.stop().await?;
     cluster.end().await?;
@@ -70,7 +70,7 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
 /// Measures how many tokens are issued while the node cannot write: the bench holds the lock of its database, and a
 /// change waits for it.
 async fn blocked(cluster: &Cluster, side: &Side, pace: &Pace) -> Result<Figure> {
-    let api = &cluster.nodes().first().context("one node")?.api;
+    let api = &cluster.nodes().first().context("the cluster has no nodes")?.api;
     let admin = api.login(USER, PASSWORD).await?;
     let (mut free, mut held) = (Sum::default(), Sum::default());
     let holder = rusqlite::Connection::open(cluster.nodes()[0].database())?;
@@ -94,7 +94,7 @@ async fn blocked(cluster: &Cluster, side: &Side, pace: &Pace) -> Result<Figure> 
 
 /// The first node, with a client of its own.
 pub(super) async fn node(cluster: &Cluster) -> Result<Side> {
-    let node = cluster.nodes().first().context("one node")?;
+    let node = cluster.nodes().first().context("the cluster has no nodes")?;
     let admin = node.api.login(USER, PASSWORD).await?;
     node.api.put(&admin, "scopes", "orders.read", &json!({ "description": "Read orders" })).await?;
     let client = node.api.create_client(&admin, "bench", Auth::ClientSecretBasic, "orders.read").await?;
@@ -122,7 +122,7 @@ pub(super) async fn launch_bare(
     let begin = std::time::Instant::now();
     while tokio::net::TcpStream::connect(("127.0.0.1", port)).await.is_err() {
         if begin.elapsed() > UP_WITHIN {
-            anyhow::bail!("the bare handlers do not come up:\n{}", crate::worlds::live::process::tail(log));
+            anyhow::bail!("the bare handlers did not start:\n{}", crate::worlds::live::process::tail(log));
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -153,7 +153,7 @@ impl Side {
 
 impl Sum {
     pub(super) async fn slice(&mut self, side: &Side, request: &[u8], lasts: Duration) -> Result<()> {
-        let cpu = || proc::cpu(side.pid).context("the processor time of the server cannot be read");
+        let cpu = || proc::cpu(side.pid).context("cannot read the server's CPU time");
         let before = cpu()?;
         let slice = load::slice(side.port, request.to_vec(), lasts).await?;
         self.cpu += cpu()?.saturating_sub(before);

@@ -27,7 +27,7 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
     let client = node(&cluster).await?;
     let (mut figures, mut known) = (Vec::new(), 0);
     for wanted in pace.users {
-        remark(&format!("{wanted} users …"));
+        remark(&format!("measuring {wanted} users …"));
         let begin = Instant::now();
         together(AT_ONCE, known..*wanted, |number| {
             let (api, admin) = (cluster.nodes()[0].api.clone(), admins[0].clone());
@@ -43,7 +43,7 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
         let begin = Instant::now();
         cluster.restart(0).await?;
         let boot_s = begin.elapsed().as_secs_f64();
-        let resident = proc::resident(node.pid().await?).context("the memory of the node cannot be read")?;
+        let resident = proc::resident(node.pid().await?).context("cannot read the node's memory usage")?;
         admins = cluster.join().await?;
         spread::settled(&cluster, &admins, SETTLES_WITHIN).await?;
 

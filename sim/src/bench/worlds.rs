@@ -21,7 +21,7 @@ pub(super) fn quick_world(slice: Duration) -> Result<Vec<Figure>> {
     for nodes in [3, FIVE, 25, 100] {
         let run = SeedCost::of(slice, |seed| {
             let verdict = quick::run(&draw_for(seed, nodes));
-            ensure!(verdict.failure.is_none(), "seed {seed} of {nodes} nodes fails: {:?}", verdict.failure);
+            ensure!(verdict.failure.is_none(), "seed {seed} failed with {nodes} nodes: {:?}", verdict.failure);
             Ok(One { delivered: verdict.counts.delivered, ..One::default() })
         })?;
         let name = |what: &str| format!("quick_{nodes}_nodes_{what}");
@@ -41,7 +41,7 @@ pub(super) fn whole_world(slice: Duration) -> Result<Vec<Figure>> {
         let run = SeedCost::of(slice, |seed| {
             let outcome = whole::run(&draw_busy_for(seed, nodes));
             let failure = outcome.verdict.failure;
-            ensure!(failure.is_none(), "seed {seed} of {nodes} nodes fails: {failure:?}");
+            ensure!(failure.is_none(), "seed {seed} failed with {nodes} nodes: {failure:?}");
             let delivered = outcome.verdict.counts.delivered;
             Ok(One { delivered, answered: outcome.answered, lasted_ms: outcome.lasted_ms })
         })?;
@@ -79,7 +79,7 @@ struct SeedCost {
 impl SeedCost {
     /// Runs seeds from 0 on until the time is up, at least one.
     fn of(slice: Duration, run: impl Fn(u64) -> Result<One>) -> Result<SeedCost> {
-        let cpu = || proc::cpu(std::process::id()).context("the processor time of this process cannot be read");
+        let cpu = || proc::cpu(std::process::id()).context("cannot read the CPU time of this process");
         let (begin, before) = (Instant::now(), cpu()?);
         let mut sum = SeedCost { seeds: 0, all: One::default(), cpu: Duration::ZERO };
         while begin.elapsed() < slice || sum.seeds == 0 {
