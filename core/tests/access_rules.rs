@@ -124,7 +124,7 @@ fn each_of_two_rules_that_were_set_apart_has_to_let_people_in() {
     });
     assert_eq!(world.barred(), in_no_group(&["family"]));
     let refused = world.set(0, json!({ "second_factor": "required" })).expect_err("for whom is it?").to_string();
-    assert!(refused.contains("say again for whom it is"), "{refused}");
+    assert!(refused.contains("conflicting access rules"), "{refused}");
     let join = SetMembership { user: "eva".into(), group: "family".into(), belongs: true };
     world.cluster.ask(1, join).expect("both are there");
     assert_eq!(world.barred(), None, "she is in one group of each list");
@@ -217,7 +217,7 @@ fn nobody_is_shut_out_while_a_member_would_let_them_in() {
     let name = world.cluster.nodes[1].config.name.clone();
     for refused in [world.set(0, json!({ "for": ["staff"] })), world.deny(0, true)] {
         let refused = refused.expect_err("one member is older").to_string();
-        assert!(refused.contains(&format!("let everybody in: {name}. Update them")), "{refused}");
+        assert!(refused.contains(&format!("this access rule: {name}. Upgrade them")), "{refused}");
     }
     world.set(0, json!({ "for": null, "client_name": "Renamed" })).expect("this keeps out nobody");
     becomes(&mut world.cluster, Without::default());

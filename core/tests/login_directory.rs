@@ -192,7 +192,10 @@ fn whoever_left_the_directory_stays_out_on_every_way_in() {
     };
     assert_eq!(come(&ada(&["it"])), (Ok(true), Ok(true)));
     assert_eq!(come(&ada(&[])), (Ok(false), Ok(false)), "the directory says the groups, however she comes");
-    let gone = (Err(LoginFault::Passkey("the directory does not know its owner")), Err(UpstreamFault::Gone));
+    let gone = (
+        Err(LoginFault::Passkey("its owner's directory account is disabled or no longer exists")),
+        Err(UpstreamFault::Gone),
+    );
     assert_eq!(come(&Attested::Nobody), gone);
     let other = Attested::Person { subject: "somebody else".into(), claims: serde_json::Map::new() };
     assert_eq!(come(&other), gone);

@@ -260,10 +260,10 @@ fn a_passkey_signs_its_owner_in() {
     refused(&mut cluster, 0, "another", &key, &options, "another browser");
     assert!(cluster.ask(0, LogInWithPasskey { browser: typed("a browser"), answer: key.get(&options) }).is_ok());
     cluster.run_ms(100);
-    refused(&mut cluster, 1, "a browser", &key, &options, "used before");
+    refused(&mut cluster, 1, "a browser", &key, &options, "already been used");
     let options = ask(&mut cluster, 0, "a browser");
     let registration = cluster.ask(0, NewPasskey { session: opened.session.clone() }).expect("a full sign-in");
-    refused(&mut cluster, 0, "a browser", &key, &registration, "nobody asked for it");
+    refused(&mut cluster, 0, "a browser", &key, &registration, "challenge is invalid");
 
     // Every wrong value from the authenticator or the browser is detected.
     let broken = |spoil: fn(&mut SoftwareKey)| {
@@ -277,7 +277,7 @@ fn a_passkey_signs_its_owner_in() {
         "a browser",
         &broken(|key| key.origin = "https://evil.example".into()),
         &options,
-        "another site",
+        "origin does not match",
     );
     refused(
         &mut cluster,
@@ -285,23 +285,23 @@ fn a_passkey_signs_its_owner_in() {
         "a browser",
         &broken(|key| key.site = "evil.example".into()),
         &options,
-        "for another site",
+        "different site",
     );
-    refused(&mut cluster, 0, "a browser", &broken(|key| key.verifies = false), &options, "make sure who you are");
+    refused(&mut cluster, 0, "a browser", &broken(|key| key.verifies = false), &options, "verify your identity");
     refused(
         &mut cluster,
         0,
         "a browser",
         &broken(|key| key.handle = Some("AAAA".into())),
         &options,
-        "nobody here has it",
+        "not registered",
     );
     let mut forged = SoftwareKey::new(8, SITE);
     forged.credential = key.credential.clone();
-    refused(&mut cluster, 0, "a browser", &forged, &options, "signature is wrong");
-    refused(&mut cluster, 0, "a browser", &SoftwareKey::new(9, SITE), &options, "nobody here has it");
+    refused(&mut cluster, 0, "a browser", &forged, &options, "signature is invalid");
+    refused(&mut cluster, 0, "a browser", &SoftwareKey::new(9, SITE), &options, "not registered");
     cluster.run_ms(5 * 60_000);
-    refused(&mut cluster, 0, "a browser", &key, &options, "too long");
+    refused(&mut cluster, 0, "a browser", &key, &options, "challenge has expired");
 }
 
 /// Two nodes that support other algorithms beside ES256.
@@ -333,10 +333,10 @@ fn a_passkey_may_have_a_key_for_ed25519_or_rsa() {
         assert_eq!(opened.session.user, "eva", "{algorithm:?}");
         let mut forged = SoftwareKey::further(fill, SITE, toy(9));
         let fault = |answer: Result<LoggedIn, LoginFault>| answer.expect_err("it is another key").to_string();
-        assert!(fault(use_key(&mut cluster, 0, "a browser", &forged)).contains("signature is wrong"));
+        assert!(fault(use_key(&mut cluster, 0, "a browser", &forged)).contains("signature is invalid"));
         // A key verifies nothing but its own algorithm.
         forged = SoftwareKey::new(fill, SITE);
-        assert!(fault(use_key(&mut cluster, 0, "a browser", &forged)).contains("signature is wrong"));
+        assert!(fault(use_key(&mut cluster, 0, "a browser", &forged)).contains("signature is invalid"));
     }
 }
 
@@ -368,12 +368,12 @@ fn a_key_that_does_not_fit_its_algorithm_is_no_passkey() {
     ] {
         let mut key = SoftwareKey::saying(7, SITE, spoilt);
         let fault = add(&mut cluster, 0, &session, &mut key).expect_err(what).to_string();
-        assert!(fault.contains("its key is none for ES256"), "{what}: {fault}");
+        assert!(fault.contains("its key must use ES256"), "{what}: {fault}");
     }
     let nowhere = cose(2, -7, Some(1), &[(-2, x), (-3, x)]);
     let mut key = SoftwareKey::saying(7, SITE, nowhere);
     let fault = add(&mut cluster, 0, &session, &mut key).expect_err("no point of the curve").to_string();
-    assert!(fault.contains("its key is damaged"), "{fault}");
+    assert!(fault.contains("public key is invalid"), "{fault}");
     for (fill, bytes) in [(1, 256), (2, 512)] {
         let mut key = SoftwareKey::saying(fill, SITE, rsa(bytes, e));
         let session = sign_in(&mut cluster, 0, "eva");
@@ -386,7 +386,7 @@ fn a_passkey_can_be_the_second_factor() {
     let mut cluster = two_nodes();
     let session = sign_in(&mut cluster, 0, "eva");
     let codes = cluster.ask(0, NewRecoveryCodes { session: session.clone() });
-    assert!(codes.expect_err("there is nothing to recover").to_string().contains("add one of them first"));
+    assert!(codes.expect_err("there is nothing to recover").to_string().contains("require a second factor"));
     let mut key = SoftwareKey::new(7, SITE);
     key.verifies = false;
     add(&mut cluster, 0, &session, &mut key).expect("a fresh session");
@@ -406,7 +406,7 @@ fn a_passkey_can_be_the_second_factor() {
     add(&mut cluster, 0, &adam, &mut adams).expect("a fresh session");
     cluster.run_ms(100);
     let fault = use_key(&mut cluster, 0, &ticket, &adams).expect_err("she has another");
-    assert!(fault.to_string().contains("somebody else"), "{fault}");
+    assert!(fault.to_string().contains("another user"), "{fault}");
     // Nor can adam take over eva's passkey.
     let adam = sign_in(&mut cluster, 0, "adam");
     assert!(add(&mut cluster, 0, &adam, &mut SoftwareKey::new(7, SITE)).is_err());

@@ -23,7 +23,7 @@ fn a_proof_is_good_for_its_request_alone() {
         assert!(judge(&header, REQUEST, Wall(now)).is_ok());
     }
     for now in [NOW.0 - WINDOW_MS - 1, NOW.0 + WINDOW_MS + 1] {
-        assert!(judge(&header, REQUEST, Wall(now)).is_err_and(|why| why.contains("time")));
+        assert!(judge(&header, REQUEST, Wall(now)).is_err_and(|why| why.contains("has expired")));
     }
     let others = [
         Request { node: [2; 16], ..REQUEST },

@@ -87,7 +87,7 @@ fn after_a_rotation_both_keys_open_and_the_newer_seals() {
     assert_eq!(open(&world, &old), Ok(session));
     Arc::make_mut(&mut world.view.wrapping.keys).pop();
     assert!(open(&world, &new).is_ok());
-    refused(open(&world, &old), "does not have");
+    refused(open(&world, &old), "wrapping key is unknown");
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn a_key_that_the_cluster_has_is_asked_for_and_another_is_not() {
     let (here, mut there) = (with_eva(World::new()), with_eva(World::new()));
     let (cookie, _) = log_in(&here);
     there.view.wrapping = WrappingKeys::default();
-    refused(open(&there, &cookie), "does not have");
+    refused(open(&there, &cookie), "wrapping key is unknown");
     let id = WrappingKeyId([1; 16]);
     there.put(&id.to_string(), &WrappingKeyMeta { created: NOW });
     let Outcome::Missing(wanted, Err(_)) = ask(&there, &cookie) else { panic!("not asked for") };
@@ -107,7 +107,7 @@ fn a_key_that_the_cluster_has_is_asked_for_and_another_is_not() {
 fn another_cluster_with_the_same_ring_does_not_open_it() {
     let (here, mut there) = (with_eva(World::new()), with_eva(World::new()));
     there.view.config = Config { cluster: "other".into(), ..config() }.into();
-    refused(open(&there, &log_in(&here).0), "not genuine");
+    refused(open(&there, &log_in(&here).0), "failed verification");
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn a_session_ends_alone_or_with_all_of_its_user() {
     let mut world = with_eva(World::new());
     let ((one, session), (other, _)) = (log_in(&world), log_in(&world));
     world.view.entries.insert(session.expires, EntryId::session(session.sid), EntryValue::default());
-    refused(open(&world, &one), "ended");
+    refused(open(&world, &one), "signed out or revoked");
     assert!(open(&world, &other).is_ok());
 
     let cut = |world: &mut World, subject: Subject<'_>, node, number| {
@@ -138,11 +138,11 @@ fn a_session_ends_alone_or_with_all_of_its_user() {
     cut(&mut world, Subject::User("adam"), 1, 1);
     assert!(open(&world, &other).is_ok());
     cut(&mut world, Subject::User("eva"), 1, 1);
-    refused(open(&world, &other), "ended");
+    refused(open(&world, &other), "signed out or revoked");
     let (later, _) = log_in(&world);
     assert!(open(&world, &later).is_ok(), "a later log-in is none of it, whatever the clocks say");
     cut(&mut world, Subject::User("eva"), 2, 1);
-    refused(open(&world, &later), "ended");
+    refused(open(&world, &later), "signed out or revoked");
 }
 
 #[test]
@@ -155,10 +155,10 @@ fn a_session_belongs_to_a_person_and_not_to_a_name() {
     assert!(open(&world, &cookie).is_ok());
 
     world.remove::<Sub>("eva");
-    refused(open(&world, &cookie), "does not exist");
+    refused(open(&world, &cookie), "no longer exists");
     assert!(matches!(ask(&world, &cookie), Outcome::Missing(..)), "a peer may know her");
     world.put("eva", &Sub([8; 16]));
-    refused(open(&world, &cookie), "somebody else");
+    refused(open(&world, &cookie), "another user");
 }
 
 #[test]

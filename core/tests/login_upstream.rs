@@ -128,7 +128,7 @@ fn an_account_that_its_owner_removed_is_that_of_a_stranger() {
         |session: &Session, account: &str| UntieUpstream { session: session.clone(), account: account.into() };
     let own = account(&cluster).expect("it is listed");
     let refused = cluster.ask(0, removes(&session, &own)).expect_err("he could not sign in any more");
-    assert!(refused.to_string().contains("another way to sign in"), "{refused}");
+    assert!(refused.to_string().contains("only sign-in method"), "{refused}");
 
     let password = || "a password of his own".to_owned().into();
     cluster.ask(0, ChangePassword { session, password: password() }).expect("he has just signed in");

@@ -34,7 +34,7 @@ fn a_member_has_so_many_open_invitations() {
         world.invite(0).expect("there is room");
     }
     let refused = world.invite(0).expect_err("it is full").to_string();
-    assert!(refused.contains("as many open invitations as it can have"), "{refused}");
+    assert!(refused.contains("limit of open invitations"), "{refused}");
     world.invite(1).expect("each member has its own");
     let newcomer = world.stranger();
     world.knock(0, newcomer, &first).expect("it is good");

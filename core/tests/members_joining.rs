@@ -13,10 +13,13 @@ use crate::members_common::World;
 fn wrong(right: &Terms) -> [(Terms, &'static str); 4] {
     let text = |text: &str| Some(text.to_owned());
     [
-        (Terms { issuer: text("https://127.0.0.1:8491"), ..right.clone() }, "cluster.issuer: it is \"https://"),
-        (Terms { issuer: text(""), ..right.clone() }, "cluster.issuer: it is \"https://"),
-        (Terms { cluster: text("other"), ..right.clone() }, "cluster.name: it is \""),
-        (Terms { cluster: text("Test "), ..right.clone() }, "cluster.name: it is \""),
+        (
+            Terms { issuer: text("https://127.0.0.1:8491"), ..right.clone() },
+            "cluster.issuer: the value is \"https://",
+        ),
+        (Terms { issuer: text(""), ..right.clone() }, "cluster.issuer: the value is \"https://"),
+        (Terms { cluster: text("other"), ..right.clone() }, "cluster.name: the value is \""),
+        (Terms { cluster: text("Test "), ..right.clone() }, "cluster.name: the value is \""),
     ]
 }
 
@@ -88,7 +91,7 @@ fn only_the_node_that_invited_takes_the_newcomer_in() {
     world.settle();
     let terms = Terms { inviter: Some(invitation.fingerprint), ..right(&world) };
     let refused = ask(&mut world, Way::Invited, newcomer, terms, &invitation).expect_err("a balancer led elsewhere");
-    assert!(refused.contains("the address has to lead to that one"), "{refused}");
+    assert!(refused.contains("use the address of the inviting node"), "{refused}");
     assert!(!world.cluster.nodes[0].view.roster.is_member(world.id(newcomer)));
 }
 

@@ -189,7 +189,10 @@ fn names_that_tokens_use_themselves_are_no_claims_of_ones_own() {
     let edit = |fields: Json| EditUser { name: "eva".into(), profile: fields, password: None };
     for name in ["aud", "exp", "acr", "nonce", "sid", "sub", "iss"] {
         let refused = take_in(&mut flow, &edit(json!({ "claims": { name: ["2"] } }))).expect_err("tokens have it");
-        assert_eq!(refused.to_string(), format!("claims.{name}: tokens use this name themselves"));
+        assert_eq!(
+            refused.to_string(),
+            format!("claims.{name}: this claim name is reserved: choose a different name")
+        );
     }
     for (wrong, field) in [
         (json!({ "claims": { "x": { "y": 1 } } }), "claims.x"),

@@ -189,15 +189,15 @@ fn a_browser_is_sent_only_to_addresses_that_are_registered() {
     let flow = Flow::new();
     let with = |from: &str, to: &str| flow.query("").replace(from, to);
     for (query, problem) in [
-        (with("client_id=web", "client_id=nobody"), "client_id names no client"),
+        (with("client_id=web", "client_id=nobody"), "client_id does not match a registered client"),
         (with("client_id=web&", ""), "client_id is missing"),
-        (with("%2Fback", "%2Fback2"), "this redirect address is not registered (redirect_uri)"),
+        (with("%2Fback", "%2Fback2"), "the redirect URI is not registered for this client"),
         (
             with("https%3A%2F%2Fapp.example", "https%3A%2F%2Fevil.example"),
-            "this redirect address is not registered (redirect_uri)",
+            "the redirect URI is not registered for this client",
         ),
-        (format!("{}&client_id=web", flow.query("")), "client_id is there twice"),
-        ("%".to_owned(), "the address of this page is damaged"),
+        (format!("{}&client_id=web", flow.query("")), "client_id must not be sent more than once"),
+        ("%".to_owned(), "the authorization request URL is malformed"),
     ] {
         let Authorization::Broken { problem: found, .. } = flow.authorize(&query, true) else { panic!("{query}") };
         assert_eq!(found, problem);

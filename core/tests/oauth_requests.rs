@@ -76,8 +76,8 @@ fn an_error_has_the_state_whenever_it_can_be_read() {
     }
     // If it is unclear which app should get the error, the person sees it instead.
     for (more, problem) in [
-        ("&client_id=phone", "client_id is there twice"),
-        ("&redirect_uri=https%3A%2F%2Fevil.example", "redirect_uri is there twice"),
+        ("&client_id=phone", "client_id must not be sent more than once"),
+        ("&redirect_uri=https%3A%2F%2Fevil.example", "redirect_uri must not be sent more than once"),
     ] {
         let Authorization::Broken { problem: said, .. } = flow.authorize(&flow.query(more), true) else {
             panic!("{more}")
@@ -165,11 +165,14 @@ fn operators_hear_why_a_request_was_refused_and_what_would_mend_it() {
         (format!("{without_pkce}&response_mode=jwt"), "pkce_optional=true"),
         (
             flow.query("").replace("%2Fback", "%2Fother"),
-            "\"https://app.example/other\"; if it is the app's, add it to redirect_uris",
+            "\"https://app.example/other\"; if the URI belongs to the client, add it to redirect_uris",
         ),
-        (flow.query("").replace("client_id=web", "client_id=nobody"), "client_id names no client: \"nobody\""),
-        (flow.query("").replace("=code&", "=token&"), "the only response_type here is code"),
-        (flow.query("").replace("openid+email+read", "openid,email"), "spaces between"),
+        (
+            flow.query("").replace("client_id=web", "client_id=nobody"),
+            "does not match a registered client: \"nobody\"",
+        ),
+        (flow.query("").replace("=code&", "=token&"), "only response_type=code"),
+        (flow.query("").replace("openid+email+read", "openid,email"), "separate scopes with spaces"),
     ] {
         let why = flow.authorize(&query, true).refusal().expect("it is refused");
         assert!(why.contains(words), "{why}");

@@ -98,13 +98,13 @@ fn each_flaw_of_a_signed_request_has_its_error() {
     assert!(bank.push(&bank.signed(&json!({})), None).is_ok());
     assert!(bank.push(&bank.signed(&json!({ "nbf": now - 3000, "exp": now + 600 })), None).is_ok(), "60 minutes");
     for (other, words) in [
-        (json!({ "exp": null }), "needs nbf"),
-        (json!({ "nbf": null }), "needs nbf"),
-        (json!({ "nbf": now - 300, "exp": now - 10 }), "not good now"),
-        (json!({ "nbf": now - 3000, "exp": now + 3000 }), "an hour after nbf"),
-        (json!({ "exp": now + 4200 }), "an hour after nbf"),
-        (json!({ "nbf": now - 4200 }), "an hour ago"),
-        (json!({ "aud": "https://other.example" }), "another server"),
+        (json!({ "exp": null }), "requires an nbf"),
+        (json!({ "nbf": null }), "requires an nbf"),
+        (json!({ "nbf": now - 300, "exp": now - 10 }), "has expired"),
+        (json!({ "nbf": now - 3000, "exp": now + 3000 }), "one hour after nbf"),
+        (json!({ "exp": now + 4200 }), "one hour after nbf"),
+        (json!({ "nbf": now - 4200 }), "one hour old"),
+        (json!({ "aud": "https://other.example" }), "aud must be the issuer URL"),
         (json!({ "request_uri": "urn:example:x" }), "request_uri"),
         (json!({ "request": "x.y.z" }), "request_uri"),
     ] {

@@ -205,23 +205,23 @@ fn a_person_goes_there_and_comes_back() {
 fn no_wrong_id_token_is_taken() {
     let now = NOW.seconds();
     let wrong = [
-        (json!({ "iss": "https://evil.example" }), "another issuer"),
-        (json!({ "iss": null }), "another issuer"),
-        (json!({ "aud": "somebody" }), "for somebody else"),
-        (json!({ "aud": ["us & them", "others"] }), "for somebody else"),
-        (json!({ "aud": ["us & them", "others"], "azp": "others" }), "for somebody else"),
-        (json!({ "aud": null }), "for somebody else"),
-        (json!({ "nonce": "another" }), "another browser"),
-        (json!({ "nonce": null }), "another browser"),
+        (json!({ "iss": "https://evil.example" }), "wrong issuer"),
+        (json!({ "iss": null }), "wrong issuer"),
+        (json!({ "aud": "somebody" }), "another client"),
+        (json!({ "aud": ["us & them", "others"] }), "another client"),
+        (json!({ "aud": ["us & them", "others"], "azp": "others" }), "another client"),
+        (json!({ "aud": null }), "another client"),
+        (json!({ "nonce": "another" }), "nonce does not match"),
+        (json!({ "nonce": null }), "nonce does not match"),
         (json!({ "exp": now - 61 }), "has expired"),
         (json!({ "exp": null }), "has expired"),
-        (json!({ "iat": now + 3600 }), "made just now"),
-        (json!({ "iat": now - 3600 }), "made just now"),
-        (json!({ "iat": null }), "made just now"),
-        (json!({ "sub": null }), "names nobody"),
-        (json!({ "sub": "" }), "names nobody"),
+        (json!({ "iat": now + 3600 }), "iat claim"),
+        (json!({ "iat": now - 3600 }), "iat claim"),
+        (json!({ "iat": null }), "iat claim"),
+        (json!({ "sub": null }), "sub claim"),
+        (json!({ "sub": "" }), "sub claim"),
         // The ID token is valid, but userinfo has a different subject.
-        (json!({ "sub": "eve" }), "somebody else"),
+        (json!({ "sub": "eve" }), "userinfo subject"),
     ];
     for (other, why) in wrong {
         let mut play = Play::new();
@@ -230,7 +230,7 @@ fn no_wrong_id_token_is_taken() {
         assert!(fault.contains(why), "{other}: {fault}");
         assert_eq!(play.count(UpstreamIdentity::COLLECTION), 0);
         let told_early =
-            play.calls.iter().any(|call| call.address.ends_with("/userinfo")) && !why.starts_with("somebody");
+            play.calls.iter().any(|call| call.address.ends_with("/userinfo")) && !why.starts_with("userinfo");
         assert!(!told_early, "{other}: userinfo is asked only after the ID token held");
     }
     let mut right = Play::new();
@@ -243,14 +243,17 @@ fn no_unsigned_or_foreign_signature_is_taken() {
     for header in [json!({ "alg": "none" }), json!({ "alg": "HS256" }), json!({ "alg": "ES256", "crit": ["x"] })] {
         let mut play = Play::new();
         play.header = header.clone();
-        assert!(play.travel(REQUEST).expect_err("it is wrong").to_string().contains("not signed"), "{header}");
+        assert!(
+            play.travel(REQUEST).expect_err("it is wrong").to_string().contains("supported algorithm"),
+            "{header}"
+        );
     }
     let mut play = Play::new();
     play.header = json!({ "alg": "ES256", "kid": "unknown" });
-    assert!(play.travel(REQUEST).expect_err("no such key").to_string().contains("by somebody else"));
+    assert!(play.travel(REQUEST).expect_err("no such key").to_string().contains("provider's keys"));
     let mut play = Play::new();
     play.says.insert("/jwks", serde_json::from_str(&ForeignSigner::new(8).jwks()).expect("JSON"));
-    assert!(play.travel(REQUEST).expect_err("another key").to_string().contains("by somebody else"));
+    assert!(play.travel(REQUEST).expect_err("another key").to_string().contains("provider's keys"));
     // Unusable keys are skipped. Without a `kid`, every key of the right type is tried.
     let mut play = Play::new();
     let (other, own) = (ForeignSigner::new(8).jwk(), play.key.jwk());
@@ -284,8 +287,8 @@ fn keys_that_were_kept_are_read_anew_when_none_fits() {
 fn another_issuer_ends_the_sign_in_before_the_redirect() {
     let address = "/.well-known/openid-configuration";
     let wrong = [
-        ("issuer", "https://accounts.example/", "name another issuer"),
-        ("token_endpoint", "http://accounts.example/token", "not reached over TLS"),
+        ("issuer", "https://accounts.example/", "does not match the configured issuer"),
+        ("token_endpoint", "http://accounts.example/token", "does not use HTTPS"),
     ];
     for (field, value, why) in wrong {
         let mut play = Play::new();
@@ -322,7 +325,7 @@ fn nobody_comes_back_who_did_not_leave() {
     let query = format!("error=access_denied&state={state}");
     assert_eq!(play.come_back(&query, Some(&cookie), &nonce).who, Err(UpstreamFault::Declined));
     let returned = play.come_back(&format!("{good}&iss=https://evil.example"), Some(&cookie), &nonce);
-    assert!(returned.who.expect_err("a mix-up").to_string().contains("another provider answered"));
+    assert!(returned.who.expect_err("a mix-up").to_string().contains("iss parameter does not match"));
     assert!(play.calls.is_empty(), "nobody was asked for any of this");
     play.world.now = later_by(3601);
     assert_eq!(play.come_back(&good, Some(&cookie), &nonce).who, Err(UpstreamFault::Stale));
@@ -349,11 +352,11 @@ fn any_node_takes_up_who_left_another() {
 fn an_app_that_wants_a_fresh_sign_in_gets_one() {
     let now = NOW.seconds();
     let cases = [
-        ("&prompt=login", Some(now - 7200), Some("anew")),
+        ("&prompt=login", Some(now - 7200), Some("did not ask you to sign in again")),
         ("&prompt=login", Some(now), None),
         ("&prompt=login", None, None),
         ("&prompt=select_account", Some(now - 7200), None),
-        ("&max_age=600", Some(now - 7200), Some("anew")),
+        ("&max_age=600", Some(now - 7200), Some("did not ask you to sign in again")),
         ("&max_age=600", None, Some("when you signed in")),
         ("&max_age=600", Some(now - 300), None),
         ("&max_age=18446744073709551615", Some(0), None),
@@ -516,10 +519,10 @@ fn a_provider_that_signs_nobody_in_anew_is_not_asked_to() {
     let now = NOW.seconds();
     let own = "to=/ui/account";
     let cases = [
-        (format!("{REQUEST}&prompt=login"), None, Some("cannot prove")),
-        (format!("{REQUEST}&prompt=login"), Some(now - 7200), Some("anew")),
+        (format!("{REQUEST}&prompt=login"), None, Some("did not report when")),
+        (format!("{REQUEST}&prompt=login"), Some(now - 7200), Some("did not ask you to sign in again")),
         (format!("{REQUEST}&prompt=login"), Some(now), None),
-        (format!("{REQUEST}&max_age=600"), None, Some("cannot prove")),
+        (format!("{REQUEST}&max_age=600"), None, Some("did not report when")),
         (own.to_owned(), None, None),
         (REQUEST.to_owned(), None, None),
     ];

@@ -57,18 +57,18 @@ fn redirect_uris_are_web_addresses_or_schemes_of_apps() {
         assert_eq!(refused(&mut cluster, redirecting(uri)), None, "{uri}");
     }
     let bad = [
-        ("javascript:alert(1)", "no app"),
-        ("JaVaScRiPt:alert(document.cookie)", "no app"),
-        ("data:text/html,x", "no app"),
-        ("file:///etc/passwd", "no app"),
-        ("blob:https://app.example/x", "no app"),
-        ("about:blank", "no app"),
-        ("vbscript:x", "no app"),
-        ("https://*.app.example/callback", "a star"),
-        ("https://app.example/*", "a star"),
-        ("localhost:3000/callback", "missing in front"),
-        ("app.example:8443/callback", "missing in front"),
-        ("https://app.example:port/", "a port"),
+        ("javascript:alert(1)", "is not allowed: use https"),
+        ("JaVaScRiPt:alert(document.cookie)", "is not allowed: use https"),
+        ("data:text/html,x", "is not allowed: use https"),
+        ("file:///etc/passwd", "is not allowed: use https"),
+        ("blob:https://app.example/x", "is not allowed: use https"),
+        ("about:blank", "is not allowed: use https"),
+        ("vbscript:x", "is not allowed: use https"),
+        ("https://*.app.example/callback", "wildcards"),
+        ("https://app.example/*", "wildcards"),
+        ("localhost:3000/callback", "has no scheme"),
+        ("app.example:8443/callback", "has no scheme"),
+        ("https://app.example:port/", "the port must be"),
         ("https://app.example/cb#token", "fragment"),
         ("com.example.app:/cb#", "fragment"),
         ("/callback", "absolute"),
@@ -79,13 +79,13 @@ fn redirect_uris_are_web_addresses_or_schemes_of_apps() {
         ("https:///callback", "host"),
         ("https://?x", "host"),
         ("https://:443/", "host"),
-        ("https://app.example@evil.example/", "user name"),
-        ("https://app.example/a b", "printable"),
-        ("https://app.example\\@evil.example/", "printable"),
-        ("java\tscript:alert(1)", "printable"),
-        (" javascript:alert(1)", "printable"),
-        ("https://äpp.example/", "printable"),
-        ("com.example.app:", "follows"),
+        ("https://app.example@evil.example/", "username"),
+        ("https://app.example/a b", "percent-encode"),
+        ("https://app.example\\@evil.example/", "percent-encode"),
+        ("java\tscript:alert(1)", "percent-encode"),
+        (" javascript:alert(1)", "percent-encode"),
+        ("https://äpp.example/", "percent-encode"),
+        ("com.example.app:", "after the scheme"),
     ];
     for (uri, expected) in bad {
         let (field, problem) = refused(&mut cluster, redirecting(uri)).unwrap_or_else(|| panic!("{uri} was taken"));
@@ -218,15 +218,15 @@ fn public_keys_are_taken_in_every_form_and_private_ones_in_none() {
     let mut private = key.clone();
     private["d"] = json!("nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A");
     let bad = [
-        (json!({ "keys": [private] }), "make another pair"),
-        (private.clone(), "make another pair"),
-        (json!({ "kty": "oct", "k": "AAAA" }), "make another pair"),
-        (json!("-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----"), "make another pair"),
+        (json!({ "keys": [private] }), "generate a new key pair"),
+        (private.clone(), "generate a new key pair"),
+        (json!({ "kty": "oct", "k": "AAAA" }), "generate a new key pair"),
+        (json!("-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----"), "generate a new key pair"),
         (json!("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----"), "openssl x509"),
-        (json!("/path/keys.json"), "public keys are needed"),
-        (json!({ "keys": "AAAA" }), "public keys are needed"),
-        (json!({}), "public keys are needed"),
-        (json!(42), "public keys are needed"),
+        (json!("/path/keys.json"), "must contain public keys"),
+        (json!({ "keys": "AAAA" }), "must contain public keys"),
+        (json!({}), "must contain public keys"),
+        (json!(42), "must contain public keys"),
     ];
     for (given, expected) in bad {
         let answer = cluster.ask(0, EditClient { id: id.clone(), profile: json!({ "jwks": given }) });
@@ -250,10 +250,10 @@ fn ids_and_secrets_can_be_given() {
     let view = &cluster.nodes[0].view;
     assert_eq!(view.client_secret("gitea").expect("it has one").current, *Sha256::digest(GIVEN));
     let cases = [
-        ("gitea", "", "exists already"),
-        ("two words", "", "client_id: 1 to"),
+        ("gitea", "", "already exists"),
+        ("two words", "", "client_id: must be 1 to"),
         (&"a".repeat(121), "", "at most 120"),
-        ("..", "", "another meaning"),
+        ("..", "", "is reserved"),
         ("x", "grafana", "openssl rand"),
         ("x", "nineteen-characters", "openssl rand"),
         ("x", "twenty characters  and blanks", "openssl rand"),

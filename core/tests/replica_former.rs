@@ -80,6 +80,6 @@ fn a_row_that_is_none_is_named_and_rows_of_this_version_stay() {
             .to_string()
     };
     for (key, value) in [(&[2; 17][..], &[0x82, 1, 0][..]), (&[0; 16], &[0x82, 1, 0]), (&[0; 17], &[0x82, 1])] {
-        assert!(bad(Table::Expiring, key, value).contains("a row of table expiring cannot be read"));
+        assert!(bad(Table::Expiring, key, value).contains("cannot read a row of table expiring"));
     }
 }

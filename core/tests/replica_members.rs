@@ -32,7 +32,7 @@ fn an_invitation_brings_in_one_node_within_an_hour() {
     world.enter(1, newcomer);
     world.cluster.run_ms(1_000);
     let refused = world.knock(0, other, &invitation).expect_err("used is used").to_string();
-    assert!(refused.contains("another node used it"), "{refused}");
+    assert!(refused.contains("another node has already used"), "{refused}");
     let late = world.invite(0).expect("a member invites");
     world.cluster.run_ms(INVITATION_TTL.as_millis() as u64);
     let refused = world.knock(0, other, &late).expect_err("it is over").to_string();
@@ -55,7 +55,7 @@ fn a_cluster_has_so_many_members_and_no_more() {
     }
     let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.stranger());
     let refused = world.knock(0, newcomer, &invitation).expect_err("it is full").to_string();
-    assert!(refused.contains("as many members as it can have"), "{refused}");
+    assert!(refused.contains("maximum number of members"), "{refused}");
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn an_invitation_made_ahead_ends_with_its_maker() {
     world.cluster.run_ms(61_000);
     let newcomer = world.stranger();
     let refused = world.knock(0, newcomer, &invitation).expect_err("its maker is out").to_string();
-    assert!(refused.contains("a node was put out since"), "{refused}");
+    assert!(refused.contains("a node was expelled after"), "{refused}");
 }
 
 /// A question that stores an arbitrary entry, as any member could.
@@ -293,9 +293,9 @@ fn where_the_directory_names_the_nodes_nobody_else_joins() {
     };
     let refused = |world: &mut World| world.knock(0, newcomer, &invitation).expect_err("it may not join").to_string();
     say(&mut world, &["n1", "n2"], true);
-    assert!(refused(&mut world).contains("neither the directory nor gossip.allowed_nodes"));
+    assert!(refused(&mut world).contains("not listed in the directory or in gossip.allowed_nodes"));
     say(&mut world, &["n1", "n2", "n3"], false);
-    assert!(refused(&mut world).contains("the directory is silent"));
+    assert!(refused(&mut world).contains("the directory is unreachable"));
     say(&mut world, &["n1", "n2", "n3"], true);
     world.knock(0, newcomer, &invitation).expect("the directory names it");
     world.enter(0, newcomer);
@@ -346,19 +346,19 @@ fn successor(world: &mut World, former: usize) -> usize {
 fn a_host_that_is_named_brings_in_one_node_after_the_other() {
     let mut world = World::of(2);
     let first = world.stranger();
-    is_refused(&mut world, first, "n3", "in the realm of this cluster");
+    is_refused(&mut world, first, "n3", "in this cluster's realm");
     configure(&mut world, |config| config.gossip.kerberos_realm = "OTHER".into());
-    is_refused(&mut world, first, "n3", "in the realm of this cluster");
+    is_refused(&mut world, first, "n3", "in this cluster's realm");
     configure(&mut world, |config| config.gossip.kerberos_realm = "REALM".into());
-    is_refused(&mut world, first, "n3", "neither gossip.allowed_nodes nor the directory names this host");
+    is_refused(&mut world, first, "n3", "not listed in gossip.allowed_nodes or in the directory");
     configure(&mut world, |config| config.directory_hosts = Some(Hosts::default()));
-    is_refused(&mut world, first, "n3", "the directory is silent");
+    is_refused(&mut world, first, "n3", "the directory is unreachable");
     configure(&mut world, |config| {
         config.directory_hosts = None;
         config.allowed_nodes = ["n2", "n3", "n4"].map(str::to_owned).into();
     });
-    is_refused(&mut world, first, "n4", "another host than its ticket");
-    is_refused(&mut world, first, "n3@REALM", "another host than its ticket");
+    is_refused(&mut world, first, "n4", "does not match its Kerberos ticket");
+    is_refused(&mut world, first, "n3@REALM", "does not match its Kerberos ticket");
     knock_by_host(&mut world, first, "n3").expect("the allowlist names it");
     knock_by_host(&mut world, first, "n3").expect("the answer may have been lost");
     world.enter(0, first);
@@ -366,14 +366,14 @@ fn a_host_that_is_named_brings_in_one_node_after_the_other() {
 
     // The next node on that host has other keys, and must wait until the first has left.
     let next = successor(&mut world, first);
-    is_refused(&mut world, next, "n3", "this host has a node already");
+    is_refused(&mut world, next, "n3", "this host already has a node");
     assert!(world.leave(first));
     knock_by_host(&mut world, next, "n3").expect("the former node left");
     world.settle();
     world.expel(0, next);
     world.settle();
     let last = successor(&mut world, next);
-    is_refused(&mut world, last, "n3", "an administrator has to invite");
+    is_refused(&mut world, last, "n3", "an administrator must invite");
 }
 
 #[test]
@@ -389,14 +389,14 @@ fn the_host_of_a_node_that_was_put_out_takes_an_invitation() {
     world.expel(0, former);
     world.settle();
     let next = successor(&mut world, former);
-    is_refused(&mut world, next, "n3", "an administrator has to invite");
+    is_refused(&mut world, next, "n3", "an administrator must invite");
     let anew = world.by_key(Word::Anew, world.id(0));
     world.cluster.run_ms(10);
     let all = [0, 1].map(|place| world.by_key(Word::In, world.id(place)));
     world.cluster.ask(0, TellRoster(all.into_iter().chain([anew]).collect())).expect("the key signed it");
     world.settle();
     assert!(!world.cluster.nodes[0].view.roster.is_out(world.id(former)));
-    is_refused(&mut world, next, "n3", "an administrator has to invite");
+    is_refused(&mut world, next, "n3", "an administrator must invite");
     let invitation = world.invite(0).expect("a member invites");
     world.knock(0, next, &invitation).expect("an administrator invited it");
 }

@@ -91,9 +91,9 @@ impl System for Counters {
 
     const PROGRAM: &'static str = "counter";
     const BUGS: &'static [Bug] = &[
-        Bug { name: "answer-too-early", does: "A caller is answered before the disk has what was added." },
-        Bug { name: "tell-once", does: "A node tells a change once, though messages get lost." },
-        Bug { name: "last-one-wins", does: "A late message takes back what came after it." },
+        Bug { name: "answer-too-early", does: "A node responds before the addition is written to disk." },
+        Bug { name: "tell-once", does: "A node sends each change only once, although messages can be lost." },
+        Bug { name: "last-one-wins", does: "A delayed message overwrites newer state." },
     ];
 
     fn begin(&self, (own, nodes): (usize, usize), disk: Option<Vec<u64>>, bug: Option<&'static str>) -> Counter {
@@ -130,7 +130,7 @@ impl Check<Counter> for Sum {
         let (Sum { asked, promised }, counter) = (self, state.iter().sum::<u64>());
         match (*promised..=*asked).contains(&counter) {
             true => Ok(()),
-            false => Err(format!("the counter is {counter}; {promised} was promised, and {asked} was asked for")),
+            false => Err(format!("the counter is {counter}; {promised} was acknowledged, and {asked} was requested")),
         }
     }
 }
