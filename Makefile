@@ -9,8 +9,9 @@ CARGO ?= cargo
 MDBOOK_VERSION = 0.5.2
 # `make deps` puts Python packages here, so that nothing of the machine's own Python changes.
 PYTHON_HOME := $(CURDIR)/target/python
-export PATH := $(PYTHON_HOME)/bin:$(PATH)
-PYTHON_SCRIPTS = .ci core/tests node/tests $(shell grep -sl '^\#!/usr/bin/env python' .ci/* packages/*)
+# It puts the other linters here.
+LINTERS_HOME := $(CURDIR)/target/linters
+export PATH := $(PYTHON_HOME)/bin:$(LINTERS_HOME)/bin:$(PATH)
 
 # The demo's switches: empty and 0 mean off.
 on = $(filter-out 0,$(1))
@@ -34,7 +35,7 @@ help: ## list the targets
 
 .PHONY: deps
 deps: ## install the optional test dependencies: Debian packages such as slapd, Python packages and linters
-	@PYTHON_HOME='$(PYTHON_HOME)' .ci/deps
+	@PYTHON_HOME='$(PYTHON_HOME)' LINTERS_HOME='$(LINTERS_HOME)' .ci/deps
 
 .PHONY: build
 build: tools ## build `symbolon` and `symbolon-sim` in release mode
@@ -61,11 +62,10 @@ check: lint ## run the lints, and the tests of the features `kerberos` and `muta
 	$(CARGO) test --locked $(MUTANTS) --test core mutant
 
 .PHONY: lint
-lint: tools ## check formatting and lints; warnings are errors
+lint: tools ## check formatting, and lint Rust, scripts, workflows and dependencies; warnings are errors
 	@$(CARGO) fmt --all --check || { echo 'the code is not formatted; run `make fmt`' >&2; exit 1; }
 	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
-	@if python3 -m ruff --version >/dev/null 2>&1; then python3 -m ruff check --quiet --no-cache --select E4,E7,E9,F $(PYTHON_SCRIPTS); \
-	else echo 'ruff is not installed, so the Python scripts were not linted; run `make deps`'; fi
+	@.ci/lint
 	@! $(CARGO) tree -p symbolon-core -e no-dev -i getrandom 2>/dev/null | grep . || { echo 'symbolon-core must not depend on getrandom; disable the feature that adds it' >&2; exit 1; }
 
 .PHONY: fmt

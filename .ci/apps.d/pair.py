@@ -28,7 +28,8 @@ class Balancer(socketserver.ThreadingTCPServer):
         self.orders = itertools.cycle([ports, ports[::-1]])
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
-    def finish_request(self, request: socket.socket, client_address: object) -> None:
+    def finish_request(self, request: object, client_address: object) -> None:
+        assert isinstance(request, socket.socket)
         for port in next(self.orders):
             try:
                 node = socket.create_connection(("127.0.0.1", port))
