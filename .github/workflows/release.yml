@@ -1,0 +1,60 @@
+# Publishes a release for a version tag. See "Make a release" in CONTRIBUTING.md.
+name: release
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+"]
+permissions:
+  contents: read
+env:
+  IMAGE: ${{ vars.CONTAINER_REGISTRY }}/${{ github.repository }}
+jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+  advisories:
+    uses: ./.github/workflows/advisories.yml
+  build:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    # The image's libc comes from the build system's package sources, which must be Debian 12's.
+    container: rust:1-bookworm
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: packages/release check "$GITHUB_REF_NAME" "$IMAGE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: micromamba create -y -p "$RUNNER_TEMP/tools" --override-channels -c conda-forge kubernetes-helm
+      - run: rustup toolchain install && rustup target add aarch64-unknown-linux-gnu
+      - run: make packages
+      - run: PATH="$RUNNER_TEMP/tools/bin:$PATH" packages/release assemble "$GITHUB_REF_NAME" "$IMAGE"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: packages
+          path: |
+            target/packages
+            !target/packages/work
+          if-no-files-found: error
+  # The only job with write access. It compiles nothing, so no dependency's build script sees the token.
+  publish:
+    needs: [ci, advisories, build]
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    permissions:
+      contents: write
+      packages: write
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: packages
+          path: target/packages
+      - run: |
+          skopeo login --username "$GITHUB_ACTOR" --password-stdin "${IMAGE%%/*}" <<< "$GH_TOKEN"
+          packages/release publish "$GITHUB_REF_NAME" "$IMAGE"
+        env:
+          GH_TOKEN: ${{ github.token }}
