@@ -72,7 +72,7 @@ const NO_MESSAGES: &[&str] = &[
     "default-src ",
     "dpop-nonce, ",
     "img-src ",
-    "name the groups that it needs in token_groups",
+    "list the groups that the app needs in its token_groups setting",
     "no: ",
     "openid profile email",
     "out of",

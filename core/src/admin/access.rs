@@ -211,7 +211,7 @@ impl Verdict {
             }
             Barred::InNoGroup(groups) => format!(
                 "no: {client} is restricted to {}, and {user} is not a member; to add the user, run `symbolon group \
-                 join GROUP {user}`",
+                 add-member GROUP {user}`",
                 groups.iter().cloned().collect::<Vec<_>>().join(", ")
             ),
             Barred::NoSecondFactor => format!(

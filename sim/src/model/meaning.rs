@@ -26,14 +26,14 @@ impl Sense {
         }
         let (here, there) = (self.judgements.len(), other.judgements.len());
         if here != there {
-            return Some(format!("{here} tokens were judged here, and {there} there"));
+            return Some(format!("{here} tokens were introspected in the first run and {there} in the second"));
         }
         let differ = |(one, other): &(&Judgement, &Judgement)| {
             let heard = one.active.is_some() && other.active.is_some();
             (&one.token, one.node) != (&other.token, other.node) || heard && one.active != other.active
         };
         let (one, other) = self.judgements.iter().zip(&other.judgements).find(differ)?;
-        Some(format!("{one:?} here, and {other:?} there"))
+        Some(format!("{one:?} in the first run and {other:?} in the second"))
     }
 }
 
@@ -165,5 +165,5 @@ fn first<T: PartialEq + std::fmt::Debug>(
     other: &BTreeMap<String, T>,
 ) -> Option<String> {
     let name = one.keys().chain(other.keys()).find(|name| one.get(*name) != other.get(*name))?;
-    Some(format!("{kind} {name} is {:?} here and {:?} there", one.get(name), other.get(name)))
+    Some(format!("{kind} {name} is {:?} in the first run and {:?} in the second", one.get(name), other.get(name)))
 }

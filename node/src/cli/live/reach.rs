@@ -28,6 +28,8 @@ use crate::{clock, crypto, identity};
 /// How long to wait for a newly started node to load its identity, and how often to poll it.
 const START: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
+/// [`JUST_BEGUN`] as nodes of older versions word it.
+const RELEASED_JUST_BEGUN: &str = "this node has only just begun: try again in a moment";
 
 /// Which node is asked, and how it answers.
 #[derive(clap::Args)]
@@ -158,7 +160,8 @@ impl RemoteNode {
         let begun = Instant::now();
         loop {
             let answer = self.send(&self.origin, endpoint, body).await.map_err(Failure::Failed)?;
-            if answer.body["message"] != JUST_BEGUN || begun.elapsed() > START {
+            let is_starting = answer.body["message"] == JUST_BEGUN || answer.body["message"] == RELEASED_JUST_BEGUN;
+            if !is_starting || begun.elapsed() > START {
                 return Ok(answer);
             }
             tokio::time::sleep(POLL).await;

@@ -91,7 +91,7 @@ pub(super) async fn notes(
     for role in &recipe.role {
         let group = &chosen[&role.name];
         notes.push(format!(
-            "A member of the group {group} {}. To add one: symbolon group add-member {group} NAME",
+            "Each member of the group {group} {}. To add a member: symbolon group add-member {group} NAME",
             role.about
         ));
     }

@@ -131,8 +131,8 @@ pub(super) fn named() -> Value {
         "passkeys": 1, "groups": ["staff"],
     });
     let schemas = json!({
-        "Error": like(&json!({ "error": "not_found", "message": "there is no client \"notes\"" })),
-        "OAuthError": like(&json!({ "error": "invalid_grant", "error_description": "the code was used before" })),
+        "Error": like(&json!({ "error": "not_found", "message": "client \"notes\" does not exist" })),
+        "OAuthError": like(&json!({ "error": "invalid_grant", "error_description": "the authorization code has expired" })),
         "Receipt": like(&json!({ "changed": true, "held_by": ["a node"], "peers": 2, "concern_met": true, "warning?": "" })),
         "Token": told(schema_of::<TokenReply>(), &json!({ "access_token": "", "token_type": "", "expires_in": 300 })),
         "Introspection": { "anyOf": [schema_of::<ActiveToken>(), like(&json!({ "active": false, "*": null }))] },

@@ -48,37 +48,22 @@ pub(super) enum Cause {
 }
 
 impl Cause {
-    /// Derives the cause from the text of a refusal in the audit trail.
+    /// Derives the cause from the text of a refusal in the audit log. The text must have the current wording, which
+    /// `in_current_wording` gives to the entries of older versions.
     pub(super) fn of(told: &str) -> Cause {
         let (error, why) = told.split_once(": ").unwrap_or(("", told));
-        // Stored entries and older peers use the second sentence of each pair.
-        let unregistered = [
-            "the redirect URI is not registered for this client",
-            "this redirect address is not registered (redirect_uri)",
-        ];
-        let no_address = ["the redirect_uri parameter is missing", "the redirect address is missing (redirect_uri)"];
-        let no_pkce = [
-            "PKCE is required: send code_challenge with code_challenge_method=S256",
-            "code_challenge with the method S256 is needed (RFC 7636)",
-        ];
-        let wrong_verifier = [
-            "code_verifier does not match the authorization request's code_challenge",
-            "code_verifier does not belong to the code_challenge of the authorization request",
-        ];
-        let other_address = [
-            "redirect_uri does not match the authorization request",
-            "redirect_uri is not that of the authorization request",
-        ];
-        let signed_out = ["the user's session has ended or access was revoked", "the person is signed out"];
+        let no_pkce = "PKCE is required: send code_challenge with code_challenge_method=S256";
         match (error, why) {
-            _ if unregistered.iter().any(|sentence| told.contains(sentence)) => Cause::Address(address_in(told)),
-            _ if no_address.contains(&why) || why == "redirect_uri is missing" => Cause::NoAddress,
+            _ if told.contains("the redirect URI is not registered for this client") => {
+                Cause::Address(address_in(told))
+            }
+            (_, "the redirect_uri parameter is missing" | "redirect_uri is missing") => Cause::NoAddress,
             ("invalid_client", _) => Cause::Unproven,
             ("invalid_scope", _) => Cause::Scope,
-            ("invalid_request", _) if no_pkce.iter().any(|sentence| why.starts_with(sentence)) => Cause::Pkce,
-            _ if wrong_verifier.contains(&why) => Cause::Verifier,
-            _ if other_address.contains(&why) => Cause::OtherAddress,
-            _ if signed_out.contains(&why) => Cause::SignedOut,
+            ("invalid_request", _) if why.starts_with(no_pkce) => Cause::Pkce,
+            (_, "code_verifier does not match the authorization request's code_challenge") => Cause::Verifier,
+            (_, "redirect_uri does not match the authorization request") => Cause::OtherAddress,
+            (_, "the user's session has ended or access was revoked") => Cause::SignedOut,
             ("invalid_grant", _) => Cause::Code,
             ("unsupported_response_type" | "unauthorized_client" | "unsupported_grant_type", _) => Cause::Flow,
             ("temporarily_unavailable", _) => Cause::NotReady,
