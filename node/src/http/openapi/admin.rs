@@ -269,9 +269,6 @@ fn nodes() -> Vec<Operation> {
         "standing": one_of(["member", "left", "put_out", "stranger"]), "listed": true,
         "status": one_of(["member", "left", "expelled", "unknown"]),
     });
-    let line = json!({
-        "id": 1, "at_ms": 0, "actor": "user ada", "action": "create_client", "subject?": "", "session?": "", "refused?": "", "written_ms?": 0, "node?": "", "entries?": [""], "new?": true, "details?": { "*": null }, "where?": "",
-    });
     vec![
         get("/api/admin/nodes", "Lists the nodes of the cluster.").by(Admin).gives(200, json!({ "nodes": [node] })),
         get("/api/admin/status", "Returns the status of this node and its peers, as seen by this node.")
@@ -307,27 +304,26 @@ fn nodes() -> Vec<Operation> {
             .by(Admin)
             .json(json!({ "statements": [""] }), json!({ "statements": [] }))
             .done(),
-        get("/api/admin/audit", "Returns the audit log of this node, another node or all nodes, newest entry first.")
-            .by(Admin)
-            .asks(&[
-                ("before?", "Returns only entries before the one with this ID.", whole(i64::MIN, i64::MAX as u64)),
-                (
-                    "since?",
-                    "Returns only entries since this Unix time, in seconds.",
-                    whole(i64::MIN, i64::MAX as u64),
-                ),
-                ("actor?", "Returns only entries with this actor, such as `user ada`.", json!("")),
-                ("subject?", "Returns only entries whose subject contains this text.", json!("")),
-                (
-                    "limit?",
-                    "Maximum number of entries. The default is 100 and the limit is 1000.",
-                    whole(0, u64::MAX),
-                ),
-                ("nodes?", "A node's name or ID, or `all` for every node. Defaults to this node.", json!("")),
-            ])
-            .fails(&[400, 404])
-            .gives(200, json!({ "lines": [line], "silent?": [{ "node": "", "name": "", "why": "" }] })),
+        audit_log(),
     ]
+}
+
+fn audit_log() -> Operation {
+    let line = json!({
+        "id": 1, "at_ms": 0, "actor": "user ada", "action": "create_client", "subject?": "", "session?": "", "refused?": "", "written_ms?": 0, "node?": "", "entries?": [""], "new?": true, "details?": { "*": null }, "where?": "",
+    });
+    get("/api/admin/audit", "Returns the audit log of this node, another node or all nodes, newest entry first.")
+        .by(Admin)
+        .asks(&[
+            ("before?", "Returns only entries before the one with this ID.", whole(i64::MIN, i64::MAX as u64)),
+            ("since?", "Returns only entries since this Unix time, in seconds.", whole(i64::MIN, i64::MAX as u64)),
+            ("actor?", "Returns only entries with this actor, such as `user ada`.", json!("")),
+            ("subject?", "Returns only entries whose subject contains this text.", json!("")),
+            ("limit?", "Maximum number of entries. The default is 100 and the limit is 1000.", whole(0, u64::MAX)),
+            ("nodes?", "A node's name or ID, or `all` for every node. Defaults to this node.", json!("")),
+        ])
+        .fails(&[400, 404])
+        .gives(200, json!({ "lines": [line], "silent?": [{ "node": "", "name": "", "why": "" }] }))
 }
 
 fn founding() -> Operation {
