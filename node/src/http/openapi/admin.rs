@@ -304,11 +304,11 @@ fn nodes() -> Vec<Operation> {
             .by(Admin)
             .json(json!({ "statements": [""] }), json!({ "statements": [] }))
             .done(),
-        audit(),
+        audit_log(),
     ]
 }
 
-fn audit() -> Operation {
+fn audit_log() -> Operation {
     let line = json!({
         "id": 1, "at_ms": 0, "actor": "user ada", "action": "create_client", "subject?": "", "session?": "", "refused?": "", "written_ms?": 0, "node?": "", "entries?": [""], "new?": true, "details?": { "*": null }, "where?": "",
     });
