@@ -66,8 +66,8 @@ fn scratch() -> tempfile::TempDir {
 #[test]
 fn fuzz_prints_a_summary() {
     let text = said(0, &["fuzz", "--seeds", "0..4", "--jobs", "2"]);
-    assert!(text.starts_with("4 of 4 seeds of 0..4 in the quick world: 4 held, 0 failed\n"), "{text}");
-    for figure in ["a CPU-second", "frames delivered", "agreement after the heal: p50", "sometimes", "commit"] {
+    assert!(text.starts_with("4 of 4 seeds in 0..4, core mode: 4 passed, 0 failed\n"), "{text}");
+    for figure in ["per CPU-second", "frames delivered", "convergence after the heal: p50", "coverage", "commit"] {
         assert!(text.contains(figure), "no {figure} in {text}");
     }
 }
@@ -123,12 +123,12 @@ fn merge_names_missing_shares() {
     let first = share(dir.path(), "first", &["--seeds", "0..3", "--shard", "1/3"]);
     let third = share(dir.path(), "third", &["--seeds", "0..3", "--shard", "3/3"]);
     let message = refused(&["merge", &first, &third]);
-    assert!(message.contains("share 2/3 of 0..3"), "{message}");
+    assert!(message.contains("shard 2/3 of 0..3"), "{message}");
     let text = std::fs::read_to_string(&first).expect("the output was written");
     let head = text.lines().next().expect("the head is there").to_owned();
     std::fs::write(&first, head).expect("the directory is there");
     let message = refused(&["merge", &first]);
-    assert!(message.contains("the sum of share 1/3 of 0..3, which"), "{message}");
+    assert!(message.contains("the totals of shard 1/3 of 0..3 ("), "{message}");
 }
 
 #[test]
@@ -146,14 +146,14 @@ fn merge_refuses_results_that_do_not_belong_together() {
     let text = std::fs::read_to_string(&first).expect("the output was written");
     let head = text.lines().next().expect("the head is there").to_owned();
     let cases = [
-        (first.clone(), "would count twice"),
-        (changed("overlap", "0..2", "1..3"), "would count twice"),
+        (first.clone(), "overlapping seeds"),
+        (changed("overlap", "0..2", "1..3"), "overlapping seeds"),
         (changed("commit", &stamp.commit, "0123456789ab"), "commit"),
         (changed("lock", &stamp.lock, "0123456789ab"), "lock file"),
-        (changed("world", "quick", "whole"), "world"),
-        (changed("form", "\"form\":1", "\"form\":2"), "this build knows 1"),
+        (changed("world", "quick", "whole"), "has mode core"),
+        (changed("form", "\"form\":1", "\"form\":2"), "this version reads format 1"),
         (changed("kind", "\"head\"", "\"foot\""), "foot"),
-        (changed("headless", &head, ""), "no head line before"),
+        (changed("headless", &head, ""), "not preceded by a `head` line"),
     ];
     for (file, why) in cases {
         let message = refused(&["merge", &first, &file]);
@@ -206,16 +206,16 @@ fn the_plan_of_a_failing_seed_is_kept() {
 #[test]
 fn wrong_arguments_are_refused() {
     let cases: [(&[&str], &str); 14] = [
-        (&["fuzz", "--seeds", "many..3"], "\"many\" is not a seed"),
-        (&["fuzz", "--seeds", "0..18446744073709551616"], "is not a seed"),
+        (&["fuzz", "--seeds", "many..3"], "\"many\" is not an unsigned 64-bit integer"),
+        (&["fuzz", "--seeds", "0..18446744073709551616"], "is not an unsigned 64-bit integer"),
         (&["fuzz", "--seeds", "12"], "has no `..`"),
         (&["fuzz", "--seeds", "3..3"], "is empty"),
-        (&["fuzz", "--shard", "4/3"], "with I from 1 to N"),
-        (&["fuzz", "--shard", "0/3"], "with I from 1 to N"),
-        (&["fuzz", "--shard", "1"], "written I/N"),
-        (&["fuzz", "--jobs", "0"], "from 1 to 1024"),
+        (&["fuzz", "--shard", "4/3"], "with I between 1 and N"),
+        (&["fuzz", "--shard", "0/3"], "with I between 1 and N"),
+        (&["fuzz", "--shard", "1"], "expected I/N"),
+        (&["fuzz", "--jobs", "0"], "between 1 and 1024"),
         (&["fuzz", "--failures", "0"], "0"),
-        (&["fuzz", "--budget", "soon"], "as in 60s"),
+        (&["fuzz", "--budget", "soon"], "such as 60s"),
         (&["fuzz", "--world", "flat"], "flat"),
         (&["fuzz", "--keep", "/dev/null/x"], "/dev/null/x"),
         (&["replay", "thirty-eight"], "neither a seed"),
@@ -231,7 +231,7 @@ fn wrong_arguments_are_refused() {
 #[test]
 fn a_used_up_budget_is_no_failure() {
     let text = said(0, &["fuzz", "--seeds", "0..1000000", "--budget", "1s", "--jobs", "1"]);
-    assert!(text.lines().next().is_some_and(|line| line.ends_with("0 failed; the time was up")), "{text}");
+    assert!(text.lines().next().is_some_and(|line| line.ends_with("0 failed; time limit reached")), "{text}");
 }
 
 /// Interrupts a fleet, and returns its exit code and its last line.
@@ -270,7 +270,7 @@ fn an_interrupted_fleet_prints_its_totals() {
 #[test]
 fn a_seed_has_one_trace_however_it_is_run() {
     let text = said(0, &["determinism", "--seeds", "0..3"]);
-    assert_eq!(text, "3 seeds, each alone, after other seeds and on 2 threads: the same traces\n");
+    assert_eq!(text, "3 seeds produced identical traces alone, after other seeds and on 2 threads\n");
 }
 
 #[test]
@@ -281,7 +281,7 @@ fn the_first_step_that_differs_is_named() {
         .expect("the disk has room");
     std::fs::set_permissions(&other, PermissionsExt::from_mode(0o755)).expect("the file is ours");
     let text = said(1, &["determinism", "--seeds", "1..3", "--against", other.to_str().expect("the path is text")]);
-    assert!(text.starts_with("not the same in two processes: seeds 1"), "{text}");
+    assert!(text.starts_with("traces differ when run in two processes: seeds 1"), "{text}");
     assert!(text.contains(" differs:\n"), "{text}");
     let [one, other] = ["  - ", "  + "].map(|mark| text.lines().find_map(|line| line.strip_prefix(mark)));
     assert!(one.is_some() && other.is_some() && one != other, "{text}");

@@ -84,10 +84,10 @@ fn the_timeline_shows_nodes_becoming_equal() {
     let text = timeline(&told(SPLIT), Detail::Usual);
     let lines: Vec<&str> = text.lines().collect();
     let heads: Vec<&str> = lines[0].split_whitespace().collect();
-    assert_eq!(heads, ["time", "node", "fact", "n1", "n2", "n3", "n4"]);
+    assert_eq!(heads, ["time", "node", "event", "n1", "n2", "n3", "n4"]);
     let states = |line: &str| line.split_whitespace().rev().take(4).map(str::to_owned).collect::<Vec<_>>();
     let all_equal = |line: &str| states(line).windows(2).all(|pair| pair[0] == pair[1]);
-    let split = lines.iter().position(|line| line.contains("split n1 n2 n3 | n4")).expect("the split is told");
+    let split = lines.iter().position(|line| line.contains("partition n1 n2 n3 | n4")).expect("the split is told");
     assert!(all_equal(lines[split]), "{text}");
     let deleted = lines.iter().find(|line| line.contains("delete client shop")).expect("the step is told");
     assert!(!all_equal(deleted), "{text}");
@@ -133,12 +133,12 @@ fn the_story_names_the_cause() {
     let sentences = story(&told(SPLIT));
     let text: Vec<&str> = sentences.iter().map(|sentence| sentence.text.as_str()).collect();
     let told = |words: &str| text.iter().position(|line| line.contains(words));
-    let split = told("split n1 n2 n3 | n4").unwrap_or_else(|| panic!("{text:#?}"));
+    let split = told("partition n1 n2 n3 | n4").unwrap_or_else(|| panic!("{text:#?}"));
     let deleted = told("n1: delete client shop").unwrap_or_else(|| panic!("{text:#?}"));
-    let never = told("n4 never holds “delete client shop” of n1").unwrap_or_else(|| panic!("{text:#?}"));
+    let never = told("n4 never receives “delete client shop” from n1").unwrap_or_else(|| panic!("{text:#?}"));
     assert!(split < deleted && deleted < never, "{text:#?}");
-    assert!(text[never].contains("lost at a cut link"), "{text:#?}");
-    assert!(text.last().is_some_and(|line| line.contains("FAILS expectation")), "{text:#?}");
+    assert!(text[never].contains("dropped by a partition"), "{text:#?}");
+    assert!(text.last().is_some_and(|line| line.contains("FAILED expectation")), "{text:#?}");
     assert!(text.len() <= 20);
 }
 
@@ -156,7 +156,7 @@ fn causes_of(history: &History, node: usize, words: &str) -> Vec<String> {
 fn causes_lead_back_to_the_steps_of_the_plan_and_no_further() {
     let history = told(SPLIT);
     // The step, and the change that was made durable with it, have the same words.
-    assert_eq!(causes_of(&history, 1, "merge 3 from n1: client shop"), ["n1 delete client shop"; 2]);
+    assert_eq!(causes_of(&history, 1, "merge 3 cells from n1: client shop"), ["n1 delete client shop"; 2]);
     assert_eq!(causes_of(&history, 2, "up"), ["n3 kill for 300ms", "n3 down"]);
     let place = history.entries.iter().rposition(|entry| matches!(entry.kind, Kind::RoundFailed { with: 3, .. }));
     let causes = Tracer::new(&history).causes(place.expect("n4 did not answer"));
@@ -258,9 +258,9 @@ fn a_failure_uses_the_names_of_the_plan() {
     let output = command.arg("replay").arg(&file).args(["--bug", "send-before-durable"]).output();
     let told = String::from_utf8(output.expect("the command runs").stdout).expect("the output is text");
     let failure = told.lines().last().expect("the output has lines");
-    let (when, what) = failure.split_once(" s at ").expect("the check fails at a node");
+    let (when, what) = failure.split_once(" s on ").expect("the check fails at a node");
     assert!(when.starts_with("FAIL "), "{failure}");
     assert!(what.starts_with("n3: ") || what.starts_with("n7: "), "{failure}");
-    assert!(what.contains(" of n3 ") || what.contains(" of n7 "), "{failure}");
+    assert!(what.contains(" from n3") || what.contains(" from n7"), "{failure}");
     assert!(!what.contains("([") && what.split([' ', ':', ',', '.']).all(|word| word.len() < 20), "{failure}");
 }

@@ -236,7 +236,7 @@ async fn disks_are_lost_torn_put_back_slow_and_full_and_nothing_is_forgotten() {
         "#,
     )
     .await;
-    assert_eq!(outcomes.last().unwrap().saw.as_deref(), Ok("one digest"));
+    assert_eq!(outcomes.last().unwrap().saw.as_deref(), Ok("digests match"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -318,7 +318,7 @@ async fn keys_sessions_and_strangers_bytes() {
     )
     .await;
     let end = &outcomes[outcomes.len() - 1];
-    assert_eq!((end.on.as_str(), end.saw.as_deref()), ("all", Ok("one digest")));
+    assert_eq!((end.on.as_str(), end.saw.as_deref()), ("all", Ok("digests match")));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -341,7 +341,7 @@ async fn a_step_with_a_time_waits_for_nobody_and_the_next_waits_for_it() {
     )
     .await;
     let order: Vec<_> = outcomes[2..5].iter().map(|outcome| outcome.title.as_str()).collect();
-    assert_eq!(order, ["wait 1s", "define scope read", "traffic of 1 clients"]);
+    assert_eq!(order, ["wait 1s", "define scope read", "generate traffic from 1 clients"]);
     assert!(begin.elapsed() > Duration::from_millis(3500), "the end comes after all that is under way");
 }
 
@@ -367,11 +367,11 @@ async fn those_that_do_not_heal_stay_cut_off() {
 async fn what_real_processes_cannot_do_is_said_before_they_start() {
     let said = |text: &str| cannot(&plan(text)).map(|cannot| (cannot.line, cannot.problem)).unwrap_or_default();
     let step = said("nodes = 1\n[[step]]\ndo = { wait = \"1s\" }\n[[step]]\ndo = { step-clock = \"+1h\" }\n");
-    assert!(step.0 == 7 && step.1.starts_with("`step-clock` cannot be done in the live world"), "{step:?}");
+    assert!(step.0 == 7 && step.1.starts_with("`step-clock` is not supported in live mode"), "{step:?}");
     let slow = said("nodes = 1\n[[step]]\ndo = { slow-disk = \"5s\" }\n");
-    assert!(slow.1.contains("SQLite calls it a failure"), "{slow:?}");
+    assert!(slow.1.contains("SQLite fails a commit"), "{slow:?}");
     let clocks = said("nodes = 1\nclocks.n1 = { offset = \"+1s\" }\n");
-    assert!(clocks.1.contains("the clock of this machine"), "{clocks:?}");
+    assert!(clocks.1.contains("this machine's clock"), "{clocks:?}");
     let parts = cannot(&Plan::parse("test.toml", "story = \"A test.\"\nnodes = 1\ngossip.part-cells = 2\n").unwrap());
     let parts = parts.map(|cannot| cannot.problem).unwrap_or_default();
     assert!(parts.contains("`gossip.part-cells`"), "{parts:?}");

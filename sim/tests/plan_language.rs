@@ -52,13 +52,13 @@ converged = true
     let What::Expect(expect) = &fourth.what else { panic!("an expectation fourth") };
     assert_eq!(expect.on.resolve(&plan.nodes), Ok(vec![0, 1, 2]));
     assert_eq!(expect.token.as_ref().map(|token| token.is), Some(Activity::Inactive));
-    assert_eq!(expect.title(), "token t is inactive, state is the same");
+    assert_eq!(expect.title(), "token t is inactive, nodes have converged");
 }
 
 /// The verbs that the test's other steps do not use, each with all its fields.
 const VERBS: &[&str] = &[
     "logout = \"s\"",
-    "set-cluster-key = \"k\"",
+    "set-wrapping-key = \"k\"",
     "seed-all = true",
     "edit-client = \"c\", name = \"C\"",
     "delete-client = \"c\"",
@@ -68,7 +68,7 @@ const VERBS: &[&str] = &[
     "authorize = \"k\", client = \"c\", session = \"s\", allows = true, offline = true",
     "redeem = \"k\"",
     "refresh = \"k\", stolen = true, lost = true",
-    "take-back = \"c\", session = \"s\"",
+    "revoke-consent = \"c\", session = \"s\"",
     "deny-app = \"c\", user = \"eva\"",
     "allow-app = \"c\", user = \"eva\"",
     "restrict-app = \"c\", for = [\"admins\"]",
@@ -139,7 +139,7 @@ fn every_verb_of_the_language_is_read_and_written_back() {
     let text: String = VERBS.iter().map(|verb| format!("[[step]]\ndo = {{ {verb} }}\n")).collect();
     let head = "story = \"s\"\nnodes = 4\nnewcomers = [\"n4\"]\nlink = \"required\"\nabsent = [\"n3\"]\nuninvited = [\"n3\"]\nheals = [\"n1\", \"n2\"]\n";
     let clone = "[[step]]\non = \"n3\"\ndo = { clone = \"n1\" }\n";
-    let errand = "[[step]]\non = \"n1\"\ndo = { errand = \"sign-in\" }\n";
+    let errand = "[[step]]\non = \"n1\"\ndo = { operation = \"sign-in\" }\n";
     let plan = Plan::parse("p.toml", &format!("{head}{made}{text}{errand}{clone}")).unwrap();
     assert_eq!(plan.acts.len(), Verb::KEYS.len(), "each verb once");
     let written = plan.to_toml();
@@ -155,6 +155,45 @@ fn every_verb_of_the_language_is_read_and_written_back() {
     assert_eq!(again, plan);
 }
 
+/// A plan that uses every key that has an alias.
+const WITH_CURRENT_KEYS: &str = r#"start = "unpinned"
+lenient = true
+[faults]
+twice = 5
+[[step]]
+do = { create-client = "c" }
+[[step]]
+do = { login = "alice", password = "p", as = "s" }
+[[step]]
+do = { set-wrapping-key = "k" }
+[[step]]
+do = { revoke-consent = "c", session = "s" }
+[[step]]
+on = "n1"
+do = { operation = "revoke-consent" }
+"#;
+
+#[test]
+fn an_alias_parses_to_the_same_plan_and_is_written_with_the_current_key() {
+    let current = plan(WITH_CURRENT_KEYS).unwrap();
+    let written = current.to_toml();
+    let aliases = [
+        ("\"unpinned\"", "\"strangers\""),
+        ("lenient =", "forgiving ="),
+        ("[faults]", "[weather]"),
+        ("set-wrapping-key =", "set-cluster-key ="),
+        ("revoke-consent =", "take-back ="),
+        ("operation =", "errand ="),
+        ("\"revoke-consent\"", "\"take-back\""),
+    ];
+    for (key, alias) in aliases {
+        assert!(WITH_CURRENT_KEYS.contains(key), "the plan does not use {key}");
+        assert_eq!(plan(&WITH_CURRENT_KEYS.replace(key, alias)).as_ref(), Ok(&current), "{alias}");
+        assert!(written.contains(key) && !written.contains(alias), "{key}: {written}");
+    }
+    assert!(plan("lenient = true\nforgiving = false\n").is_err(), "a key and its alias exclude each other");
+}
+
 #[test]
 fn many_clients_have_numbers_behind_their_name() {
     let text = "[[step]]\ndo = { create-clients = \"c\", count = 2, scope = \"a\" }\n";
@@ -162,7 +201,7 @@ fn many_clients_have_numbers_behind_their_name() {
     let Some(Verb::CreateClients(create)) = known.steps().next().map(|step| &step.verb) else { panic!("clients") };
     let each: Vec<_> = create.each().map(|one| (one.client, one.scope)).collect();
     assert_eq!(each, [("c-1".to_owned(), "a".to_owned()), ("c-2".to_owned(), "a".to_owned())]);
-    refused(&format!("{text}[[step]]\ndo = {{ delete-client = \"c-3\" }}\n"), "makes the client `c-3`");
+    refused(&format!("{text}[[step]]\ndo = {{ delete-client = \"c-3\" }}\n"), "creates the client `c-3`");
 }
 
 #[test]
@@ -171,28 +210,37 @@ fn a_step_can_demand_that_its_request_is_refused() {
     let plan = plan(asks).unwrap();
     assert!(plan.steps().all(|step| step.refused));
     assert!(plan.to_toml().contains("refused = true\n"), "{}", plan.to_toml());
-    refused("[[step]]\nrefused = true\ndo = { kill = true }\n", "p.toml:3: `refused` is only for requests to a node");
-    refused(&asks.replace("do =", "at = \"1s\"\ndo ="), "nobody waits for the answer");
+    refused(
+        "[[step]]\nrefused = true\ndo = { kill = true }\n",
+        "p.toml:3: `refused` is only valid for requests to a node",
+    );
+    refused(&asks.replace("do =", "at = \"1s\"\ndo ="), "not together with `at`");
 }
 
 #[test]
 fn impossible_plans_are_refused() {
     let newer = Plan::parse("p.toml", "story = \"s\"\nversion = 2\nnodes = 3\nmood = 1\n").unwrap_err().to_string();
-    assert!(newer.contains("p.toml:2: version 2 of the language is not known here; this build reads 1"), "{newer}");
+    assert!(
+        newer.contains("p.toml:2: unsupported scenario format version 2; this simulator reads version 1"),
+        "{newer}"
+    );
     let step = |at: &str| format!("[[step]]\nat = \"{at}\"\ndo = {{ kill = true }}\n");
     refused(
         &(step("2s") + &step("1s")),
-        "p.toml:6: it would happen at 1s, before an earlier step, which happens at 2s",
+        "p.toml:6: steps must be in time order: this step is at 1s, but an earlier step is at 2s",
     );
-    refused("[[step]]\ndo = { cut = \"n9\" }\n", "p.toml:3: there is no node `n9`");
-    refused("[[step]]\ndo = { partition = [] }\n", "p.toml:3: a partition has groups");
-    refused("[[step]]\ndo = { restore-backup = \"b\" }\n", "no earlier step makes the backup `b`");
-    refused("[[step]]\ndo = { step-clock = \"1h\" }\n", "`1h` is not a shift of a clock");
-    refused("[weather]\ntwice = 1001\n", "weather.twice is a rate in thousandths");
-    refused("[weather]\nlatency = { min = \"2s\", max = \"1s\" }\n", "min 2s is more than max 1s");
-    refused("[[step]]\ndo = { equivocate = \"x\", to = [\"n1\"] }\n", "p.toml:3: `to` names 2 to 16 peers");
-    refused("[[step]]\non = \"n3\"\ndo = { clone = \"n1\" }\n", "p.toml:3: a clone runs on one node that is both");
-    refused("heals = [\"n7\"]\n", "there is no node `n7`");
+    refused("[[step]]\ndo = { cut = \"n9\" }\n", "p.toml:3: unknown node `n9`");
+    refused("[[step]]\ndo = { partition = [] }\n", "p.toml:3: `partition` requires non-empty groups");
+    refused("[[step]]\ndo = { restore-backup = \"b\" }\n", "no earlier step creates the backup `b`");
+    refused("[[step]]\ndo = { step-clock = \"1h\" }\n", "`1h` is not a valid clock offset");
+    refused("[weather]\ntwice = 1001\n", "`twice` is a rate in thousandths");
+    refused("[weather]\nlatency = { min = \"2s\", max = \"1s\" }\n", "min 2s is greater than max 1s");
+    refused(
+        "[[step]]\ndo = { equivocate = \"x\", to = [\"n1\"] }\n",
+        "p.toml:3: `to` must name between 2 and 16 peers",
+    );
+    refused("[[step]]\non = \"n3\"\ndo = { clone = \"n1\" }\n", "p.toml:3: a clone must run on a single node");
+    refused("heals = [\"n7\"]\n", "unknown node `n7`");
 }
 
 #[test]
@@ -212,11 +260,11 @@ fn an_unknown_key_is_named_with_its_line() {
 
 #[test]
 fn a_step_has_one_verb_that_exists() {
-    refused("[[step]]\non = \"n1\"\n", "p.toml:3: a step needs `do`");
-    refused("[[step]]\ndo = \"kill\"\n", "p.toml:4: `do` is a table");
+    refused("[[step]]\non = \"n1\"\n", "p.toml:3: a step requires `do`");
+    refused("[[step]]\ndo = \"kill\"\n", "p.toml:4: `do` must be a table");
     refused("[[step]]\ndo = { explode = true }\n", "p.toml:4: unknown action `explode`");
-    refused("[[step]]\ndo = { kill = true, wait = \"1s\" }\n", "one step does one thing");
-    refused("[[step]]\ndo = { kill = false }\n", "p.toml:4: only `true` makes sense");
+    refused("[[step]]\ndo = { kill = true, wait = \"1s\" }\n", "exactly one action");
+    refused("[[step]]\ndo = { kill = false }\n", "p.toml:4: this action only accepts `true`");
     refused("[step]\ndo = { kill = true }\n", "write [[step]]");
 }
 
@@ -236,20 +284,24 @@ fn a_misspelled_name_gets_a_suggestion() {
 
 #[test]
 fn a_value_of_the_wrong_type_is_reported_with_its_key_and_the_expected_form() {
-    refused("[[step]]\nat = 5\ndo = { kill = true }\n", "p.toml:4: `at` must be a time in quotes, such as \"2s\"");
+    refused(
+        "[[step]]\nat = 5\ndo = { kill = true }\n",
+        "p.toml:4: `at` must be a duration in quotes, such as \"2s\"",
+    );
     refused("[[step]]\ndo = { cut = [\"n2\", \"n3\"] }\n", "p.toml:4: `cut` must be the name of one node");
     refused("[[step]]\ndo = { partition = [\"n1\", \"n2\"] }\n", "`partition` must be a list of groups");
-    refused("[weather]\nlost-requests = 0.1\n", "p.toml:4: `lost-requests` must be a whole number of thousandths");
-    refused("[weather]\nlatency = \"5ms\"\n", "`latency` must be a range of times");
+    refused("[weather]\nlost-requests = 0.1\n", "p.toml:4: `lost-requests` must be an integer from 0 to 1000");
+    refused("[weather]\nlatency = \"5ms\"\n", "`latency` must be a range of durations");
     refused("[[expect]]\nready = \"true\"\n", "`ready` must be true or false");
-    refused("seed = -1\n", "p.toml:3: `seed` must be a whole number");
+    refused("seed = -1\n", "p.toml:3: `seed` must be a non-negative integer");
 }
 
 #[test]
 fn a_mistake_outside_the_acts_is_reported_at_its_line() {
-    refused("heals = [\"n7\"]\n", "p.toml:3: there is no node `n7`");
-    refused("[clocks.n1]\nppm = 1\n[clocks.n7]\nppm = 1\n", "p.toml:5: there is no node `n7`");
-    refused("[weather]\nsilent = 1\ntwice = 1001\n", "p.toml:5: weather.twice");
+    refused("heals = [\"n7\"]\n", "p.toml:3: unknown node `n7`");
+    refused("[clocks.n1]\nppm = 1\n[clocks.n7]\nppm = 1\n", "p.toml:5: unknown node `n7`");
+    refused("[faults]\nsilent = 1\ntwice = 1001\n", "p.toml:5: `twice`");
+    refused("[weather]\nsilent = 1\ntwice = 1001\n", "p.toml:5: `twice`");
 }
 
 #[test]
@@ -267,9 +319,9 @@ fn a_node_cannot_cut_the_link_to_itself() {
 
 #[test]
 fn times_and_numbers_are_bounded() {
-    refused("[[step]]\nat = \"soon\"\ndo = { kill = true }\n", "p.toml:4: `soon` is not a time");
-    refused("[[step]]\ndo = { wait = \"401d\" }\n", "is not a time");
-    refused("[[step]]\ndo = { wait = \"99999999999999999999s\" }\n", "is not a time");
+    refused("[[step]]\nat = \"soon\"\ndo = { kill = true }\n", "p.toml:4: `soon` is not a valid duration");
+    refused("[[step]]\ndo = { wait = \"401d\" }\n", "is not a valid duration");
+    refused("[[step]]\ndo = { wait = \"99999999999999999999s\" }\n", "is not a valid duration");
     let many = Plan::parse("p.toml", "story = \"s\"\nnodes = 101\n").unwrap_err();
     assert_eq!((many.line, many.problem.contains("1 to 100")), (2, true));
     assert!(Plan::parse("p.toml", "story = \"s\"\nnodes = 0\n").is_err());
@@ -280,20 +332,26 @@ fn times_and_numbers_are_bounded() {
 
 #[test]
 fn names_of_unknown_things_are_refused() {
-    refused("[[step]]\non = \"n4\"\ndo = { kill = true }\n", "p.toml:3: there is no node `n4`");
-    refused("[[step]]\non = []\ndo = { kill = true }\n", "names no node");
-    refused("[[step]]\ndo = { delete-client = \"shop\" }\n", "no earlier step makes the client `shop`");
-    refused("[[expect]]\ntoken = { id = \"t\", is = \"active\" }\n", "no earlier step makes the token `t`");
-    refused("[[step]]\ndo = { logout = \"s\" }\n", "no earlier step makes the session `s`");
-    refused("[[expect]]\nwithin = \"1s\"\n", "nothing is expected here");
-    refused("[[expect]]\nconverged = false\n", "can only be expected as true");
-    refused("[[step]]\ndo = { create-clients = \"c\", count = 0 }\n", "p.toml:3: `count` is 1 to 1000, not 0");
-    refused("[[step]]\ndo = { create-clients = \"c\", count = 1001 }\n", "`count` is 1 to 1000, not 1001");
+    refused("[[step]]\non = \"n4\"\ndo = { kill = true }\n", "p.toml:3: unknown node `n4`");
+    refused("[[step]]\non = []\ndo = { kill = true }\n", "must name at least one node");
+    refused("[[step]]\ndo = { delete-client = \"shop\" }\n", "no earlier step creates the client `shop`");
+    refused("[[expect]]\ntoken = { id = \"t\", is = \"active\" }\n", "no earlier step creates the token `t`");
+    refused("[[step]]\ndo = { logout = \"s\" }\n", "no earlier step creates the session `s`");
+    refused("[[expect]]\nwithin = \"1s\"\n", "the expectation is empty");
+    refused("[[expect]]\nconverged = false\n", "`converged` must be true");
+    refused(
+        "[[step]]\ndo = { create-clients = \"c\", count = 0 }\n",
+        "p.toml:3: `count` must be between 1 and 1000, not 0",
+    );
+    refused(
+        "[[step]]\ndo = { create-clients = \"c\", count = 1001 }\n",
+        "`count` must be between 1 and 1000, not 1001",
+    );
     let overlap =
         "[[step]]\ndo = { create-client = \"c-2\" }\n[[step]]\ndo = { create-clients = \"c\", count = 2 }\n";
-    refused(overlap, "p.toml:5: the client `c-2` was made before");
+    refused(overlap, "p.toml:5: an earlier step already creates the client `c-2`");
     let twice = "[[step]]\ndo = { create-client = \"c\" }\n".repeat(2);
-    refused(&twice, "p.toml:5: the client `c` was made before");
+    refused(&twice, "p.toml:5: an earlier step already creates the client `c`");
 }
 
 #[test]

@@ -126,8 +126,10 @@ fn the_command_reports_the_limit_that_ended_shrinking() {
         let output = command.args(["shrink", "1", "--bug", "lose-writes"]).args(arguments).output();
         String::from_utf8(output.expect("the command runs").stderr).expect("the output is text")
     };
-    assert!(shrink(&["--shrink-runs", "3"]).contains("in 3 runs (perhaps not the least: its 3 runs were up)"));
-    assert!(shrink(&["--shrink-budget", "1ms"]).contains("in 1 runs (perhaps not the least: its 1ms were up)"));
+    assert!(shrink(&["--shrink-runs", "3"]).contains("in 3 runs (may not be minimal: reached the limit of 3 runs)"));
+    assert!(
+        shrink(&["--shrink-budget", "1ms"]).contains("in 1 runs (may not be minimal: reached the time limit of 1ms)")
+    );
 }
 
 #[cfg(not(feature = "mutants"))]

@@ -59,22 +59,22 @@ async fn the_story_of_three_nodes_names_who_was_away_and_when_all_agreed() {
     let arguments: Vec<&Path> = files.iter().map(PathBuf::as_path).chain([Path::new("--html"), &page]).collect();
     let (code, told, said) = play(&arguments);
     assert_eq!((code, said.as_str()), (Some(0), ""), "{told}");
-    let (timeline, short) = told.split_once("In short").expect("a story");
-    let (_, killed) = short.split_once("n3: its recording breaks off").expect("it was killed");
+    let (timeline, short) = told.split_once("Summary").expect("a story");
+    let (_, killed) = short.split_once("n3: recording ends unexpectedly").expect("it was killed");
     let (_, started) = killed.split_once("n3: up").expect("it was started again");
     assert!(started.contains("n3: down"), "it was stopped: {short}");
-    line(short, &["split  n1 n2 | n3"]);
-    let parted = line(short, &["n1 n2 | n3  hold different states; they agree again at "]);
-    let (_, moment) = parted.split_once("again at ").expect("it says when");
+    line(short, &["partition  n1 n2 | n3"]);
+    let parted = line(short, &["n1 n2 | n3  diverged; converged at "]);
+    let (_, moment) = parted.split_once("converged at ").expect("it says when");
     let moment = moment.split(',').next().expect("a time");
     let agreed = line(timeline, &[moment, "n3", "merge"]);
     let letters: Vec<&str> = agreed.split_whitespace().rev().take(3).collect();
     assert!(letters.iter().all(|letter| *letter == letters[0]), "{agreed}");
-    line(timeline, &["n1", "has lost n3"]);
-    line(timeline, &["key k1 of n2 signs from now on"]);
+    line(timeline, &["n1", "n3 is unreachable"]);
+    line(timeline, &["key k1 of n2 is active"]);
 
     let page = fs::read_to_string(page).expect("it was drawn");
-    assert!(page.contains("hold different states"));
+    assert!(page.contains("diverged; converged at"));
     for text in files.iter().map(|file| fs::read_to_string(file).expect("text")).chain([told, page]) {
         let cookies = admins.iter().filter_map(|admin| admin.value());
         for secret in cookies.chain([&*client.id, &*token, "alice"]) {
@@ -114,13 +114,14 @@ fn lines_are_in_order_although_clocks_differ() {
     );
     let (code, told, _) = play(&[&first, &second]);
     assert_eq!(code, Some(0));
-    line(&told, &["clock of n2: +3600000 to +3600000 ms against that of n1"]);
+    line(&told, &["clock of n2: +3600000 to +3600000 ms relative to n1"]);
     line(&told, &["n2", "clock is 60 min ahead"]);
-    let places = ["12:00:05.000  n1    set scope", "12:00:08.000  n2    merge 1 from n1"].map(|text| told.find(text));
+    let places =
+        ["12:00:05.000  n1    set scope", "12:00:08.000  n2    merge 1 cell from n1"].map(|text| told.find(text));
     assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{told}");
-    line(&told, &["12:00:05.000  n1 | n2  hold different states; they agree again at 12:00:08.000, after 3.0 s"]);
+    line(&told, &["12:00:05.000  n1 | n2  diverged; converged at 12:00:08.000, after 3.0 s"]);
     let (_, told, _) = play(&[&first, &second, Path::new("--last"), Path::new("2s")]);
-    assert!(!told.contains("set scope") && !told.contains("not kept") && told.contains("merge 1"), "{told}");
+    assert!(!told.contains("set scope") && !told.contains("not recorded") && told.contains("merge 1"), "{told}");
 }
 
 #[test]
@@ -131,14 +132,17 @@ fn a_file_that_cannot_be_played_says_why() {
     fs::write(&path, format!("{text}{{\"at_ms\":7,\"dig")).expect("there is room");
     let (code, told, said) = play(&[&path]);
     assert_eq!(code, Some(0), "what can be read is told: {told}");
-    assert!(said.contains(":3: this line is not known to this build") && said.contains(":4: this line is cut off"));
+    assert!(
+        said.contains(":3: skipped a line that is not valid")
+            && said.contains(":4: skipped a line that is truncated")
+    );
     let far = format!(r#""clocks":{{"{:032}":{}}}"#, 1, i64::MIN);
     let [first, second] = [1, 2].map(|node| recorded(dir.path(), node, &[(0, &far), (u64::MAX, &far), (7, &far)]));
     assert_eq!(play(&[&first, &second]).0, Some(0), "nonsense is told as it stands");
     for (text, why) in [
-        (text.replace("\"version\":1", "\"version\":9"), "has version 9, and this build reads version 1"),
-        ("a letter\n".into(), "this is no recording of a node"),
-        (String::new(), "this is no recording of a node"),
+        (text.replace("\"version\":1", "\"version\":9"), "format 9; this version reads format 1"),
+        ("a letter\n".into(), "not a node recording"),
+        (String::new(), "not a node recording"),
     ] {
         fs::write(&path, text).expect("there is room");
         let (code, _, said) = play(&[&path]);

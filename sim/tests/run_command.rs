@@ -58,7 +58,9 @@ fn a_plan_that_holds_ends_with_0() {
     let output = Room::new().run(HOLDS, &QUICK);
     let said = out(&output);
     assert_eq!(output.status.code(), Some(0), "{said}");
-    for line in ["create public client shop", "client shop is visible", "PASS  2 of 2 acts and all checks held"] {
+    for line in
+        ["create public client shop", "client shop is visible", "PASS  2 of 2 steps and all invariants passed"]
+    {
         assert!(said.contains(line), "{line:?} is not in {said}");
     }
 }
@@ -72,7 +74,7 @@ fn a_plan_that_does_not_hold_ends_with_1_and_its_line() {
     let output = room.run(&late, &QUICK);
     let said = out(&output);
     assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("p.toml:9: client shop is gone: n1: still there"), "{said}");
+    assert!(said.contains("p.toml:9: client shop is gone: n1: still present"), "{said}");
     assert!(
         said.trim_start().starts_with("FAILED: 1 of 1 expectation not met\n") && said.contains("symbolon-sim replay"),
         "{said}"
@@ -109,10 +111,10 @@ fn a_wrong_question_is_named_with_its_line_and_ends_with_2() {
     misasked(&run("nowhere.toml", &QUICK), "nowhere.toml: No such file");
     misasked(&run(".", &QUICK), ".: Is a directory");
     misasked(&room.run("wether = 1\n", &QUICK), "p.toml:3: unknown field `wether`");
-    misasked(&room.run("version = 2\n", &QUICK), "p.toml:3: version 2 of the language is not known here");
+    misasked(&room.run("version = 2\n", &QUICK), "p.toml:3: unsupported scenario format version 2");
     misasked(&room.run("[[step]]\ndo = { explode = true }\n", &QUICK), "p.toml:4: unknown action `explode`");
-    misasked(&room.run("[[step]]\non = \"n9\"\ndo = { kill = true }\n", &QUICK), "p.toml:3: there is no node `n9`");
-    misasked(&room.run("[[step]]\ndo = { revoke = \"t\" }\n", &QUICK), "no earlier step makes the token `t`");
+    misasked(&room.run("[[step]]\non = \"n9\"\ndo = { kill = true }\n", &QUICK), "p.toml:3: unknown node `n9`");
+    misasked(&room.run("[[step]]\ndo = { revoke = \"t\" }\n", &QUICK), "no earlier step creates the token `t`");
     misasked(&room.run("story = ", &QUICK), "p.toml:3: ");
     misasked(&room.run(HOLDS, &["--world", "slow"]), "invalid value 'slow'");
     misasked(&room.run(HOLDS, &["--world", "quick", "--interactive"]), "--world live");
@@ -132,8 +134,11 @@ fn a_world_says_what_it_cannot_do_before_it_runs() {
     misasked(&room.run(traffic, &QUICK), "p.toml:5: `traffic` is not supported in core mode");
     let live = ["--world", "live", "--ports", "auto"];
     let steps = "[[step]]\ndo = { step-clock = \"+1h\" }\n";
-    misasked(&room.run(steps, &live), "p.toml:3: `step-clock` cannot be done in the live world");
-    misasked(&room.run("clocks.n1.offset = \"+1h\"\n", &live), "p.toml:1: `clocks`: real processes have the clock");
+    misasked(&room.run(steps, &live), "p.toml:3: `step-clock` is not supported in live mode");
+    misasked(
+        &room.run("clocks.n1.offset = \"+1h\"\n", &live),
+        "p.toml:1: `clocks`: real processes use this machine's clock",
+    );
 }
 
 #[test]
@@ -144,7 +149,7 @@ fn a_step_must_be_refused_if_the_plan_says_so() {
     assert_eq!(room.run(&format!("{down}{asks}"), &QUICK).status.code(), Some(0));
     let up = room.run(&format!("[[step]]\ndo = {{ wait = \"1s\" }}\n{asks}"), &QUICK);
     assert_eq!(up.status.code(), Some(1));
-    assert!(out(&up).contains("p.toml:5: define scope x: it was not refused"), "{}", out(&up));
+    assert!(out(&up).contains("p.toml:5: define scope x: the step succeeded"), "{}", out(&up));
     let plain = asks.replace("refused = true\n", "");
     assert_eq!(room.run(&format!("{down}{plain}"), &QUICK).status.code(), Some(1));
 }
@@ -194,7 +199,7 @@ fn a_step_that_fails_after_a_while_gets_a_cross_and_no_tick() {
     let acts = format!("[[step]]\ndo = {{ wait = \"1s\" }}\n[[step]]\n{WRONG_PASSWORD}");
     for acts in [acts, format!("[[step]]\n{WRONG_PASSWORD}")] {
         let text = out(&Room::new().run(&acts, &["--world", "quick"]));
-        let lines: Vec<&str> = text.lines().filter(|line| line.contains("  log in alice")).collect();
+        let lines: Vec<&str> = text.lines().filter(|line| line.contains("  sign in alice")).collect();
         assert!(matches!(lines[..], [only] if only.contains('✗')), "{text}");
     }
 }
@@ -202,5 +207,5 @@ fn a_step_that_fails_after_a_while_gets_a_cross_and_no_tick() {
 #[test]
 fn the_refusal_of_a_timed_step_is_shown() {
     let text = out(&Room::new().run(&format!("[[step]]\nat = \"1s\"\n{WRONG_PASSWORD}"), &["--world", "quick"]));
-    assert!(text.contains("refused, and nobody waited: wrong user name or password"), "{text}");
+    assert!(text.contains("rejected (the step was not awaited): incorrect username or password"), "{text}");
 }

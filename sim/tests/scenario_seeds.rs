@@ -80,7 +80,7 @@ fn run_prints_the_cause_first_and_a_command_with_its_mode_seed_and_bug() {
     let run = shell(&dir, "symbolon-sim run p.toml --world whole --seed 7 --bug pin-strangers", 1);
     let lines: Vec<&str> = run.trim().lines().map(str::trim).collect();
     assert_eq!(lines[0], "FAILED: 1 of 2 expectations not met, 1 not reached");
-    assert!(lines[1].starts_with("p.toml:10: client shop is visible: n2: not there"), "{run}");
+    assert!(lines[1].starts_with("p.toml:10: client shop is visible: n2: not found"), "{run}");
     let command = lines[lines.len() - 1];
     assert!(command.ends_with("--bug pin-strangers"), "{command}");
     let replay = shell(&dir, command, 1);
@@ -97,7 +97,7 @@ fn results_of_different_scenarios_are_not_merged() {
         "symbolon-sim fuzz a.toml --seeds 0..1 --json > 0; symbolon-sim fuzz a.toml --seeds 1..2 --json > 1",
         0,
     );
-    assert!(shell(&dir, "symbolon-sim merge 0 1", 0).starts_with("2 of 2 seeds of 0..2 for a.toml "));
+    assert!(shell(&dir, "symbolon-sim merge 0 1", 0).starts_with("2 of 2 seeds in 0..2 for a.toml, "));
     shell(&dir, "echo 'until = \"1s\"' >> a.toml; symbolon-sim fuzz a.toml --seeds 1..2 --json > 1", 0);
     assert!(shell(&dir, "symbolon-sim merge 0 1", 2).contains("0 has scenario "));
 }

@@ -11,7 +11,7 @@ use symbolon_sim::plan::{Link, Plan, Verb, What};
 use symbolon_sim::worlds::{quick, whole};
 
 /// The legend that explains a timeline to its reader.
-const LEGEND: &str = "A letter is a state: nodes under the same letter hold the same. A dot: the node is down.";
+const LEGEND: &str = "Nodes with the same letter have the same state. A dot means that the node is down.";
 
 /// The files of a directory under the workspace root, in order. A missing directory has no files, since a fresh clone
 /// lacks empty directories.

@@ -35,10 +35,11 @@ fn a_client_cannot_be_gone_where_nobody_heard_of_its_deletion() {
     let told = quick::tell(&read(GONE_TOO_EARLY));
     let failure = told.failure.expect("the scenario fails on purpose");
     assert_eq!(failure.check, "expectation");
-    assert!(failure.what.contains("client shop is gone: n3: still there"), "{}", failure.what);
+    assert!(failure.what.contains("client shop is gone: n3: still present"), "{}", failure.what);
     let story = story(&told.history.expect("it was asked for"));
     let story: Vec<&str> = story.iter().map(|sentence| sentence.text.as_str()).collect();
-    for words in ["split n1 n2 | n3 n4", "n1: delete client shop", "n3 never holds", "lost at a cut link"] {
+    for words in ["partition n1 n2 | n3 n4", "n1: delete client shop", "n3 never receives", "dropped by a partition"]
+    {
         assert!(story.iter().any(|sentence| sentence.contains(words)), "{words:?} is not in {story:#?}");
     }
 }
@@ -60,21 +61,21 @@ fn the_command_of_the_tour_tells_the_failure_and_draws_it() {
     let told = String::from_utf8(output.stdout).expect("it prints text");
     assert_eq!(output.status.code(), Some(1), "{told}");
     let last = told.lines().last().expect("it prints something");
-    assert!(last.starts_with("FAIL expectation at 5.") && last.contains("n3: still there"), "{last}");
+    assert!(last.starts_with("FAIL expectation at 5.") && last.contains("n3: still present"), "{last}");
     let page = std::fs::read_to_string(page).expect("the page was written");
-    assert!(page.contains("still there, after 2000 ms"));
+    assert!(page.contains("still present, after 2000 ms"));
 }
 
 #[test]
 fn a_shrunk_plan_fails_at_the_expectation_that_failed_first() {
     let plan = read(GONE_TOO_EARLY);
     let shrunk = shrink(&World::Quick.with(None), &plan, Bound::QUICK).expect("the scenario fails on purpose");
-    assert!(shrunk.failure.what.contains("client shop is gone: n3: still there"), "{}", shrunk.failure.what);
+    assert!(shrunk.failure.what.contains("client shop is gone: n3: still present"), "{}", shrunk.failure.what);
     let acts: Vec<String> = shrunk.plan.acts.iter().map(title).collect();
-    assert_eq!(acts, ["create public client shop", "split n1 | n3", "delete client shop", "client shop is gone"]);
+    assert_eq!(acts, ["create public client shop", "partition n1 | n3", "delete client shop", "client shop is gone"]);
     let told = String::from_utf8(symbolon_sim(&["shrink", GONE_TOO_EARLY]).stderr).expect("it prints text");
-    assert!(told.starts_with("5 acts became 4 in "), "{told}");
-    assert!(told.contains(": client shop is gone: n3: still there"), "{told}");
+    assert!(told.starts_with("shrunk from 5 to 4 steps in "), "{told}");
+    assert!(told.contains(": client shop is gone: n3: still present"), "{told}");
 }
 
 fn title(act: &symbolon_sim::plan::Act) -> String {

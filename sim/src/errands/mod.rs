@@ -61,10 +61,10 @@ const HELPERS: &str = "helpers";
 
 /// Declares all tasks: the method that does each, its weight in drawn plans, and its title.
 macro_rules! tasks {
-    ($($name:ident $method:ident $weight:literal $title:literal,)*) => {
+    ($($(#[$attribute:meta])* $name:ident $method:ident $weight:literal $title:literal,)*) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[serde(rename_all = "kebab-case")]
-        pub enum Task { $($name,)* }
+        pub enum Task { $($(#[$attribute])* $name,)* }
 
         impl Task {
             /// All tasks, each with its weight in drawn plans.
@@ -109,6 +109,7 @@ tasks! {
     DeleteGroup delete_group 1 "delete and recreate a group",
     Restrict restrict 2 "set the access rule of APP",
     Deny deny 2 "deny or restore the access of PERSON to APP",
+    #[serde(rename = "revoke-consent", alias = "take-back")]
     TakeBack take_back 1 "PERSON revokes consent for APP",
     Authorize authorize 3 "APP gets a code for PERSON",
     SignRequest sign_request 1 "an app sends a signed request for PERSON",

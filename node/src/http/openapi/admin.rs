@@ -286,8 +286,11 @@ fn nodes() -> Vec<Operation> {
             "Lists the cluster's members and their inviters, and the nodes that left or were expelled.",
         )
         .by(Admin)
-        .gives(200, json!({ "cluster_key": maybe(&json!("")), "members": [member.clone()], "left": [member.clone()],
-            "expelled": [member.clone()], "put_out": [member] })),
+        .gives(
+            200,
+            json!({ "cluster_key": maybe(&json!("")), "members": [member.clone()], "left": [member.clone()],
+            "expelled": [member.clone()], "put_out": [member] }),
+        ),
         founding(),
         accept_database(),
         post("/api/admin/members/invite", "Creates a single-use invitation for a node, valid for one hour.")
@@ -300,21 +303,26 @@ fn nodes() -> Vec<Operation> {
             .waits()
             .fails(&[400])
             .gives(200, json!({ "state": one_of(["left", "waits", "needs_key"]), "resting_on_it?": [""] })),
-        post(
-            "/api/admin/members/statements",
-            "Adds membership statements signed with the cluster key.",
-        )
-        .by(Admin)
-        .json(json!({ "statements": [""] }), json!({ "statements": [] }))
-        .done(),
+        post("/api/admin/members/statements", "Adds membership statements signed with the cluster key.")
+            .by(Admin)
+            .json(json!({ "statements": [""] }), json!({ "statements": [] }))
+            .done(),
         get("/api/admin/audit", "Returns the audit log of this node, another node or all nodes, newest entry first.")
             .by(Admin)
             .asks(&[
                 ("before?", "Returns only entries before the one with this ID.", whole(i64::MIN, i64::MAX as u64)),
-                ("since?", "Returns only entries since this Unix time, in seconds.", whole(i64::MIN, i64::MAX as u64)),
+                (
+                    "since?",
+                    "Returns only entries since this Unix time, in seconds.",
+                    whole(i64::MIN, i64::MAX as u64),
+                ),
                 ("actor?", "Returns only entries with this actor, such as `user ada`.", json!("")),
                 ("subject?", "Returns only entries whose subject contains this text.", json!("")),
-                ("limit?", "Maximum number of entries. The default is 100 and the limit is 1000.", whole(0, u64::MAX)),
+                (
+                    "limit?",
+                    "Maximum number of entries. The default is 100 and the limit is 1000.",
+                    whole(0, u64::MAX),
+                ),
                 ("nodes?", "A node's name or ID, or `all` for every node. Defaults to this node.", json!("")),
             ])
             .fails(&[400, 404])

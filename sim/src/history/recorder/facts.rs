@@ -82,7 +82,7 @@ impl Recorder {
             Fact::Readiness { reasons } if reasons.iter().all(|reason| BEGINNING.contains(reason)) => return,
             Fact::Readiness { reasons } => plain(format!("not ready: {}", reasons.join(", "))),
             Fact::StoreFailed { reason } => alarm(format!("the disk failed: {reason}")),
-            Fact::Unsound => alarm("the disk's contents differ from what was written".into()),
+            Fact::Unsound => alarm("the disk does not contain what was written to it".into()),
         };
         self.entry(Some(node), kind);
     }

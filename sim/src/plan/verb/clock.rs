@@ -35,7 +35,7 @@ pub struct AcceptClock {
 }
 
 /// The reason why the live world has no faults of clocks.
-pub const REAL_CLOCKS: &str = "real processes use this machine's clock; use --world core or --world turmoil";
+pub const REAL_CLOCKS: &str = "real processes use this machine's clock; use a simulated mode";
 
 impl Describe for StepClock {
     fn action(&self) -> Action<'_> {

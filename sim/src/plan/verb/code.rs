@@ -64,7 +64,7 @@ async fn authorize(replica: Asker, (client, session, how): (Client, Session, Aut
     let mut answer = replica.pose(authorize(&authorization_query(&client, how.offline))).await?;
     if let Authorization::Consent(asking) = answer {
         if !how.allows {
-            bail!("consent is required");
+            bail!("the app requires the user's consent");
         }
         let next = replica.pose(Allow { request: asking.request, cookie: session.secret() }).await?;
         answer = replica.pose(authorize(&next.context("the consent request is not valid for this user")?)).await?;
@@ -73,7 +73,7 @@ async fn authorize(replica: Asker, (client, session, how): (Client, Session, Aut
         Authorization::Back(address) => code_in(&address).map(Heard::Code),
         Authorization::Post { .. } => bail!("the response is a form post instead of a redirect"),
         Authorization::SignIn { .. } => bail!("sign-in is required"),
-        Authorization::Consent(_) => bail!("consent is required"),
+        Authorization::Consent(_) => bail!("the app requires the user's consent"),
         Authorization::Barred(turned) => bail!("the user may not use the app: {}", turned.why.name()),
         Authorization::Broken { problem, .. } | Authorization::NotNow(problem) => bail!("{problem}"),
     }

@@ -7,7 +7,7 @@ use crate::checks::RecoveryStep;
 use crate::plan::Span;
 use crate::worlds::stage::recovery;
 
-const NOT_LIVE: &str = "recovery commands require a simulated node; use --world core or --world turmoil";
+const NOT_LIVE: &str = "recovery commands require a simulated node; use a simulated mode";
 
 /// The process ends at once, and the operator restores a backup, which marks the database as unconfirmed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

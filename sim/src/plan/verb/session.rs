@@ -117,7 +117,7 @@ impl Describe for EndSessions {
 
 impl Describe for EndEverything {
     fn action(&self) -> Action<'_> {
-        Action::new("end all sessions and grants")
+        Action::new("revoke all sessions and tokens in the cluster")
     }
 
     fn ask(&self, _: &Names) -> Option<Ask> {

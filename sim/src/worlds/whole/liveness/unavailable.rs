@@ -110,8 +110,8 @@ fn has_remote_cause(world: &WholeWorld, exchange: &Exchange, reply: &Reply) -> b
     if exchange.route().starts_with("/ui/link") {
         return true;
     }
-    // Pages and JSON errors both contain the cause.
-    let is_lookup = reply.text().contains(&Unavailable::Unheard.to_string());
+    // Pages and JSON errors both contain the cause. Pages escape its apostrophe.
+    let is_lookup = reply.text().replace("&#39;", "'").contains(&Unavailable::Unheard.to_string());
     let form = exchange.request.body.as_ref().and_then(|(_, body)| Form::parse(body).ok());
     let is_redemption = form.is_some_and(|form| form.get("grant_type") == Some("authorization_code"));
     if !is_lookup && !is_redemption {
