@@ -25,7 +25,7 @@ def connect(bench: Bench) -> Seen:
     bench.add("--as", "flags", address="")
     run("openssl", "genrsa", "-out", bench.scratch / "sa.key", "2048")
     (bench.scratch / "tokens").write_text("root-token,root,0,system:masters\n")
-    flags = [line for line in bench.text("arguments of kube-apiserver").splitlines() if line]
+    flags = [line for line in bench.text("kube-apiserver arguments").splitlines() if line]
     own = {
         "etcd-servers": etcd,
         "bind-address": "127.0.0.1",
@@ -48,7 +48,7 @@ def connect(bench: Bench) -> Seen:
     (bench.scratch / "roles.yaml").write_text(bench.text("kubectl apply"))
     root = ["--token=root-token", "--user="]
     run(kubectl, *root, "apply", "-f", bench.scratch / "roles.yaml", env=env)
-    bench.shell("a shell of everybody", env)
+    bench.shell("each kubectl user's shell", env)
 
     who = bench.start("who", kubectl, "auth", "whoami", "-o", "json", env=env)
     until(lambda: "http://localhost:8000/" in who.said(), who.said)

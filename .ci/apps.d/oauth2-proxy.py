@@ -29,7 +29,7 @@ def connect(bench: Bench) -> Seen:
     proxy = bench.home.bin / "oauth2-proxy"
     bench.add(f"upstream=http://127.0.0.1:{behind.server_port}/")
     # There is no TLS in front of it here.
-    env = bench.environment("environment", "the same place") | {"OAUTH2_PROXY_COOKIE_SECURE": "false"}
+    env = bench.environment() | {"OAUTH2_PROXY_COOKIE_SECURE": "false"}
     bench.start("proxy", proxy, f"--http-address={bench.at}", env=env).answers(f"{bench.address}/ping")
 
     bench.page.goto(f"{bench.address}/oauth2/start?rd=/")

@@ -55,7 +55,7 @@ def sizes(stage: Stage, person: Person) -> None:
     person.node = stage.begin_node("sizes")
     person.node.run("user", "add", person.name, text=PASSWORD + "\n")
     administer(person, "/ui/apps")
-    person.read("No app is connected yet")
+    person.read("No apps connected yet")
     look_at_lists(person, "empty")
     fill(person.node, person.name)
     look_at_lists(person, "crowd")

@@ -29,8 +29,9 @@ class Speech:
         english, own = (tomllib.loads((TEXTS / f"{name}.toml").read_text()) for name in ("en", language))
         lines = [(text, own[section][key]) for section, keys in english.items() for key, text in keys.items() if section != "dates"]
         # Of the messages, single words could be names as well; and a pattern finds each value once.
-        messages = tomllib.loads((TEXTS / f"messages/{language}.toml").read_text())["messages"]
-        lines += [line for line in messages.items() if line[0].count(" ") > 1 and not re.search(r"(\{\w+\}).*\1", line[0])]
+        catalogs = (tomllib.loads(path.read_text()) for path in sorted(TEXTS.glob("messages/*.toml")))
+        messages = [(entry["en"], entry[language]) for catalog in catalogs for entry in catalog.values()]
+        lines += [line for line in messages if line[0].count(" ") > 1 and not re.search(r"(\{\w+\}).*\1", line[0])]
         self.pairs = [pair for line in lines for pair in zip(*map(plain, line))]
 
     def say(self, text, exact=False):

@@ -101,7 +101,7 @@ class Node:
                 time.sleep(0.05)
         raise RuntimeError((self.directory / "log").read_text())
 
-    def run(self, *arguments, config=True, text=None):
+    def run(self, *arguments, config=True, text=""):
         """A command of the operator; gives what it prints."""
         options = ["--config", str(self.directory / "symbolon.toml"), "--json"] if config else []
         environment = self.environment if config else None
