@@ -31,12 +31,12 @@ fn commands_say_who_may_use_an_app_and_why_somebody_may_not() {
         assert_eq!(output.status.code(), Some(exit_code), "{said}{}", String::from_utf8_lossy(&output.stderr));
         said
     };
-    assert!(why(4).contains("notes is for crew, and eva is in none of these groups"));
+    assert!(why(4).contains("notes is restricted to crew, and eva is not a member"));
     node.tells(&["group", "join", "crew", "eva"], "");
     assert_eq!(why(0), "yes: eva may use notes\n");
 
     node.tells(&["app", "deny", "notes", "eva"], "");
-    assert!(why(4).contains("eva was shut out of notes by operator"));
+    assert!(why(4).contains("eva was denied access to notes by operator"));
     let shown = node.tells(&["app", "show", "notes"], "");
     assert_eq!((&shown["for"], &shown["denied"]), (&json!(["crew"]), &json!(["eva"])));
     node.tells(&["user", "disable", "eva"], "");
@@ -48,9 +48,9 @@ fn commands_say_who_may_use_an_app_and_why_somebody_may_not() {
 
     let list = || String::from_utf8_lossy(&node.runs(&["app", "list"], "").stdout).into_owned();
     for (typed, listed, exit_code) in [
-        ("for=", "nobody", 4),
+        ("for=", "no users", 4),
         ("for+=family", "family", 4),
-        ("for=*", "everybody", 0),
+        ("for=*", "all users", 0),
         ("for=crew,family", "crew, family", 0),
     ] {
         node.tells(&["app", "set", "notes", typed], "");
@@ -58,12 +58,12 @@ fn commands_say_who_may_use_an_app_and_why_somebody_may_not() {
         why(exit_code);
     }
     node.tells(&["app", "set", "notes", "second_factor=required"], "");
-    assert!(why(4).contains("eva has none"));
+    assert!(why(4).contains("eva has no second factor"));
     let misspelt = node.runs(&["app", "set", "notes", "for=stuff"], "");
-    assert!(String::from_utf8_lossy(&misspelt.stderr).contains("there is no group stuff"));
+    assert!(String::from_utf8_lossy(&misspelt.stderr).contains("group stuff does not exist"));
     let wrong = node.refuses(&["app", "set", "notes", "second_factor=perhaps"]);
     assert!(wrong.contains("second_factor") && wrong.contains("required"), "{wrong}");
-    assert!(node.refuses(&["why", "eva", "nothing"]).contains("there is no client"));
+    assert!(node.refuses(&["why", "eva", "nothing"]).contains("client \"nothing\" does not exist"));
 }
 
 /// The app `notes`, and the query with which it sends people here.
@@ -120,7 +120,7 @@ async fn somebody_who_may_not_use_an_app_reads_who_can_help_and_goes_back() {
     let form = [("request", query.as_str()), ("username", "bob"), ("password", "alice123")];
     let signed_in = html(&browser.post("/ui/sign-in", &form).await.expect(200));
     let turned = html(&browser.get(&after(&signed_in, "content=\"0;url=")).await.expect(403));
-    assert!(turned.contains("You may not use Notes") && turned.contains("Ada, room 7 can change that"), "{turned}");
+    assert!(turned.contains("You do not have access to Notes") && turned.contains("contact Ada, room 7"), "{turned}");
     let back = browser.get(&after(&turned, "id=\"refuse\" href=\"")).await.expect(303).header("location").to_owned();
     assert!(
         back.starts_with(APP) && parameter(&back, "error") == "access_denied" && parameter(&back, "state") == "s"
@@ -141,7 +141,7 @@ async fn somebody_who_may_not_use_an_app_reads_who_can_help_and_goes_back() {
     alice.password("alice").await.expect(200);
     let audit = html(&alice.get("/ui/audit?q=notes").await.expect(200));
     assert!(
-        audit.contains("was in none of the app’s groups") && audit.contains("<code>in_no_group</code>"),
+        audit.contains("was not a member of any group with access") && audit.contains("<code>in_no_group</code>"),
         "{audit}"
     );
 
@@ -180,10 +180,11 @@ async fn somebody_without_a_second_factor_sets_one_up_and_goes_on_to_the_app() {
     let form = [("request", query.as_str()), ("username", "bob"), ("password", "alice123")];
     let signed_in = html(&browser.post("/ui/sign-in", &form).await.expect(200));
     let asked = html(&browser.get(&after(&signed_in, "content=\"0;url=")).await.expect(403));
-    assert!(asked.contains("Notes takes a second step"), "{asked}");
+    assert!(asked.contains("Notes requires two-factor authentication"), "{asked}");
     let request = value(&asked, "request").replace("&#38;", "&");
     let page = html(&browser.post("/ui/account/authenticator", &[("request", &request)]).await.expect(200));
-    let shown = after(&page, "Type this into the app: <code>").split('<').next().expect("it ends").replace(' ', "");
+    let shown =
+        after(&page, "Enter this key in the app: <code>").split('<').next().expect("it ends").replace(' ', "");
     let (secret, hidden) = (BASE32_NOPAD.decode(shown.as_bytes()).expect("base32"), value(&page, "hidden"));
     let request = value(&page, "request").replace("&#38;", "&");
     let form = [("hidden", hidden.as_str()), ("request", &request), ("code", &code(&secret))];
@@ -207,10 +208,10 @@ async fn somebody_with_a_passkey_makes_it_their_second_factor_and_goes_on_to_the
     let mut alice = Browser::new(&world);
     alice.password("alice").await.expect(200);
     let why = html(&alice.get("/ui/people/bob/why?app=notes").await.expect(200));
-    assert!(why.contains("They have a passkey for it"), "{why}");
+    assert!(why.contains("make their passkey a second factor"), "{why}");
 
     let asked = html(&browser.get(&format!("/authorize?{query}")).await.expect(403));
-    assert!(asked.contains("Ask for a passkey after my password"), "{asked}");
+    assert!(asked.contains("Use a passkey as a second factor"), "{asked}");
     let request = value(&asked, "request").replace("&#38;", "&");
     let codes = html(&browser.post("/ui/account/recovery-codes", &[("request", &request)]).await.expect(200));
     let next = after(&codes, "class=\"btn go\" href=\"");
@@ -235,7 +236,7 @@ async fn of_many_who_are_kept_out_the_page_shows_some_and_finds_each() {
     let page = html(&alice.get("/ui/apps/notes/access?q=guest61").await.expect(200));
     assert!(shown(&page) == 1 && page.contains("value=\"guest61\""), "{page}");
     let page = html(&alice.get("/ui/apps/notes/access?q=alice").await.expect(200));
-    assert!(shown(&page) == 0 && page.contains("Nobody was found"), "{page}");
+    assert!(shown(&page) == 0 && page.contains("No users found"), "{page}");
 }
 
 #[tokio::test]
@@ -266,8 +267,8 @@ async fn rules_that_two_nodes_set_without_knowing_of_each_other_are_both_shown()
     let mut alice = Browser::new(&one);
     alice.password("alice").await.expect(200);
     let page = html(&alice.get("/ui/apps/notes/access").await.expect(200));
-    assert!(page.contains("each of these lists: (admins) (staff)") && page.contains("both rules count"), "{page}");
-    assert!(!html(&alice.get("/ui/apps").await.expect(200)).contains("out of use"));
+    assert!(page.contains("each of these lists: (admins) (staff)") && page.contains("both versions apply"), "{page}");
+    assert!(!html(&alice.get("/ui/apps").await.expect(200)).contains(">disabled</span>"));
 
     alice.post("/ui/apps/notes/access", &[("who", "groups"), ("groups", "staff")]).await.expect(303);
     let app = shown().await.json();
@@ -282,7 +283,10 @@ fn an_app_with_the_id_of_a_deleted_one_says_that_it_has_its_rule() {
         node.tells(&["app", "delete", add[2]], "");
         let again = node.runs(&add, "");
         let said = String::from_utf8_lossy(&[again.stdout, again.stderr].concat()).into_owned();
-        assert!(said.contains("It is for admins, as the deleted app") && !said.contains("Everybody may"), "{said}");
+        assert!(
+            said.contains("limited to admins, because this app inherited") && !said.contains("All users can"),
+            "{said}"
+        );
     }
 }
 

@@ -77,14 +77,14 @@ fn request(but: &str) -> String {
 async fn an_address_that_was_refused_is_allowed_by_a_button() {
     let world = world().await;
     let mut trial = Trial::new(&world).await;
-    trial.says(&["Nobody has signed in to Wiki yet", "It has to reach https://id.example"]).await;
+    trial.says(&["No sign-ins to Wiki yet", "must be able to reach https://id.example"]).await;
 
     trial.authorize(&request("redirect_uri=https://elsewhere.example/in")).await;
-    trial.says(&["so far the app was at wiki.example", "Allow it only if it is the app’s own"]).await;
+    trial.says(&["currently registered at wiki.example", "only if it belongs to the app"]).await;
     let address = "https://wiki.example/other";
     trial.authorize(&request(&format!("redirect_uri={address}"))).await;
-    let page = trial.says(&["Signing in to Wiki failed", "Allow this address", address]).await;
-    assert!(!page.contains("so far the app was at"), "{page}");
+    let page = trial.says(&["Sign-in to Wiki failed", "Allow this redirect URI", address]).await;
+    assert!(!page.contains("currently registered at"), "{page}");
     assert!(page.contains(&format!("name=\"address\" value=\"{address}\"")), "{page}");
 
     let form = [("address", address)];
@@ -97,7 +97,7 @@ async fn an_address_that_was_refused_is_allowed_by_a_button() {
 
     let saved = trial.alice.post(TRIAL, &form).await.expect(303);
     let page = html(&trial.alice.get(saved.header("location")).await.expect(200));
-    assert!(page.contains("Allowed. Open the app") && !page.contains("Signing in to Wiki failed"), "{page}");
+    assert!(page.contains("Saved. Open the app") && !page.contains("Sign-in to Wiki failed"), "{page}");
     assert_eq!(trial.profile().await["redirect_uris"], json!(["https://wiki.example/back", address]));
     let wrong = html(&trial.alice.post(TRIAL, &[("address", "https://wiki.example/#part")]).await.expect(400));
     assert!(wrong.contains("Not saved."), "{wrong}");
@@ -108,45 +108,39 @@ async fn each_usual_mistake_has_a_sentence_that_says_what_to_do() {
     let world = world().await;
     let mut trial = Trial::new(&world).await;
     trial.authorize("client_id=wikki&response_type=code").await;
-    trial
-        .says(&[
-            "Nobody has signed in to Wiki yet",
-            "came with the client id wikki",
-            "put the client id wiki into its settings",
-        ])
-        .await;
+    trial.says(&["No sign-ins to Wiki yet", "unknown client ID wikki", "set the client ID to wiki in"]).await;
 
     for (but, told) in [
         ("scope=nothing", "openid profile email"),
-        ("response_type=token", "asked for a kind of sign-in"),
-        ("response_mode=pigeon", "something that this server does not have"),
-        ("code_challenge=&code_challenge_method=", "did not protect the sign-in with PKCE"),
+        ("response_type=token", "used an OAuth flow"),
+        ("response_mode=pigeon", "request that this server does not support"),
+        ("code_challenge=&code_challenge_method=", "did not use PKCE"),
     ] {
         trial.authorize(&request(but)).await;
-        trial.says(&["Signing in to Wiki failed", told, "In exact words:"]).await;
+        trial.says(&["Sign-in to Wiki failed", told, "Error message:"]).await;
     }
     trial.alice.post(TRIAL, &[("without", "pkce")]).await.expect(303);
     assert_eq!(trial.profile().await["pkce_optional"], true);
-    trial.says(&["Nobody has signed in to Wiki yet"]).await;
+    trial.says(&["No sign-ins to Wiki yet"]).await;
 
     trial.redeem("code=x&client_secret=wrong").await;
-    trial.says(&["sent a wrong client secret, or none", "href=\"/ui/apps/wiki/secret\""]).await;
+    trial.says(&["sent an incorrect client secret, or none", "href=\"/ui/apps/wiki/secret\""]).await;
     let secret = trial.secret.clone();
     trial.redeem(&format!("code=x&client_secret={secret}")).await;
-    trial.says(&["came for its answer too late, or twice"]).await;
+    trial.says(&["had expired or was already used"]).await;
 
     let back = trial.authorize(&request("")).await;
     let code = back.split_once("code=").expect("a code").1.split('&').next().expect("it ends").to_owned();
     let known = format!("code={code}&client_secret={secret}");
     trial.redeem(&format!("{known}&redirect_uri=https://wiki.example/&code_verifier={VERIFIER}")).await;
-    trial.says(&["named two different addresses"]).await;
+    trial.says(&["two different redirect URIs"]).await;
     trial.redeem(&format!("{known}&redirect_uri=https://wiki.example/back&code_verifier=another")).await;
-    trial.says(&["mixed up two sign-ins"]).await;
+    trial.says(&["code verifier that does not match"]).await;
     trial.redeem(&format!("{known}&redirect_uri=https://wiki.example/back&code_verifier={VERIFIER}")).await;
     trial.says(&["Wiki is connected"]).await;
     trial.redeem("code=x&client_secret=wrong").await;
-    trial.says(&["Signing in to Wiki failed", "Before that, somebody got in"]).await;
+    trial.says(&["Sign-in to Wiki failed", "The last successful sign-in was"]).await;
     // A later attempt is shown too, although it may have come from another app.
     trial.authorize("client_id=wikki&response_type=code").await;
-    trial.says(&["sent a wrong client secret", "After that, on", "came with the client id wikki"]).await;
+    trial.says(&["sent an incorrect client secret", "Later, on", "unknown client ID wikki"]).await;
 }

@@ -145,7 +145,8 @@ fn a_node_comes_back_from_one_file() {
 
     let told = home.restore("whole.tar", "elsewhere", &[]);
     assert!(told.status.success(), "{}", said(&told));
-    for words in ["is restored as of", "everybody signs in anew", "Two nodes must never run with one identity"] {
+    for words in ["Restored node", "all users must sign in again", "Two nodes must never run with the same identity"]
+    {
         assert!(said(&told).contains(words), "{}", said(&told));
     }
     for (path, before) in contents(&home.0.path().join("n1")) {
@@ -199,8 +200,8 @@ fn a_nightly_backup_takes_the_database_back() {
         "SHA256SUMS.signature",
     ];
     assert_eq!(names, expected, "nothing that signs or opens");
-    home.refuses("nightly.tar", "empty", &[], "was made without the identity");
-    home.refuses("nightly.tar", "n1", &[], "To do so, give --force");
+    home.refuses("nightly.tar", "empty", &[], "does not include the identity");
+    home.refuses("nightly.tar", "n1", &[], "Pass --force to continue");
     let told = home.restore("nightly.tar", "n1", &["--force"]);
     assert!(told.status.success() && said(&told).contains("symbolon.db.before-restore"), "{}", said(&told));
     {
@@ -222,7 +223,7 @@ fn a_nightly_backup_takes_the_database_back() {
 fn a_backup_that_is_not_as_it_was_written_changes_nothing() {
     let home = Home::backed_up();
     fs::copy(home.at("other"), home.at("key")).expect("our file");
-    home.refuses("whole.tar", "new", &[], "was sealed under another passphrase or key file");
+    home.refuses("whole.tar", "new", &[], "was encrypted with a different passphrase or key file");
     fs::write(home.at("key"), PASSPHRASE).expect("our file");
 
     let whole = fs::read(home.at("whole.tar")).expect("it is there");
@@ -232,14 +233,14 @@ fn a_backup_that_is_not_as_it_was_written_changes_nothing() {
     home.refuses("damaged.tar", "new", &[], "is damaged");
     fs::write(home.at("cut.tar"), &whole[..whole.len() / 2]).expect("our directory");
     home.refuses("cut.tar", "new", &[], "is damaged");
-    home.refuses("key", "new", &[], "is no backup that `symbolon backup` made");
+    home.refuses("key", "new", &[], "is not a backup created by `symbolon backup`");
     home.refuses("nowhere", "new", &[], "No such file");
 
     let mut newer = members(&home.at("whole.tar"));
     let manifest = String::from_utf8(newer[0].1.clone()).expect("text");
     newer[0].1 = manifest.replace("\"format\": 1", "\"format\": 2").replace("0.1.0", "7.0.0").into_bytes();
     repack(&home.at("newer.tar"), &newer);
-    home.refuses("newer.tar", "new", &[], "was made by a newer build, symbolon 7.0.0");
+    home.refuses("newer.tar", "new", &[], "was created by a newer version, symbolon 7.0.0");
 
     // An attacker with write access to the backup recomputes all its hashes.
     let mut changed = members(&home.at("nightly.tar"));
@@ -253,10 +254,10 @@ fn a_backup_that_is_not_as_it_was_written_changes_nothing() {
     let text: String = changed[..sums].iter().map(|(name, bytes)| format!("{}  {name}\n", hash(bytes))).collect();
     changed[sums].1 = text.into_bytes();
     repack(&home.at("changed.tar"), &changed);
-    home.refuses("changed.tar", "n1", &["--force"], "somebody changed it");
+    home.refuses("changed.tar", "n1", &["--force"], "does not have a valid signature");
 
     succeeds(&["init", &home.at("n2"), "--listen", "127.0.0.1:0"]);
-    home.refuses("whole.tar", "n2", &["--force"], "belongs to another node");
+    home.refuses("whole.tar", "n2", &["--force"], "belongs to node ");
 }
 
 #[test]
@@ -270,12 +271,12 @@ fn restore_refuses_another_nodes_backup_whatever_files_it_names() {
     fs::write(&config, text).expect("our file");
     drop(home.serve("n2"));
     succeeds(&["--config", &config, "backup", &home.at("n2.tar"), "--key-file", &home.at("key")]);
-    home.refuses("n2.tar", "n1", &["--force"], "belongs to another node");
+    home.refuses("n2.tar", "n1", &["--force"], "belongs to node ");
 
     // Without a configuration, the database still shows whose directory it is.
     fs::remove_file(home.config()).expect("init wrote it");
     let output = home.restore("n2.tar", "n1", &["--force"]);
-    assert!(!output.status.success() && said(&output).contains("symbolon.db belongs to another node"));
+    assert!(!output.status.success() && said(&output).contains("symbolon.db belongs to node "));
     assert!(!Path::new(&home.at("n1/other.key")).exists());
 }
 
@@ -302,18 +303,18 @@ fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
         writer.end(&keys, 0).expect("our file");
     };
     pack("own.tar", &[("identity.key", "n1/identity.key"), ("symbolon.toml", "n1/symbolon.toml")]);
-    home.refuses("own.tar", "new", &["--force"], "is not sealed");
+    home.refuses("own.tar", "new", &["--force"], "is not encrypted");
 
     let text = fs::read_to_string(home.config()).expect("init wrote it");
     fs::write(home.at("far.toml"), text.replace("identity.key", &home.at("n1/identity.key"))).expect("our directory");
     pack("far.tar", &[("symbolon.toml", "far.toml")]);
-    home.refuses("far.tar", "new", &["--force"], "was made without the identity");
+    home.refuses("far.tar", "new", &["--force"], "does not include the identity");
 
     // Files outside the directory are listed, and written only if the operator has named the directory.
     fs::write(home.config(), text.replace("users.toml", "../users.toml")).expect("our file");
     pack("outside.tar", &[("users.file", "n1/users.toml")]);
     let unnamed = symbolon(&["restore", &home.at("outside.tar"), "--force"]);
-    assert!(said(&unnamed).contains("name it after the backup file"), "{}", said(&unnamed));
+    assert!(said(&unnamed).contains("confirm it by passing it explicitly"), "{}", said(&unnamed));
     assert!(!Path::new(&home.at("users.toml")).exists());
     home.refuses("outside.tar", "n1", &[], "n1/../users.toml");
 }
@@ -350,13 +351,13 @@ fn a_backup_takes_nobodys_place() {
     let home = Home::new();
     let backup = |more: &[&str]| symbolon(&[&["--config", &home.config(), "backup"], more].concat());
     let file = home.at("n1.tar");
-    assert!(said(&backup(&[&file, "--without-identity"])).contains("serve the node once"));
+    assert!(said(&backup(&[&file, "--without-identity"])).contains("start the node once"));
     let _running = home.serve("n1");
     assert!(said(&backup(&[&home.at("n1")])).contains("is a directory"));
-    assert!(said(&backup(&[&file])).contains("give --key-file FILE, or --without-identity"));
+    assert!(said(&backup(&[&file])).contains("pass --key-file FILE or --without-identity"));
     assert!(!Path::new(&file).exists());
     fs::write(&file, "mine").expect("our directory");
-    assert!(said(&backup(&[&file, "--without-identity"])).contains("is there already"));
+    assert!(said(&backup(&[&file, "--without-identity"])).contains("already exists"));
     assert_eq!(fs::read(&file).expect("it is there"), b"mine");
     // The leftovers of an interrupted backup do not block the next one.
     fs::write(home.at("n1.tar.unfinished"), "half").expect("our directory");

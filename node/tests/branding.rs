@@ -30,14 +30,14 @@ fn a_logo_is_known_by_its_content() {
     let others = ["", "GIF89a", "<svg>", "RIFF....WAVE", "<?xml"].map(str::to_owned);
     let wrapped = ["<html>", "<svgx>", "alert()//"].map(|first| format!("{first}{SVG}"));
     for other in others.into_iter().chain(wrapped) {
-        assert_eq!(read(other.as_bytes()), Err("is no PNG, JPEG, WebP or SVG".to_owned()), "{other:?}");
+        assert_eq!(read(other.as_bytes()), Err("is not a PNG, JPEG, WebP or SVG image".to_owned()), "{other:?}");
     }
     let longest = usize::try_from(MAX_LOGO_BYTES).expect("it is small");
     let mut long = SVG.as_bytes().to_vec();
     long.resize(longest, b' ');
     assert_eq!(read(&long), Ok("image/svg+xml"));
     long.push(b' ');
-    assert_eq!(read(&long), Err("is longer than 64 KiB".to_owned()));
+    assert_eq!(read(&long), Err("is larger than 64 KiB".to_owned()));
 }
 
 #[test]
@@ -45,13 +45,14 @@ fn white_text_must_be_readable_on_the_colour() {
     let style = Accent::parse("#1d4ED8").expect("a dark blue").style();
     assert!(style.starts_with(":root { --accent: #1d4ed8; }"), "{style}");
     let problem = settings("accent = \"#ffcc00\"").expect_err("yellow is too light");
-    let expected = "/s.toml:2: pages.accent: \"#ffcc00\" is too light: white text on it has a contrast of 1.5 to 1, and it takes 4.5; ";
+    let expected = "/s.toml:2: pages.accent: \"#ffcc00\" is too light: white text on it has a contrast ratio of \
+                    1.5:1, and 4.5:1 is required; try ";
     let (_, rest) = problem.split_once(expected).unwrap_or_else(|| panic!("{problem}"));
     let darker = rest.split(' ').next().expect("a colour");
     Accent::parse(darker).expect("what the error names is right");
     for wrong in ["blue", "#fff", "#12345g", "#+12345", "0b6a5c", "#0b6a5c;", "#é1234"] {
         let problem = settings(&format!("accent = \"{wrong}\"")).expect_err("it is no colour");
-        assert!(problem.ends_with("is no colour such as #0b6a5c"), "{problem}");
+        assert!(problem.ends_with("is not a valid color; expected a value such as #0b6a5c"), "{problem}");
     }
     settings("accent = \"\"").expect("none is right too");
     assert!(settings(&format!("name = \"{}\"", "n".repeat(61))).expect_err("a long name").contains("60 characters"));

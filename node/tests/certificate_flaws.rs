@@ -49,8 +49,8 @@ async fn every_tool_of_the_operator_tells_what_callers_find() {
     let checked = symbolon(&["config", "check", "--config", &path]);
     let said = String::from_utf8_lossy(&checked.stdout).into_owned();
     assert!(checked.status.success(), "the node starts: {checked:?}");
-    assert!(said.contains("the certificate ended on ") && !said.contains("no problems"), "{said}");
-    assert!(said.contains("does not cover 127.0.0.1 (this node's own address)"), "{said}");
+    assert!(said.contains("the certificate expired on ") && !said.contains("no problems"), "{said}");
+    assert!(said.contains("is not valid for 127.0.0.1 (this node's address)"), "{said}");
 
     let world = World::begin(dir, &[], Gate::default()).await;
     let origin = format!("https://{listen}");
@@ -82,7 +82,7 @@ async fn every_tool_of_the_operator_tells_what_callers_find() {
     let golden = ask(vec!["check", "golden"]).await;
     assert_eq!(golden.status.code(), Some(1), "{golden:?}");
     let said = String::from_utf8_lossy(&golden.stderr).into_owned();
-    assert!(said.contains("shows a certificate that apps take") && said.contains("ended on "), "{said}");
+    assert!(said.contains("presents a valid certificate") && said.contains("expired on "), "{said}");
 
     // A valid certificate clears the warnings.
     give(world.dir.path(), &["127.0.0.1"], Validity::Between(now().before(DAY), now().after(DAY * 90)));

@@ -59,7 +59,7 @@ fn a_sign_in_works_across_three_nodes_and_fails_where_one_is_down() {
 
     let words = with_input(&["--config", &trio.config(1), "check", "golden"], "");
     let words = String::from_utf8_lossy(&words.stdout).into_owned();
-    assert!(words.contains("n3    signs the person in\n") && words.ends_with(" ms: n1, n2, n3\n"), "{words}");
+    assert!(words.contains("n3    signs the user in\n") && words.ends_with(" ms: n1, n2, n3\n"), "{words}");
 
     trio.stop(2);
     let (code, told, said) = check(&trio, &["golden"]);
@@ -67,7 +67,7 @@ fn a_sign_in_works_across_three_nodes_and_fails_where_one_is_down() {
         told["steps"].as_array().expect("steps").iter().filter(|step| step["problem"].is_string()).collect();
     assert_eq!((code, failed.len()), (Some(1), 1), "{told}");
     assert_eq!((&failed[0]["node"], &failed[0]["step"]), (&"n3".into(), &"is ready".into()));
-    assert!(said.contains("at n3, in the step \"is ready\": "), "{said}");
+    assert!(said.contains("on n3 at step \"is ready\": "), "{said}");
     leaves_nothing(&trio, &[0, 1]);
 
     let (code, told, said) = check(&trio, &["golden", "--skip", "n3"]);
@@ -85,8 +85,8 @@ fn a_node_that_hangs_or_is_cut_off_is_named() {
     kill_process(third, Signal::STOP).expect("it runs");
     let (code, told, said) = check(&trio, &["golden"]);
     kill_process(third, Signal::CONT).expect("it is there");
-    assert!(code == Some(1) && said.contains("at n3, in the step \"is ready\": "), "{said}");
-    assert!(told["steps"].to_string().contains("no answer within"), "{told}");
+    assert!(code == Some(1) && said.contains("on n3 at step \"is ready\": "), "{said}");
+    assert!(told["steps"].to_string().contains("no response within"), "{told}");
 
     let path = trio.config(2);
     let text = std::fs::read_to_string(&path).expect("init wrote it");
@@ -96,8 +96,8 @@ fn a_node_that_hangs_or_is_cut_off_is_named() {
     eventually("the node has its new list", || {
         let (code, told, said) = check(&trio, &["golden"]);
         code == Some(1)
-            && said.contains("at n1, in the step \"takes up")
-            && told.to_string().contains("n3 had not heard of them")
+            && said.contains("on n1 at step \"creates a test")
+            && told.to_string().contains("had not replicated to n3")
     });
     leaves_nothing(&trio, &[0, 1]);
 }

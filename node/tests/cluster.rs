@@ -100,12 +100,12 @@ fn one_command_makes_three_nodes_one_cluster() {
     let strangers = Strangers::start(3);
     let (code, _, error) = strangers.bootstrap(&[0, 1, 2], "wrong");
     assert_eq!(code, Some(1));
-    assert!(error.contains("wrong user name or password"), "{error}");
+    assert!(error.contains("incorrect username or password"), "{error}");
 
     for attempt in ["first", "second"] {
         let (code, said, error) = strangers.bootstrap(&[0, 1, 2], &strangers.password);
         assert_eq!(code, Some(0), "{attempt}: {said}{error}");
-        assert!(said.contains("one state on all 3"), "{said}");
+        assert!(said.contains("all 3 nodes converged"), "{said}");
     }
 }
 
@@ -116,7 +116,7 @@ async fn members_that_the_command_does_not_name_are_pinned_too() {
     assert_eq!(code, Some(0), "{said}{error}");
     let (code, said, error) = strangers.bootstrap(&[0, 2], &strangers.password);
     assert_eq!(code, Some(0), "{said}{error}");
-    assert!(said.contains("one state on all 3"), "{said}");
+    assert!(said.contains("all 3 nodes converged"), "{said}");
     for place in 0..3 {
         assert_eq!(strangers.pinned(place).await, 2, "n{}", place + 1);
     }
@@ -134,7 +134,7 @@ fn a_remote_node_is_not_dialled_without_its_ca() {
     let refused = bootstrap(&["https://192.0.2.1:8443", "https://192.0.2.2:8443"], "any");
     assert_eq!(refused.status.code(), Some(1));
     let error = String::from_utf8_lossy(&refused.stderr);
-    assert!(error.contains("is not on this machine: name the CA of its certificate with --ca"), "{error}");
+    assert!(error.contains("is a remote host: specify its CA certificate with --ca"), "{error}");
     let lonely = bootstrap(&["https://127.0.0.1:1"], "any");
     assert_eq!(lonely.status.code(), Some(2), "one node is no cluster");
 }

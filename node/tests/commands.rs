@@ -1,9 +1,12 @@
 //! Commands on a running cluster of three real nodes: what a command reports about a change is true on every node.
 
-use serde_json::{Value, json};
+use std::process::{Command, Stdio};
 
-use crate::common::symbolon;
+use serde_json::{Value, json};
+use symbolon_node::client::Client;
+
 use crate::common::trio::{Trio, eventually, with_input};
+use crate::common::{Process, World, at, free_address, symbolon};
 
 #[test]
 fn a_user_is_added_here_signs_in_there_and_is_shut_out_everywhere() {
@@ -16,7 +19,7 @@ fn a_user_is_added_here_signs_in_there_and_is_shut_out_everywhere() {
     assert!(!trio.is_signed_in(2, &cookie) && trio.sign_in(2, "eva", "secret 1").is_none());
 
     let again = trio.ends(0, &["user", "add", "eva"], "secret 2\n", 1);
-    assert!(again.as_str().expect("words").contains("exists already (unchanged)"), "{again}");
+    assert!(again.as_str().expect("words").contains("already exists (unchanged)"), "{again}");
     let trail = trio.ends(2, &["audit", "--actor", "operator", "--subject", "eva"], "", 0);
     let lines = trail.as_array().expect("lines");
     assert!(lines.iter().any(|line| line["action"] == "add_user" && line["refused"].is_null()), "{trail}");
@@ -63,7 +66,7 @@ fn one_trail_tells_of_all_nodes_and_each_thing_once() {
 
     trio.stop(0);
     let (lines, silent) = asked(&trio, &[]);
-    assert!(silent.contains("n1 does not tell its lines"), "{silent}");
+    assert!(silent.contains("cannot fetch the audit log of n1"), "{silent}");
     let heard: Vec<&Value> = lines.iter().filter(is_eva).collect();
     assert!(heard.len() == 1 && is(heard[0], ["n1", "node n1", "changed"]), "{heard:?}");
 }
@@ -110,4 +113,85 @@ fn every_collection_has_its_commands_and_each_command_its_page() {
     assert_eq!(nowhere.status.code(), Some(2), "no node is named");
     let remote = with_input(&["login", "--url", "http://192.0.2.1"], "secret\n");
     assert!(String::from_utf8_lossy(&remote.stderr).contains("https"), "nothing is sent in the clear");
+}
+
+#[tokio::test]
+async fn wrapping_keys_are_shared_by_the_new_route_and_its_former_name() {
+    let world = World::plain().await;
+    world.ready().await;
+    let paths = ["/api/admin/keys/wrapping", "/api/admin/keys/cluster"];
+    world.json("GET", paths[0], None).await.expect(401);
+    world.login("alice", "alice123").await.expect(200);
+    let key_ids = async |path: &str| {
+        let listed = world.json("GET", path, None).await.expect(200).json();
+        listed["keys"].as_array().expect("keys").iter().map(|key| key["id"].clone()).collect::<Vec<_>>()
+    };
+    for (path, letter) in paths.into_iter().zip(["B", "C"]) {
+        let before = key_ids(path).await;
+        world.json("PUT", path, Some(json!({ "key": "AAAA" }))).await.error(400, "invalid");
+        world.json("PUT", path, Some(json!({ "key": letter.repeat(42) + "A" }))).await.expect(204);
+        let after = key_ids(paths[0]).await;
+        assert_eq!(after.iter().filter(|id| !before.contains(id)).count(), 1, "{path}: {before:?} {after:?}");
+        assert_eq!(after, key_ids(paths[1]).await, "{path}");
+    }
+}
+
+#[test]
+fn member_list_reports_an_expelled_node_in_new_and_released_fields() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let first = free_address().to_string();
+    let origin = format!("https://{first}");
+    let config = |name: &str| at(dir.path(), &format!("{name}/symbolon.toml"));
+    let init = |name: &str, listen: &str| {
+        let made =
+            symbolon(&["init", &at(dir.path(), name), "--name", name, "--listen", listen, "--issuer", &origin]);
+        assert!(made.status.success(), "{made:?}");
+        String::from_utf8(made.stdout).expect("text")
+    };
+    let run = |arguments: &[&str], input: &str| {
+        with_input(&[&["--config", &config("n1"), "--json"], arguments].concat(), input)
+    };
+    let serve = |name: &str, more: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
+        command.args(["serve", "--config", &config(name)]).args(more).stdout(Stdio::null()).stderr(Stdio::null());
+        let process = Process(command.spawn().expect("the binary runs"));
+        eventually("the node is ready", || {
+            let status: Value = serde_json::from_slice(&run(&["status"], "").stdout).unwrap_or_default();
+            status.as_array().into_iter().flatten().any(|node| node["name"] == *name && node["state"] == "ready")
+        });
+        process
+    };
+    let printed = init("n1", &first);
+    let word_after = |mark: &str| printed.split(mark).nth(1).and_then(|rest| rest.split_whitespace().next());
+    let _n1 = serve("n1", &[]);
+    let invited: Value = serde_json::from_slice(&run(&["node", "invite"], "").stdout).expect("JSON");
+    init("n2", &free_address().to_string());
+    let _n2 = serve("n2", &["--join", invited["invitation"].as_str().expect("an invitation")]);
+
+    let client = Client::new(Some(&dir.path().join("n1/tls/ca.pem"))).expect("a CA certificate");
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let credentials =
+        json!({ "username": "admin", "password": word_after("has the password ").expect("a password") });
+    let members = || {
+        let login = runtime.block_on(client.ask(&origin, ("POST", "/api/auth/login"), None, Some(&credentials)));
+        let cookie = login.expect("a response").cookie.expect("a session");
+        let list = runtime.block_on(client.ask(&origin, ("GET", "/api/admin/members"), Some(cookie.as_str()), None));
+        list.expect("a response").body
+    };
+    let statuses = |list: &Value| {
+        let status = |node: &Value| (node["name"].clone(), node["status"].clone());
+        list.as_array().expect("nodes").iter().map(status).collect::<Vec<_>>()
+    };
+    let before = members();
+    assert!(statuses(&before["members"]).contains(&(json!("n2"), json!("member"))), "{before}");
+    assert_eq!(before["expelled"], json!([]), "{before}");
+
+    let key = word_after("The cluster key is ").expect("a cluster key");
+    let expelled = run(&["node", "expel", "n2"], &format!("{key}\n"));
+    assert!(expelled.status.success(), "{expelled:?}");
+    let after = members();
+    assert_eq!(statuses(&after["members"]), [(json!("n1"), json!("member"))], "{after}");
+    assert_eq!(statuses(&after["expelled"]), [(json!("n2"), json!("expelled"))], "{after}");
+    assert_eq!(after["put_out"], after["expelled"], "{after}");
+    assert_eq!(after["expelled"][0]["standing"], "put_out", "{after}");
 }

@@ -53,9 +53,8 @@ fn the_issuer_has_a_short_name() {
     refused(
         "",
         &[(whole, "https://other.example"), short],
-        &[
-            "environment variable SYMBOLON_ISSUER: cluster.issuer: SYMBOLON_CLUSTER__ISSUER says something else: give one of the two",
-        ],
+        &["environment variable SYMBOLON_ISSUER: cluster.issuer: conflicts with SYMBOLON_CLUSTER__ISSUER: \
+             set only one of the two"],
     );
 }
 
@@ -74,7 +73,7 @@ fn an_unknown_key_names_its_line_and_the_nearest_right_one() {
     refused(
         "[x]\n",
         &[],
-        &["/etc/symbolon/symbolon.toml:1: x: unknown key; `symbolon config docs` lists all of them"],
+        &["/etc/symbolon/symbolon.toml:1: x: unknown key; run `symbolon config docs` to list the valid keys"],
     );
     refused(
         "",
@@ -89,12 +88,13 @@ fn all_problems_come_at_once() {
         "[http]\nlisten = \"here\"\nplain = \"yes\"\n[gossip]\nfanout = 0\n[log]\nlevel = \"loud\"\n",
         &[("SYMBOLON_TOKENS__ACCESS_TTL_S", "soon")],
         &[
-            "/etc/symbolon/symbolon.toml:5: gossip.fanout: expected whole number of peers, 1 to 64, found 0",
-            "/etc/symbolon/symbolon.toml:2: http.listen: \"here\" is no address such as 127.0.0.1:8080",
-            "/etc/symbolon/symbolon.toml:3: http.plain: expected true or false, found the text \"yes\"",
+            "/etc/symbolon/symbolon.toml:5: gossip.fanout: expected integer from 1 to 64 (peers), found 0",
+            "/etc/symbolon/symbolon.toml:2: http.listen: \"here\" is not a valid IP address and port; \
+             expected a value such as 127.0.0.1:8080",
+            "/etc/symbolon/symbolon.toml:3: http.plain: expected true or false, found the string \"yes\"",
             "/etc/symbolon/symbolon.toml:7: log.level: expected one of error, warn, info, debug, trace, found \"loud\"",
-            "environment variable SYMBOLON_TOKENS__ACCESS_TTL_S: tokens.access_ttl_s: expected whole number of seconds, \
-             1 to 86400, found soon",
+            "environment variable SYMBOLON_TOKENS__ACCESS_TTL_S: tokens.access_ttl_s: expected integer from 1 to \
+             86400 (seconds), found soon",
         ],
     );
 }
@@ -123,9 +123,8 @@ fn an_address_that_nobody_can_dial_must_be_told() {
     refused(
         "[http]\nlisten = \"0.0.0.0:443\"\n",
         &[],
-        &[
-            "/etc/symbolon/symbolon.toml: http.address: must be given when http.listen is 0.0.0.0:443: nobody can dial that",
-        ],
+        &["/etc/symbolon/symbolon.toml: http.address: is required when http.listen is 0.0.0.0:443, because \
+             peers and browsers cannot connect to a wildcard address"],
     );
 }
 
@@ -148,14 +147,18 @@ fn upstream_providers_are_tables_of_their_own() {
 #[test]
 fn a_wrong_upstream_provider_names_its_line() {
     let at = |line: usize, problem: &str| format!("{FILE}:{line}: {problem}");
-    refused(UPSTREAM, &[], &[&at(1, "upstream: client_secret must be given")]);
+    refused(UPSTREAM, &[], &[&at(1, "upstream: client_secret is required")]);
     let secret = format!("{UPSTREAM}client_secret = \"s\"\n");
-    refused(&format!("{secret}\n{secret}"), &[], &[&at(7, "upstream: the name \"work\" is there twice")]);
+    refused(
+        &format!("{secret}\n{secret}"),
+        &[],
+        &[&at(7, "upstream: the name \"work\" is used by more than one provider")],
+    );
     let number = read(&format!("{UPSTREAM}client_secret = 4711\n"), &[]).expect_err("it is no text");
-    assert_eq!(number, [at(5, "upstream.client_secret: expected text")]);
+    assert_eq!(number, [at(5, "upstream.client_secret: expected a string")]);
     let unknown = read(&format!("{secret}secret = 1\n"), &[]).expect_err("no such key");
     assert!(
-        unknown[0].starts_with(&at(6, "upstream.secret: unknown key; there are name, title, issuer")),
+        unknown[0].starts_with(&at(6, "upstream.secret: unknown key; valid keys are name, title, issuer")),
         "{unknown:?}"
     );
     for (right, wrong) in [("\"work\"", "\"a/b\""), ("https://a.example", "a.example")] {
@@ -166,7 +169,7 @@ fn a_wrong_upstream_provider_names_its_line() {
     refused("upstream = [1]\n", &[], &[&at(1, "upstream: expected tables, each under [[upstream]]")]);
     let nobody = ("SYMBOLON_UPSTREAM__X__CLIENT_SECRET", "s");
     let expected =
-        "environment variable SYMBOLON_UPSTREAM__X__CLIENT_SECRET: upstream: no [[upstream]] has the name \"x\"";
+        "environment variable SYMBOLON_UPSTREAM__X__CLIENT_SECRET: upstream: no [[upstream]] is named \"x\"";
     refused("", &[nobody], &[expected]);
 }
 
@@ -176,11 +179,14 @@ fn a_directory_that_cannot_work_is_refused_at_once() {
         "[directory]\nurls = [\"ldap.example.org\"]\nfilter = \"uid=*\"\nlogin = [\"uid)(\"]\nclaims = [\"sub=uid\"]\n",
         &[],
         &[
-            "/etc/symbolon/symbolon.toml:5: directory.claims: \"sub=uid\" is no pair such as \"name=cn\"; there are \
+            "/etc/symbolon/symbolon.toml:5: directory.claims: \"sub=uid\" is not a valid claim mapping such as \
+             \"name=cn\"; supported claims are \
              preferred_username, name, given_name, family_name, middle_name, nickname, email, picture, zoneinfo, locale",
-            "/etc/symbolon/symbolon.toml:3: directory.filter: \"uid=*\" is no LDAP filter such as (objectClass=person)",
-            "/etc/symbolon/symbolon.toml:4: directory.login: \"uid)(\" is no name of an attribute",
-            "/etc/symbolon/symbolon.toml:2: directory.urls: \"ldap.example.org\" is no LDAP server such as \
+            "/etc/symbolon/symbolon.toml:3: directory.filter: \"uid=*\" is not a valid LDAP filter; \
+             expected a value such as (objectClass=person)",
+            "/etc/symbolon/symbolon.toml:4: directory.login: \"uid)(\" is not a valid LDAP attribute name",
+            "/etc/symbolon/symbolon.toml:2: directory.urls: \"ldap.example.org\" is not a valid LDAP URL; \
+             expected a value such as \
              ldaps://ldap.example.org",
         ],
     );
@@ -188,10 +194,10 @@ fn a_directory_that_cannot_work_is_refused_at_once() {
         "[directory]\npeople = \"dc=a\"\nbind_dn = \"cn=a\"\n",
         &[],
         &[
-            "/etc/symbolon/symbolon.toml: directory.urls: must say where the directory is, since directory.people or \
+            "/etc/symbolon/symbolon.toml: directory.urls: is required when directory.people or \
              directory.nodes is set",
-            "/etc/symbolon/symbolon.toml:3: directory.bind_dn: belongs together with \
-             directory.password_file: set both, or neither",
+            "/etc/symbolon/symbolon.toml:3: directory.bind_dn: must be used together with \
+             directory.password_file: set both or neither",
         ],
     );
 }
@@ -221,11 +227,14 @@ fn a_users_file_names_its_line_too() {
     let users = |text: &str| parse_users(Path::new("users.toml"), text).map_err(|e| e.to_string());
     let alice = format!("[[user]]\nname = \"alice\"\npassword_hash = \"{HASH}\"\ngroups = [\"admins\"]\n");
     assert_eq!(users(&alice).expect("alice is fine")[0].name, "alice");
-    assert_eq!(users(&format!("{alice}{alice}")).expect_err("twice"), "users.toml:5: name: \"alice\" is there twice");
+    assert_eq!(
+        users(&format!("{alice}{alice}")).expect_err("twice"),
+        "users.toml:5: name: \"alice\" is used by more than one user"
+    );
     let costly = alice.replace("m=19456", "m=1048576");
     assert_eq!(
         users(&costly).expect_err("1 GiB for each log-in"),
-        "users.toml:1: password_hash of \"alice\": costs more than m=65536, t=16, p=4"
+        "users.toml:1: password_hash of \"alice\": exceeds the Argon2 cost limits m=65536, t=16, p=4"
     );
     let error = users("[[user]]\nname = \"bob\"\npassword = \"x\"\n").expect_err("not in the clear");
     assert!(error.starts_with("users.toml:3: unknown field `password`"), "{error}");

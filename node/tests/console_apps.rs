@@ -57,7 +57,7 @@ async fn people_find_the_apps_that_a_browser_can_open() {
     world.login("alice", "alice123").await.expect(200);
     let mut bob = browser(&world, "bob").await;
     let empty = html(&bob.get("/ui/my-apps").await.expect(200));
-    assert!(empty.contains("There is no app for you yet") && !empty.contains("/ui/audit"), "{empty}");
+    assert!(empty.contains("No apps yet") && !empty.contains("/ui/audit"), "{empty}");
 
     let register = async |profile: Value| world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201);
     let logo = "https://cdn.example/logo.png";
@@ -95,7 +95,7 @@ async fn an_app_is_connected_on_a_page_as_by_the_command() {
     let wrong = [("recipe", "grafana"), ("name", "Grafana"), ("address", "two words")];
     let again = html(&alice.post("/ui/apps/new", &wrong).await.expect(400));
     assert!(
-        again.contains("Give the address at which people open Grafana") || again.contains("is no address"),
+        again.contains("Enter the URL at which users open Grafana") || again.contains("is not a valid app URL"),
         "{again}"
     );
     let typed =
@@ -127,7 +127,7 @@ async fn an_app_is_connected_on_a_page_as_by_the_command() {
     assert_eq!(profile(by_page), profile(by_command));
 
     let taken = html(&alice.post("/ui/apps/new", &typed).await.expect(400));
-    assert!(taken.contains("grafana already") && taken.contains("grafana.example.org/"), "{taken}");
+    assert!(taken.contains("grafana already exists") && taken.contains("grafana.example.org/"), "{taken}");
     let settings = html(&alice.get("/ui/apps/grafana/settings").await.expect(200));
     assert!(settings.contains("client_secret = THE_SECRET"), "{settings}");
 }
@@ -137,7 +137,10 @@ async fn an_app_without_a_recipe_gets_what_most_take() {
     let world = world().await;
     let mut alice = browser(&world, "alice").await;
     let nothing = html(&alice.post("/ui/apps/new", &[("kind", "web")]).await.expect(400));
-    assert!(nothing.contains("A name with letters") && nothing.contains("needs an address to which"), "{nothing}");
+    assert!(
+        nothing.contains("must contain letters or digits") && nothing.contains("requires a redirect URI"),
+        "{nothing}"
+    );
     let typed = [("kind", "web"), ("name", "Our shop"), ("redirect_uris", "https://shop.example/back")];
     let page = html(&alice.post("/ui/apps/new", &typed).await.expect(200));
     assert!(
@@ -170,7 +173,7 @@ async fn an_app_is_changed_gets_another_secret_and_is_deleted() {
 
     let wrong = [("name", "Store"), ("redirect_uris", "https://shop.example/back\nhttps://shop.example/#a")];
     let page = html(&alice.post("/ui/apps/shop", &wrong).await.expect(400));
-    assert!(page.contains("has no fragment") && page.contains("value=\"Store\""), "{page}");
+    assert!(page.contains("must not contain a fragment") && page.contains("value=\"Store\""), "{page}");
     let right = [
         ("name", "Store"),
         ("redirect_uris", "https://shop.example/back\r\nhttps://shop.example/two"),
@@ -192,9 +195,9 @@ async fn an_app_is_changed_gets_another_secret_and_is_deleted() {
     assert!(!page.contains("THE_SECRET") && page.contains("Client secret"), "{page}");
 
     let page = html(&alice.post("/ui/apps/shop/delete", &[("sure", "Shop")]).await.expect(400));
-    assert!(page.contains("This is not its name: Store"), "{page}");
+    assert!(page.contains("Type Store to confirm."), "{page}");
     let deleted = alice.post("/ui/apps/shop/delete", &[("sure", "store")]).await.expect(303);
-    assert!(html(&alice.get(deleted.header("location")).await.expect(200)).contains("No app is connected yet"));
+    assert!(html(&alice.get(deleted.header("location")).await.expect(200)).contains("No apps connected yet"));
     alice.get("/ui/apps/shop").await.expect(404);
 }
 
@@ -206,7 +209,7 @@ async fn an_app_is_for_everybody_for_groups_or_for_nobody() {
     let page = html(&alice.post("/ui/apps/new", &typed).await.expect(200));
     assert!(page.contains("href=\"/ui/apps/wiki/access\""), "{page}");
     let nothing = html(&alice.post("/ui/apps/wiki/access", &[("who", "groups")]).await.expect(400));
-    assert!(nothing.contains("Name a group"), "{nothing}");
+    assert!(nothing.contains("Enter at least one group"), "{nothing}");
     for (who, groups, is_bob_in) in
         [("all", "", true), ("groups", "admins", false), ("groups", "admins\r\nstaff", true), ("nobody", "", false)]
     {
@@ -225,7 +228,7 @@ async fn an_app_is_for_everybody_for_groups_or_for_nobody() {
         assert_eq!(html(&alice.get("/ui/apps/wiki/access").await).contains("value=\"bob\""), !is_bob_in);
     }
     let nobody = html(&alice.post("/ui/apps/wiki/access/denied", &[("user", "nobody")]).await.expect(400));
-    assert!(nobody.contains("Nobody here is called “nobody”."), "{nobody}");
+    assert!(nobody.contains("No user matches “nobody”."), "{nobody}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -237,7 +240,7 @@ async fn whoever_names_a_group_means_it() {
     // The administrator enters a group, but leaves "everybody" selected.
     let saved = alice.post("/ui/apps/wiki/access", &[("who", "all"), ("groups", "crew")]).await.expect(303);
     let page = html(&alice.get(saved.header("location")).await.expect(200));
-    assert!(page.contains("For crew.") && page.contains("There is no group crew yet"), "{page}");
+    assert!(page.contains("Restricted to crew.") && page.contains("The group crew does not exist"), "{page}");
     let (_, form) = page.split_once("href=\"/ui/groups?name=").expect("a link to the form that makes it");
     let form = format!("/ui/groups?name={}", form.split('"').next().expect("an address"));
     assert_eq!(value(&html(&alice.get(&form).await.expect(200)), "name"), "crew");
@@ -255,7 +258,7 @@ async fn an_app_is_connected_for_a_group_which_is_made_with_it() {
         [("kind", "web"), ("name", "Wiki"), ("redirect_uris", "https://wiki.example/back"), ("for", "crew\r\nstaff")];
     for (typed, id, groups) in [(&grafana, "grafana", json!(["crew"])), (&wiki, "wiki", json!(["crew", "staff"]))] {
         let page = html(&alice.post("/ui/apps/new", typed).await.expect(200));
-        assert!(page.contains("For crew"), "{page}");
+        assert!(page.contains("Restricted to crew"), "{page}");
         let app = tells(&world, &["app", "show", id]).await;
         assert_eq!((&app["for"], &app["undefined_groups"]), (&groups, &Value::Null), "{app}");
     }
@@ -271,14 +274,14 @@ async fn a_trial_says_who_was_kept_out_and_leads_to_the_reason() {
     let asked = "client_id=wiki&response_type=code&redirect_uri=https://wiki.example/back&scope=openid";
     bob.get(&format!("/authorize?{asked}")).await;
     let page = html(&alice.get("/ui/apps/wiki/trial").await.expect(200));
-    assert!(page.contains("bob may not use Wiki.") && !page.contains("in_no_group"), "{page}");
+    assert!(page.contains("bob does not have access to Wiki.") && !page.contains("in_no_group"), "{page}");
     assert!(page.contains("href=\"/ui/people/bob/why?app=wiki\""), "{page}");
     let log = html(&alice.get("/ui/audit?q=WIKI").await.expect(200));
     assert!(log.contains("Wiki</a> was connected"), "it is found by its name: {log}");
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/users/bob/groups/admins", None).await.expect(204);
     let page = html(&alice.get("/ui/apps/wiki/trial").await.expect(200));
-    assert!(!page.contains("bob may not use Wiki."), "by now he may: {page}");
+    assert!(!page.contains("bob does not have access to Wiki."), "by now he may: {page}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -290,10 +293,10 @@ async fn whoever_tries_an_app_hears_what_it_needs_to_know_of_them() {
     let typed = [("recipe", "gitea"), ("name", "Gitea"), ("address", "https://git.example")];
     alice.post("/ui/apps/new", &typed).await.expect(200);
     let page = html(&alice.get("/ui/apps/gitea/trial").await.expect(200));
-    assert!(page.contains("refuses people without email, and you have none"), "{page}");
+    assert!(page.contains("requires the email claim, which your account does not have"), "{page}");
     world.json("PATCH", "/api/admin/users/alice", Some(json!({ "email": "alice@example.org" }))).await.expect(204);
     let page = html(&alice.get("/ui/apps/gitea/trial").await.expect(200));
-    assert!(!page.contains("refuses people"), "{page}");
+    assert!(!page.contains("requires the email claim"), "{page}");
 }
 
 /// Registers an app at which people sign in, and returns its secret.
@@ -331,7 +334,12 @@ async fn the_audit_log_says_for_whom_an_app_got_a_token() {
     open_wiki(&secret, &mut bob).await;
     let log = html(&alice.get("/ui/audit?who=Wiki").await.expect(200));
     assert!(log.contains("<td class=\"who\">Wiki<small>127.0.0.1</small></td>"), "{log}");
-    assert!(log.contains("Wiki</a> got a token for <a href=\"/ui/people/bob\">bob</a>"), "{log}");
+    assert!(
+        log.contains(
+            "A token for <a href=\"/ui/people/bob\">bob</a> was issued to <a href=\"/ui/apps/wiki\">Wiki</a>"
+        ),
+        "{log}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -357,7 +365,7 @@ async fn the_page_of_an_app_tells_who_is_signed_in_there_and_ends_each() {
     let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
     let secret = wiki(&world).await;
     let page = html(&alice.get("/ui/apps/wiki").await.expect(200));
-    assert!(page.contains("Nobody is signed in there now."), "{page}");
+    assert!(page.contains("No users are currently signed in"), "{page}");
     open_wiki(&secret, &mut alice).await;
     let token = open_wiki(&secret, &mut bob).await;
     let page = html(&alice.get("/ui/apps/wiki").await.expect(200));
@@ -370,7 +378,7 @@ async fn the_page_of_an_app_tells_who_is_signed_in_there_and_ends_each() {
 
     let ended = alice.post("/ui/apps/wiki/people", &[("end", "bob")]).await.expect(303);
     let page = html(&alice.get(ended.header("location")).await.expect(200));
-    assert!(page.contains("Access ended.") && page.contains("value=\"alice\""), "{page}");
+    assert!(page.contains("Access revoked.") && page.contains("value=\"alice\""), "{page}");
     assert!(!page.contains("name=\"end\" value=\"bob\"") && page.contains("<a href=\"#people\">1</a>"), "{page}");
     let refresh = format!("grant_type=refresh_token&refresh_token={token}&client_id=wiki&client_secret={secret}");
     world.form("/token", None, &refresh).await.error(400, "invalid_grant");
@@ -405,28 +413,28 @@ async fn an_app_is_put_out_of_use_and_back_by_one_click_each() {
     wiki(&world).await;
     alice.post("/ui/apps/wiki/access", &[("groups", "staff")]).await.expect(303);
     let page = html(&alice.get("/ui/apps/wiki/access").await.expect(200));
-    assert!(page.contains("You are in none of these groups"), "{page}");
+    assert!(page.contains("You are not a member of any of these groups"), "{page}");
     let mut click = async |choice: &str| {
         let done = alice.post("/ui/apps/wiki/use", &[("for", choice)]).await.expect(303);
         let page = html(&alice.get(done.header("location")).await.expect(200));
         (page, html(&bob.get("/ui/my-apps").await.expect(200)).contains("https://wiki.example/"))
     };
     let (page, is_bob_in) = click("nobody").await;
-    assert!(page.contains("Out of use: nobody gets in.") && !is_bob_in, "{page}");
-    assert!(page.contains("value=\"former\">Back in use for staff<") && page.contains("value=\"all\""), "{page}");
+    assert!(page.contains("App disabled.") && !is_bob_in, "{page}");
+    assert!(page.contains("value=\"former\">Enable for staff<") && page.contains("value=\"all\""), "{page}");
     let (page, is_bob_in) = click("former").await;
-    assert!(page.contains("Back in use.") && page.contains("For staff.") && is_bob_in, "{page}");
+    assert!(page.contains("App enabled.") && page.contains("Restricted to staff.") && is_bob_in, "{page}");
     click("nobody").await;
     let (page, is_bob_in) = click("all").await;
-    assert!(page.contains("Everybody may use it.") && is_bob_in, "{page}");
+    assert!(page.contains("All users can use this app.") && is_bob_in, "{page}");
     let (page, _) = click("nobody").await;
     assert!(!page.contains("value=\"former\""), "it was for everybody: {page}");
     let list = html(&alice.get("/ui/apps").await.expect(200));
-    assert!(list.contains("<span class=\"badge off\">out of use</span>"), "{list}");
+    assert!(list.contains("<span class=\"badge off\">disabled</span>"), "{list}");
     let asked = "/authorize?client_id=wiki&response_type=code&scope=openid&redirect_uri=https://wiki.example/back";
     let pkce = "&code_challenge_method=S256&code_challenge=E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM";
     let turned = html(&bob.get(&format!("{asked}{pkce}")).await.expect(403));
-    assert!(turned.contains("is out of use at the moment"), "{turned}");
+    assert!(turned.contains("is currently disabled"), "{turned}");
     assert_eq!(tells(&world, &["app", "show", "wiki"]).await["for"], json!([]));
 }
 
@@ -437,9 +445,9 @@ async fn an_app_without_a_secret_says_why_it_has_none() {
     let typed = [("kind", "public"), ("name", "Phone"), ("redirect_uris", "https://phone.example/back")];
     alice.post("/ui/apps/new", &typed).await.expect(200);
     let page = html(&alice.get("/ui/apps/phone/secret").await.expect(200));
-    assert!(page.contains("Phone has no secret") && page.contains("everybody could read one"), "{page}");
+    assert!(page.contains("Phone has no client secret") && page.contains("It is a public client"), "{page}");
     let page = html(&alice.post("/ui/apps/phone/secret", &[]).await.expect(400));
-    assert!(page.contains("Phone has no secret"), "{page}");
+    assert!(page.contains("Phone has no client secret"), "{page}");
     alice.get("/ui/apps/nothing/secret").await.expect(404);
 }
 
@@ -475,5 +483,5 @@ async fn whoever_has_to_sign_in_anew_finds_the_app_as_they_filled_it_in() {
         clock.1.fetch_add(20, Ordering::SeqCst);
     }
     let apps = html(&alice.get("/ui/apps").await.expect(200));
-    assert!(apps.contains("No app is connected yet"), "nothing is connected by coming back: {apps}");
+    assert!(apps.contains("No apps connected yet"), "nothing is connected by coming back: {apps}");
 }

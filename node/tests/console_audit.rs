@@ -48,9 +48,9 @@ async fn each_line_is_a_sentence_in_the_language_of_its_reader() {
         "The group editors was created",
         "The group editors was changed",
         "bob could not sign in",
-        "wrong user name or password",
-        "bob did not join the group nobody",
-        "there is no group \"nobody\"",
+        "incorrect username or password",
+        "bob was not added to the group nobody",
+        "group \"nobody\" does not exist",
     ] {
         assert!(english.replace("&#34;", "\"").contains(line), "{line:?} is missing: {english}");
     }
@@ -59,7 +59,7 @@ async fn each_line_is_a_sentence_in_the_language_of_its_reader() {
         "alice hat sich angemeldet",
         "Die Gruppe editors wurde angelegt",
         "Benutzername oder Passwort ist falsch",
-        "Gruppe „nobody“ gibt es nicht",
+        "Gruppe „nobody“ existiert nicht",
     ] {
         assert!(german.contains(line), "{line:?} is missing: {german}");
     }
@@ -79,7 +79,7 @@ async fn administrators_read_that_an_account_is_disabled_and_its_owner_does_not(
         .post("/ui/sign-in", &[("request", "to=/ui/account"), ("username", "bob"), ("password", "alice123")])
         .await;
     let told = read(&html(&refused));
-    assert!(told.contains("User name or password is wrong") && !told.contains("disabled"), "{told}");
+    assert!(told.contains("Incorrect user name or password") && !told.contains("disabled"), "{told}");
     let told = read(&html(&alice.get("/ui/audit").await.expect(200)));
     assert!(told.contains("bob could not sign in") && told.contains("This account is disabled."), "{told}");
 }
@@ -95,9 +95,12 @@ async fn a_link_has_a_line_for_the_password_and_one_for_the_sign_in() {
     mia.get(made["link"].as_str().and_then(|link| link.strip_prefix(ISSUER)).expect("a link")).await.expect(303);
     mia.post("/ui/link", &[("new", "a long new password")]).await.expect(303);
     let told = read(&html(&alice.get("/ui/audit?q=mia").await.expect(200)));
-    for line in
-        ["mia got an account", "link to get in was made for mia", "mia chose a password with a link", "mia signed in"]
-    {
+    for line in [
+        "account was created for mia",
+        "link was created for mia",
+        "mia set a password using a link",
+        "mia signed in",
+    ] {
         assert_eq!(told.matches(line).count(), 1, "{line:?}: {told}");
     }
 }
@@ -122,20 +125,20 @@ async fn a_line_says_what_changed_of_an_app() {
     let app = json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": ["https://wiki.example/back"] });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
     for (change, told) in [
-        (json!({ "for": ["staff"] }), "Wiki is now only for staff"),
-        (json!({ "for": [] }), "Wiki was put out of use"),
-        (json!({ "for": ["staff"] }), "Wiki is back in use, for staff"),
-        (json!({ "second_factor": "required" }), "Wiki now takes a second step"),
-        (json!({ "for": [] }), "Wiki was put out of use"),
-        (json!({ "for": null }), "Wiki is back in use, for everybody"),
+        (json!({ "for": ["staff"] }), "Wiki is now restricted to staff"),
+        (json!({ "for": [] }), "Wiki was disabled"),
+        (json!({ "for": ["staff"] }), "Wiki was enabled for staff"),
+        (json!({ "second_factor": "required" }), "Wiki now requires two-factor authentication"),
+        (json!({ "for": [] }), "Wiki was disabled"),
+        (json!({ "for": null }), "Wiki was enabled for all users"),
         (
             json!({ "for": ["crew"], "second_factor": null }),
-            "Wiki is now only for crew · Wiki no longer takes a second step",
+            "Wiki is now restricted to crew · Wiki no longer requires two-factor authentication",
         ),
-        (json!({ "for": null }), "Wiki is now for everybody"),
+        (json!({ "for": null }), "Wiki is now available to all users"),
         (
             json!({ "client_name": "Wiki", "redirect_uris": ["https://wiki.example/other"] }),
-            "The settings of Wiki were changed: Redirect addresses",
+            "The settings for Wiki were changed: Redirect URIs",
         ),
     ] {
         world.json("PATCH", "/api/admin/clients/wiki", Some(change)).await.expect(200);
@@ -166,13 +169,13 @@ async fn days_are_those_of_the_reader() {
     let world = world().await;
     let mut alice = alice(&world).await;
     let page = html(&alice.get("/ui/audit").await.expect(200));
-    assert!(page.contains("are those of UTC."), "{page}");
+    assert!(page.contains("are shown in UTC."), "{page}");
     // The most extreme time zones, whose dates differ for most of each day.
     for (minutes, name) in [("840", "UTC+14"), ("-720", "UTC−12"), ("-210", "UTC−3:30")] {
         alice.cookies.insert("symbolon_zone".to_owned(), minutes.to_owned());
         let page = html(&alice.get("/ui/audit").await.expect(200));
         assert!(page.contains(&format!("data-zone=\"{minutes}\"")), "a script sees that it is right: {page}");
-        assert!(page.contains(&format!("are those of {name}.")), "{page}");
+        assert!(page.contains(&format!("are shown in {name}.")), "{page}");
         let (_, today) = page.split_once("/ui/audit?since=").expect("a link to today");
         let today = today.split('"').next().expect("it ends").to_owned();
         let page = html(&alice.get(&format!("/ui/audit?since={today}")).await.expect(200));
@@ -180,7 +183,7 @@ async fn days_are_those_of_the_reader() {
         assert_eq!(page.matches("<h2 id=\"day-").count(), 1, "today is one day: {page}");
     }
     alice.cookies.insert("symbolon_zone".to_owned(), "99999".to_owned());
-    assert!(html(&alice.get("/ui/audit").await.expect(200)).contains("are those of UTC."));
+    assert!(html(&alice.get("/ui/audit").await.expect(200)).contains("are shown in UTC."));
 }
 
 #[tokio::test]
@@ -206,7 +209,7 @@ async fn the_log_is_downloaded_whole_and_its_texts_stay_texts() {
 
     let sheet = html(&alice.get("/ui/audit/export?format=csv&q=1%2B1").await.expect(200));
     let row = sheet.lines().nth(1).expect("one line");
-    assert!(sheet.starts_with("\u{feff}\"Time (UTC)\",\"Who\",\"What\""), "{sheet}");
+    assert!(sheet.starts_with("\u{feff}\"Time (UTC)\",\"Actor\",\"Event\""), "{sheet}");
     assert!(row.contains("\"The group =1+1 was created\"") && row.ends_with(",\"'=1+1\""), "{sheet}");
     let sheet = html(&in_language(&mut alice, "/ui/audit/export?q=1%2B1", "de").await);
     assert!(sheet.contains("\"Die Gruppe =1+1 wurde angelegt\";"), "{sheet}");

@@ -150,9 +150,9 @@ async fn a_page_invites_a_node_once_there_is_a_cluster_key() {
     let world = world().await;
     let mut alice = alice(&world).await;
     let page = html(&alice.get("/ui/nodes/invite").await.expect(200));
-    assert!(page.contains("No other machine reaches this server:"), "it listens on 127.0.0.1: {page}");
+    assert!(page.contains("Other machines cannot reach this node"), "it listens on 127.0.0.1: {page}");
     let made = html(&alice.post("/ui/nodes/invite", &[]).await.expect(200));
-    assert!(page.contains("Make an invitation") && made.contains(" --join "), "{page}{made}");
+    assert!(page.contains("Create invitation") && made.contains(" --join "), "{page}{made}");
     for way in ["| sudo tee -a /etc/default/symbolon\nsudo systemctl restart symbolon<", "docker compose up -d<"] {
         assert!(made.contains(way), "{made}");
     }
@@ -170,7 +170,7 @@ async fn the_audit_log_finds_lines_by_person_and_thing() {
     let page = html(&alice.get("/ui/audit?q=two&who=alice").await.expect(200));
     assert!(page.contains(">two</a>") && !page.contains(">one</a>"), "{page}");
     let page = html(&alice.get("/ui/audit?who=nobody").await.expect(200));
-    assert!(page.contains("No line matches"), "{page}");
+    assert!(page.contains("No matching entries"), "{page}");
 }
 
 #[tokio::test]
@@ -179,7 +179,7 @@ async fn the_audit_log_has_older_pages_with_each_line_of_all_nodes_once() {
     one.pin(&other).await;
     other.pin(&one).await;
     one.login("alice", "alice123").await.expect(200);
-    says(&one, "Both nodes hold the same state").await;
+    says(&one, "Both nodes are in sync").await;
     let page = html(&one.json("GET", "/ui/audit", None).await.expect(200));
     assert!(page.contains("node (") && page.contains(") joined the cluster"), "a node is told by its name: {page}");
     let scopes: Vec<String> = (0..24).map(|number| format!("s{number:02}")).collect();
@@ -225,7 +225,7 @@ async fn a_key_is_withdrawn_after_a_question() {
     let page = html(&alice.get("/ui/advanced").await.expect(200));
     let (_, path) = page.split_once("href=\"/ui/advanced/keys/").expect("a key");
     let path = format!("/ui/advanced/keys/{}", path.split('"').next().expect("an address"));
-    assert!(html(&alice.get(&path).await.expect(200)).contains("Withdraw key"));
+    assert!(html(&alice.get(&path).await.expect(200)).contains("Revoke key"));
     assert_eq!(alice.post(&path, &[]).await.status, 303);
     let page = html(&alice.get("/ui/advanced").await.expect(200));
     assert!(!page.contains(&path), "{page}");
@@ -237,11 +237,11 @@ async fn the_overview_names_a_node_that_is_cut_off() {
     one.pin(&other).await;
     other.pin(&one).await;
     one.login("alice", "alice123").await.expect(200);
-    says(&one, "Both nodes hold the same state").await;
+    says(&one, "Both nodes are in sync").await;
     other.stop().await;
     // A change is sent at once, so that nobody has to wait for the next heartbeat.
     one.json("PUT", "/api/admin/scopes/read", Some(json!({ "description": "reads" }))).await.expect(200);
-    says(&one, " is cut off").await;
+    says(&one, " is unreachable").await;
     one.stop().await;
 }
 
@@ -255,7 +255,7 @@ async fn nodes_of_one_name_are_told_apart_by_their_ids() {
     one.pin(&other).await;
     other.pin(&one).await;
     one.login("alice", "alice123").await.expect(200);
-    says(&one, "Both nodes hold the same state").await;
+    says(&one, "Both nodes are in sync").await;
     let page = html(&one.json("GET", "/ui/nodes", None).await.expect(200));
     let audit = html(&one.json("GET", "/ui/audit", None).await.expect(200));
     for node in [&one, &other] {
@@ -300,7 +300,7 @@ async fn whoever_saves_hears_where_it_holds() {
         html(&alice.get(saved.header("location")).await.expect(200))
     };
     // Nodes that were just pinned take a moment to meet.
-    let everywhere = "<b>Saved.</b> It holds on all 2 nodes.";
+    let everywhere = "<b>Saved.</b> Replicated to all 2 nodes.";
     let both_hold_it = async {
         while !save(&[("description", "Who works here")]).await.contains(everywhere) {
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -311,5 +311,5 @@ async fn whoever_saves_hears_where_it_holds() {
     assert!(page.contains(everywhere), "{page}");
     other.stop().await;
     let page = save(&[("description", "Everybody")]).await;
-    assert!(page.contains("<b>Saved.</b> Not yet on "), "{page}");
+    assert!(page.contains("<b>Saved.</b> Replication to "), "{page}");
 }

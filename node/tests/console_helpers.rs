@@ -88,14 +88,19 @@ async fn a_helper_sees_who_somebody_is_and_nothing_that_they_do() {
     let world = world().await;
     let mut bob = signed_in(&world, "bob").await;
     let eva = page(&mut bob, "/ui/people/eva").await;
-    for told in
-        ["Eva &#60;Morel&#62;", "eva@example.org", "+49 69 1", "In no group", "nothing yet", "/ui/people/eva/link"]
-    {
+    for told in [
+        "Eva &#60;Morel&#62;",
+        "eva@example.org",
+        "+49 69 1",
+        "Not a member of any group",
+        "none yet",
+        "/ui/people/eva/link",
+    ] {
         assert!(eva.contains(told), "{told}: {eva}");
     }
     assert!(!eva.contains("<form") && !eva.contains("/ui/people/eva/edit"), "{eva}");
     let alice = page(&mut bob, "/ui/people/alice").await;
-    assert!(alice.contains("Only administrators make a link") && !alice.contains("alice/link"), "{alice}");
+    assert!(alice.contains("Only administrators can create a link") && !alice.contains("alice/link"), "{alice}");
     bob.get("/ui/people/nobody").await.expect(404);
 }
 
@@ -103,18 +108,18 @@ async fn a_helper_sees_who_somebody_is_and_nothing_that_they_do() {
 async fn somebody_gets_in_by_the_link_of_a_helper() {
     let world = world().await;
     let mut bob = signed_in(&world, "bob").await;
-    assert!(page(&mut bob, "/ui/people/eva/link").await.contains("A new link for Eva"));
+    assert!(page(&mut bob, "/ui/people/eva/link").await.contains("new invitation link for Eva"));
     let made = bob.post("/ui/people/eva/link", &[]).await.expect(200);
     assert_eq!(made.header("cache-control"), "no-store");
     let made = html(&made);
-    assert!(made.contains("Mailed to") && made.contains("give it to them yourself"), "{made}");
+    assert!(made.contains("Emailed to") && made.contains("share the link yourself"), "{made}");
     assert!(!made.contains("/ui/people/new"), "helpers invite nobody");
     let link = made.split_once(&format!("<code>{ISSUER}")).and_then(|(_, rest)| rest.split('<').next());
     let mut eva = Browser::new(&world);
     eva.get(link.expect("a link")).await.expect(303);
     eva.post("/ui/link", &[("new", "a long new password")]).await.expect(303);
     assert!(page(&mut eva, "/ui/account").await.contains("eva"));
-    assert!(page(&mut bob, "/ui/people/eva/link").await.contains("A new password for Eva"));
+    assert!(page(&mut bob, "/ui/people/eva/link").await.contains("Reset the password for Eva"));
 }
 
 #[tokio::test]
@@ -143,7 +148,7 @@ async fn helpers_make_no_links_for_administrators_and_each_other() {
         let path = format!("/ui/people/{person}/link");
         for answer in [bob.get(&path).await, bob.post(&path, &[]).await] {
             let page = html(&answer.expect(403));
-            assert!(page.contains("You can’t make a link for") && !page.contains("/ui/link/"), "{page}");
+            assert!(page.contains("You can’t create a link for") && !page.contains("/ui/link/"), "{page}");
         }
     }
     let trail = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
@@ -163,7 +168,7 @@ async fn no_other_page_of_the_console_is_there_for_helpers() {
         assert_ne!(alice.get(path).await.status, 404, "{path}");
         let refused = html(&bob.get(path).await.expect(403));
         assert!(
-            refused.contains("This page is for administrators") && refused.contains("See the people"),
+            refused.contains("This page is for administrators") && refused.contains("Go to the user list"),
             "{refused}"
         );
     }
@@ -193,7 +198,7 @@ async fn a_helper_reads_why_somebody_cannot_get_in_and_nothing_of_apps() {
     world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
     let mut bob = signed_in(&world, "bob").await;
     let why = page(&mut bob, "/ui/people/eva/why").await;
-    assert!(why.contains("They have no password yet") && why.contains("href=\"/ui/people/eva/link\""), "{why}");
+    assert!(why.contains("has no password yet") && why.contains("href=\"/ui/people/eva/link\""), "{why}");
     assert_eq!(page(&mut bob, "/ui/people/eva/why?app=wiki-1").await, why);
     assert!(!why.contains("wiki"), "{why}");
     let alice = page(&mut bob, "/ui/people/alice/why").await;

@@ -49,10 +49,10 @@ async fn the_page_of_a_person_lists_the_apps_that_why_allows() {
         let why = page(&world, "alice", &format!("/ui/people/bob/why?app={app}")).await;
         assert_eq!(why.contains("bob can’t use"), !may_use, "{why}");
     }
-    assert!(list.contains("bank</a> <span class=\"soft\">(once they set up a second step)"), "{list}");
+    assert!(list.contains("bank</a> <span class=\"soft\">(after setting up a second factor)"), "{list}");
     assert!(!list.contains("robot"), "nobody signs in at a service: {list}");
     world.json("PUT", "/api/admin/users/bob/disabled", None).await.expect(204);
-    assert!(usable(&world).await.contains("They may use no app now."));
+    assert!(usable(&world).await.contains("cannot currently use any app"));
 }
 
 #[tokio::test]
@@ -71,10 +71,10 @@ async fn claim_and_node_are_explained_where_they_first_appear() {
     let world = world().await;
     world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
     for (path, explanation) in [
-        ("/ui/overview", "A node is a machine"),
-        ("/ui/nodes", "A node is a machine"),
-        ("/ui/people/bob", "A claim is a detail"),
-        ("/ui/groups/family", "A claim is a detail"),
+        ("/ui/overview", "A node is one running instance"),
+        ("/ui/nodes", "A node is one running instance"),
+        ("/ui/people/bob", "A claim is a user attribute"),
+        ("/ui/groups/family", "A claim is a user attribute"),
     ] {
         assert!(page(&world, "alice", path).await.contains(explanation), "{path}");
     }
@@ -119,15 +119,16 @@ async fn an_invitation_says_what_its_groups_give_and_the_audit_log_names_them() 
         [("recipe", "grafana"), ("name", "Grafana"), ("address", "https://graphs.example"), ("for", "crew")];
     let connected = html(&alice.post("/ui/apps/new", &grafana).await.expect(200));
     assert!(
-        connected.contains("<a target=\"_blank\" href=\"/ui/people/alice/why?app=grafana\">Let yourself in"),
+        connected.contains("<a target=\"_blank\" href=\"/ui/people/alice/why?app=grafana\">Give yourself access"),
         "{connected}"
     );
     let form = html(&alice.get("/ui/people/new").await.expect(200));
     assert!(
-        form.contains("crew<small>May use Grafana") && form.contains("admins<small>Its people may change"),
+        form.contains("crew<small>Grants access to Grafana")
+            && form.contains("admins<small>Members have full administrative"),
         "{form}"
     );
     alice.post("/ui/people/new", &[("username", "eva"), ("group", "crew")]).await.expect(200);
     let log = html(&alice.get("/ui/audit?q=crew").await.expect(200));
-    assert!(log.contains("got an account, as a member of <a href=\"/ui/groups/crew\">"), "{log}");
+    assert!(log.contains("</a> as a member of <a href=\"/ui/groups/crew\">"), "{log}");
 }

@@ -162,10 +162,10 @@ async fn a_person_is_changed_disabled_and_deleted() {
     alice.post("/ui/people/bob/edit", &[("name", "Bob"), ("email", "b@example.org")]).await.expect(303);
     assert_eq!(user(&world, "bob").await["email_verified"], json!(null), "a new address is not confirmed");
     let page = html(&alice.post("/ui/people/bob/edit", &[("email", "b@")]).await.expect(400));
-    assert!(page.contains("id=\"email-help\">one address"), "{page}");
+    assert!(page.contains("id=\"email-help\">must be a single email address"), "{page}");
 
     let question = html(&alice.get("/ui/people/bob/disable").await.expect(200));
-    assert!(question.contains("Disable Bob?") && !question.contains("Nobody else is an administrator"), "{question}");
+    assert!(question.contains("Disable Bob?") && !question.contains("This is the only administrator"), "{question}");
     assert_eq!(user(&world, "bob").await["disabled"], false, "a question changes nothing");
     alice.post("/ui/people/bob/disable", &[]).await.expect(303);
     assert_eq!(user(&world, "bob").await["disabled"], true);
@@ -209,7 +209,7 @@ async fn nobody_becomes_an_administrator_without_being_asked_about() {
     assert_eq!(user(&world, "bob").await["groups"], json!(["admins", "staff"]));
     alice.post("/ui/people/bob/dismiss", &[]).await.expect(303);
     let page = html(&alice.get("/ui/people/alice/delete").await.expect(200));
-    assert!(page.contains("Nobody else is an administrator"), "{page}");
+    assert!(page.contains("This is the only administrator"), "{page}");
 }
 
 #[tokio::test]
@@ -260,8 +260,11 @@ async fn links_and_new_administrators_take_a_fresh_sign_in_and_nothing_typed_is_
     assert!(led.header("location").starts_with("/ui/sign-in?to=/ui/people/bob/edit?typed="), "{led:?}");
     let mut edit = async |query| html(&alice.get(&format!("/ui/people/bob/edit{query}")).await.expect(200));
     let (again, first) = (edit("?typed=email%3Dbob%2540example.org").await, edit("").await);
-    assert!(again.contains("value=\"bob@example.org\"") && again.contains("Nothing is saved yet"), "{again}");
-    assert!(!first.contains("Nothing is saved yet"), "{first}");
+    assert!(
+        again.contains("value=\"bob@example.org\"") && again.contains("Your changes have not been saved"),
+        "{again}"
+    );
+    assert!(!first.contains("Your changes have not been saved"), "{first}");
     alice.post("/ui/people/bob/edit", &form[..1]).await.expect(303);
     alice.post("/ui/people/bob/edit", &[("name", "Bob Ross")]).await.expect(303);
     let bob = user(&world, "bob").await;
@@ -286,7 +289,7 @@ async fn sessions_are_shown_and_each_ends_by_itself() {
         }
     };
     let account = html(&bob.get("/ui/account").await.expect(200));
-    assert!(account.contains("since <time data-ms="), "{account}");
+    assert!(account.contains("started on <time data-ms="), "{account}");
     alice.post("/ui/people/bob/end", &[("session", &session)]).await.expect(303);
     bob.get("/ui/account").await.expect(303);
     assert!(!html(&alice.get("/ui/people/bob").await.expect(200)).contains(&session));
@@ -303,7 +306,7 @@ async fn a_page_says_why_somebody_cannot_get_in() {
     };
     assert!(why(&mut alice, "bob").await.contains("bob can sign in"));
     let again = html(&alice.get("/ui/sign-in?to=/ui/account").await.expect(200));
-    assert!(again.contains("to confirm that it is you") && again.contains("value=\"alice\""), "{again}");
+    assert!(again.contains("to confirm your identity") && again.contains("value=\"alice\""), "{again}");
     let page = why(&mut alice, "eva").await;
     assert!(page.contains("eva can’t sign in") && page.contains("href=\"/ui/people/eva/link\""), "{page}");
     for _ in 0..10 {
@@ -312,7 +315,7 @@ async fn a_page_says_why_somebody_cannot_get_in() {
     }
     let page = why(&mut alice, "bob").await;
     assert!(
-        page.contains("Too many passwords") && page.contains("It takes the next one at <time data-ms="),
+        page.contains("too many failed attempts") && page.contains("next attempt is allowed at <time data-ms="),
         "{page}"
     );
     // The page offers a link that lets bob in at once.
@@ -330,7 +333,7 @@ async fn a_page_says_why_somebody_cannot_get_in() {
     }
     let page = html(&bob.post("/ui/sign-in", &typed("a long new password")).await.expect(400));
     assert!(page.contains("use another browser"), "{page}");
-    assert!(why(&mut alice, "bob").await.contains("Too many passwords"));
+    assert!(why(&mut alice, "bob").await.contains("too many failed attempts"));
     let made = html(&alice.post("/ui/people/bob/link", &[]).await.expect(200));
     bob.get(text_after(&made, "<code>").strip_prefix(ISSUER).expect("it leads to the issuer")).await.expect(303);
     bob.post("/ui/link", &[("new", "another new password")]).await.expect(303);
@@ -350,24 +353,28 @@ async fn a_page_says_why_somebody_may_not_use_an_app_and_mends_it() {
     world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
     for typed in ["wiki-1", "the+wiki"] {
         let page = html(&alice.get(&format!("/ui/people/bob/why?app={typed}")).await.expect(200));
-        assert!(page.contains("bob can’t use The wiki") && page.contains("is only for members of family"), "{page}");
+        assert!(
+            page.contains("bob can’t use The wiki") && page.contains("is restricted to members of family"),
+            "{page}"
+        );
         assert!(page.contains("name=\"join\" value=\"family\""), "{page}");
     }
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
     let page = html(&alice.get("/ui/people/eva/why?app=wiki-1").await.expect(200));
-    let ways = ["href=\"/ui/people/eva/link\"", "is only for members of family", "name=\"join\" value=\"family\""];
+    let ways =
+        ["href=\"/ui/people/eva/link\"", "is restricted to members of family", "name=\"join\" value=\"family\""];
     assert!(ways.iter().all(|way| page.contains(way)), "all that is in their way stands there: {page}");
     alice.post("/ui/people/bob/groups", &[("join", "Family")]).await.expect(303);
     let page = html(&alice.get("/ui/people/bob/why?app=wiki-1").await.expect(200));
-    assert!(page.contains("bob may use The wiki"), "{page}");
+    assert!(page.contains("bob can use The wiki"), "{page}");
     world.json("PUT", "/api/admin/clients/wiki-1/denied/bob", None).await.expect(204);
     let page = html(&alice.get("/ui/people/bob/why?app=wiki-1").await.expect(200));
-    assert!(page.contains("kept out of this app, by user alice"), "{page}");
+    assert!(page.contains("blocked from this app by user alice"), "{page}");
     alice.post("/ui/people/bob/why", &[("app", "wiki-1")]).await.expect(303);
     let page = html(&alice.get("/ui/people/bob/why?app=wiki-1").await.expect(200));
-    assert!(page.contains("bob may use The wiki"), "{page}");
+    assert!(page.contains("bob can use The wiki"), "{page}");
     let page = html(&alice.get("/ui/people/bob/why?app=nothing").await.expect(200));
-    assert!(page.contains("There is no app nothing") && page.contains("bob can sign in"), "{page}");
+    assert!(page.contains("The app nothing does not exist") && page.contains("bob can sign in"), "{page}");
 }
 
 #[tokio::test]
@@ -376,7 +383,7 @@ async fn a_new_group_takes_nothing_from_one_of_the_same_name() {
     let mut alice = administrator(&world).await;
     alice.post("/ui/groups", &[("name", "crew"), ("description", "On board")]).await.expect(303);
     let again = alice.post("/ui/groups", &[("name", "crew")]).await.expect(400);
-    assert!(html(&again).contains("exists already"), "{}", html(&again));
+    assert!(html(&again).contains("already exists"), "{}", html(&again));
     assert_eq!(world.json("GET", "/api/admin/groups/crew", None).await.expect(200).json()["description"], "On board");
 }
 
@@ -478,9 +485,9 @@ async fn what_is_wrong_with_a_claim_stands_beside_it() {
         let path = format!("{page}/claims");
         alice.post(&path, &[("claim", "role"), ("value", "editor")]).await.expect(303);
         for (claim, typed, problem) in [
-            ("sub", "<i>somebody", "tokens use this name themselves"),
-            ("", "editor", "a claim has a name"),
-            ("role", &long, "at most 1024 bytes"),
+            ("sub", "<i>somebody", "this claim name is reserved"),
+            ("", "editor", "a claim name must not be empty"),
+            ("role", &long, "must be at most 1024 bytes"),
         ] {
             let refused = html(&alice.post(&path, &[("claim", claim), ("value", typed)]).await.expect(400));
             assert!(refused.contains(&format!("id=\"wrong-claim\">{problem}")), "{claim}: {refused}");
@@ -563,7 +570,7 @@ async fn a_page_says_at_its_top_that_somebody_is_locked_out() {
         Browser::new(&world).post("/ui/sign-in", &wrong).await.expect(400);
     }
     let page = html(&alice.get("/ui/people/bob").await.expect(200));
-    assert!(page.contains("can’t sign in</span>") && page.contains("It takes the next one at <time"), "{page}");
+    assert!(page.contains("can’t sign in</span>") && page.contains("next attempt is allowed at <time"), "{page}");
     assert!(!page.contains("active</span>"), "{page}");
 }
 
@@ -581,7 +588,7 @@ async fn whoever_is_signed_in_now_is_listed() {
     let found = async |alice: &mut Browser<'_>, query: &str| {
         let address = format!("/ui/people?state=signed-in{query}");
         let mut page = html(&alice.get(&address).await.expect(200));
-        while page.contains("The list is being made") {
+        while page.contains("The list is being prepared") {
             page = html(&alice.get(&address).await.expect(200));
         }
         let is_there = |name: &&str| page.contains(&format!("href=\"/ui/people/{name}\""));
@@ -606,7 +613,7 @@ async fn an_address_that_is_not_confirmed_says_how_somebody_signs_in() {
     let mut alice = administrator(&world).await;
     let eva = json!({ "username": "eva", "email": "eva@example.org" });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
-    let until = "Until it is confirmed, they sign in with their user name.";
+    let until = "Until the address is verified";
     assert!(html(&alice.get("/ui/people/eva").await.expect(200)).contains(until));
     let form = [("email", "eva@example.org"), ("email_verified", "yes")];
     alice.post("/ui/people/eva/edit", &form).await.expect(303);
@@ -619,7 +626,8 @@ async fn a_group_shows_the_apps_that_it_opens() {
     let mut alice = administrator(&world).await;
     let form = [("recipe", "grafana"), ("name", "Grafana"), ("address", "grafana.example.org"), ("for", "staff")];
     let made = html(&alice.post("/ui/apps/new", &form).await.expect(200));
-    let closed = "Members of grafana-admins, grafana-editors have a role in this app, but get in only if they are in staff, too.";
+    let closed = "Members of grafana-admins, grafana-editors have a role in this app, but can sign in only if \
+                  they are also in staff.";
     assert!(made.contains(closed), "{made}");
     assert!(html(&alice.get("/ui/apps/grafana/access").await.expect(200)).contains(closed));
     let wiki = [("kind", "web"), ("name", "<i>Wiki"), ("redirect_uris", "https://wiki.example/back")];
@@ -631,17 +639,23 @@ async fn a_group_shows_the_apps_that_it_opens() {
     };
     let staff = apps(&mut alice, "staff").await;
     assert!(staff.contains("<th scope=\"row\"><a href=\"/ui/apps/grafana\">Grafana</a></th>"), "{staff}");
-    let (_, for_all) = staff.split_once("For everybody anyway:").expect("the wiki is for everybody");
+    let (_, for_all) = staff.split_once("Available to all users:").expect("the wiki is for everybody");
     assert!(for_all.contains("&#60;i&#62;Wiki</a>") && !for_all.contains("Grafana"), "{staff}");
     let editors = apps(&mut alice, "grafana-editors").await;
-    assert!(editors.contains("This group gives a role in Grafana, but its members get in only if they are in staff"));
-    assert!(editors.contains("href=\"/ui/apps/grafana/access\"") && editors.contains("No app is for this group"));
+    assert!(
+        editors.contains(
+            "This group grants a role in Grafana, but its members can sign in only if they are also in staff"
+        )
+    );
+    assert!(
+        editors.contains("href=\"/ui/apps/grafana/access\"") && editors.contains("No app is assigned to this group")
+    );
 
     let form = [("who", "groups"), ("groups", "staff\r\ngrafana-editors\r\ngrafana-admins")];
     alice.post("/ui/apps/grafana/access", &form).await.expect(303);
     let editors = apps(&mut alice, "grafana-editors").await;
     assert!(
-        editors.contains("Role: changes dashboards") && !editors.contains("This group gives a role"),
+        editors.contains("Role: can edit dashboards") && !editors.contains("This group grants a role"),
         "{editors}"
     );
     assert!(!html(&alice.get("/ui/apps/grafana/access").await.expect(200)).contains("have a role in this app"));

@@ -73,7 +73,9 @@ async fn somebody_signs_in_and_connects_a_device() {
     let page = browser.get("/ui/sign-in?to=/ui/device").await.expect(200);
     assert!(text(&page).contains("name=\"request\" value=\"to=/ui/device\"") && !text(&page).contains("Back to"));
     let credentials = |password| [("request", "to=/ui/device"), ("username", "bob"), ("password", password)];
-    assert!(text(&browser.post("/ui/sign-in", &credentials("wrong")).await.expect(400)).contains("is wrong"));
+    assert!(
+        text(&browser.post("/ui/sign-in", &credentials("wrong")).await.expect(400)).contains("Incorrect user name")
+    );
     let signed_in = browser.post("/ui/sign-in", &credentials("alice123")).await.expect(200);
     assert!(text(&signed_in).contains("content=\"0;url=/ui/device\""), "{}", text(&signed_in));
     assert!(text(&browser.get("/ui/device").await.expect(200)).contains("Enter the code"));
@@ -85,7 +87,7 @@ async fn somebody_signs_in_and_connects_a_device() {
     assert!(page.contains("<b>bob</b>") && page.contains("See your profile"), "{page}");
     let allow = [("user_code", &*code), ("client", &id), ("answer", "allow")];
     assert!(text(&browser.post("/ui/device/confirm", &allow).await.expect(200)).contains("Connected"));
-    assert!(text(&browser.post("/ui/device/confirm", &allow).await.expect(400)).contains("answered already"));
+    assert!(text(&browser.post("/ui/device/confirm", &allow).await.expect(400)).contains("has already been used"));
 
     let tokens = world.form("/token", None, &poll).await.expect(200).json();
     let bearer = format!("Bearer {}", tokens["access_token"].as_str().expect("a token"));
@@ -139,10 +141,10 @@ async fn devices_and_guesses_are_bounded() {
     for _ in 0..10 {
         browser.post("/ui/device/confirm", &[("user_code", &code)]).await.expect(200);
         let page = browser.post("/ui/device/confirm", &[("user_code", &wrong)]).await.expect(400);
-        assert!(text(&page).contains("No device shows this code"));
+        assert!(text(&page).contains("The code is incorrect or has expired"));
     }
     let page = browser.post("/ui/device/confirm", &[("user_code", &code)]).await.expect(400);
-    assert!(text(&page).contains("Too many codes were wrong"), "also a right one is not looked at");
+    assert!(text(&page).contains("Too many incorrect codes"), "also a right one is not looked at");
 }
 
 /// Two nodes of one cluster that know each other.

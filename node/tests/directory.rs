@@ -118,11 +118,11 @@ async fn people_sign_in_with_their_password_of_the_directory() {
     }
     page(&world, "ada", "lovelace").await.expect(200);
     let wrong = page(&world, "ada", "Lovelace").await.expect(400);
-    assert!(String::from_utf8_lossy(&wrong.body).contains("User name or password is wrong"));
+    assert!(String::from_utf8_lossy(&wrong.body).contains("Incorrect user name or password"));
 
     // Directory users change their password in the directory.
     let account = world.json("GET", "/ui/account", None).await.expect(200);
-    assert!(String::from_utf8_lossy(&account.body).contains("kept in the directory"));
+    assert!(String::from_utf8_lossy(&account.body).contains("managed by your organization’s directory"));
 
     // A disabled user stays out, on every way in.
     world.login("alice", "alice123").await.expect(200);
@@ -152,19 +152,19 @@ async fn a_page_says_what_somebody_may_use_who_never_signed_in() {
         String::from_utf8_lossy(&page.body).into_owned()
     };
     let people = read("/ui/people?q=ada").await;
-    assert!(people.contains("Nobody was found") && people.contains("href=\"/ui/people/ada/why\""), "{people}");
+    assert!(people.contains("No users found") && people.contains("href=\"/ui/people/ada/why\""), "{people}");
     for (path, told) in [
         ("ada/why", "ada can sign in"),
-        ("ada/why?app=wiki", "ada may use wiki"),
-        ("ada/why?app=vault", "The app is only for members of crew"),
-        ("nobody/why", "Nobody of this name is known here or in the directory"),
+        ("ada/why?app=wiki", "ada can use wiki"),
+        ("ada/why?app=vault", "The app is restricted to members of crew"),
+        ("nobody/why", "No user with this name exists here or in"),
     ] {
         let page = read(&format!("/ui/people/{path}")).await;
         assert!(page.contains(told) && !page.contains("name=\"join\""), "{path}: {page}");
     }
     slapd.stop();
     let page = read("/ui/people/ada/why?app=wiki").await;
-    assert!(page.contains("does not answer now"), "{page}");
+    assert!(page.contains("directory is unreachable"), "{page}");
     world.json("GET", "/api/admin/users/ada", None).await.expect(404);
 }
 
@@ -188,7 +188,7 @@ async fn a_page_says_that_an_account_of_the_directory_has_ended() {
     slapd.hold(&PEOPLE.replace("ada", "ida"));
     for path in ["/ui/people/ada", "/ui/people/ada/why"] {
         let ada = read(path).await;
-        assert!(ada.contains("can’t sign in") && ada.contains("is locked, or has ended"), "{ada}");
+        assert!(ada.contains("can’t sign in") && ada.contains("is locked or has expired"), "{ada}");
     }
     let (app, _) = world.client("client_secret_basic").await;
     let why = world.json("GET", &format!("/api/admin/clients/{app}/access/ada"), None).await.expect(200).json();
@@ -248,7 +248,7 @@ async fn a_directory_that_is_away_says_so_and_leaves_the_others_alone() {
         world.login("ada", "lovelace").await.error(503, "directory_silent");
     }
     let told = page(&world, "ada", "lovelace").await.expect(503);
-    assert!(String::from_utf8_lossy(&told.body).contains("organisation cannot be asked now"), "{told:?}");
+    assert!(String::from_utf8_lossy(&told.body).contains("directory is unavailable"), "{told:?}");
     world.login("bob", "alice123").await.expect(200);
 
     // Another listener at the directory's address accepts the request, and never answers.
@@ -557,11 +557,11 @@ async fn the_directory_says_which_hosts_may_be_nodes() {
     let says =
         |text: &'static str| move |joined: &Result<(), String>| matches!(joined, Err(why) if why.contains(text));
 
-    joins_until(&world, "it names others", says("neither the directory nor gossip.allowed_nodes")).await;
+    joins_until(&world, "it names others", says("not listed in the directory or in gossip.allowed_nodes")).await;
     slapd.hold(&segment("127.0.0.1", "ipa2.example.org"));
     joins_until(&world, "it names this host", Result::is_ok).await;
     slapd.stop();
-    joins_until(&world, "it is silent", says("the directory is silent")).await;
+    joins_until(&world, "it is silent", says("the directory is unreachable")).await;
 
     // A node that starts now has the directory's last answer, and admits no new node.
     let dir = world.stop().await;
