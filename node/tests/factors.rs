@@ -30,12 +30,12 @@ pub async fn turn_on(browser: &mut Browser<'_>) -> (Vec<u8>, Vec<String>) {
     assert_eq!(page.header("cache-control"), "no-store");
     let page = html(&page);
     assert!(page.contains("<svg") && !page.contains("<?xml"), "a picture within the page");
-    let (_, shown) = page.split_once("Type this into the app: <code>").expect("the secret as text");
+    let (_, shown) = page.split_once("Enter this key in the app: <code>").expect("the secret as text");
     let shown = shown.split('<').next().expect("it ends").replace(' ', "");
     let secret = BASE32_NOPAD.decode(shown.as_bytes()).expect("base32");
     let hidden = value(&page, "hidden");
     let wrong = browser.post("/ui/account/authenticator/confirm", &[("hidden", &hidden), ("code", "12")]).await;
-    assert!(html(&wrong.expect(400)).contains("The code is wrong"));
+    assert!(html(&wrong.expect(400)).contains("The code is incorrect"));
     let form = [("hidden", hidden.as_str()), ("code", &code(&secret))];
     let codes = html(&browser.post("/ui/account/authenticator/confirm", &form).await.expect(200));
     let (_, codes) = codes.split_once("<pre id=\"codes\">").expect("recovery codes");
@@ -52,11 +52,11 @@ async fn a_password_alone_opens_nothing_once_an_app_is_on() {
     assert_eq!(first.header("location"), "/ui/sign-in?to=/ui/account");
     let signed_in = html(&browser.password("bob").await.expect(200));
     assert!(signed_in.contains("0;url=/ui/account\""), "{signed_in}");
-    assert!(html(&browser.get("/ui/account").await.expect(200)).contains("Your password alone is enough"));
+    assert!(html(&browser.get("/ui/account").await.expect(200)).contains("Two-factor authentication is off"));
     let (secret, codes) = turn_on(&mut browser).await;
     assert_eq!(codes.len(), 8);
     let account = html(&browser.get("/ui/account").await.expect(200));
-    assert!(account.contains("8 recovery codes are left"), "the browser goes on: {account}");
+    assert!(account.contains("You have 8 recovery codes left"), "the browser goes on: {account}");
 
     // The login API requires the second factor too, and counts codes in the same way.
     world.login("bob", "alice123").await.error(401, "second_factor_required");
@@ -70,13 +70,16 @@ async fn a_password_alone_opens_nothing_once_an_app_is_on() {
     assert_eq!(half.header("location"), "/ui/sign-in/second?to=/ui/account");
     assert!(!other.cookies.contains_key("symbolon_session") && other.cookies.contains_key("symbolon_ticket"));
     assert_eq!(other.get("/ui/account").await.expect(303).header("location"), "/ui/sign-in?to=/ui/account");
-    assert!(html(&other.get(half.header("location")).await.expect(200)).contains("authenticator app of <b>bob</b>"));
+    assert!(
+        html(&other.get(half.header("location")).await.expect(200))
+            .contains("code for <b>bob</b> from your authenticator app")
+    );
     // Somebody else may begin anew in the same browser.
     other.get("/ui/sign-in?to=/ui/account").await.expect(200);
     assert!(!other.cookies.contains_key("symbolon_ticket"));
     other.password("bob").await.expect(303);
     let mut form = [("request", "to=/ui/account"), ("trust", "on"), ("code", "000000")];
-    assert!(html(&other.post("/ui/sign-in/second", &form).await.expect(400)).contains("The code is wrong"));
+    assert!(html(&other.post("/ui/sign-in/second", &form).await.expect(400)).contains("The code is incorrect"));
     form[2].1 = &codes[1];
     other.post("/ui/sign-in/second", &form).await.expect(200);
     other.get("/ui/account").await.expect(200);
@@ -266,7 +269,7 @@ async fn an_app_hears_of_both_factors_and_loses_access() {
     let form = [("request", query.as_str()), ("username", "bob"), ("password", "alice123")];
     browser.post("/ui/sign-in", &form).await.expect(200);
     let account = html(&browser.get("/ui/account").await.expect(200));
-    assert!(account.contains("Orders &#60;Desk&#62;") && account.contains("See who you are"), "{account}");
+    assert!(account.contains("Orders &#60;Desk&#62;") && account.contains("Verify your identity"), "{account}");
     assert!(!account.contains("Turn off</button>"), "factors are changed only after a full sign-in");
     browser.post("/ui/account/second-step/stop", &[]).await.expect(303);
     world.login("bob", "alice123").await.error(401, "second_factor_required");
@@ -301,7 +304,7 @@ async fn the_command_asks_for_the_code() {
         (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
     };
     let (is_in, why) = log_in("alice123\n".into()).await;
-    assert!(!is_in && why.contains("the code is wrong"), "{why}");
+    assert!(!is_in && why.contains("the code is incorrect"), "{why}");
     let (is_in, why) = log_in(format!("alice123\n{}\n", codes[0])).await;
     assert!(is_in, "{why}");
 }

@@ -100,24 +100,24 @@ fn a_wrong_field_is_refused_with_what_would_be_right() {
     node.tells(&["client", "add", "Notes", "client_id=notes", "redirect_uris=https://a.example/back"], "");
     let cases = [
         (vec!["client", "set", "notes", "redirect_uri=https://a.example/"], "did you mean redirect_uris?"),
-        (vec!["client", "set", "notes", "colour=red"], "there is no field colour"),
-        (vec!["client", "set", "notes", "client_name"], "write name=value"),
-        (vec!["client", "set", "notes", "pkce_optional=maybe"], "neither yes nor no"),
-        (vec!["client", "set", "notes", "access_token_ttl_s=long"], "no whole number"),
-        (vec!["client", "set", "notes", "client_name+=x"], "are for lists"),
+        (vec!["client", "set", "notes", "colour=red"], "unknown field colour"),
+        (vec!["client", "set", "notes", "client_name"], "use name=value"),
+        (vec!["client", "set", "notes", "pkce_optional=maybe"], "expected yes or no"),
+        (vec!["client", "set", "notes", "access_token_ttl_s=long"], "expected an integer"),
+        (vec!["client", "set", "notes", "client_name+=x"], "apply only to lists"),
         (vec!["client", "set", "notes", "client_secret=0123456789abcdefghij"], "app secret"),
         (vec!["client", "set", "notes", "jwks=@/nowhere/keys.json"], "/nowhere/keys.json"),
-        (vec!["client", "set", "notes", "jwks=/nowhere/keys.json"], "public keys are needed"),
-        (vec!["client", "set", "notes", "backchannel_logout_uri=foo"], "an https address is needed"),
-        (vec!["client", "add", "redirect_uris=https://a.example/back"], "the name of the client is missing"),
-        (vec!["client", "add", "Notes", "client_id=notes"], "exists already"),
-        (vec!["trusted-issuer", "set", "b", "issuer=builds.example", "jwks_uri=foo"], "an https address is needed"),
-        (vec!["group", "add", "admins"], "exists already"),
+        (vec!["client", "set", "notes", "jwks=/nowhere/keys.json"], "must contain public keys"),
+        (vec!["client", "set", "notes", "backchannel_logout_uri=foo"], "must be an https URL"),
+        (vec!["client", "add", "redirect_uris=https://a.example/back"], "the client name is missing"),
+        (vec!["client", "add", "Notes", "client_id=notes"], "already exists"),
+        (vec!["trusted-issuer", "set", "b", "issuer=builds.example", "jwks_uri=foo"], "must be an https URL"),
+        (vec!["group", "add", "admins"], "already exists"),
     ];
     for (typed, expected) in cases {
         let said = node.refuses(&typed);
         assert!(said.contains(expected) && said.len() < 400, "{typed:?}: {said}");
     }
     let warned = node.runs(&["client", "set", "notes", "scope=nosuch"], "");
-    assert!(String::from_utf8_lossy(&warned.stderr).contains("there is no scope nosuch"));
+    assert!(String::from_utf8_lossy(&warned.stderr).contains("scope nosuch does not exist"));
 }

@@ -194,7 +194,7 @@ async fn a_link_makes_a_node_on_the_same_port() {
     // The setup link is no longer valid, even in a browser that has the page open.
     place.get(&format!("{TOKEN}{token}")).await.expect(410);
     place.fill_in(&token, &right).await.expect(410);
-    assert!(place.runs(&["setup"]).1.contains("set up already"));
+    assert!(place.runs(&["setup"]).1.contains("already set up"));
 
     place.process = None;
     place.serve_on();
@@ -215,8 +215,8 @@ fn the_command_for_another_link_names_a_directory_that_it_would_not_find() {
     let mut child = command.spawn().expect("the binary runs");
     let said = BufReader::new(child.stdout.take().expect("it is piped")).lines();
     place.process = Some(Process(child));
-    let hint = said.map_while(Result::ok).find(|line| line.ends_with("prints another link."));
-    assert_eq!(hint.expect("it says how"), format!("`symbolon setup --dir {home}` prints another link."));
+    let hint = said.map_while(Result::ok).find(|line| line.contains("To get a new link"));
+    assert_eq!(hint.expect("it says how"), format!("To get a new link, run `symbolon setup --dir {home}`."));
 }
 
 #[tokio::test]
@@ -231,7 +231,7 @@ async fn only_a_good_link_opens_the_page() {
     for bad in ["", "x", "ä", &expired, &altered, &later, &token[8..]] {
         let bad = serde_urlencoded::to_string([("", bad)]).expect("text").trim_start_matches('=').to_owned();
         let page = said(&place.get(&format!("{TOKEN}{bad}")).await.expect(403));
-        assert!(page.contains("This link is over"), "{bad}: {page}");
+        assert!(page.contains("This link has expired"), "{bad}: {page}");
         let filled = [("address", "https://id.example"), ("name", "thief"), ("password", PASSWORD)];
         place.fill_in(&bad, &filled).await.expect(403);
     }
@@ -248,7 +248,7 @@ async fn only_a_good_link_opens_the_page() {
     assert!(String::from_utf8_lossy(&second.stderr).contains("another process"), "{second:?}");
 
     place.process = None;
-    assert!(place.runs(&["setup"]).1.contains("no server runs"), "nobody would answer");
+    assert!(place.runs(&["setup"]).1.contains("no server is running"), "nobody would answer");
     let newer = place.serve();
     place.get(&format!("{TOKEN}{token}")).await.expect(403);
     place.get(&format!("{TOKEN}{newer}")).await.expect(200);
@@ -472,7 +472,7 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
     let [command] = &commands(&page("GET").await)[..] else { panic!("one command makes the cluster key") };
     let made = first.paste(command).output().expect("there is a shell");
     assert!(String::from_utf8_lossy(&made.stderr).contains("The cluster key is "), "{command}: {made:?}");
-    assert!(page("GET").await.contains("Make an invitation"));
+    assert!(page("GET").await.contains("Create invitation"));
 
     let mut second = Place::new(&[]);
     let all = commands(&page("POST").await);

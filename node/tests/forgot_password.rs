@@ -73,10 +73,16 @@ async fn whoever_forgot_their_password_gets_a_link_by_mail() {
     assert!(page.contains("name=\"request\" value=\"to=/ui/account\""), "{page}");
     ask(&world, " EVA@example.org ", "").await.expect(200);
     let arrived = server.next().await;
-    assert_eq!((&*arrived.to, &*arrived.header("Subject")), ("TO:<eva@example.org>", "A new password for Example"));
+    assert_eq!(
+        (&*arrived.to, &*arrived.header("Subject")),
+        ("TO:<eva@example.org>", "Reset your password for Example")
+    );
     let link = format!("{}/ui/link/", world.settings.issuer);
     let [plain, html] = arrived.parts();
-    assert!(plain.starts_with("Hello Eva,\n\nSomebody asked for a new password for your account eva"), "{plain}");
+    assert!(
+        plain.starts_with("Hello Eva,\n\nWe received a request to reset the password for your account eva"),
+        "{plain}"
+    );
     assert!(plain.contains(&format!("Choose a password:\n{link}")), "{plain}");
     assert!(html.contains(&format!("<a href=\"{link}")) && html.contains("account <b>eva</b>"), "{html}");
     assert_eq!(trail(&world, 1).await, [("eva".to_owned(), String::new())]);
@@ -100,7 +106,7 @@ async fn the_page_tells_nobody_who_has_an_account() {
         pages.push((text(&answer).replace(name, "NAME"), headers));
     }
     assert!(pages.iter().all(|page| *page == pages[0]), "{pages:?}");
-    assert!(pages[0].0.contains("If <b>NAME</b> has an account here"), "{pages:?}");
+    assert!(pages[0].0.contains("If an account exists for <b>NAME</b>"), "{pages:?}");
     let mut told = trail(&world, names.len()).await;
     told.sort();
     let subjects: Vec<&str> = told.iter().map(|(subject, _)| subject.as_str()).collect();
@@ -118,8 +124,10 @@ async fn one_person_gets_a_few_mails_however_they_are_called() {
     for name in names {
         ask(&world, name, "").await.expect(200);
     }
-    let refused =
-        trail(&world, names.len()).await.into_iter().filter(|(_, refused)| refused.contains("some mails already"));
+    let refused = trail(&world, names.len())
+        .await
+        .into_iter()
+        .filter(|(_, refused)| refused.contains("too many password reset emails"));
     assert_eq!(refused.count(), 2);
     for _ in 0..3 {
         server.next().await;
@@ -172,7 +180,7 @@ async fn people_get_their_invitations_by_mail() {
         (made["mailed_to"].as_str().map(str::to_owned), made["link"].as_str().expect("a link").to_owned())
     };
     for (what, subject) in
-        [("eva/invitation", "Your account at Example"), ("eva/reset", "A new password for Example")]
+        [("eva/invitation", "Your account at Example"), ("eva/reset", "Reset your password for Example")]
     {
         let (mailed_to, link) = make(what).await;
         assert_eq!(mailed_to.as_deref(), Some("eva@example.org"));
@@ -221,9 +229,9 @@ async fn without_mail_the_sign_in_page_says_whom_to_ask() {
     };
     assert!(!page("").await.contains("class=\"help\""));
     let mail = page("it@example.org").await;
-    assert!(mail.contains("Ask <a href=\"mailto:it@example.org\">it@example.org</a>."), "{mail}");
+    assert!(mail.contains("Contact <a href=\"mailto:it@example.org\">it@example.org</a>."), "{mail}");
     let web = page("https://help.example.org/").await;
-    assert!(web.contains("Ask <a href=\"https://help.example.org/\">help.example.org</a>."), "{web}");
+    assert!(web.contains("Contact <a href=\"https://help.example.org/\">help.example.org</a>."), "{web}");
     let words = page("Eva <room 12>").await;
-    assert!(words.contains("Ask Eva &#60;room 12&#62;.") && !words.contains("Forgot"), "{words}");
+    assert!(words.contains("Contact Eva &#60;room 12&#62;.") && !words.contains("Forgot"), "{words}");
 }

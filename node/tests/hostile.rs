@@ -44,7 +44,7 @@ async fn what_is_no_request_is_refused() {
     assert!(raw(&world, b"GET /livez HTTP/1.0\r\n\r\n").await.starts_with("HTTP/1.0 200"));
     for hosts in ["", "Host: a\r\nHost: b\r\n"] {
         let request = format!("GET /livez HTTP/1.1\r\n{hosts}Connection: close\r\n\r\n");
-        assert!(begins(request.as_bytes(), "400").await.contains("name the host, once"));
+        assert!(begins(request.as_bytes(), "400").await.contains("exactly one Host header"));
     }
     begins(format!("GET /livez HTTP/1.1\r\nHost: a\r\nX: {}\r\n\r\n", "x".repeat(200_000)).as_bytes(), "431").await;
     begins(format!("GET /livez HTTP/1.1\r\nHost: a\r\n{}\r\n", "X: x\r\n".repeat(64)).as_bytes(), "431").await;
@@ -81,7 +81,7 @@ async fn what_is_no_answer_to_the_question_is_named() {
     let answer = world.json("POST", "/api/admin/clients", Some(wrong)).await.error(400, "invalid");
     assert!(message(answer).starts_with("access_token_ttl_s: "), "a wrong value names its field");
     let array = world.json("PUT", "/api/admin/scopes/read", Some(json!(["by position"]))).await.error(400, "invalid");
-    assert_eq!(message(array), "send a JSON object");
+    assert_eq!(message(array), "the request body must be a JSON object");
 
     let cookie = login.header("set-cookie").split(';').next().expect("a pair").to_owned();
     let host = world.node.address;
@@ -316,8 +316,8 @@ async fn without_descriptors_to_spare_callers_wait() {
     };
     tokio::time::timeout(PATIENCE, answered).await.expect("the crowd has gone");
     let log = std::fs::read_to_string(dir.path().join("log")).expect("our file");
-    assert!(log.contains("beyond the limit on open files"), "{log}");
-    assert!(!log.contains("could not be accepted"), "{log}");
+    assert!(log.contains("exceeds the open file limit"), "{log}");
+    assert!(!log.contains("cannot accept a"), "{log}");
 }
 
 #[test]
@@ -330,7 +330,10 @@ fn a_foreign_variable_that_is_no_text_is_ignored_and_ours_is_named() {
         (out.status.code(), String::from_utf8_lossy(&out.stderr).into_owned())
     };
     assert_eq!(check("FOREIGN"), (Some(0), String::new()));
-    assert_eq!(check("SYMBOLON_NODE__NAME"), (Some(2), "symbolon: SYMBOLON_NODE__NAME: takes UTF-8\n".to_owned()));
+    assert_eq!(
+        check("SYMBOLON_NODE__NAME"),
+        (Some(2), "symbolon: SYMBOLON_NODE__NAME: the value is not valid UTF-8\n".to_owned())
+    );
 }
 
 #[tokio::test]

@@ -246,7 +246,7 @@ async fn forms_work_behind_any_proxy_and_from_no_other_site() {
     let page = world.send(with_headers("POST", "/ui/sign-in", &headers, "username=a&password=b")).await.expect(403);
     let html = String::from_utf8_lossy(&page.body);
     assert_eq!(page.header("content-type"), "text/html; charset=utf-8");
-    assert!(html.contains("Nothing was sent") && html.contains("Host: id.example.org:8443"), "{html}");
+    assert!(html.contains("The form was rejected") && html.contains("Host: id.example.org:8443"), "{html}");
     world.stop().await;
 }
 
@@ -306,7 +306,7 @@ async fn addresses_that_people_type_lead_somewhere() {
     for missing in ["/nothing", "/ui/nothing", "/api/nothing", "/.well-known/nothing", "//ui/account"] {
         world.get(missing).await.error(404, "not_found");
         let page = world.send(with_headers("GET", missing, &browser, "")).await.expect(404);
-        assert!(String::from_utf8_lossy(&page.body).contains("There is no such page"), "{missing}");
+        assert!(String::from_utf8_lossy(&page.body).contains("Page not found"), "{missing}");
     }
     let page = world.send(with_headers("GET", "/token", &browser, "")).await.expect(405);
     assert_eq!((page.header("allow"), page.header("content-type")), ("POST,OPTIONS", "text/html; charset=utf-8"));

@@ -71,21 +71,21 @@ fn a_protected_node_needs_its_key_wherever_that_lies() {
     home.succeeds(&["identity", "protect", "--key-file", &old], &[]);
     assert!(identity::is_protected(&home.path("identity.key")));
 
-    home.fails(&CHECK, &[], "is protected by a key, and there is none: name the file");
-    home.fails(&["serve"], &[], "is protected by a key, and there is none: name the file");
+    home.fails(&CHECK, &[], "no key was provided: set node.identity_key_file");
+    home.fails(&["serve"], &[], "no key was provided: set node.identity_key_file");
     home.succeeds(&CHECK, &[("SYMBOLON_NODE__IDENTITY_KEY_FILE", &old)]);
     home.succeeds(&CHECK, &[("SYMBOLON_IDENTITY_KEY", OLD)]);
-    home.fails(&CHECK, &[("SYMBOLON_IDENTITY_KEY", NEW)], "is protected by another key than this one");
+    home.fails(&CHECK, &[("SYMBOLON_IDENTITY_KEY", NEW)], "cannot be decrypted with the provided key");
     let credentials = at(home.0.path(), "credentials");
     fs::create_dir(&credentials).expect("our directory");
-    home.fails(&CHECK, &[("CREDENTIALS_DIRECTORY", &credentials)], "there is none");
+    home.fails(&CHECK, &[("CREDENTIALS_DIRECTORY", &credentials)], "no key was provided");
     fs::copy(&old, format!("{credentials}/symbolon-identity-key")).expect("our directory");
     home.succeeds(&CHECK, &[("CREDENTIALS_DIRECTORY", &credentials)]);
 
     // The key is replaced by another one, and then removed.
     home.succeeds(&["identity", "protect", "--key-file", &new], &[("SYMBOLON_IDENTITY_KEY", OLD)]);
-    home.fails(&CHECK, &[("SYMBOLON_IDENTITY_KEY", OLD)], "another key");
-    home.fails(&["identity", "unprotect"], &[("SYMBOLON_IDENTITY_KEY", OLD)], "another key");
+    home.fails(&CHECK, &[("SYMBOLON_IDENTITY_KEY", OLD)], "cannot be decrypted");
+    home.fails(&["identity", "unprotect"], &[("SYMBOLON_IDENTITY_KEY", OLD)], "cannot be decrypted");
     home.succeeds(&["identity", "unprotect"], &[("SYMBOLON_IDENTITY_KEY", NEW)]);
     home.succeeds(&CHECK, &[]);
 }
@@ -94,9 +94,9 @@ fn a_protected_node_needs_its_key_wherever_that_lies() {
 fn keys_that_protect_nothing_are_refused() {
     let home = Home::new();
     let before = fs::read(home.path("identity.key")).expect("init made it");
-    home.fails(&["identity", "protect", "--key-file", &home.key("short", "12345678901")], &[], "12 bytes or more");
-    home.fails(&["identity", "protect", "--key-file", &home.key("empty", "")], &[], "it has 1 to 1024 bytes");
-    home.fails(&["identity", "protect", "--key-file", &home.key("long", &"x".repeat(1025))], &[], "longer than 1024");
+    home.fails(&["identity", "protect", "--key-file", &home.key("short", "12345678901")], &[], "at least 12 bytes");
+    home.fails(&["identity", "protect", "--key-file", &home.key("empty", "")], &[], "1 to 1024 bytes");
+    home.fails(&["identity", "protect", "--key-file", &home.key("long", &"x".repeat(1025))], &[], "larger than 1024");
     home.fails(&["identity", "protect", "--key-file", "/nowhere"], &[], "--key-file: /nowhere: ");
     let open = home.key("open", OLD);
     fs::set_permissions(&open, fs::Permissions::from_mode(0o644)).expect("our file");

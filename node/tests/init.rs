@@ -53,7 +53,7 @@ fn an_issuer_that_is_the_address_of_one_node_is_told() {
     init(&[&first, "--listen", "0.0.0.0:8443", "--address", "https://n1.example.org:8443"]);
     assert_eq!(settings(&first).issuer, "https://n1.example.org:8443", "a lone node is its own issuer");
     let said = init(&[&second, "--name", "n2", "--listen", "10.0.0.2:8443", "--like", &first]);
-    assert!(said.contains("issuer https://n1.example.org:8443 is the address of one node"), "{said}");
+    assert!(said.contains("issuer URL https://n1.example.org:8443 is the address of one node"), "{said}");
     assert!(said.contains("cluster.issuer"), "it says how to change that: {said}");
 }
 
@@ -63,7 +63,11 @@ fn an_issuer_that_serve_would_refuse_is_refused_at_once() {
     let home = at(dir.path(), "n1");
     let refused = symbolon(&["init", &home, "--issuer", "id.example.org"]);
     assert_eq!(refused.status.code(), Some(2));
-    assert!(error(&refused).contains("cluster.issuer: \"id.example.org\" is no origin"), "{}", error(&refused));
+    assert!(
+        error(&refused).contains("cluster.issuer: \"id.example.org\" is not a valid origin"),
+        "{}",
+        error(&refused)
+    );
     assert!(!Path::new(&home).exists(), "nothing was made");
 }
 
@@ -79,7 +83,7 @@ fn a_node_is_named_after_its_directory_and_never_like_the_other() {
     let refused = symbolon(&["init", &third, "--like", &first, "--name", "n1"]);
     assert_eq!(refused.status.code(), Some(2));
     let error = error(&refused);
-    assert!(error.contains("is named n1 already") && error.contains("--name"), "{error}");
+    assert!(error.contains("is already named n1") && error.contains("--name"), "{error}");
     assert!(!Path::new(&third).exists(), "nothing was made");
 }
 

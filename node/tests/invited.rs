@@ -62,7 +62,7 @@ async fn an_invitation_leads_to_a_password_and_in() {
     Browser::new(&world).get(&link).await.expect(303);
     let mut late = Browser::new(&world);
     late.get(&link).await.expect(303);
-    assert!(html(&late.get("/ui/link").await.expect(410)).contains("opens nothing any more"));
+    assert!(html(&late.get("/ui/link").await.expect(410)).contains("This link is no longer valid"));
     late.post("/ui/link", &[("new", GOOD)]).await.expect(410);
 
     // The audit trail records who made the link and who used it, but not its secret value.
@@ -101,7 +101,7 @@ async fn a_passkey_can_stand_in_the_place_of_the_first_password() {
     assert!(!html(&browser.get("/ui/link").await.expect(200)).contains("data-passkey-add"));
     let set = browser.post("/ui/link", &[("new", GOOD)]).await.expect(303);
     let page = html(&browser.get(set.header("location")).await.expect(200));
-    assert!(page.contains("Remove what is not yours") && page.contains("Passkey"), "{page}");
+    assert!(page.contains("Remove any that you do not recognize") && page.contains("Passkey"), "{page}");
     let id = common::browser::value(&page, "remove");
     browser.post("/ui/account/passkeys/remove", &[("remove", &id)]).await.expect(303);
     let last = browser.get("/ui/account/ways-in").await.expect(303);
@@ -122,7 +122,7 @@ async fn links_are_made_by_administrators_and_broken_ones_say_what_to_do() {
         if answer.status == 303 {
             answer = browser.get("/ui/link").await;
         }
-        assert!(html(&answer.expect(400)).contains("This link is not whole"), "{broken}");
+        assert!(html(&answer.expect(400)).contains("This link is incomplete"), "{broken}");
     }
     assert!(html(&Browser::new(&world).get("/ui/link").await.expect(400)).contains("Open the link again"));
 }
@@ -138,15 +138,15 @@ fn commands_print_a_link_and_nothing_else() {
         told
     };
     let told = prints(&["user", "invite", "Eva", "email=eva@example.org", "--group", "staff"]);
-    assert!(told.contains("added user eva") && told.contains("once, until"), "{told}");
+    assert!(told.contains("added user eva") && told.contains("single-use and expires on"), "{told}");
     assert_eq!(node.tells(&["user", "show", "eva"], "")["groups"], json!(["staff"]));
-    assert!(prints(&["user", "invite", "eva"]).contains("added before"));
+    assert!(prints(&["user", "invite", "eva"]).contains("already exists and was not changed"));
     prints(&["user", "reset", "EVA"]);
     assert_eq!(node.tells(&["user", "reset", "eva"], "")["username"], "eva");
     assert!(node.refuses(&["user", "invite", "bob"]).contains("symbolon user reset bob"));
-    assert!(node.refuses(&["user", "invite", "ivo", "password=secret"]).contains("chooses a password"));
-    assert!(node.refuses(&["user", "invite", "email=eva@example.org"]).contains("say first whom"));
-    assert!(node.refuses(&["user", "reset", "nobody"]).contains("there is no user"));
+    assert!(node.refuses(&["user", "invite", "ivo", "password=secret"]).contains("chooses their own password"));
+    assert!(node.refuses(&["user", "invite", "email=eva@example.org"]).contains("the username is missing"));
+    assert!(node.refuses(&["user", "reset", "nobody"]).contains("user \"nobody\" does not exist"));
 }
 
 #[tokio::test]

@@ -183,10 +183,10 @@ fn a_host_brings_in_one_node_after_the_other() {
         realm.until_members_are(name, &["n1", "n2"]);
     }
     realm.init("n3", "127.0.0.2", "");
-    realm.is_refused("n3", "127.0.0.2", "this host has a node already");
-    realm.is_refused("n3", "127.0.0.3", "has to name a keytab with HTTP/127.0.0.2");
+    realm.is_refused("n3", "127.0.0.2", "this host already has a node");
+    realm.is_refused("n3", "127.0.0.3", "to a keytab that contains HTTP/127.0.0.2");
     realm.init("n4", "127.0.0.3", "");
-    realm.is_refused("n4", "127.0.0.3", "neither gossip.allowed_nodes nor the directory names this host");
+    realm.is_refused("n4", "127.0.0.3", "not listed in gossip.allowed_nodes or in the directory");
 
     assert_eq!(realm.ask("n2", &["cluster", "leave"])["state"], "left");
     realm.until_members_are("n1", &["n1"]);
@@ -195,7 +195,7 @@ fn a_host_brings_in_one_node_after_the_other() {
     let expelled = realm.expel("n1", "n3");
     assert!(expelled.status.success(), "{expelled:?}");
     realm.init("n5", "127.0.0.2", "");
-    realm.is_refused("n5", "127.0.0.2", "an administrator has to invite the next one");
+    realm.is_refused("n5", "127.0.0.2", "an administrator must invite the new node");
 }
 
 /// Kerberos reads the environment of its process, so these tests run in one of their own, which has the keys of all hosts.
@@ -296,9 +296,9 @@ async fn a_host_that_is_named_brings_in_its_own_node() {
         let checked = check(TicketReply { answer: &shown, text: &text, signature: &signature });
         assert_eq!(checked.is_err(), says_another_text, "{checked:?}");
     }
-    Newcomer::at("127.0.0.2").is_refused(&world, "127.0.0.2", "this host has a node already").await;
-    Newcomer::at("127.0.0.3").is_refused(&world, "127.0.0.2", "another host than its ticket").await;
-    Newcomer::at("127.0.0.4").is_refused(&world, "127.0.0.4", "neither gossip.allowed_nodes").await;
+    Newcomer::at("127.0.0.2").is_refused(&world, "127.0.0.2", "this host already has a node").await;
+    Newcomer::at("127.0.0.3").is_refused(&world, "127.0.0.2", "does not match its Kerberos ticket").await;
+    Newcomer::at("127.0.0.4").is_refused(&world, "127.0.0.4", "not listed in gossip.allowed_nodes").await;
     assert_eq!(members(&world).await, 2);
     world.stop().await;
 }
@@ -308,12 +308,12 @@ async fn a_host_that_is_named_brings_in_its_own_node() {
 async fn where_nobody_is_named_nobody_comes() {
     let world = member(REALM, "").await;
     for host in &HOSTS[1..] {
-        Newcomer::at(host).is_refused(&world, host, "neither gossip.allowed_nodes").await;
+        Newcomer::at(host).is_refused(&world, host, "not listed in gossip.allowed_nodes").await;
     }
     assert_eq!(members(&world).await, 1);
     world.stop().await;
     let world = member("OTHER.EXAMPLE", "127.0.0.2").await;
-    Newcomer::at("127.0.0.2").is_refused(&world, "127.0.0.2", "in the realm of this cluster").await;
+    Newcomer::at("127.0.0.2").is_refused(&world, "127.0.0.2", "in this cluster's realm").await;
     world.stop().await;
     let world = member("", "127.0.0.2").await;
     knock(&world, None, String::new()).await.error(404, "off");
@@ -351,7 +351,7 @@ async fn a_ticket_is_good_once_and_for_one_node() {
     let loose = loose.step(None, None).expect("the cache has a ticket").expect("a token");
     let kerberos = kerberos::of_this_build().expect("this build knows Kerberos");
     let judged = kerberos.accept(loose.to_vec(), joining(&thief.info)).await;
-    assert_eq!(judged.err().as_deref(), Some("the ticket is not made for this message"));
+    assert_eq!(judged.err().as_deref(), Some("the ticket's channel bindings do not match this request"));
     assert_eq!(members(&world).await, 1);
 
     let token = newcomer.ticket("127.0.0.2").await.token;

@@ -610,7 +610,7 @@ async fn a_peer_has_few_frames_answered_at_once_and_none_that_is_too_long() {
     let length = (MAX_FRAME_BYTES as u32 + 1).to_be_bytes();
     peer.write_all(&[&[1, 0, 0, 0, 9], &length[..]].concat()).await.expect("it reads");
     let outcome = tokio::time::timeout(PATIENCE, carried).await.expect("in time").expect("no panic");
-    assert!(outcome.expect_err("the link ends").to_string().contains("too long"));
+    assert!(outcome.expect_err("the link ends").to_string().contains("exceeds the size limit"));
     world.stop().await;
 }
 
@@ -651,8 +651,8 @@ fn secrets_come_from_files_that_nobody_else_reads() {
     assert_eq!(check(&made, 0o600).0, Some(0));
     let refused = [
         (&made[..], 0o644, "run chmod 600 on it"),
-        (b"short and bad", 0o600, "fewer than 32 bytes"),
-        (&[b'x'; 5000], 0o600, "longer than 4096 bytes"),
+        (b"short and bad", 0o600, "shorter than 32 bytes"),
+        (&[b'x'; 5000], 0o600, "larger than 4096 bytes"),
     ];
     for (contents, mode, expected) in refused {
         let (code, said) = check(contents, mode);

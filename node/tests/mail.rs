@@ -52,7 +52,7 @@ async fn mails_go_over_tls_or_stay_on_this_machine() {
     let mut server = Smtp::start(&tls, PLAIN).await;
     let (mailer, _) = mailer(dir.path(), &server, &known);
     let Unsent { problem, is_final } = mailer.try_once(message("eva@example.org")).await.expect_err("no TLS");
-    assert!(is_final && problem.contains("offers no TLS (STARTTLS)"), "{problem}");
+    assert!(is_final && problem.contains("does not offer STARTTLS"), "{problem}");
     assert!(server.is_empty());
 }
 
@@ -62,7 +62,7 @@ async fn a_certificate_that_nobody_vouches_for_stops_everything() {
     let mut server = Smtp::start(&dir.path().join("node/tls"), WITH_PASSWORD).await;
     let (mailer, _) = mailer(dir.path(), &server, &[]);
     let unsent = mailer.try_once(message("eva@example.org")).await.expect_err("nobody knows this certificate");
-    assert!(unsent.problem.contains("name the CA of its certificate in mail.ca"), "{unsent}");
+    assert!(unsent.problem.contains("set mail.ca to"), "{unsent}");
     assert!(server.is_empty());
 }
 
@@ -81,7 +81,7 @@ async fn a_refused_password_is_told_in_the_words_of_the_server() {
     let (wrong, _) = mailer(dir.path(), &server, &as_user("hunter2"));
     let Unsent { problem, is_final } = wrong.try_once(message("eva@example.org")).await.expect_err("another one");
     assert!(
-        problem.contains("refuses mail.user with its password: 535 5.7.8 Bad user name or password"),
+        problem.contains("rejected the credentials of mail.user: 535 5.7.8 Bad user name or password"),
         "{problem}"
     );
     assert!(is_final && !problem.contains("hunter2"), "{problem}");
@@ -134,7 +134,7 @@ async fn no_text_of_others_becomes_a_header() {
         ["eva", "eva@example.org>\r\nDATA", "eva@example.org, all@example.org", "\"a b\"@example.org", "a@b@c"]
     {
         let unsent = mailer.try_once(Message { to: wrong.into(), ..message.clone() }).await.expect_err(wrong);
-        assert!(unsent.is_final && unsent.problem.contains("no address"), "{unsent}");
+        assert!(unsent.is_final && unsent.problem.contains("not a valid email address"), "{unsent}");
     }
     assert!(server.is_empty());
 }
@@ -161,12 +161,12 @@ fn the_mail_server_is_written_as_people_write_it() {
         assert!(told.starts_with("s.toml:2: mail.server: ") && told.contains("smtps://mail.example.org"), "{told}");
     }
     let told = |server: &str, more: &str| read(server, more).expect_err("something is wrong");
-    assert!(told("smtp://mail.example.org:465", from).ends_with("write smtps://mail.example.org"));
-    assert!(told("smtps://mail.example.org:587", from).ends_with("write smtp://mail.example.org"));
+    assert!(told("smtp://mail.example.org:465", from).ends_with("use smtps://mail.example.org"));
+    assert!(told("smtps://mail.example.org:587", from).ends_with("use smtp://mail.example.org"));
     let with_password = told("smtps://eva:hunter2@mail.example.org", from);
     assert!(with_password.contains("mail.password_file") && !with_password.contains("hunter2"), "{with_password}");
-    assert!(told("smtps://mail.example.org", "").contains("mail.from: must say from whom"));
-    assert!(told("smtps://mail.example.org", "from = \"Example\"").contains("\"Example\" is no sender"));
+    assert!(told("smtps://mail.example.org", "").contains("mail.from: is required when mail.server is set"));
+    assert!(told("smtps://mail.example.org", "from = \"Example\"").contains("\"Example\" is not a valid sender"));
     assert!(told("smtps://mail.example.org", &format!("{from}\nuser = \"login\"")).contains("mail.password_file"));
 }
 
@@ -192,12 +192,15 @@ async fn operators_try_the_mail_server_by_a_command() {
     let solo = Solo::start(&lines);
     let told = solo.runs(&["mail", "test", "eva@example.org"], "");
     let told = String::from_utf8_lossy(&told.stdout).into_owned();
-    assert_eq!(told, "the mail server took a test mail for eva@example.org: 250 2.0.0 Ok: queued as 4F2A\n");
+    assert_eq!(told, "the mail server accepted a test email for eva@example.org: 250 2.0.0 Ok: queued as 4F2A\n");
     let arrived = server.next().await;
-    assert_eq!(arrived.header("Subject"), "A test mail of Example");
+    assert_eq!(arrived.header("Subject"), "Test email from Example");
     assert_eq!(arrived.header("From"), "\"Example\" <login@example.org>");
-    assert!(arrived.parts()[0].starts_with("Hello,\n\nThis is a test."), "{arrived:?}");
-    assert!(solo.refuses(&["mail", "test", "eva"]).contains("\"eva\" is no address such as eva@example.org"));
+    assert!(arrived.parts()[0].starts_with("Hello,\n\nThis test confirms"), "{arrived:?}");
+    assert!(
+        solo.refuses(&["mail", "test", "eva"])
+            .contains("\"eva\" is not a valid email address, such as eva@example.org")
+    );
 }
 
 #[tokio::test]

@@ -175,7 +175,7 @@ fn nodes_come_with_a_string_and_go_with_a_command() {
     let process = cluster.running.last_mut().expect("it was started");
     assert!(!process.0.wait().expect("it ends").success());
     let said = std::fs::read_to_string(cluster.log("n3")).expect("its log");
-    assert!(said.contains("another node used it"), "{said}");
+    assert!(said.contains("another node has already used the invitation"), "{said}");
 
     // Any member can invite, and all members learn of it.
     let invitation = cluster.invite("n2");
@@ -194,10 +194,10 @@ fn nodes_come_with_a_string_and_go_with_a_command() {
 
     // Everybody rests on n1.
     let stays = symbolon(&["--config", &cluster.config("n1"), "cluster", "leave"]);
-    assert!(String::from_utf8_lossy(&stays.stderr).contains("symbolon cluster renew"), "{stays:?}");
+    assert!(String::from_utf8_lossy(&stays.stderr).contains("symbolon node renew"), "{stays:?}");
     // A thief may have made n2 leave, so n2 can still be expelled permanently afterwards.
     let expelled = cluster.with_key("n3", &["cluster", "expel", "n2", "--keep", "n3"]);
-    assert!(String::from_utf8_lossy(&expelled.stdout).contains("put out n2"), "{expelled:?}");
+    assert!(String::from_utf8_lossy(&expelled.stdout).contains("expelled n2"), "{expelled:?}");
     assert!(
         !cluster.with_key("n3", &["cluster", "expel", "n2", "--keep", "n3"]).status.success(),
         "nobody is called so any more"
@@ -303,7 +303,7 @@ fn a_newcomer_needs_the_secret_of_the_link() {
     cluster.until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
     let is_open = |cluster: &Cluster, name| {
         let log = std::fs::read_to_string(cluster.log(name)).unwrap_or_default();
-        log.contains("a replica link is open")
+        log.contains("replica link established")
     };
     cluster.until("one has called the other", |cluster| is_open(cluster, "n1") || is_open(cluster, "n2"));
     // The called node counts the link as open only once it receives something over it.
@@ -355,7 +355,7 @@ fn a_node_that_is_made_to_join_shows_no_secret_and_knows_its_issuer() {
     for wrong in ["nonsense", "127.0.0.1:1/short"] {
         let refused = symbolon(&["init", &at(cluster.dir.path(), "n3"), "--join", wrong]);
         assert_eq!(refused.status.code(), Some(2), "{wrong}: {refused:?}");
-        assert!(String::from_utf8_lossy(&refused.stderr).contains("that is no invitation"), "{refused:?}");
+        assert!(String::from_utf8_lossy(&refused.stderr).contains("--join: invalid invitation"), "{refused:?}");
     }
 }
 
@@ -374,14 +374,14 @@ fn a_node_that_is_made_to_join_never_begins_a_cluster_of_its_own() {
         let process = cluster.running.last_mut().expect("it was started");
         assert!(!process.0.wait().expect("it ends").success(), "{content:?}");
         let said = std::fs::read_to_string(cluster.log("n3")).expect("its log");
-        assert!(said.contains("identity.invitation") && said.contains("symbolon cluster invite"), "{said}");
+        assert!(said.contains("identity.invitation") && said.contains("symbolon node invite"), "{said}");
         assert!(!cluster.dir.path().join("n3/data/symbolon.db").exists(), "it has not served");
     }
     std::fs::remove_file(&kept).expect("it is there");
     cluster.start("n3", None);
     assert!(!cluster.running.last_mut().expect("it was started").0.wait().expect("it ends").success());
     let said = std::fs::read_to_string(cluster.log("n3")).expect("its log");
-    assert!(said.contains("belongs to no cluster") && said.contains("identity.invitation"), "{said}");
+    assert!(said.contains("has no cluster and no users") && said.contains("identity.invitation"), "{said}");
 
     let invitation = cluster.invite("n1");
     std::fs::write(&kept, "void").expect("our directory");
@@ -394,7 +394,7 @@ fn a_node_that_is_made_to_join_never_begins_a_cluster_of_its_own() {
 fn a_lone_node_says_that_an_invitation_comes_too_late_and_does_not_leave() {
     let mut cluster = Cluster::begin();
     let left = symbolon(&["--config", &cluster.config("n1"), "cluster", "leave"]);
-    assert!(String::from_utf8_lossy(&left.stderr).contains("no other member remains"), "{left:?}");
+    assert!(String::from_utf8_lossy(&left.stderr).contains("the last member cannot leave"), "{left:?}");
     assert_eq!(cluster.members("n1"), ["n1"]);
 
     let invitation = cluster.invite("n1");
@@ -403,7 +403,7 @@ fn a_lone_node_says_that_an_invitation_comes_too_late_and_does_not_leave() {
         cluster.serve("n2", invitation);
         let said = std::fs::read_to_string(cluster.log("n2")).expect("its log");
         assert_eq!(
-            said.contains("--join is ignored") && said.contains("remove its data directory"),
+            said.contains("--join is ignored") && said.contains("delete its data directory"),
             is_told,
             "{said}"
         );
@@ -432,7 +432,10 @@ fn whoever_takes_away_the_last_administrator_hears_what_brings_one_back() {
     assert!(!run(&["user", "delete", "ada"]).contains("Warning"), "admin is left");
     for last in [&["user", "disable", "admin"][..], &["user", "delete", "ada"]] {
         let said = run(last);
-        assert!(said.contains("no administrator is left") && said.contains("--group admins"), "{last:?}: {said}");
+        assert!(
+            said.contains("no administrator account remains") && said.contains("--group admins"),
+            "{last:?}: {said}"
+        );
         add(if last[1] == "disable" { "ada" } else { "eve" });
     }
 }
@@ -448,7 +451,7 @@ fn a_node_that_was_put_out_sends_callers_away_and_is_listed_so() {
     cluster.until("all know all", |cluster| cluster.members("n2") == ["n1", "n2", "n3"]);
     let expelled = cluster.with_key("n1", &["cluster", "expel", "n3", "--keep", "n2"]);
     let said = String::from_utf8_lossy(&expelled.stdout).into_owned();
-    assert!(expelled.status.success() && said.contains("out of the balancer"), "{expelled:?}");
+    assert!(expelled.status.success() && said.contains("from your load balancer"), "{expelled:?}");
     let state = |cluster: &Cluster, of: &str, asked: &str| {
         let status = cluster.ask(asked, &["status"]);
         let rows = status.as_array().cloned().unwrap_or_default();
@@ -460,11 +463,11 @@ fn a_node_that_was_put_out_sends_callers_away_and_is_listed_so() {
     cluster.until("n3 is not ready", |cluster| state(cluster, "n3", "n3").contains("not_a_member"));
     assert_eq!(state(&cluster, "n3", "n1"), "\"put out\"");
     let listed = symbolon(&["--config", &cluster.config("n1"), "cluster", "list"]);
-    assert!(String::from_utf8_lossy(&listed.stdout).contains("put out"), "{listed:?}");
+    assert!(String::from_utf8_lossy(&listed.stdout).contains("expelled"), "{listed:?}");
     assert_eq!(cluster.members("n1"), ["n1", "n2"], "programs read the members alone");
 
     let again = cluster.with_key("n1", &["cluster", "expel", "n3"]);
-    assert!(String::from_utf8_lossy(&again.stderr).contains("was put out before"), "{again:?}");
+    assert!(String::from_utf8_lossy(&again.stderr).contains("has already been expelled"), "{again:?}");
     let stolen = cluster.with_key("n1", &["cluster", "expel", "n3", "--compromised"]);
     assert!(stolen.status.success(), "{stolen:?}");
 }

@@ -287,7 +287,7 @@ fn a_port_in_use_names_who_has_it_and_what_to_change() {
     assert_eq!(served.status.code(), Some(1), "{error}");
     assert!(error.starts_with(&format!("symbolon: {address} is already in use by ")), "{error}");
     assert!(error.contains(&format!("(pid {})", std::process::id())), "{error}");
-    assert!(error.trim_end().ends_with("; choose another with http.listen"), "{error}");
+    assert!(error.trim_end().ends_with("; set http.listen to a different address"), "{error}");
 }
 
 #[test]
@@ -317,7 +317,7 @@ fn the_command_line_says_what_is_wrong_and_how_bad() {
     let mode = std::os::unix::fs::PermissionsExt::from_mode(0o644);
     std::fs::set_permissions(&identity, mode).expect("our file");
     let (code, error) = run(&["serve", "--config", &config]);
-    assert!(code == Some(1) && error.contains("has mode 644: it is a private key"), "{error}");
+    assert!(code == Some(1) && error.contains("has mode 644 but contains private keys"), "{error}");
 }
 
 #[test]

@@ -87,7 +87,7 @@ async fn a_pod_joins_by_a_token_of_its_account() {
     let knows = [("SYMBOLON_LINK__SECRET", SECRET), ("SYMBOLON_LINK__MODE", "required")];
     for token in ["of another account", "for the interface", "expired"] {
         let refused = comes(&member, token, &knows).await.expect_err(token);
-        assert!(refused.contains("the token brings in no pod"), "{token}: {refused}");
+        assert!(refused.contains("token was rejected"), "{token}: {refused}");
     }
     let refused = comes(&member, "right", &[]).await.expect_err("it knows no secret");
     assert!(refused.contains("link.secret_file"), "{refused}");

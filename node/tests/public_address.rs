@@ -25,7 +25,7 @@ async fn the_commands_change_the_file_of_a_node() {
         let mut alice = Browser::new(&world);
         alice.password("alice").await;
         let page = html(&alice.get("/ui/advanced").await.expect(200));
-        assert!(page.contains("Public address") && page.contains("<code>https://id.example</code>"), "{page}");
+        assert!(page.contains("Issuer URL") && page.contains("<code>https://id.example</code>"), "{page}");
         let page = html(&alice.get("/ui/advanced/address").await.expect(200));
         assert!(page.contains(&config) && !page.contains("<pre"), "{page}");
 
@@ -64,8 +64,8 @@ async fn each_node_says_where_its_address_is_set() {
         }
     };
     let page = tokio::time::timeout(common::PATIENCE, told).await.expect("the other node tells");
-    assert!(page.contains("The nodes name different addresses"), "{page}");
-    assert_eq!(page.matches("The environment variable SYMBOLON_ISSUER").count(), 2, "{page}");
+    assert!(page.contains("The nodes have different issuer URLs"), "{page}");
+    assert_eq!(page.matches("Environment variable SYMBOLON_ISSUER").count(), 2, "{page}");
     assert_eq!(commands(&page), "SYMBOLON_ISSUER=https://login.example.org/a");
     for wrong in ["ftp://x", "https://a.example/'%3Brm", "https://%24(x)"] {
         let page = html(&alice.get(&format!("/ui/advanced/address?new={wrong}")).await.expect(200));

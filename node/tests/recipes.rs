@@ -122,10 +122,10 @@ fn mistakes_are_told_by_line() {
     let cases = [
         ("guide = []", "guides = []", 3, "unknown field"),
         ("redirect_uris = [\"/\"]", "redirect_uri = [\"/\"]", 7, "unknown field"),
-        ("<<id>>", "<<clientid>>", 11, "no value <<clientid>>"),
+        ("<<id>>", "<<clientid>>", 11, "unknown placeholder <<clientid>>"),
         ("text = \"<<id>>\"", "syntax = \"basic\"", 11, "unknown variant"),
         ("text = \"<<id>>\"", "syntax = \"env\"", 10, "either text or fields"),
-        ("[[client]]", "[[role]]\nname = \"scope\"\ngroup = \"a\"\nabout = \"a\"\n[[client]]", 7, "another meaning"),
+        ("[[client]]", "[[role]]\nname = \"scope\"\ngroup = \"a\"\nabout = \"a\"\n[[client]]", 7, "reserved name"),
     ];
     for (from, to, line, problem) in cases {
         let mistakes = read(&good.replace(from, to)).expect_err(to);
@@ -252,7 +252,7 @@ fn settings_fit_the_place_of_the_server() {
     node.tells(&["client", "add", "The shop", "redirect_uris=https://shop.example/cb"], "");
     assert_eq!(node.tells(&["app", "show", "the shop"], "")["client_name"], "The shop");
     node.tells(&["client", "add", "The shop", "redirect_uris=https://shop.example/cb"], "");
-    assert!(node.refuses(&["app", "show", "The shop"]).contains("give the id"));
+    assert!(node.refuses(&["app", "show", "The shop"]).contains("use the client ID"));
     assert!(node.refuses(&["app", "show", "The ship"]).contains("The ship"));
 }
 

@@ -55,7 +55,10 @@ fn a_secret_may_have_the_modes_that_containers_give_it() {
     }
     for mode in [0o644, 0o604, 0o666] {
         let refused = read(&file, mode).expect_err("everybody can read it");
-        assert_eq!(refused, format!("has mode {mode:03o}: others can read the secret, run chmod 600 on it"));
+        assert_eq!(
+            refused,
+            format!("has mode {mode:03o}, so other users can access the secret: run chmod 600 on it")
+        );
     }
     // Kubernetes has a link to the present version of all secrets in a folder.
     let mounted = dir.path().join("mounted");
@@ -130,19 +133,19 @@ fn a_certificate_that_cannot_serve_names_its_mend() {
     let encrypted = pair.key.replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY");
     let pfx = [&[0x30, 0x82, 0x0a, 0x00, 0x02, 0x01, 0x03][..], &[0; 20]].concat();
     let cases: [(&[u8], &[u8], &str); 9] = [
-        (own, other.key.as_bytes(), "is the key of no certificate in"),
-        (own, encrypted.as_bytes(), "is encrypted under a passphrase: `openssl pkey"),
-        (own, own, "contains a certificate and no private key"),
-        (key, key, "contains a private key and no PEM certificate"),
-        (&pfx, key, "is a PFX (PKCS#12) file, and contains no PEM certificate or key: `openssl pkcs12"),
+        (own, other.key.as_bytes(), "does not match any certificate in"),
+        (own, encrypted.as_bytes(), "is encrypted with a passphrase: `openssl pkey"),
+        (own, own, "contains a certificate but no private key"),
+        (key, key, "contains a private key but no PEM certificate"),
+        (&pfx, key, "is a PFX (PKCS#12) file, but PEM is required: convert it with `openssl pkcs12"),
         (
             &der(&pair.certificate),
             key,
-            "is a certificate in DER, and contains no PEM certificate or key: `openssl x509",
+            "is a DER-encoded certificate, but PEM is required: convert it with `openssl x509",
         ),
-        (own, &der(&pair.key), "is in DER, and contains no PEM certificate or key: `openssl pkey"),
+        (own, &der(&pair.key), "is DER-encoded, but PEM is required: convert it with `openssl pkey"),
         (b"", key, "contains no PEM certificate"),
-        (own, b"", "contains no private key in PEM"),
+        (own, b"", "contains no PEM private key"),
     ];
     for (certificates, private, expected) in cases {
         let refusal = pair.refusal(certificates, private).expect(expected);
@@ -175,7 +178,10 @@ fn lists_and_slips_of_the_environment_are_understood() {
         assert_eq!(allowed.into_iter().collect::<Vec<_>>(), ["a", "b"], "{value}");
     }
     let notices = read("SYMBOLON_HTTP_LISTEN", "127.0.0.1:1").notices;
-    assert_eq!(notices, ["the variable SYMBOLON_HTTP_LISTEN counts for nothing: its name is SYMBOLON_HTTP__LISTEN"]);
+    assert_eq!(
+        notices,
+        ["the environment variable SYMBOLON_HTTP_LISTEN is ignored; did you mean SYMBOLON_HTTP__LISTEN?"]
+    );
     // Kubernetes names the ports of a service called symbolon in this way.
     assert_eq!(read("SYMBOLON_SERVICE_HOST", "10.0.0.1").notices, [""; 0]);
 }

@@ -111,7 +111,7 @@ async fn one_browser_signs_another_out_at_all_nodes_and_nothing_else_ends() {
     assert_eq!(page.matches("name=\"end\"").count(), 1, "this browser signs out by the button above");
     let ended = laptop.post("/ui/account/sessions/end", &[("end", &value(&page, "end"))]).await.expect(303);
     let page = html(&laptop.get(ended.header("location")).await.expect(200));
-    assert!(page.contains("That browser is signed out.") && !page.contains("Safari on iPhone"), "{page}");
+    assert!(page.contains("The session was signed out.") && !page.contains("Safari on iPhone"), "{page}");
 
     let cookies = phone.cookies.clone();
     for world in [&one, &other] {
@@ -142,7 +142,7 @@ async fn people_end_neither_what_is_unknown_nor_what_is_not_theirs() {
     let of_alice = tokio::time::timeout(PATIENCE, of_alice).await.expect("it is listed");
     for id in [&*of_alice, "00112233445566778899aabbccddeeff", "junk", ""] {
         let answer = bob.post("/ui/account/sessions/end", &[("end", id)]).await.expect(400);
-        assert!(html(&answer).contains("That session was over already"), "{id}");
+        assert!(html(&answer).contains("That session has already ended"), "{id}");
     }
     world.json("GET", "/api/auth/session", None).await.expect(200);
     let forged = Request::post("/ui/account/sessions/end").header("content-type", FORM);
@@ -219,5 +219,5 @@ fn administrators_list_what_a_user_has_open_and_end_it() {
     assert!(left == [0, 3] || left == [3, 0], "one ended everywhere, and the other nowhere: {left:?}");
     assert_eq!(open()["sessions"].as_array().map(Vec::len), Some(1));
     let unknown = trio.ends(0, &["session", "list", "nobody"], "", 1);
-    assert!(unknown.as_str().expect("words").contains("there is no user \"nobody\""), "{unknown}");
+    assert!(unknown.as_str().expect("words").contains("user \"nobody\" does not exist"), "{unknown}");
 }

@@ -90,7 +90,7 @@ async fn a_web_app_learns_who_signed_in() {
     assert_eq!(browser.get("/ui/assets/symbolon.css").await.expect(200).header("content-type"), "text/css");
 
     let wrong = browser.sign_in(&query, "bob", "wrong").await.expect(400);
-    assert!(String::from_utf8_lossy(&wrong.body).contains("User name or password is wrong"));
+    assert!(String::from_utf8_lossy(&wrong.body).contains("Incorrect user name or password"));
     let right = browser.sign_in(&query, "bob", "alice123").await.expect(200);
     assert!(right.header("set-cookie").contains("SameSite=Lax"));
     // The page goes on by itself: a redirect would count as part of the form, and browsers would stop it at the app.
@@ -171,7 +171,7 @@ async fn foreign_pages_and_broken_links_get_nowhere() {
     let mut browser = Browser { world: &world, cookie: None, origin: OURS };
     let foreign = query.replace("app.example", "evil.example");
     let page = browser.get(&format!("/authorize?{foreign}")).await.expect(400);
-    assert!(String::from_utf8_lossy(&page.body).contains("this redirect address is not registered"));
+    assert!(String::from_utf8_lossy(&page.body).contains("the redirect URI is not registered"));
     let posted = Request::post("/authorize").header("content-type", FORM).header("origin", "https://app.example");
     assert_eq!(
         browser.send(posted, query.clone()).await.expect(303).header("location"),

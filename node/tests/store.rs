@@ -141,7 +141,7 @@ async fn a_second_process_is_told_so() {
     let path = dir.path().join("symbolon.db");
     let first = open(&path).expect("the first has it");
     let error = open(&path).err().expect("the second has not").to_string();
-    assert!(error.ends_with("is in use by another process: give each node a node.data_dir of its own"), "{error}");
+    assert!(error.ends_with("is in use by another process: give each node its own node.data_dir"), "{error}");
     first.store.close().await;
     open(&path).expect("now it is free");
 }
@@ -155,7 +155,7 @@ async fn a_newer_schema_is_refused_untouched() {
     connection.pragma_update(None, "user_version", 7).expect("a newer version");
     drop(connection);
     let error = open(&path).err().expect("too new").to_string();
-    assert!(error.contains("has schema version 7, this build knows up to 1"), "{error}");
+    assert!(error.contains("has schema version 7, but this version of Symbolon supports only up to 1"), "{error}");
 }
 
 #[tokio::test]
@@ -167,7 +167,7 @@ async fn a_readable_file_and_a_file_that_is_no_database_are_refused() {
     assert_eq!(mode, 0o600);
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).expect("our file");
     let error = open(&path).err().expect("others can read it").to_string();
-    assert!(error.ends_with("has mode 644: it holds secrets, run chmod 600 on it"), "{error}");
+    assert!(error.ends_with("has mode 644 but contains secrets: run chmod 600 on it"), "{error}");
 
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).expect("our file");
     std::fs::write(&path, vec![b'x'; 4096]).expect("our file");

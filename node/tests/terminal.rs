@@ -16,7 +16,7 @@ fn a_password_is_not_shown() {
     let mut asks = Process(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the binary runs"));
     let mut prompts = asks.0.stderr.take().expect("it is piped");
     // A new password is typed twice, so that a slip locks nobody out.
-    for expected in ["Password: ", "The same again: "] {
+    for expected in ["Password: ", "Repeat password: "] {
         let mut prompt = vec![0; expected.len()];
         prompts.read_exact(&mut prompt).expect("it asks");
         assert_eq!(String::from_utf8_lossy(&prompt), expected);

@@ -77,11 +77,12 @@ fn the_english_file_has_each_key_that_pages_know_and_no_other() {
 const SAME: &[(&str, &str)] = &[
     (
         "de",
-        "App, Apps, Apps: {count}, Browser, Claim, Code, Name, Passkey, Passkeys, Person, Scope, Scopes, {action}: {thing}, {time} UTC",
+        "App, Apps, Apps: {count}, Browser, Claim, Code, Name, Passkey, Passkeys, Scope, Scopes, Status, {time} UTC",
     ),
     (
         "fr",
-        "Claim, Code, Invitations, Menu, Pages, Scope, Scopes, Service, Sessions, active, minutes, secret, {day} {month} {year}, {time} UTC",
+        "Action, Actions, Claim, Code, Date, Description, Invitations, Menu, Pages, Scope, Scopes, Service, Sessions, \
+         Type, active, minutes, {day} {month} {year}, {time} UTC",
     ),
 ];
 
@@ -358,7 +359,7 @@ fn words_have_bounds() {
         |count| parse(Path::new("/s.toml"), &format!("[pages]\ntexts = [{}]\n", "\"de.toml\",".repeat(count)), []);
     many(MAX_LANGUAGES).expect("so many are right");
     let problem = many(MAX_LANGUAGES + 1).expect_err("one more is not")[0].to_string();
-    assert_eq!(problem, "/s.toml:2: pages.texts: 101 files are too many: at most 100");
+    assert_eq!(problem, "/s.toml:2: pages.texts: lists 101 files, but at most 100 are allowed");
 }
 
 #[test]

@@ -153,7 +153,7 @@ async fn a_person_signs_in_at_another_provider() {
     assert_eq!((&session["user"], &session["admin"]), (&json!("alice-2"), &json!(false)));
     assert!(!browser.cookies[1].contains_key("symbolon_journey"));
     let again = browser.send("GET", &way, String::new()).await.expect(400);
-    assert!(String::from_utf8_lossy(&again.body).contains("begun in another browser"));
+    assert!(String::from_utf8_lossy(&again.body).contains("started in another browser"));
     browser.cookies[1].clear();
     let again = format!("{}/ui/upstream/head-office?{query}", here.settings.address);
     assert!(browser.follow(&again).await.0.starts_with(APP), "they are still signed in there");
@@ -179,7 +179,7 @@ async fn somebody_who_is_signed_in_adds_an_account() {
     );
     let asked = browser.send("POST", &tie, String::new()).await.expect(200);
     let (_, done) = browser.follow(&next(&asked).expect("it goes on")).await;
-    assert!(String::from_utf8_lossy(&done.expect(200).body).contains("From now on"));
+    assert!(String::from_utf8_lossy(&done.expect(200).body).contains("You can now also sign in"));
 
     browser.cookies[1].clear();
     let start = format!("{}/ui/upstream/head-office?{query}", here.settings.address);
@@ -191,7 +191,7 @@ async fn somebody_who_is_signed_in_adds_an_account() {
     assert!(String::from_utf8_lossy(&account.body).contains("Head &#60;office&#62;<small>"), "{account:?}");
     let helped = browser.send("GET", "/ui/people/bob", String::new()).await.expect(200);
     let html = String::from_utf8_lossy(&helped.body).into_owned();
-    assert!(html.contains("an account elsewhere") && !html.contains("office"), "helpers do not read where: {html}");
+    assert!(html.contains("linked account") && !html.contains("office"), "helpers do not read where: {html}");
     let remove = between(&account, "name=\"remove\" value=\"", "\"").expect("a button");
     let removed = browser.send("POST", "/ui/account/upstreams/remove", format!("remove={remove}")).await.expect(303);
     let account = browser.send("GET", removed.header("location"), String::new()).await.expect(200);
@@ -215,7 +215,7 @@ async fn a_provider_that_is_away_or_refuses_leaves_the_other_ways() {
     let query = format!("client_id={id}&response_type=code&code_challenge={challenge}&code_challenge_method=S256");
     let page = here.get(&format!("/ui/upstream/x?{query}")).await.expect(400);
     let html = String::from_utf8_lossy(&page.body);
-    assert!(html.contains("does not answer as it should") && html.contains("name=\"password\""), "{html}");
+    assert!(html.contains("is not responding correctly") && html.contains("name=\"password\""), "{html}");
     here.get(&format!("/ui/upstream/unknown?{query}")).await.expect(400);
     here.get("/ui/upstream/x/back?code=1&state=2").await.expect(400);
     here.get("/ui/upstream/x/back?code=1&code=2").await.expect(400);

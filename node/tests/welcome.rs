@@ -110,13 +110,13 @@ async fn a_new_node_believes_only_the_member_that_invited_it() {
         [(&altered, sign(newcomer), "altered"), (&told, by_stranger, "stranger"), (&told, for_another, "another")];
     for (told, signature, what) in bad {
         let refused = member.answers(told, &signature).await.expect_err(what);
-        assert!(refused.contains("another node answered than the one that invited"), "{what}: {refused}");
+        assert!(refused.contains("not signed by the inviting node"), "{what}: {refused}");
     }
     // The signature is right, but no statement admits the new node.
     let left_out = member.welcome(stranger.node());
     let signature = member.keys.signer().sign(&welcoming(newcomer, &left_out));
     let refused = member.answers(&left_out, &signature).await.expect_err("it is no member");
-    assert!(refused.contains("no member of that cluster"), "{refused}");
+    assert!(refused.contains("are members of the cluster"), "{refused}");
     assert_eq!(std::fs::read(member.settings.cluster_file()).expect("it is there"), before, "nothing was kept");
 
     member.answers(&told, &sign(newcomer)).await.expect("this one is true");
