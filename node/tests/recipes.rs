@@ -227,7 +227,7 @@ fn settings_of_an_app_without_a_recipe_are_those_that_it_can_use() {
 #[test]
 fn settings_fit_the_place_of_the_server() {
     let node = Solo::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
-    let warning = "cannot reach https://127.0.0.1";
+    let warning = "cannot reach the issuer URL https://127.0.0.1";
     for (name, address, is_elsewhere) in [
         ("miniflux", "https://Reader.Example.org/News/", true),
         ("gatus", "http://localhost:8080", false),
