@@ -32,7 +32,8 @@ pub struct Bare {
     /// The port on 127.0.0.1.
     #[arg(long)]
     port: u16,
-    /// Answers code flows instead, over TLS with the certificate in this directory. A database is made there, too.
+    /// Serves authorization code flows instead, over TLS with the certificate in this directory. Also creates a
+    /// database there.
     #[arg(long)]
     flows: Option<PathBuf>,
 }

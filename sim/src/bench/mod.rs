@@ -34,13 +34,13 @@ use symbolon_engine::cli::Ended;
 /// The options of the bench.
 #[derive(Args)]
 pub struct Bench {
-    /// Measures only briefly. This shows that the bench works; its figures mean little.
+    /// Runs each benchmark briefly, as a smoke test. The results are not representative.
     #[arg(long)]
     quick: bool,
     /// Measures only these parts.
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Part>,
-    /// Measures the pages with so many people, and a hundredth as many apps.
+    /// The number of users for the `pages` benchmark, which also creates one app per 100 users.
     #[arg(long)]
     people: Option<u64>,
     /// Writes the figures to this file, as JSON.
@@ -53,23 +53,23 @@ pub struct Bench {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Part {
-    /// Tokens issued and introspected by one node, against bare handlers.
+    /// Token issuance and introspection on one node, compared with bare handlers.
     Tokens,
-    /// Code flows and refreshes of people who are signed in, over TLS, against bare handlers.
+    /// Authorization code flows and token refreshes for signed-in users, over TLS, compared with bare handlers.
     Flow,
     /// Time until a change is on every node, and the size of its frames.
     Spread,
-    /// Traffic and memory of a converged cluster while nobody uses it.
+    /// Traffic and memory usage of an idle, converged cluster.
     Idle,
-    /// What a node costs with ten thousand, a hundred thousand and a million users.
+    /// Resource usage of a node with 10,000, 100,000 and 1,000,000 users.
     Users,
-    /// How long the pages of the console take with 100,000 people, who are changed all the time, and 1,000 apps.
+    /// Response times of console pages with 100,000 users and 1,000 apps, while users are continuously updated.
     Pages,
-    /// What a node costs with 64,000 and 640,000 open grants whose refresh tokens are good once each.
+    /// Resource usage of a node with 64,000 and 640,000 active grants that have single-use refresh tokens.
     Grants,
-    /// Seeds per CPU-second in both simulated worlds.
+    /// Seeds per CPU-second in core and turmoil mode.
     Worlds,
-    /// Seeds per CPU-second in the whole world only.
+    /// Seeds per CPU-second in turmoil mode only.
     Whole,
     /// Results of an earlier run of criterion.
     Criterion,

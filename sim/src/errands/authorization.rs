@@ -107,7 +107,10 @@ impl Caller {
         let mut answer = self.open_authorization(&query, Some(&browser)).await?;
         if let Authorization::Consent(page) = answer {
             ensure!(must_ask || app == App::Shop, "{who} is asked to consent to {app}, which requires no consent");
-            ensure!(!probe.gives_code(&page.request, &browser), "seeing the consent page counts as consent");
+            ensure!(
+                !probe.gives_code(&page.request, &browser),
+                "a code is issued although the user only viewed the consent page"
+            );
             let allow = |request: &str, by: &SignedIn| Allow { request: request.into(), cookie: by.cookie.clone() };
             ensure!(
                 probe.ask(allow(&query, &browser)).is_none(),

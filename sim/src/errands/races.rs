@@ -125,7 +125,7 @@ impl Caller {
         self.ask(own).await?;
         self.replica.await_agreement().await;
         let opens = passwords.iter().any(|password| self.probe().log_in(&name, password).is_some());
-        ensure!(!opens, "a link set two passwords concurrently, and one of them is accepted");
+        ensure!(!opens, "a password is accepted although its link was used on two nodes concurrently");
         Ok(())
     }
 }

@@ -32,7 +32,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .breaks("model: removed changes may reappear"),
     bug("shallow-context", Core(ShallowContext), BySeeds(0))
         .does("A write keeps only the context of live values, so that a removal leaves no trace.")
-        .breaks("model: context holds direct predecessors only"),
+        .breaks("model: context contains direct predecessors only"),
     bug("incarnation-kept", Core(IncarnationKept), BySeeds(1))
         .does("A restarted node reuses the incarnation stored on its disk.")
         .breaks("model: incarnation reused after a restart"),

@@ -68,7 +68,7 @@ pub(super) fn explain(text: &str, offset: usize, message: String) -> String {
     let mismatch = message.strip_prefix("invalid type: ").or_else(|| message.strip_prefix("invalid value: "));
     match (mismatch.and_then(|rest| rest.rsplit_once(", expected ")), key_at(document.get_ref(), offset)) {
         (Some((found, expected)), Some(key)) => {
-            let found = found.replace("sequence", "a list").replace("floating point", "the fraction");
+            let found = found.replace("sequence", "a list").replace("floating point", "the decimal number");
             format!(
                 "`{key}` must be {}; found {}",
                 form(key, expected),

@@ -128,7 +128,7 @@ impl Weather {
         rate(self.slow.permille, &format!("delayed by up to {}", self.slow.up_to));
         rate(self.lost_requests, "of requests lost");
         rate(self.lost_replies, "of replies lost");
-        rate(self.silent, "of losses silent");
+        rate(self.silent, "of losses not reported to the sender");
         rate(self.twice, "duplicated");
         rate(self.corrupt, "corrupted");
         rate(self.truncated, "truncated");

@@ -79,7 +79,7 @@ impl Net for WeatheredNet {
             let way = way(&place, &request);
             let patience = request.timeout;
             let outcome = tokio::time::timeout(patience, through(fate, &weather, &inner, request)).await;
-            let outcome = outcome.unwrap_or_else(|_| Err(fault("it vanished")));
+            let outcome = outcome.unwrap_or_else(|_| Err(fault("the request timed out")));
             match &outcome {
                 Ok(reply) => {
                     place.record.add(true_ms(), place.index, Seen::Returned(reply.clone()));
@@ -153,7 +153,7 @@ async fn vanish(silently: bool) -> Result<Vec<u8>, NetFault> {
     if silently {
         std::future::pending::<()>().await;
     }
-    Err(fault("it was lost"))
+    Err(fault("the message was lost"))
 }
 
 fn fault(problem: &str) -> NetFault {

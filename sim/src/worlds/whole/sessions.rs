@@ -88,7 +88,7 @@ impl Register {
         stream.read_exact(&mut shown).await?;
         match shown == *called {
             true => Ok(Called { stream, exporter, is_relayed }),
-            false => Err(io::Error::other("somebody else answers")),
+            false => Err(io::Error::other("the peer presented an unexpected public key")),
         }
     }
 
@@ -135,7 +135,7 @@ impl Sessions for NodeSessions {
             let begun = place.register.inner().begun.remove(&number);
             let (caller, exporter) = begun
                 .filter(|(caller, _)| is_member(&members.view(), caller))
-                .ok_or_else(|| io::Error::other("whoever calls is no member"))?;
+                .ok_or_else(|| io::Error::other("the connecting node is not a member"))?;
             stream.write_all(&place.keys().gossip_key()).await?;
             Ok(Session { peer: NodeId(node_id(&caller)), exporter, stream })
         })
