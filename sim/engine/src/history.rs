@@ -53,7 +53,7 @@ pub struct Entry {
 
 /// The kind of an event, with its details. Its texts use the names from the plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the description of each kind tells what its fields are")]
+#[allow(missing_docs, reason = "each kind's description documents its fields")]
 pub enum Kind {
     /// A step of the plan: a fault, a request that a node is asked to carry out and may refuse, or neither.
     Step { title: String, fault: bool, asked: bool },
@@ -161,7 +161,7 @@ pub struct Message {
 
 /// The outcome of sending a message. A delivery has its true time, and the number of history entries before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the description of each outcome tells what its fields are")]
+#[allow(missing_docs, reason = "each outcome's description documents its fields")]
 pub enum Fate {
     /// The run ended before the message arrived.
     UnderWay,

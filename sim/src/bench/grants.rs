@@ -83,7 +83,7 @@ async fn sign_in(cluster: &Cluster, admin: &Session) -> Result<Vec<GrantHolder>>
     let client = Arc::new(api.create(admin, &app).await?);
     let mut people = Vec::with_capacity(PEOPLE);
     for number in 0..PEOPLE {
-        let (name, password) = (format!("person-{number}"), format!("the password of person {number}"));
+        let (name, password) = (format!("person-{number}"), format!("password for user {number}"));
         api.add_user(admin, &name, Some(&password), false).await?;
         let session = api.login(&name, &password).await?;
         people.push(GrantHolder { api: api.clone(), client: client.clone(), session, refresh: String::new() });

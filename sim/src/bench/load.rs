@@ -95,7 +95,7 @@ async fn answer(stream: &mut TcpStream, buffer: &mut [u8]) -> Result<()> {
         whole = whole.or_else(|| length(&buffer[..filled]));
     }
     if !buffer.starts_with(b"HTTP/1.1 200") {
-        bail!("a response has a status other than 200: {}", String::from_utf8_lossy(&buffer[..filled]));
+        bail!("expected status 200, but received: {}", String::from_utf8_lossy(&buffer[..filled]));
     }
     Ok(())
 }

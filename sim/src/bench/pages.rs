@@ -89,7 +89,7 @@ async fn watch_overviews(api: &Api, admin: &Session, pid: u32) -> Result<Figure>
         api.put(admin, "groups", TEAM, &json!({ "description": format!("Change {number}") })).await?;
     }
     let share = cpu()?.saturating_sub(before).as_secs_f64() / begin.elapsed().as_secs_f64();
-    ensure!(readers.try_join_next().is_none(), "an overview was closed");
+    ensure!(readers.try_join_next().is_none(), "an overview stream was closed");
     ensure!(events.load(Ordering::Relaxed) > 2 * OVERVIEWS, "the overviews show no changes");
     Ok(Figure::new("page.overviews.cpu", 100.0 * share, "% of a core").wanted(Wanted::AtMost(10.0)))
 }
@@ -170,7 +170,7 @@ async fn post(api: &Api, session: &Session, body: &Value) -> Result<()> {
 /// Adds all people and apps. Returns the id of one app, from which many people are kept out.
 async fn fill(api: &Api, admin: &Session, people: u64, apps: u64) -> Result<String> {
     for group in [EVERYBODY, TEAM] {
-        api.put(admin, "groups", group, &json!({ "description": "For the bench" })).await?;
+        api.put(admin, "groups", group, &json!({ "description": "Benchmark group" })).await?;
     }
     together(AT_ONCE, 0..people, |number| {
         let (api, admin) = (api.clone(), admin.clone());

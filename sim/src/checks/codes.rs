@@ -21,7 +21,7 @@ impl Check for Redemptions {
         match (grants.next(), grants.next()) {
             (Some(first), Some(_)) if is_strict => {
                 let first = &moment.plan.nodes[first.by];
-                bail!("a code was redeemed here and earlier on {first}, although codes are strict")
+                bail!("a strict code was redeemed on this node after it had been redeemed on {first}")
             }
             _ => Ok(()),
         }

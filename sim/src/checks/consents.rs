@@ -45,7 +45,7 @@ impl Check for Consents {
             let holds = end.find(|one| one.view.consent(user, client).is_some());
             if let Some(here) = holds.filter(|_| !may_be_allowed_since(end.plan, logged.asked_ms, is_before)) {
                 let there = end.name(logged.node);
-                bail!("{user} revoked consent on {there}, but {here} still applies it");
+                bail!("{user} revoked consent on {there}, but {here} still treats it as granted");
             }
         }
         for (code, (logged, client, session)) in allowed {

@@ -55,7 +55,7 @@ pub fn differing(one: &View, other: &View) -> String {
     if one.cells.vector() != other.cells.vector() {
         parts.push(format!("changes ({} and {})", changes(one), changes(other)));
     } else if one.cells.root() != other.cells.root() {
-        parts.push("state, despite equal changes".into());
+        parts.push("state, despite having the same changes".into());
     }
     if !same_entries(one, other) {
         parts.push(format!("revocations ({} and {})", one.entries.len(), other.entries.len()));

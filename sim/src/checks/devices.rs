@@ -42,7 +42,7 @@ impl Check for Devices {
             for one in end.nodes {
                 let (here, gives) = (end.name(one.node), one.gives_tokens(client, polling(code)));
                 if gives && is_over {
-                    bail!("the code of device {name} has expired, but {here} issues tokens for it");
+                    bail!("the device code for {name} has expired, but {here} issues tokens for it");
                 } else if gives && is_denied {
                     bail!("device {name} was denied, but {here} issues tokens to it");
                 } else if !gives && is_served && !is_denied {

@@ -44,7 +44,7 @@ fn words(fact: &Fact) -> String {
         Fact::Unsound => "the disk does not contain what was written to it".into(),
         Fact::Diverged { with } => format!("the node has the same changes as {with}, but a different digest"),
         Fact::StoreFailed { reason } => format!("the disk failed without an injected fault: {reason}"),
-        Fact::Superseded { .. } => "the node stops because a later incarnation of it exists".into(),
+        Fact::Superseded { .. } => "the node stopped because a later incarnation of it exists".into(),
         Fact::Restored { from, ops } => {
             format!("{from} has {ops} changes that this node wrote and has lost, but no step replaced its disk")
         }

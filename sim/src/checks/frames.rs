@@ -18,16 +18,18 @@ pub(super) struct Frames {
 
 impl Frames {
     fn took(&mut self, moment: Moment<'_>, name: u64, wall: Wall, began: Wall) -> Result<()> {
-        let Some(sent) = self.sent.get(&name).copied() else { bail!("a frame was accepted that no node had sent") };
+        let Some(sent) = self.sent.get(&name).copied() else {
+            bail!("the node accepted a frame that no node had sent")
+        };
         ensure!(self.taken.entry(moment.node).or_default().insert(name), "a frame was accepted twice");
         if sent <= began {
             let early_ms = began.distance(sent).as_millis();
-            bail!("a frame was accepted that was sent {early_ms} ms before this incarnation started");
+            bail!("the node accepted a frame sent {early_ms} ms before this incarnation started");
         }
         let budget = moment.plan.gossip.config().max_clock_drift;
         if sent.distance(wall) > budget {
             let side = if sent > wall { "ahead" } else { "ago" };
-            bail!("a frame was accepted that was sent {} ms {side}", sent.distance(wall).as_millis());
+            bail!("the node accepted a frame sent {} ms {side}", sent.distance(wall).as_millis());
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ impl Caller {
                 let may = self.ledger.shuts(Gate::MayUse(*who, *app)).is_none();
                 ensure!(
                     verdict.barred.is_none() == may,
-                    "the access explanation (`why`) is wrong: {}",
+                    "the access explanation (`why`) is incorrect: {}",
                     verdict.sentence()
                 );
             }

@@ -28,7 +28,7 @@ impl Caller {
         self.ask(new_password(self.name(), &passwords[0])).await?;
         self.replica.await_agreement().await;
         let works = passwords.iter().any(|password| self.probe().log_in(who, password).is_some());
-        ensure!(!works, "two passwords of {who} were set concurrently, and one of them works");
+        ensure!(!works, "a password for {who} was accepted although another one was set concurrently");
         self.set_password().await
     }
 
@@ -47,7 +47,7 @@ impl Caller {
         let is_mailed = probe.ask(ForgotPassword { typed: self.name() }).is_some_and(|link| link.email == email);
         ensure!(
             !is_mailed && probe.log_in(&email, &password).is_none(),
-            "a concurrent edit restores the previous email address of {who} as verified"
+            "a concurrent edit restored {who}'s previous email address and marked it as verified"
         );
         self.change_address().await
     }

@@ -72,11 +72,11 @@ impl Caller {
         self.ledger.end(Tie::Password(who), "it was replaced");
         self.ledger.end(Tie::Sessions(who), "the password has since been changed");
         self.account().password = password.clone();
-        let credential = Credential::new(format!("a password of {who}"), move |probe, ledger| {
+        let credential = Credential::new(format!("{who}'s password"), move |probe, ledger| {
             let passed = probe.log_in(who, &password);
             if let Some((passed, account)) = passed.as_ref().zip(ledger.people.get(&who)) {
                 let (asks, has) = (matches!(passed, Passed::Half(_)), account.authenticator.is_some());
-                ensure!(asks || !has, "it opens a session without the second factor");
+                ensure!(asks || !has, "it started a session without the second factor");
                 ensure!(has || !asks, "a second factor is required, but the user has none");
             }
             Ok(passed.is_some())
@@ -95,7 +95,7 @@ impl Caller {
             );
             return Ok(());
         }
-        let credential = Credential::new(format!("an email address of {who}"), move |probe, ledger| {
+        let credential = Credential::new(format!("{who}'s email address"), move |probe, ledger| {
             Ok(ledger.people.get(&who).is_some_and(|account| probe.log_in(&email, &account.password).is_some()))
         });
         let credential = credential.ends_with([Tie::Address(who), Tie::Account(who)]).needs(Gate::Enabled(who));
@@ -125,7 +125,7 @@ impl Caller {
             session: browser.session.clone(),
             password: password.to_owned().into(),
         };
-        ensure!(self.probe().ask(change("too short")).is_err(), "a password of nine characters is accepted");
+        ensure!(self.probe().ask(change("too short")).is_err(), "a nine-character password was accepted");
         let password = self.probe().unique();
         self.change_account(|| change(&password)).await?;
         self.hold_password(password)?;

@@ -195,7 +195,7 @@ impl Caller {
     fn present_secret(&self) -> Option<Credential> {
         let app = self.app;
         let secret = self.ledger.secrets.get(&app).filter(|secret| !secret.is_empty())?.clone();
-        let credential = Credential::new(format!("a previous client secret of {app}"), move |probe, ledger| {
+        let credential = Credential::new(format!("a previous client secret for {app}"), move |probe, ledger| {
             Ok(probe.grants(&Request::grant(probe, ledger, app, "client_credentials").with_secret(app, &secret)))
         });
         Some(credential.ends_with([Tie::App(app)]))

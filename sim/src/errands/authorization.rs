@@ -70,12 +70,12 @@ impl Caller {
         if !self.may_use(app) {
             for request in [request.with("prompt", "none"), request] {
                 let gives = self.probe().gives_code(&self.query(&request), &browser);
-                ensure!(!gives, "{app} gets a code for {who}, who may not use it");
+                ensure!(!gives, "{app} received a code for {who}, who does not have access to the app");
             }
             return Ok(None);
         }
         let answer = self.pass_pages(&request, &terms).await?;
-        let value = returned(&answer, "code").with_context(|| format!("{app} gets no code for {who}"))?;
+        let value = returned(&answer, "code").with_context(|| format!("{app} did not receive a code for {who}"))?;
         ensure!(
             returned(&answer, "state").as_ref() == request.form.get("state"),
             "the authorization response does not return the request's state"
@@ -100,7 +100,7 @@ impl Caller {
         for query in [&query, &self.query(&request.with("prompt", "none"))] {
             ensure!(
                 !must_ask || !probe.gives_code(query, &browser),
-                "{app} gets more access than {who} consented to"
+                "{app} was granted more access than {who} consented to"
             );
         }
         let pushed = (app == App::Bank).then(|| self.hold_pushed(query.clone())).transpose()?;
@@ -119,12 +119,18 @@ impl Caller {
             let next =
                 self.replica.pose(allow(&page.request, &browser)).await?.context("valid consent is rejected")?;
             if let Some(other) = self.open_session(who.other()) {
-                ensure!(probe.ask(allow(&page.request, &other)).is_none(), "a consent form works for another user");
+                ensure!(
+                    probe.ask(allow(&page.request, &other)).is_none(),
+                    "a consent form was accepted for a different user"
+                );
                 let is_borrowed = probe.gives_code(&next, &other) && !probe.gives_code(&query, &other);
-                ensure!(!is_borrowed, "the consent of {who} applies to another user");
+                ensure!(!is_borrowed, "{who}'s consent was applied to a different user");
             }
             let wider = next.replace("payroll", "phone");
-            ensure!(wider == next || !probe.gives_code(&wider, &browser), "consent applies to a different request");
+            ensure!(
+                wider == next || !probe.gives_code(&wider, &browser),
+                "consent was applied to a different request"
+            );
             self.account().consents.extend(terms.scopes.iter().map(|scope| (app, *scope)));
             answer = self.open_authorization(&next, Some(&browser)).await?;
         }
@@ -137,8 +143,8 @@ impl Caller {
             !matches!(probe.ask(Authorize::new(query, None)), Authorization::Broken { .. })
         };
         let foreign = query.replace("client_id=bank", "client_id=stranger");
-        ensure!(!is_read(&self.probe(), &foreign), "a pushed request works for another app");
-        ensure!(!is_read(&self.probe().later(90), &query), "a pushed request works after 90 seconds");
+        ensure!(!is_read(&self.probe(), &foreign), "a pushed request was accepted for a different app");
+        ensure!(!is_read(&self.probe().later(90), &query), "a pushed request was still accepted after 90 seconds");
         self.hold(Credential::new("a pushed request".into(), move |probe, _| Ok(is_read(probe, &query))))
     }
 
@@ -158,7 +164,10 @@ impl Caller {
         ];
         let visit = |address: &str| probe.visit(&self.query(&request.with("redirect_uri", address)), browser);
         for address in wrong {
-            ensure!(matches!(visit(&address), Authorization::Broken { .. }), "a browser is sent to {address}");
+            ensure!(
+                matches!(visit(&address), Authorization::Broken { .. }),
+                "the browser was redirected to {address}"
+            );
         }
         if self.app == App::Phone {
             let is_asked = matches!(visit(&LOOPBACK.replace("/back", ":81/back")), Authorization::Consent(_));
@@ -174,7 +183,7 @@ impl Caller {
         let may_ask = app == App::Shop && self.now_s() < self.ledger.registered_s + ledger::MARGIN_S;
         ensure!(
             may_ask || probe.gives_code(&self.query(request), browser),
-            "{app} gets no second code for the same request"
+            "{app} did not receive a second code for the same request"
         );
         let mut flawed = vec![
             ("through the implicit flow", request.with("response_type", "token")),
@@ -196,11 +205,11 @@ impl Caller {
             flawed.push(("for a claim without consent", request.with("claims", claims)));
         }
         for (flaw, request) in flawed {
-            ensure!(!probe.gives_code(&self.query(&request), browser), "{app} gets a code {flaw}");
+            ensure!(!probe.gives_code(&self.query(&request), browser), "{app} received a code {flaw}");
         }
         ensure!(
             app != App::Bank || !probe.gives_code(&request.query(), browser),
-            "{app} gets a code without a pushed authorization request"
+            "{app} received a code without a pushed authorization request"
         );
         Ok(())
     }
@@ -215,10 +224,10 @@ impl Caller {
             plain.form.iter().fold(Jwt::new(&probe, "wiki", ""), |jwt, (name, value)| jwt.with(name, &**value));
         let query = |object: &Jwt| plain.with("state", "changed").with("request", object.signed()).query();
         let answer = probe.visit(&query(&object), &browser);
-        ensure!(returned(&answer, "code").is_some(), "a signed request gets no code");
+        ensure!(returned(&answer, "code").is_some(), "no code was issued for a signed request");
         ensure!(
             returned(&answer, "state").as_ref() == plain.form.get("state"),
-            "an unsigned parameter overrides the request object"
+            "an unsigned parameter overrode the request object"
         );
         for (flaw, object) in object.flawed(&probe) {
             ensure!(!probe.gives_code(&query(&object), &browser), "a code is issued for a request object {flaw}");

@@ -34,7 +34,7 @@ impl IssuedCode {
 impl Caller {
     pub fn hold_code(&mut self, mut code: IssuedCode) -> Result<IssuedCode> {
         let (who, app, held) = (self.who, self.app, code.clone());
-        let credential = Credential::new(format!("a code of {who} for {app}"), move |probe, ledger| {
+        let credential = Credential::new(format!("{who}'s code for {app}"), move |probe, ledger| {
             Ok(probe.grants(&held.redemption(probe, ledger, app)))
         });
         code.number = self.hold(code.terms.bind(credential, self.now_s() + CODE_S))?;
@@ -59,7 +59,7 @@ impl Caller {
         for browser in self.ledger.sessions.iter_mut().filter(|browser| browser.number == code.terms.browser.number) {
             let is_shared =
                 |(other, token): &(App, String)| *other != app && claims_of(token)["sid"] == claims["sid"];
-            ensure!(!browser.id_tokens.iter().any(is_shared), "two apps receive the same sid for a session");
+            ensure!(!browser.id_tokens.iter().any(is_shared), "two apps received the same sid for a session");
             browser.id_tokens.push((app, id_token.clone()));
         }
         self.hold_grant(code.number, code.terms, reply).map(Some)
@@ -76,14 +76,14 @@ impl Caller {
         let mut flawed = vec![
             ("to another app", code.redemption(&probe, &self.ledger, App::Stranger)),
             ("although it was altered", right.with("code", altered(&code.value))),
-            ("for another redirect URI", right.with("redirect_uri", app.address("back/more"))),
+            ("with a different redirect URI", right.with("redirect_uri", app.address("back/more"))),
             ("without its redirect URI", right.without("redirect_uri")),
-            ("for a wrong verifier", right.with("code_verifier", altered(VERIFIER))),
-            ("for its challenge as the verifier", right.with("code_verifier", sha256(VERIFIER))),
+            ("with an incorrect verifier", right.with("code_verifier", altered(VERIFIER))),
+            ("with its challenge used as the verifier", right.with("code_verifier", sha256(VERIFIER))),
             ("as a refresh token", right.with("grant_type", "refresh_token").with("refresh_token", &code.value)),
         ];
         flawed.extend(code.has_pkce.then(|| ("without its verifier", right.without("code_verifier"))));
-        flawed.extend((app == App::Bank).then(|| ("for another DPoP key", right.by_key_of_thief(&probe))));
+        flawed.extend((app == App::Bank).then(|| ("with a different DPoP key", right.by_key_of_thief(&probe))));
         // One flawed attempt is a real request instead of a probe, to check that it does not use up the code.
         let attempt = flawed[self.below(flawed.len() as u64) as usize].1.clone();
         probe.grants_none("a code", flawed.into_iter().chain(code.terms.exceeded(right)))?;
@@ -91,7 +91,10 @@ impl Caller {
         if app.uses_dpop() {
             let [first, second, third] = [(); 3].map(|()| probe.unique());
             let grants = |assertion, proof| probe.ask(IssueToken(right.sent_as(assertion, proof))).is_ok();
-            ensure!(grants(&first, &first) && !grants(&second, &first), "a DPoP proof is not accepted exactly once");
+            ensure!(
+                grants(&first, &first) && !grants(&second, &first),
+                "a DPoP proof was rejected on first use or accepted when replayed"
+            );
             ensure!(app != App::Bank || !grants(&first, &third), "a client assertion is accepted twice");
         }
         self.token_status(&attempt).await.map(drop)

@@ -26,7 +26,7 @@ impl Caller {
             Request::grant(probe, ledger, by, GRANT).with("device_code", &code)
         };
         let own = poll(&probe, &self.ledger, app);
-        ensure!(!probe.grants(&own), "a device gets tokens before the user has approved it");
+        ensure!(!probe.grants(&own), "a device received tokens before the user approved it");
         let late = probe.later(DEVICE_CODE_S + ledger::MARGIN_S);
         ensure!(
             late.ask(FindDevice { typed: typed.clone() }).is_err(),
@@ -51,16 +51,16 @@ impl Caller {
         if !allows || !self.may_use(app) {
             ensure!(
                 !self.probe().grants(&own),
-                "a device gets tokens for {who}, who denied the request or may not use {app}"
+                "a device received tokens for {who}, who denied the request or has no access to {app}"
             );
             return Ok(());
         }
         ensure!(
             !self.probe().grants(&poll(&probe, &self.ledger, App::Stranger)),
-            "a device code works for another app"
+            "a device code was accepted for a different app"
         );
         self.account().consents.extend(terms.scopes.iter().map(|scope| (app, *scope)));
-        let credential = Credential::new(format!("a device code of {who} at {app}"), move |probe, ledger| {
+        let credential = Credential::new(format!("{who}'s device code for {app}"), move |probe, ledger| {
             Ok(probe.grants(&poll(probe, ledger, app)))
         });
         let number = self.hold(terms.bind(credential, probe.now_s() + DEVICE_CODE_S))?;
@@ -79,7 +79,7 @@ impl Caller {
         if !self.may_use(app) {
             ensure!(
                 self.probe().ask(issue).is_err(),
-                "{who} gets tokens for {app} with a password, but may not use that app"
+                "{who} obtained tokens for {app} with a password, despite having no access to it"
             );
             return Ok(());
         }
@@ -97,7 +97,7 @@ impl Caller {
             renewal = self.renew_login(renewal).await?;
         }
         let credential =
-            Credential::new(format!("a refresh token from the password sign-in of {who}"), move |probe, _| {
+            Credential::new(format!("a refresh token from {who}'s password sign-in"), move |probe, _| {
                 Ok(probe.ask(RenewLogin { renewal: renewal.clone() }).is_ok())
             });
         let credential = credential.at(who, app).ends_with(session.map(Tie::Credential));

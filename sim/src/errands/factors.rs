@@ -56,10 +56,10 @@ impl Caller {
         for wrong in untimely.into_iter().chain([others, Some(String::new())]).flatten() {
             ensure!(
                 probe.second_step(&self.ledger, who, typed(&wrong)).is_none(),
-                "{who} signs in with a wrong code"
+                "{who} signed in with an incorrect code"
             );
         }
-        let credential = Credential::new(format!("a second-factor ticket of {who}"), move |probe, _| {
+        let credential = Credential::new(format!("{who}'s second-factor ticket"), move |probe, _| {
             Ok(probe.ask(ReadTicket { ticket: held.clone() }).is_ok())
         });
         self.hold(credential.of(who).until(probe.now_s() + 5 * MINUTE_S))?;
@@ -86,7 +86,7 @@ impl Caller {
     fn hold_app_code(&mut self, code: &str) -> Result<usize> {
         let (who, code, shown_s) = (self.who, code.to_owned(), self.now_s());
         let secret = self.account().authenticator.clone();
-        self.hold(Credential::new(format!("a TOTP code of {who}"), move |probe, ledger| {
+        self.hold(Credential::new(format!("{who}'s TOTP code"), move |probe, ledger| {
             // Much later, or with another secret, the same digits may be right again.
             let is_same = ledger.people.get(&who).is_some_and(|account| account.authenticator == secret);
             let is_soon = probe.now_s() < shown_s + 4 * MINUTE_S;
@@ -98,7 +98,7 @@ impl Caller {
     pub fn next_recovery_code(&mut self) -> Result<Option<(usize, String)>> {
         let Some(code) = self.account().recovery_codes.pop() else { return Ok(None) };
         let (who, held) = (self.who, code.clone());
-        let credential = Credential::new(format!("a recovery code of {who}"), move |probe, ledger| {
+        let credential = Credential::new(format!("{who}'s recovery code"), move |probe, ledger| {
             Ok(probe.second_step(ledger, who, typed(&held)).is_some())
         });
         let credential = credential.ends_with([Tie::RecoveryCodes(who), Tie::Account(who)]);
@@ -120,7 +120,7 @@ impl Caller {
             .pose(TrustBrowser { user: self.name() })
             .await?
             .context("the browser was not marked as trusted")?;
-        let credential = Credential::new(format!("a trusted browser of {who}"), move |probe, ledger| {
+        let credential = Credential::new(format!("{who}'s trusted browser"), move |probe, ledger| {
             let enter = |who| probe.second_step(ledger, who, FactorProof::TrustedBrowser(cookie.clone()));
             ensure!(enter(who.other()).is_none(), "it lets another user skip the second factor");
             let Some(LoggedIn { session, .. }) = enter(who) else { return Ok(false) };
@@ -144,7 +144,7 @@ impl Caller {
         let codes = self.change_account(|| confirm(&code)).await?;
         self.account().authenticator = Some(secret);
         let again = self.probe().second_step(&self.ledger, self.who, typed(&code));
-        ensure!(again.is_none(), "the code that set up an authenticator app works again");
+        ensure!(again.is_none(), "the code used to set up an authenticator app was accepted again");
         if !codes.is_empty() {
             self.keep_recovery_codes(&codes)?;
         }

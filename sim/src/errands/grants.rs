@@ -127,13 +127,13 @@ impl Caller {
         let mut refresh = former.map(|grant| grant.refresh).unwrap_or_default();
         if let Some(token) = reply.refresh_token {
             let held = token.clone();
-            let credential = Credential::new(format!("a refresh token of {who} at {app}"), move |probe, ledger| {
+            let credential = Credential::new(format!("{who}'s refresh token for {app}"), move |probe, ledger| {
                 Ok(probe.grants(&refreshing(probe, ledger, app, &held)))
             });
             let credential = terms.bind(credential.ends_with([Tie::Grant(code)]), self.now_s() + IDLE_S);
             refresh.push((self.hold(credential)?, token));
         }
-        ensure!(!refresh.is_empty(), "{app} gets no refresh token");
+        ensure!(!refresh.is_empty(), "{app} did not receive a refresh token");
         let grant = Grant { code, terms, access, refresh };
         self.ledger.grants.push(grant.clone());
         Ok(grant)
@@ -141,10 +141,13 @@ impl Caller {
 
     fn access_token(&self, terms: Terms, token: String) -> Credential {
         let (who, app, own) = (self.who, self.app, claims_of(&token));
-        let credential = Credential::new(format!("an access token of {who} at {app}"), move |probe, ledger| {
+        let credential = Credential::new(format!("{who}'s access token for {app}"), move |probe, ledger| {
             let userinfo = probe.userinfo(&Request::bearing(probe, ledger, app, &token));
             let found = probe.introspect(ledger, App::Auditor, &token);
-            ensure!(userinfo.is_some() == found.is_some(), "only one of userinfo and introspection accepts it");
+            ensure!(
+                userinfo.is_some() == found.is_some(),
+                "userinfo and introspection disagree on whether it is valid"
+            );
             let Some((userinfo, found)) = userinfo.zip(found) else { return Ok(false) };
             for name in ["sub", "scope", "aud", "exp", "client_id", "cnf", "authorization_details"] {
                 ensure!(found[name] == own[name], "introspection returns a {name} that differs from the token's");
@@ -163,9 +166,12 @@ impl Caller {
             "the ID token for {app} has the wrong issuer or audience"
         );
         let is_at = |name: &str, due_s: u64| claims[name].as_u64().is_some_and(|at_s| at_s.abs_diff(due_s) <= 2);
-        ensure!(is_at("auth_time", terms.browser.since_s), "auth_time is not the time of the sign-in");
+        ensure!(is_at("auth_time", terms.browser.since_s), "auth_time does not match the sign-in time");
         ensure!(is_at("exp", self.now_s() + app.access_ttl_s()), "the ID token has the wrong lifetime");
-        ensure!(claims["acr"] == json!(terms.browser.factors.to_string()), "acr is not the number of factors");
+        ensure!(
+            claims["acr"] == json!(terms.browser.factors.to_string()),
+            "acr does not match the number of factors used"
+        );
         let scopes = if app == App::Wiki { terms.scopes.clone() } else { Vec::new() };
         Terms { scopes, ..terms.clone() }.check_claims(&self.ledger, &claims).context("the ID token")?;
         let sub = claims["sub"].as_str().context("the ID token has no sub")?;
@@ -175,8 +181,8 @@ impl Caller {
         );
         let meant = (self.account().number, app == App::Shop);
         for (known, whose) in &self.ledger.subjects {
-            ensure!(known != sub || *whose == meant, "{app} gets a sub that was used for another user or sector");
-            ensure!(known == sub || *whose != meant, "{app} gets a different sub for the same user");
+            ensure!(known != sub || *whose == meant, "{app} received a sub that was used for another user or sector");
+            ensure!(known == sub || *whose != meant, "{app} received a different sub for the same user");
         }
         self.ledger.subjects.insert(sub.to_owned(), meant);
         Ok(())
@@ -192,14 +198,17 @@ impl Caller {
         );
         let details = json!(terms.is_payment.then(|| payment(5)));
         ensure!(claims["authorization_details"] == details, "the access token is for another payment");
-        ensure!(reply.expires_in == self.app.access_ttl_s(), "expires_in is not the lifetime of the token");
+        ensure!(reply.expires_in == self.app.access_ttl_s(), "expires_in does not match the token's lifetime");
         Ok(())
     }
 
     fn try_stolen_access_token(&self, reply: &TokenReply) -> Result<()> {
         let (app, probe, token) = (self.app, self.probe(), &reply.access_token);
         for by in [App::Stranger, App::Phone] {
-            ensure!(probe.introspect(&self.ledger, by, token).is_none(), "{by} can introspect a token of {app}");
+            ensure!(
+                probe.introspect(&self.ledger, by, token).is_none(),
+                "{by} can introspect a token issued to {app}"
+            );
         }
         let bearing = |token: &str| Request::bearing(&probe, &self.ledger, app, token);
         let right = bearing(token);
@@ -242,14 +251,14 @@ impl Caller {
         let mut flawed = vec![
             ("to another app", refreshing(&probe, &self.ledger, App::Stranger, token)),
             ("although it was altered", right.with("refresh_token", altered(token))),
-            ("with more scopes", right.with("scope", "openid write")),
-            ("with more claims", right.with("scope", "openid phone")),
+            ("with additional scopes", right.with("scope", "openid write")),
+            ("with additional claims", right.with("scope", "openid phone")),
         ];
-        flawed.extend((app == App::Wallet).then(|| ("for another DPoP key", right.by_key_of_thief(&probe))));
+        flawed.extend((app == App::Wallet).then(|| ("with a different DPoP key", right.by_key_of_thief(&probe))));
         probe.grants_none("a refresh token", flawed.into_iter().chain(terms.exceeded(&right)))?;
         probe.grants_none("a refresh token", right.unproven(&probe, app))?;
         let reply = self.tokens(&right).await?;
-        ensure!(app != App::Phone || reply.refresh_token.is_some(), "the refresh token of {app} is not rotated");
+        ensure!(app != App::Phone || reply.refresh_token.is_some(), "the refresh token for {app} was not rotated");
         self.hold_grant(code, terms, reply)?;
         if app != App::Phone {
             return Ok(());

@@ -78,7 +78,7 @@ impl Jwt {
         let (past_s, future_s) = (probe.now_s() - 4 * MINUTE_S, probe.now_s() + HOUR_S);
         vec![
             ("signed by an attacker", Jwt { key: THIEF, ..self.clone() }),
-            ("with the algorithm none", Jwt { header: json!({ "alg": "none" }), ..self.clone() }),
+            ("with alg=none", Jwt { header: json!({ "alg": "none" }), ..self.clone() }),
             ("for another server", self.with("aud", format!("{ISSUER}.evil.example"))),
             ("for a list of other servers", self.with("aud", json!(["https://evil.example"]))),
             ("from another issuer", self.with("iss", "https://evil.example")),

@@ -246,13 +246,14 @@ impl Ledger {
         let (is_open, why) = match gate {
             Gate::Enabled(who) => (enabled(who).is_some(), "the user is disabled"),
             Gate::NoAdministrator(who) => (!is_in(who, ADMINS), "the user is an administrator"),
-            Gate::MayUse(who, app) => {
-                (enabled(who).is_some_and(|account| self.admits(account, app)), "the user may not use the app")
-            }
+            Gate::MayUse(who, app) => (
+                enabled(who).is_some_and(|account| self.admits(account, app)),
+                "the user does not have access to the app",
+            ),
             Gate::HelpedByOther(who) => {
                 let is_ordinary = !is_in(who, ADMINS) && !is_in(who, HELPERS);
                 let may = is_in(who.other(), ADMINS) || is_ordinary && is_in(who.other(), HELPERS);
-                (may, "its creator may not create links for this user")
+                (may, "its creator is not allowed to create links for this user")
             }
         };
         (!is_open).then_some(why)

@@ -56,9 +56,9 @@ impl Caller {
             ensure!(link.is_none(), "a link is created for {who}, although {why}");
             return Ok(());
         }
-        let link = value_of(&link.context("no link is created")?);
+        let link = value_of(&link.context("no link was created")?);
         let held = link.clone();
-        let credential = Credential::new(format!("a password link of {who}"), move |probe, _| {
+        let credential = Credential::new(format!("{who}'s password link"), move |probe, _| {
             Ok(probe.ask(ReadLink { link: held.clone().into(), session: None }).is_ok())
         });
         let number = self.hold(credential.of(who).ends_with(ties).needs(gate).until(probe.now_s() + DAY_S))?;
@@ -72,7 +72,10 @@ impl Caller {
         let good = self.ledger.links.iter().find(|(number, owner, _)| *owner == who && self.is_good(*number));
         let Some((_, _, link)) = good.cloned() else { return Ok(()) };
         let password = probe.unique();
-        ensure!(probe.ask(set_by(&link, who.other(), None, &password)).is_err(), "a link works for another user");
+        ensure!(
+            probe.ask(set_by(&link, who.other(), None, &password)).is_err(),
+            "a link was accepted for a different user"
+        );
         let passkey = NewPasskeyByLink { link: link.clone().into(), user: self.name(), session: None };
         ensure!(probe.ask(passkey).is_err(), "a password reset link can add a passkey");
         let mut session = None;
@@ -87,7 +90,7 @@ impl Caller {
             let ticket = read.ticket.context("a link does not require the second factor")?;
             let Some(logged_in) = self.show_second_factor(ticket.0).await? else { return Ok(()) };
             let opens = self.probe().ask(OpenSession { cookie: logged_in.cookie }).is_ok();
-            ensure!(!opens, "a link and a second factor start a session without consuming the link");
+            ensure!(!opens, "a session was started with a link and a second factor, but the link was not consumed");
             session = Some(logged_in.session);
         }
         self.ask(set_by(&link, who, session, &password)).await?;

@@ -28,7 +28,7 @@ impl Caller {
         }
         let like = MakeLink { user: self.name(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
         let link = self.probe().ask(MakeMailedLink { like, address: account.email.clone() })?;
-        let mailed = credential("an emailed link", who, &link.context("no link is created")?, self.now_s());
+        let mailed = credential("an emailed link", who, &link.context("no link was created")?, self.now_s());
         self.hold(mailed.ends_with([Tie::Address(who)]).needs(Gate::NoAdministrator(who)))?;
         match self.below(4) {
             0 => self.mistype_address().await,
@@ -77,7 +77,7 @@ impl Caller {
         creator.groups.insert(ADMINS.into());
         self.ask(creator).await?;
         let make = MakeLink { user: self.name(), purpose: LinkPurpose::Reset, maker: Actor::User(name.clone()) };
-        let link = self.probe().ask(make)?.context("no link is created")?;
+        let link = self.probe().ask(make)?.context("no link was created")?;
         let number = self.hold(credential("an administrator's link", self.who, &link, self.now_s()))?;
         let why = match self.below(3) {
             0 => {

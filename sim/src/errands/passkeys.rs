@@ -97,7 +97,7 @@ impl Caller {
         }
         self.change_account(|| add(&made)).await?;
         self.account().passkey = Some(key);
-        let credential = Credential::new(format!("a passkey of {who}"), move |probe, _| {
+        let credential = Credential::new(format!("{who}'s passkey"), move |probe, _| {
             Ok(probe.ask(Ceremony::begin(probe, key, "own")?.log_in()).is_ok())
         });
         self.hold(credential.ends_with([Tie::Passkey(who), Tie::Account(who)]).needs(Gate::Enabled(who))).map(drop)
@@ -123,7 +123,7 @@ impl Caller {
             ensure!(probe.ask(ceremony.log_in()).is_err(), "a passkey assertion is accepted {flaw}");
         }
         let log_in = right.log_in();
-        let credential = Credential::new(format!("a passkey assertion of {who}"), move |probe, _| {
+        let credential = Credential::new(format!("{who}'s passkey assertion"), move |probe, _| {
             Ok(probe.ask(right.log_in()).is_ok())
         });
         let number = self.hold(credential.until(probe.now_s() + 5 * MINUTE_S))?;

@@ -20,7 +20,7 @@ use crate::worlds::{ADMINS, simulated};
 pub(super) const PROVIDER: &str = "partner";
 pub(super) const DIRECTORY: &str = "directory";
 const CLIENT_ID: &str = "symbolon";
-const DIRECTORY_PASSWORD: &str = "the password in the directory";
+const DIRECTORY_PASSWORD: &str = "directory user password";
 /// The only group of the upstream provider that is mapped to a local group. Its members become helpers.
 const SUPPORT: &str = "support";
 
@@ -162,10 +162,13 @@ impl Caller {
         );
         vouched.claims.insert("groups".into(), json!([]));
         let again = self.ask(LogInFromUpstream(vouched.clone())).await?.signed_in();
-        ensure!(again.is_some_and(|again| again.session.sub == first.sub), "one upstream account creates two users");
+        ensure!(
+            again.is_some_and(|again| again.session.sub == first.sub),
+            "two users were created for one upstream account"
+        );
         ensure!(
             !self.probe().may_help(&first.user, &self.name()),
-            "a user keeps a group that their upstream provider removed"
+            "a user is still in a group that the upstream provider removed them from"
         );
         if let Some(browser) = self.sign_in().await? {
             let tie = TieUpstream { who: vouched.clone(), session: browser.session };
@@ -174,7 +177,7 @@ impl Caller {
         self.ask(SetDisabled { name: first.user, disabled: true }).await?;
         ensure!(
             self.probe().ask(LogInFromUpstream(vouched)).is_err(),
-            "a disabled user signs in through an upstream provider"
+            "a disabled user signed in through an upstream provider"
         );
         Ok(())
     }
@@ -189,11 +192,11 @@ impl Caller {
         let groups = Vec::from_iter(self.account().groups.contains(HELPERS).then_some(SUPPORT));
         vouched.claims.insert("groups".into(), json!(groups));
         self.ask(TieUpstream { who: vouched.clone(), session: browser.session }).await?;
-        let credential = Credential::new(format!("an upstream account of {who}"), move |probe, ledger| {
+        let credential = Credential::new(format!("{who}'s upstream account"), move |probe, ledger| {
             match probe.ask(LogInFromUpstream(vouched.clone())) {
                 Ok(Passed::In(logged_in)) if logged_in.session.user == who.to_string() => {
                     let has_factor = ledger.people.get(&who).is_some_and(|account| account.authenticator.is_some());
-                    ensure!(!has_factor, "it opens a session without the second factor");
+                    ensure!(!has_factor, "it started a session without the second factor");
                     Ok(true)
                 }
                 Ok(Passed::Half(_)) => Ok(true),
@@ -213,7 +216,10 @@ impl Caller {
             .session;
         let probe = self.probe();
         for (name, password) in [("clerk", ""), ("clerk", "a guess"), ("retired", DIRECTORY_PASSWORD)] {
-            ensure!(probe.log_in(name, password).is_none(), "directory user {name} signs in with {password:?}");
+            ensure!(
+                probe.log_in(name, password).is_none(),
+                "directory user {name} was able to sign in with {password:?}"
+            );
         }
         for answer in [Attested::Nobody, Attested::Silent] {
             let mut outside = |work| match work {
@@ -222,7 +228,7 @@ impl Caller {
             };
             ensure!(
                 probe.ask_with(log_in(), &mut outside).is_err(),
-                "a directory user signs in without confirmation from the directory"
+                "a directory user signed in without confirmation from the directory"
             );
         }
         let name = session.user.clone();
@@ -232,7 +238,7 @@ impl Caller {
             "a directory user's password can be changed locally"
         );
         self.ask(SetDisabled { name: name.clone(), disabled: true }).await?;
-        ensure!(self.probe().ask(log_in()).is_err(), "a disabled user signs in through the directory");
+        ensure!(self.probe().ask(log_in()).is_err(), "a disabled user signed in through the directory");
         self.ask(SetDisabled { name, disabled: false }).await
     }
 }

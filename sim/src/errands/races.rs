@@ -111,13 +111,13 @@ impl Caller {
         let link = self
             .ask(MakeLink { user: name.clone(), purpose: LinkPurpose::Invitation, maker: Actor::Operator })
             .await?;
-        let link = value_of(&link.context("no link is created")?);
-        let passwords = ["the password of the guest", "the password of a thief"];
+        let link = value_of(&link.context("no link was created")?);
+        let passwords = ["the invitee's password", "the attacker's password"];
         let [own, stolen] = passwords.map(|password| set_by(&link, &name, None, password));
         let works = |after_s| self.probe().later(after_s).ask(set_by(&link, &name, None, passwords[0])).is_ok();
         ensure!(
             works(7 * DAY_S - MINUTE_S) && !works(7 * DAY_S + MINUTE_S),
-            "an invitation does not last seven days"
+            "an invitation's lifetime is not seven days"
         );
         ensure!(self.probe().log_in(&name, "").is_none(), "a user who has no password yet can sign in");
         self.replica.await_agreement().await;

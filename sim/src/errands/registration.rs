@@ -48,14 +48,14 @@ impl Caller {
         let (probe, guest) = (self.probe(), Request::default().with("client_id", id).with("client_secret", secret));
         ensure!(
             !probe.grants(&guest.with("grant_type", "client_credentials")),
-            "a self-registered app gets service tokens"
+            "a self-registered app received service tokens"
         );
         let found = probe.ask(Introspect::new(guest.with("token", ordinary).sent(&probe)))?;
         ensure!(json!(found)["active"] == false, "a self-registered app can introspect other apps' tokens");
         let access = self.visit_guest(&guest).await?;
         self.ask(manage(id, token, Manage::Delete)).await?;
         let found = access.and_then(|access| self.probe().introspect(&self.ledger, App::Auditor, &access));
-        ensure!(found.is_none(), "a token outlives the registration of its app");
+        ensure!(found.is_none(), "a token is still valid after its app's registration was deleted");
         Ok(())
     }
 
@@ -77,7 +77,7 @@ impl Caller {
         let token = self.tokens(&redemption).await?.access_token;
         let claims = self.probe().userinfo(&guest.with("token", &token)).context("userinfo rejects a new token")?;
         let is_modest = claims_of(&token)["scope"] == "openid" && claims["groups"].is_null();
-        ensure!(is_modest, "a self-registered app gets groups or service scopes");
+        ensure!(is_modest, "a self-registered app received groups or service scopes");
         ensure!(self.ledger.subjects.keys().all(|sub| claims["sub"] != *sub), "two sectors share a pairwise sub");
         Ok(Some(token))
     }

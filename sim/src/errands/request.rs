@@ -87,7 +87,7 @@ impl Request {
         if !app.is_public() {
             let bare = Request { form: self.without("client_secret").form, ..Request::default() };
             let bare = bare.proving(self.proof.clone());
-            all.push(("with a wrong secret".into(), bare.with_secret(app, "a guess")));
+            all.push(("with an incorrect secret".into(), bare.with_secret(app, "a guess")));
             all.push(("with an empty secret".into(), bare.with_secret(app, "")));
             all.push(("with only the client ID".into(), bare));
         }
@@ -154,7 +154,7 @@ impl Probe {
     /// Demands that none of these token requests is granted.
     pub fn grants_none<F: AsRef<str>>(&self, what: &str, all: impl IntoIterator<Item = (F, Request)>) -> Result<()> {
         for (flaw, request) in all {
-            ensure!(!self.grants(&request), "tokens are issued for {what} {}", flaw.as_ref());
+            ensure!(!self.grants(&request), "tokens were issued for {what} {}", flaw.as_ref());
         }
         Ok(())
     }

@@ -36,12 +36,12 @@ impl Caller {
         probe.grants_none("client_credentials", flawed)?;
         probe.grants_none("client_credentials", right.unproven(&probe, app))?;
         let token = self.tokens(&right).await?.access_token;
-        ensure!(claims_of(&token)["scope"] == "read", "{app} gets scopes other than those it requested");
+        ensure!(claims_of(&token)["scope"] == "read", "{app} received scopes other than those it requested");
         ensure!(
             probe.userinfo(&Request::bearing(&probe, &self.ledger, app, &token)).is_none(),
-            "userinfo accepts a service token of {app}"
+            "userinfo accepts a service token issued to {app}"
         );
-        let credential = introspected(format!("a token of {app}"), token.clone());
+        let credential = introspected(format!("a token issued to {app}"), token.clone());
         let credential = credential.ends_with([Tie::Everything, Tie::App(app)]);
         let number = self.hold(credential.until(self.now_s() + app.access_ttl_s()))?;
         if self.once_in(2) {
@@ -67,7 +67,7 @@ impl Caller {
             let claims = probe.ask(IssueToken(request.sent(&probe))).map(|issued| json!(issued.sign()));
             ensure!(
                 !claims.is_ok_and(|claims| scopes_in(&claims).contains("read")),
-                "{app} gets a scope that it no longer has"
+                "{app} received a scope that it is no longer allowed"
             );
         }
         self.put("scopes", "read", json!({ "description": "read" })).await?;
@@ -85,9 +85,9 @@ impl Caller {
         let is_active = probe.introspect(&self.ledger, App::Orders, &token).is_some();
         ensure!(
             !is_active || self.may_use(App::Orders),
-            "introspection reports a token of {who} as active to a service that they may not use"
+            "introspection reports {who}'s token as active to a service they cannot access"
         );
-        let way = Credential::new(format!("the exchange of a token of {who} at {app}"), move |probe, ledger| {
+        let way = Credential::new(format!("the exchange of {who}'s token for {app}"), move |probe, ledger| {
             Ok(probe.grants(&exchanging(probe, ledger, App::Orders, &held)))
         });
         let bind = |credential: Credential| {
@@ -106,7 +106,8 @@ impl Caller {
             ("for a forged actor", right.with("actor_token", altered(&token)).with("actor_token_type", ACCESS_TOKEN)),
         ];
         flawed.extend(
-            (!grant.terms.scopes.contains(&"email")).then(|| ("with more claims", right.with("scope", "email"))),
+            (!grant.terms.scopes.contains(&"email"))
+                .then(|| ("with additional claims", right.with("scope", "email"))),
         );
         probe.grants_none("an exchanged token", flawed)?;
         let next = self.tokens(&right).await?.access_token;
@@ -119,7 +120,7 @@ impl Caller {
             scopes_in(&claims) == &scopes_in(&first) & &["read", "email"].into(),
             "a token exchange returns the wrong scopes"
         );
-        let credential = bind(introspected(format!("a token of {who} from an exchange"), next)).at(who, App::Orders);
+        let credential = bind(introspected(format!("{who}'s exchanged token"), next)).at(who, App::Orders);
         self.hold(credential.until(expires_s.min(self.now_s() + App::Orders.access_ttl_s())))?;
         if self.once_in(3) { self.revoke().await } else { Ok(()) }
     }
@@ -136,7 +137,7 @@ impl Caller {
         let strangers =
             ["main2", "pre-release/1", ""].map(|subject| ("for an unknown subject", right.with("sub", subject)));
         for (flaw, jwt) in right.flawed(&probe).into_iter().chain(strangers) {
-            ensure!(!probe.grants(&request(App::Orders, &jwt)), "tokens are issued for an external token {flaw}");
+            ensure!(!probe.grants(&request(App::Orders, &jwt)), "tokens were issued for an external token {flaw}");
         }
         ensure!(!probe.grants(&request(App::Stranger, &right)), "an external token is accepted for another client");
         let found = probe.introspect(&self.ledger, App::Auditor, &right.signed());

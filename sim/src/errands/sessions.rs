@@ -57,7 +57,7 @@ impl Caller {
         let (who, probe) = (self.who, self.probe());
         let others = self.ledger.people.get(&who.other()).map(|other| other.password.as_str());
         for wrong in ["", "a guess"].into_iter().chain(others) {
-            ensure!(probe.log_in(who, wrong).is_none(), "{who} signs in with a wrong password");
+            ensure!(probe.log_in(who, wrong).is_none(), "{who} signed in with an incorrect password");
         }
         if self.account().is_disabled {
             return Ok(None);
@@ -75,14 +75,14 @@ impl Caller {
         let (who, LoggedIn { cookie, session }) = (self.who, logged_in);
         ensure!(
             session.user == self.name() && session.sub == self.account().sub,
-            "{who} gets another user's session"
+            "{who} received another user's session"
         );
         ensure!(
             self.probe().ask(OpenSession { cookie: altered(&cookie).into() }).is_err(),
             "a forged cookie is accepted"
         );
         let held = cookie.clone();
-        let credential = Credential::new(format!("a session of {who}"), move |probe, _| {
+        let credential = Credential::new(format!("{who}'s session"), move |probe, _| {
             Ok(probe.ask(OpenSession { cookie: held.clone() }).is_ok())
         });
         let lifetime_s = self.replica.http().map_or(SESSION_S, |node| node.adopt_session(&cookie, &session));
@@ -113,10 +113,14 @@ impl Caller {
         E: Error + Send + Sync + 'static,
     {
         let late = self.probe().later(6 * MINUTE_S);
-        ensure!(late.ask(change()).is_err(), "{} works six minutes after the sign-in", Q::NAME);
+        ensure!(late.ask(change()).is_err(), "{} is still allowed six minutes after sign-in", Q::NAME);
         let answer = self.ask(change()).await?;
         self.ledger.end(Tie::Sessions(self.who), "the user changed their sign-in methods");
-        ensure!(self.probe().ask(change()).is_err(), "{} works in a session that it should have ended", Q::NAME);
+        ensure!(
+            self.probe().ask(change()).is_err(),
+            "{} is still allowed in a session that it should have ended",
+            Q::NAME
+        );
         Ok(answer)
     }
 
@@ -130,7 +134,7 @@ impl Caller {
         let Some(browser) = self.browser().await? else { return Ok(()) };
         ensure!(
             self.probe().logout_tokens(&browser).is_empty(),
-            "an app receives a logout token for an active session"
+            "an app received a logout token for an active session"
         );
         let Session { sid, expires, .. } = browser.session;
         if self.once_in(3) {
@@ -159,7 +163,7 @@ impl Caller {
                 Some(node) => node.sends_logout_token(fits).await,
                 None => self.probe().logout_tokens(browser).iter().any(fits),
             };
-            ensure!(is_notified, "{app} gets no logout token for the session of its ID token");
+            ensure!(is_notified, "{app} did not receive a logout token for its ID token's session");
         }
         Ok(())
     }
@@ -186,11 +190,11 @@ impl Caller {
         for (flaw, request) in flawed {
             let is_asked = matches!(leave(&request, Some(&browser)), Leaving::Ask(_));
             let is_sent = matches!(leave(&request, None), Leaving::AtOnce(_, Some(_)));
-            ensure!(is_asked && !is_sent, "{app} signs a user out {flaw}");
+            ensure!(is_asked && !is_sent, "{app} signed a user out {flaw}");
         }
         for other in self.ledger.sessions.iter().filter(|other| other.number != browser.number) {
             let is_ended = matches!(leave(&request, Some(other)), Leaving::AtOnce(Some(_), _));
-            ensure!(!is_ended, "{app} ends a session with the ID token of another session");
+            ensure!(!is_ended, "{app} ended a session with another session's ID token");
         }
         self.sign_out().await
     }

@@ -28,7 +28,7 @@ pub fn cell(key: &CellId) -> String {
         status::USERS => format!("the status of user {id}"),
         Authenticator::COLLECTION => format!("the authenticator app of user {id}"),
         RecoveryCodes::COLLECTION => format!("the recovery codes of user {id}"),
-        Origin::COLLECTION => format!("the origin of user {id}"),
+        Origin::COLLECTION => format!("the identity source of user {id}"),
         Group::COLLECTION => format!("group {id}"),
         Membership::COLLECTION => {
             let (user, group) = Membership::parse(id).unwrap_or((id, ""));

@@ -38,9 +38,9 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .breaks("model: incarnation reused after a restart"),
     bug("users-file-reimported", Core(UsersFileReimported), BySeeds(1))
         .does("A node that lost its database imports the users file again when it reaches no peer.")
-        .breaks("guarantee: the users file undoes no deletion or password change"),
+        .breaks("guarantee: the users file never undoes a deletion or password change"),
     bug("lost-database-unmarked", Core(LostDatabaseUnmarked), BySeeds(1))
-        .does("A node treats a lost or damaged database as a new one, and serves with it.")
+        .does("A node treats a lost or damaged database as new and serves requests from it.")
         .breaks("guarantee: a lost database is unconfirmed"),
     bug("restored-database-unmarked", Core(RestoredDatabaseUnmarked), BySeeds(2))
         .does("A restored node serves the state of its backup while its peers are down.")
@@ -97,7 +97,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("Values that were replaced stay in the digest.")
         .breaks("design: digests and scrub"),
     bug("your-incarnation-ignored", Core(YourIncarnationIgnored), BySeeds(134))
-        .does("A node accepts data that was meant for its former incarnation.")
+        .does("A node accepts data that was meant for its previous incarnation.")
         .breaks("protocol: incarnations"),
     bug("presumed-is-said", Core(PresumedIsSaid), BySeeds(0))
         .does("Changes that a peer is only presumed to have count as acknowledged.")
@@ -142,10 +142,10 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("A retired key is removed immediately, before its last token expires.")
         .breaks("design: tokens and keys"),
     bug("sign-before-publish", Core(SignBeforePublish), BySeeds(1))
-        .does("A new key signs before caches have had time to fetch it.")
+        .does("A new key is used for signing before caches have had time to fetch it.")
         .breaks("design: tokens and keys"),
     bug("retired-key-revived", Core(RetiredKeyRevived), ByPlan(plan!("regressions/restored-disk-with-retired-key")))
-        .does("The keys on a restored disk sign again, even if they have since been retired.")
+        .does("Keys on a restored disk are used for signing again, even if they were retired.")
         .breaks("guarantee: a restore never reactivates a retired key"),
     bug("skew-forgotten", Core(SkewForgotten), BySeeds(21))
         .does("A token is rejected if its issuer's clock is ahead.")
@@ -196,10 +196,10 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("The issuing node grants a code to every redemption that claims it.")
         .breaks("guarantee: a code without PKCE is redeemed at most once"),
     bug("unknown-code-granted", Core(UnknownCodeGranted), BySeeds(13))
-        .does("A restarted node grants the codes that it no longer remembers.")
+        .does("A restarted node grants claims for codes that it has no record of.")
         .breaks("guarantee: a code without PKCE is redeemed at most once"),
     bug("unreachable-issuer-grants", Core(UnreachableIssuerGrants), BySeeds(53))
-        .does("A node redeems a code although its issuing node did not answer.")
+        .does("A node redeems a code although its issuing node did not respond.")
         .breaks("guarantee: a code without PKCE is redeemed at most once"),
     bug("issuer-skips-claim", Core(IssuerSkipsClaim), BySeeds(13))
         .does("The issuing node redeems its own codes without consulting its open codes.")
@@ -208,10 +208,10 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("A peer counts toward a majority as soon as a reply with the redemption is sent to it.")
         .breaks("guarantee: a code without PKCE is redeemed at most once"),
     bug("repeated-claim-rejected", Core(RepeatedClaimRejected), ByPlan(plan!("regressions/lost-claim-answer")))
-        .does("A claim that is repeated after a lost answer counts as a second redemption.")
+        .does("A claim that is retried after a lost response counts as a second redemption.")
         .breaks("guarantee: a valid code is not rejected as invalid"),
     bug("arbiter-capability-ignored", Core(ArbiterCapabilityIgnored), BySeeds(433))
-        .does("A node arbitrates its own codes although an older member cannot open them.")
+        .does("A node arbitrates its own codes although an older member cannot decrypt them.")
         .breaks("guarantee: a valid code is not rejected as invalid"),
     bug("two-nodes-use-majority", Core(TwoNodesUseMajority), BySeeds(33))
         .does("In a two-node cluster, codes without PKCE require both nodes.")
@@ -245,7 +245,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .breaks("guarantee: re-enabling a user does not reinstate credentials"),
     bug("link-outlives-role", Core(LinkOutlivesRole), BySeeds(35))
         .does("A link works again when its creator regains their role.")
-        .breaks("guarantee: a link ends with its creator's role"),
+        .breaks("guarantee: a link is revoked when its creator loses their role"),
     bug("link-outlives-address", Core(LinkOutlivesAddress), BySeeds(55))
         .does("An emailed link still works after the email address has changed.")
         .breaks("guarantee: an emailed link is valid only for its email address"),
@@ -256,7 +256,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("A link and a second factor start a full session without consuming the link.")
         .breaks("guarantee: a link is single-use"),
     bug("new-address-stays-verified", Core(NewAddressStaysVerified), BySeeds(115))
-        .does("A changed email address inherits the verification of the former one.")
+        .does("A new email address inherits the previous address's verified status.")
         .breaks("guarantee: reset links go only to a verified address"),
     bug("later-password-wins", Core(LaterPasswordWins), BySeeds(35))
         .does("When two passwords are set concurrently, the later one works.")
@@ -268,8 +268,8 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("A factor that is written concurrently with a reset stays valid.")
         .breaks("guarantee: the safer value wins"),
     bug("introspector-rule-unread", Core(IntrospectorRuleUnread), BySeeds(45))
-        .does("An app finds a token active although its user may not use that app.")
-        .breaks("guarantee: introspection accepts no token of a denied user"),
+        .does("Introspection reports a token as active to an app that its user cannot access.")
+        .breaks("guarantee: introspection rejects a denied user's tokens"),
     bug("new-password-ends-nothing", Core(NewPasswordEndsNothing), BySeeds(31))
         .does("Setting a new password does not revoke the user's sessions, tokens or the link that was used.")
         .breaks("guarantee: a link sets a password at most once"),
@@ -283,7 +283,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("The admin API lets the help desk reset a user's second factors.")
         .breaks("guarantee: the help desk can only view users and create links"),
     bug("console-deny-all-allows-all", Core(ConsoleDenyAllAllowsAll), ByTurmoilSeeds(35))
-        .does("Closing an app to all users in the console opens it to all users.")
+        .does("Denying all users access to an app in the console allows all users instead.")
         .breaks("guarantee: an app's access rule is enforced"),
     bug("second-factor-unasked", Core(SecondFactorUnasked), BySeeds(65))
         .does("The second factor is never required.")
@@ -334,7 +334,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("Members pin a node that was never invited.")
         .breaks("guarantee: messages from unknown nodes have no effect"),
     bug("panic-in-task", Planted::PanicInTask, ByTurmoilSeeds(0))
-        .does("A detached task of a node panics, which the runtime hides.")
+        .does("A node's detached task panics, and the runtime hides the panic.")
         .breaks("guarantee: a node never panics"),
     bug("digest-of-keys-alone", Core(DigestOfKeysAlone), BySeeds(3))
         .does("The digest covers the live keys, but not their values.")
@@ -344,7 +344,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .breaks("design: tokens and keys"),
     bug("wrapping-key-retired-early", Core(WrappingKeyRetiredEarly), BySeeds(165))
         .does("A replaced wrapping key is retired when its sessions have expired, although refresh tokens need it.")
-        .breaks("guarantee: rotating the wrapping key invalidates no credential"),
+        .breaks("guarantee: rotating the wrapping key does not invalidate credentials"),
     bug("wrapping-unannounced", Core(WrappingKeyUnannounced), BySeeds(0))
         .does("A fetched wrapping key is never listed in the node's record.")
         .breaks("design: tokens and keys"),
@@ -367,7 +367,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("A node keeps waiting for a delta that it no longer needs, and does not notify the sender.")
         .breaks("protocol: deltas"),
     bug("cuts-share-a-number", Core(CutsShareANumber), ByPlan(plan!("regressions/two-cuts-of-one-number")))
-        .does("Two deltas from one view for different vectors of a peer get the same number.")
+        .does("Two deltas built from one view for different peer vectors get the same number.")
         .breaks("protocol: deltas"),
     bug(
         "later-incarnation-unheard",
@@ -440,7 +440,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("Consent given on a node that had not yet received its revocation stays valid.")
         .breaks("guarantee: revoked consent is never reinstated"),
     bug("wait-timeout-ignored", Core(WaitTimeoutIgnored), ByTurmoilSeeds(1))
-        .does("A change that revokes access waits for peers for 200 ms, whatever timeout the caller gives.")
+        .does("A change that revokes access waits 200 ms for peers, regardless of the caller's timeout.")
         .breaks("manual: a write waits for peers until its timeout"),
     bug("ready-while-refused", Core(ReadyWhileRefused), ByTurmoilSeeds(0))
         .does("A node that every peer rejects reports itself as ready.")

@@ -121,7 +121,7 @@ fn syntax(text: &str, offset: usize, message: String) -> String {
     let cause = text[start..].lines().next().unwrap_or_default().chars().find_map(|c| match c {
         '\u{2018}'..='\u{201f}' | '«' | '»' => Some((c, "a typographic quote; replace it with \"")),
         '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' => Some((c, "an invisible character; delete it")),
-        _ if c.is_whitespace() && !c.is_ascii() => Some((c, "a special space; replace it with a plain one")),
+        _ if c.is_whitespace() && !c.is_ascii() => Some((c, "a non-ASCII space; replace it with a regular space")),
         _ => None,
     });
     match cause {

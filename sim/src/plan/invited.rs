@@ -21,7 +21,7 @@ pub(super) fn invited(chance: Chance, nodes: u64) -> Vec<Step> {
     let add = |user: &str, password: Option<&str>, admin| {
         AddUser { user: user.into(), password: password.map(Into::into), admin }.into()
     };
-    let (password, name) = ("ben's own".to_owned(), Some(MAKERS.to_owned()));
+    let (password, name) = ("ben's password".to_owned(), Some(MAKERS.to_owned()));
     let mut steps = vec![
         step(FIRST_MS, chance.at(1).below(nodes), add(OWNER, None, false)),
         step(FIRST_MS, chance.at(2).below(nodes), add(MAKER, Some(&password), true)),
@@ -71,14 +71,14 @@ fn link(draw: Chance, number: u64, nodes: u64) -> Vec<Step> {
         UseLink { link, password, name, factor }.into()
     };
     let first = on(5);
-    steps.push(step(at_ms + 800, first, by("a password of mia", Some(&own), draw.at(6).permille(500))));
+    steps.push(step(at_ms + 800, first, by("mia's password", Some(&own), draw.at(6).permille(500))));
     if draw.at(7).permille(350) {
         let split = Partition { groups: groups(draw.at(8), nodes), lasts: Some(Span::of_ms(1000)) };
         steps.extend(draw.at(9).permille(600).then(|| step(at_ms + 600, 0, split.into())));
         let other = (first + 1 + draw.at(20).below(nodes - 1)) % nodes;
-        steps.push(step(at_ms + 800, other, by("a password of a thief", None, false)));
+        steps.push(step(at_ms + 800, other, by("attacker's password", None, false)));
     }
-    steps.extend(draw.at(21).permille(300).then(|| step(at_ms + 1900, on(22), by("a late password", None, false))));
+    steps.extend(draw.at(21).permille(300).then(|| step(at_ms + 1900, on(22), by("late password", None, false))));
     let (code, client) = (format!("h{number}"), "app".to_owned());
     if draw.at(23).permille(300) {
         let authorize = Authorize { code: code.clone(), client, session: own.clone(), allows: true, offline: true };

@@ -20,7 +20,7 @@ pub fn weather(plan: &Plan) -> Vec<String> {
         lines.push(format!("clocks: {}", clocks.join(", ")));
     }
     if !plan.heals.is_empty() {
-        lines.push(format!("nodes that heal: {}", plan.heals.join(" ")));
+        lines.push(format!("nodes that recover: {}", plan.heals.join(" ")));
     }
     let secret = match plan.link {
         Link::None => return lines,

@@ -36,7 +36,7 @@ pub trait Machine: Sized {
 }
 
 /// Something that happens to a machine.
-#[allow(missing_docs, reason = "the description of each event tells what its fields are")]
+#[allow(missing_docs, reason = "each event's description documents its fields")]
 pub enum Event<M: Machine> {
     /// The process began.
     Begins,
@@ -51,7 +51,7 @@ pub enum Event<M: Machine> {
 }
 
 /// An action that a machine asks for.
-#[allow(missing_docs, reason = "the description of each effect tells what its fields are")]
+#[allow(missing_docs, reason = "each effect's description documents its fields")]
 pub enum Effect<M: Machine> {
     /// Sends a message to the node with this index.
     Send { to: usize, message: M::Message },

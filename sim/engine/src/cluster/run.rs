@@ -279,7 +279,7 @@ impl<S: System> Run<'_, S> {
             return self.fail(
                 "world",
                 Some(node),
-                "the node handles events in an endless loop while no time passes".into(),
+                "the node is stuck in an event loop without advancing time".into(),
             );
         }
         self.counts.events += 1;

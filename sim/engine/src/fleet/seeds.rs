@@ -63,7 +63,7 @@ impl FromStr for Seeds {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Seeds, String> {
-        let range = "a range of seeds is written A..B, as in 0..1000, and does not include B";
+        let range = "expected a seed range A..B (excluding B), such as 0..1000";
         let (first, end) = text.split_once("..").ok_or_else(|| format!("{text:?} has no `..`: {range}"))?;
         let seed =
             |part: &str| part.parse().map_err(|_| format!("{part:?} is not an unsigned 64-bit integer: {range}"));

@@ -38,7 +38,10 @@ fn write(text: &mut String, head: &Head, failed: &[Failed], sum: &Sum) -> fmt::R
     if !sum.steps.is_empty() {
         let StepTotals { total, missing_target, missing_target_permille } = sum.steps;
         let percent = missing_target_permille as f64 / 10.0;
-        writeln!(text, "  {missing_target} of {total} steps ({percent:.1}%) were skipped for a missing target")?;
+        writeln!(
+            text,
+            "  {missing_target} of {total} steps ({percent:.1}%) were skipped because of a missing target"
+        )?;
     }
     let at = |share| converged_ms.permille(share).map_or("-".into(), |ms| format!("{ms} ms"));
     let (median, most, all) = (at(500), at(990), at(1000));

@@ -26,7 +26,7 @@ impl HttpNode {
         }
         ensure!(browser.cookie(SESSION) != before.as_deref(), "{}, without a new session cookie", page.summary());
         let next = self.keep_session(&browser)?.session;
-        ensure!(next.expires == session.expires, "an account change alters the session's lifetime");
+        ensure!(next.expires == session.expires, "an account change altered the session's lifetime");
         Ok(Some(page))
     }
 
@@ -106,7 +106,11 @@ impl HttpNode {
     pub(super) async fn await_listing(&self, ListSession { session, .. }: &ListSession) -> Result<()> {
         self.await_agreement().await;
         let listed = self.admin_api(Method::GET, &format!("users/{}/sessions", session.user), &Value::Null).await?;
-        ensure!(listed.text.contains(&hex(session.sid)), "a session of {} is missing from their list", session.user);
+        ensure!(
+            listed.text.contains(&hex(session.sid)),
+            "one of {}'s sessions is missing from the session list",
+            session.user
+        );
         Ok(())
     }
 
@@ -140,7 +144,7 @@ impl HttpNode {
             (None, 1) => self.press(&format!("/ui/apps/{client}/people"), &[("end", user)]).await?,
             (None, _) => self.admin_api_accepts(Method::DELETE, &format!("users/{user}/apps/{client}")).await?,
         };
-        ensure!(is_done, "the access of {client} to the account of {user} cannot be revoked");
+        ensure!(is_done, "{client}'s access to {user}'s account cannot be revoked");
         Ok(())
     }
 }

@@ -97,7 +97,7 @@ impl HttpNode {
             let Ok(added) = self.admin_api(Method::POST, "users", &body).await?.json() else { return Ok(None) };
             let view = self.gateway.view(self.index);
             let sub = view.and_then(|view| Some(view.user(&question.name)?.sub)).context("a new user is missing")?;
-            ensure!(added["sub"] == sub.to_string(), "the admin API returns a wrong sub for a new user");
+            ensure!(added["sub"] == sub.to_string(), "the admin API returned the wrong sub for a new user");
             Ok(Some(sub))
         };
         self.answer(question, send).await
@@ -169,7 +169,7 @@ impl HttpNode {
         match page.next().filter(|_| !page.confirms_change()) {
             Some(confirmation) => self.save(&confirmation, &[]).await,
             None if group == ADMINS && page.confirms_change() => {
-                bail!("a user's administrator role changes without confirmation")
+                bail!("a user's administrator role was changed without confirmation")
             }
             None => Ok(page.confirms_change()),
         }
@@ -255,7 +255,10 @@ impl HttpNode {
         let Ok(client) = self.admin_api(Method::GET, &path, &Value::Null).await?.json() else { return Ok(false) };
         let page = format!("/ui/apps/{id}/delete");
         let unconfirmed = self.one_of(&["", "another app"]);
-        ensure!(!self.save(&page, &[("sure", unconfirmed)]).await?, "{id} is deleted without typing its name");
+        ensure!(
+            !self.save(&page, &[("sure", unconfirmed)]).await?,
+            "{id} was deleted although its name was not entered as confirmation"
+        );
         self.save(&page, &[("sure", &text_in(&client, "client_name")?)]).await
     }
 

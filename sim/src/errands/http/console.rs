@@ -41,13 +41,13 @@ impl HttpNode {
         let secret = client_secret(&connected).ok();
         ensure!(
             secret.is_some() == matches!(kind, "web" | "service"),
-            "an app of the kind {kind} has the wrong secret"
+            "a client secret is missing or unexpected for an app of type {kind}"
         );
-        self.fill_in("/ui/apps/new?recipe=none", &fields).await?.expect(400).context("the app already exists")?;
+        self.fill_in("/ui/apps/new?recipe=none", &fields).await?.expect(400).context("creating a duplicate app")?;
         if let Some(secret) = secret {
             let request = Request { authorization: Some(basic(name, &secret)), ..Request::default() };
             let token = self.post_as_app("/token", &request.with("grant_type", "client_credentials")).await?;
-            ensure!(token.is_success() == (kind == "service"), "{} for an app of the kind {kind}", token.summary());
+            ensure!(token.is_success() == (kind == "service"), "{} for an app of type {kind}", token.summary());
             let settings = self.browse(&mut self.console_browser().await?, get(&format!("{page}/settings"))).await?;
             ensure!(!settings.text.contains(&secret), "the console shows a client secret a second time");
         }
@@ -70,7 +70,7 @@ impl HttpNode {
             self.press(&format!("{page}/use"), &[("for", if group.is_empty() { "all" } else { "former" })]).await?;
             self.expect_stored(&path, json!({ "for": rule, "second_factor": "required" })).await?;
             let empty = self.fill_in(&format!("{page}/access"), &[("who", "groups"), ("groups", "")]).await?;
-            empty.expect(400).context("an app is restricted to an empty list of groups")?;
+            empty.expect(400).context("restricting an app to an empty list of groups")?;
         }
         Ok(())
     }
@@ -88,7 +88,7 @@ impl HttpNode {
             self.fill_in(page, &[("scope", scope)]).await?;
             let stored = self.admin_api(Method::GET, path, &Value::Null).await?.json()?;
             let has_scope = stored["scope"].as_str().is_some_and(|scopes| scopes.contains("write"));
-            ensure!(has_scope == is_allowed, "the console does not store an app's scopes as they were ticked");
+            ensure!(has_scope == is_allowed, "the console did not store the scopes selected for an app");
         }
         Ok(())
     }

@@ -91,7 +91,7 @@ impl Journey<'_> {
         ensure!(parameter(&denied, "error").as_deref() == Some("access_denied"), "denying consent has no effect");
         let page = self.authorize(&request).await?;
         let unanswered = self.answer_consent(&page, "").await?;
-        ensure!(unanswered.leads_to(CONSENT), "a consent form without an answer counts as an answer");
+        ensure!(unanswered.leads_to(CONSENT), "a consent form was accepted without an allow or deny decision");
         let allowed = self.answer_consent(&unanswered, "allow").await?;
         let code = parameter(&allowed, "code").with_context(|| format!("{}, without a code", allowed.summary()))?;
         ensure!(
@@ -111,11 +111,14 @@ impl Journey<'_> {
     async fn vary_request(&mut self) -> Result<()> {
         let request = self.request.clone();
         let posted = self.authorize(&request.with("response_mode", "form_post")).await?;
-        ensure!(!posted.form(BACK)?.get("code").is_empty(), "the form for the app has no code");
+        ensure!(!posted.form(BACK)?.get("code").is_empty(), "the form posted to the app contains no code");
         let pushed = self.node.post_as_app("/par", &self.as_app(request.clone())).await?.expect(201)?.json()?;
         let by_reference =
             Request::default().with("client_id", &self.name).with("request_uri", text_in(&pushed, "request_uri")?);
-        ensure!(parameter(&self.authorize(&by_reference).await?, "code").is_some(), "a pushed request gets no code");
+        ensure!(
+            parameter(&self.authorize(&by_reference).await?, "code").is_some(),
+            "no code was issued for a pushed request"
+        );
         for path in ["/authorize", SIGN_IN, CONSENT] {
             let address = format!("https://evil.example/{MARKUP}");
             self.open(&format!("{path}?{}", request.with("redirect_uri", address).query())).await?.expect(400)?;
@@ -137,17 +140,17 @@ impl Journey<'_> {
         if node.once_in(2) {
             asked = self.open(&format!("/ui/sign-out?{}", request.query())).await?.expect(200)?;
         }
-        ensure!(before.session(&node.probe()).is_some(), "a link signs the user out without confirmation");
+        ensure!(before.session(&node.probe()).is_some(), "following a link signed the user out without confirmation");
         if node.once_in(2) {
             let page = node.submit(&mut self.browser, &asked, "/ui/sign-out", &[]).await?;
-            ensure!(!page.text.contains("href=\"https://evil"), "the page after signing out links to another site");
+            ensure!(!page.text.contains("href=\"https://evil"), "the signed-out page links to another site");
         } else {
             let page =
                 self.open(&format!("/ui/sign-out?{}", request.with("id_token_hint", id_token).query())).await?;
             ensure!(page.leads_to(BYE), "{}, expected the app", page.summary());
         }
-        ensure!(before.session(&node.probe()).is_none(), "a session outlives its sign-out");
-        ensure!(self.browser.cookie(SESSION).is_none(), "the browser keeps its session cookie after signing out");
+        ensure!(before.session(&node.probe()).is_none(), "the session is still valid after sign-out");
+        ensure!(self.browser.cookie(SESSION).is_none(), "the session cookie was not cleared on sign-out");
         Ok(())
     }
 
@@ -182,13 +185,13 @@ impl Journey<'_> {
         node.new_session(&self.browser)?;
         self.browser = self.browser.clone().without(SESSION);
         let page = node.enter_password(&mut self.browser, "", (&self.name, OWN_PASSWORD)).await?;
-        ensure!(page.leads_to(SECOND_STEP), "a trusted browser opens the account page without the second factor");
+        ensure!(page.leads_to(SECOND_STEP), "a trusted browser skipped the second factor for the account page");
         let mut script = Browser::script().with_cookie(TRUSTED, self.browser.cookie(TRUSTED).unwrap_or_default());
         node.enter_password(&mut script, "", (&self.name, OWN_PASSWORD)).await?.expect(401)?;
         let body = json!({ "username": self.name, "password": OWN_PASSWORD });
         node.browse(&mut script, with_json(Method::POST, "/api/login", &body)).await?.expect(401)?;
         let page = self.authorize(&request).await?;
-        self.enter_password(&page).await?.expect(200).context("a trusted browser signs in for an app")?;
+        self.enter_password(&page).await?.expect(200).context("signing in to an app from a trusted browser")?;
         node.admin_api(Method::PUT, &format!("users/{}/groups/{ADMINS}", self.name), &Value::Null).await?.json()?;
         let secret = format!("/apps/{}/secret", self.name);
         let page = node.browse(&mut self.browser, post_form(&format!("/ui{secret}"), &[])).await?;

@@ -40,7 +40,10 @@ impl HttpNode {
 
     async fn guess_wrong(&self, browser: &Browser, user: &str, times: usize) -> Result<()> {
         for _ in 0..times {
-            ensure!(!self.try_password(browser, user, "a guess").await?, "{user} signs in with a wrong password");
+            ensure!(
+                !self.try_password(browser, user, "a guess").await?,
+                "{user} signed in with an incorrect password"
+            );
         }
         Ok(())
     }
@@ -56,12 +59,18 @@ impl HttpNode {
         for _ in 0..2 {
             ensure!(
                 self.try_password(&unknown[0], user, OWN_PASSWORD).await?,
-                "nine wrong passwords lock a user out"
+                "a user was locked out after only nine incorrect passwords"
             );
         }
         self.guess_wrong(&unknown[0], user, 1).await?;
-        ensure!(self.try_password(&known, user, OWN_PASSWORD).await?, "guesses elsewhere lock out a known browser");
-        ensure!(self.try_password(&unknown[0], HELP_DESK, OWN_PASSWORD).await?, "guesses lock out another user");
+        ensure!(
+            self.try_password(&known, user, OWN_PASSWORD).await?,
+            "failed attempts from other browsers locked out a known browser"
+        );
+        ensure!(
+            self.try_password(&unknown[0], HELP_DESK, OWN_PASSWORD).await?,
+            "failed attempts for one user locked out another user"
+        );
         self.gateway.sleep(self.one_of(&[0, 1000])).await;
         for browser in &unknown {
             ensure!(
@@ -70,7 +79,10 @@ impl HttpNode {
             );
         }
         self.guess_wrong(&known, user, GUESSES).await?;
-        ensure!(!self.try_password(&known, user, OWN_PASSWORD).await?, "a known browser may guess without limit");
+        ensure!(
+            !self.try_password(&known, user, OWN_PASSWORD).await?,
+            "password attempts from a known browser are not rate limited"
+        );
         Ok(())
     }
 
@@ -94,7 +106,7 @@ impl HttpNode {
                 }
                 _ => self.browse(&mut browser, post_form(SECOND_STEP, &[("code", "no code")])).await?,
             };
-            ensure!(!page.is_success(), "{user} signs in with a wrong code");
+            ensure!(!page.is_success(), "{user} signed in with an incorrect code");
         }
         self.browse(&mut browser, post_form(SECOND_STEP, &[("code", &codes[0]), ("recovers", "on")])).await?;
         ensure!(browser.cookie(SESSION).is_none(), "a code is still checked after ten failed attempts");
@@ -108,9 +120,9 @@ impl HttpNode {
             self.browse(&mut browser.clone(), request).await.map(|page| page.status == 200)
         };
         for _ in 1..GUESSES {
-            ensure!(!is_found("BCDF-GHJK").await?, "a wrong user code finds a device");
+            ensure!(!is_found("BCDF-GHJK").await?, "an incorrect user code matched a device");
         }
-        ensure!(is_found(code).await?, "nine wrong user codes lock a user out");
+        ensure!(is_found(code).await?, "a user was locked out after only nine incorrect user codes");
         is_found(MARKUP).await?;
         ensure!(!is_found(code).await?, "a user code is still checked after ten failed attempts");
         Ok(())

@@ -27,7 +27,11 @@ impl HttpNode {
     async fn links_mailed_to(&self, user: &str) -> Result<Vec<String>> {
         self.gateway.sleep(DELIVERY_MS).await;
         let link = |mail: &Arc<Message>| {
-            ensure!(mail.to == format!("{user}@example.org"), "a link for {user} is emailed to {}", mail.to);
+            ensure!(
+                mail.to == format!("{user}@example.org"),
+                "a link for {user} was emailed to the wrong address: {}",
+                mail.to
+            );
             ensure!(!mail.html.contains("<evil"), "an email contains unescaped input");
             link_in(&mail.text).context("an email has no link to the issuer")
         };
@@ -36,9 +40,12 @@ impl HttpNode {
 
     /// Sets a password by a link. Opening the link must not use it up, and setting the password must.
     async fn use_once(&self, user: &str, link: &str) -> Result<()> {
-        let (mut browser, password) = (Browser::default(), "a password from a link");
+        let (mut browser, password) = (Browser::default(), "password set via link");
         self.open_link(&mut Browser::default(), link).await?.expect(200)?;
-        ensure!(!self.set_password_by_link(&mut browser, link, "too short").await?, "a link sets a short password");
+        ensure!(
+            !self.set_password_by_link(&mut browser, link, "too short").await?,
+            "a link accepted a short password"
+        );
         ensure!(self.set_password_by_link(&mut browser, link, password).await?, "a valid emailed link is rejected");
         self.open_link(&mut Browser::default(), link).await?.expect(410).context("reusing a link")?;
         self.sign_in_as(self.any_client(), user, password).await.map(drop)
@@ -56,9 +63,9 @@ impl HttpNode {
         }
         let page = self.browse(&mut browser, post_form(&paths(user)[self.below(3)], &[])).await?;
         ensure!(page.is_success(), "a valid request is rejected: {}", page.summary());
-        ensure!(link_in(&page.text).is_none(), "the help desk sees a link that should only be emailed");
+        ensure!(link_in(&page.text).is_none(), "the help desk was shown a link that should only be emailed");
         let links = self.links_mailed_to(user).await?;
-        ensure!(links.len() == 1, "a help desk request sends {} emails, expected 1", links.len());
+        ensure!(links.len() == 1, "a help desk request sent {} emails, expected 1", links.len());
         self.use_once(user, &links[0]).await
     }
 
@@ -70,7 +77,7 @@ impl HttpNode {
             anyhow::Ok(page.text.replace(typed, ""))
         };
         let for_unknown = ask("unknown-user").await?;
-        ensure!(ask(USER).await? == for_unknown, "the page for forgotten passwords reveals an administrator");
+        ensure!(ask(USER).await? == for_unknown, "the forgot-password page reveals that a user is an administrator");
         ensure!(
             self.links_mailed_to(user).await?.is_empty(),
             "a link is emailed to a user for whom none was requested"
@@ -78,10 +85,10 @@ impl HttpNode {
         for _ in 0..=REMINDERS {
             let spellings = [user.to_owned(), user.to_uppercase(), format!("{user}@example.org")];
             let page = ask(&spellings[self.below(spellings.len())]).await?;
-            ensure!(page == for_unknown, "the page for forgotten passwords reveals that a user exists");
+            ensure!(page == for_unknown, "the forgot-password page reveals that a user exists");
         }
         let links = self.links_mailed_to(user).await?;
-        ensure!(links.len() == REMINDERS, "four password reset requests send {} emails", links.len());
+        ensure!(links.len() == REMINDERS, "four password reset requests resulted in {} emails", links.len());
         self.use_once(user, &links[self.below(REMINDERS)]).await
     }
 }

@@ -104,14 +104,14 @@ impl HttpNode {
         if page.status != 200 {
             return Ok(false);
         }
-        ensure!(page.form(action)?.get("client") == question.client, "the device page names another app");
+        ensure!(page.form(action)?.get("client") == question.client, "the device page shows the wrong app");
         let answer = if question.allows { "allow" } else { "deny" };
         Ok(self.submit(&mut browser, &page, action, &[("answer", answer)]).await?.status == 200)
     }
 
     pub(in crate::errands) async fn register(&self, document: &Value, permit: &str) -> Result<Value> {
         let request = with_json(Method::POST, "/register", document);
-        ensure!(!self.send(request.clone()).await?.is_success(), "an app registers itself without a token");
+        ensure!(!self.send(request.clone()).await?.is_success(), "an app was registered without a token");
         self.send(bearing(request, permit)).await?.json()
     }
 
@@ -128,7 +128,11 @@ impl HttpNode {
     /// Calls `/api/login` or `/api/refresh`, and returns the refresh token of the response.
     pub(in crate::errands) async fn password_api(&self, path: &str, body: Value) -> Result<String> {
         let page = self.send(with_json(Method::POST, path, &body)).await?;
-        self.record((page.header("set-cookie").is_empty()).then_some(()).context("the password API sets a cookie"))?;
+        self.record(
+            (page.header("set-cookie").is_empty())
+                .then_some(())
+                .context("the password API unexpectedly set a cookie"),
+        )?;
         text_in(&page.json()?, "refresh")
     }
 
@@ -151,8 +155,12 @@ impl HttpNode {
             (self.probe().ask(question()).is_ok(), self.one_of(&["/api/auth/session", "/ui/account"]));
         let page = self.browse(&mut Browser::default().with_cookie(SESSION, cookie), get(path)).await?;
         let is_settled = before == self.probe().ask(question()).is_ok();
-        ensure!(!is_settled || before == (page.status == 200), "{}, unlike the core", page.summary());
-        ensure!(page.header("cache-control") == "no-store", "{}, and a cache may store it", page.summary());
+        ensure!(
+            !is_settled || before == (page.status == 200),
+            "{}, which differs from the core's decision",
+            page.summary()
+        );
+        ensure!(page.header("cache-control") == "no-store", "{}, without Cache-Control: no-store", page.summary());
         Ok(())
     }
 
@@ -175,8 +183,15 @@ impl HttpNode {
             };
         }
         let page = self.send(call).await?;
-        ensure!(page.json().ok() == probe.userinfo(&request), "{}, unlike the core", page.summary());
-        ensure!(page.is_success() || !page.header("www-authenticate").is_empty(), "userinfo sends no challenge");
+        ensure!(
+            page.json().ok() == probe.userinfo(&request),
+            "{}, which differs from the core's decision",
+            page.summary()
+        );
+        ensure!(
+            page.is_success() || !page.header("www-authenticate").is_empty(),
+            "userinfo did not return an authentication challenge"
+        );
         self.send(get(&format!("/userinfo?access_token={token}"))).await?.expect(401)?;
         let by = self.one_of(&[App::Auditor, App::Auditor, App::Stranger]);
         let request = Request::by(&probe, ledger, by, "/introspect").with("token", token);

@@ -29,7 +29,7 @@ pub(super) fn check(request: &HttpRequest, page: &Page, probe: &Probe) -> Result
     let has_secret = request.path != "/api/openapi.json" && markers.iter().any(|marker| page.text.contains(marker));
     let is_private = request.path == "/userinfo" && request.method != Method::OPTIONS;
     if has_secret || is_private || !cookies.is_empty() || page.header("location").contains("code=") {
-        ensure!(page.header("cache-control") == "no-store", "a cache may store a secret");
+        ensure!(page.header("cache-control") == "no-store", "a response that contains a secret is cacheable");
     }
     check_cors(request, page)?;
     if let Some(address) = page.next() {
@@ -59,7 +59,7 @@ pub(super) fn check_destination(address: &str) -> Result<()> {
         Some(path) => !path.starts_with(['/', '\\', '\t']),
         None => before_query.starts_with("https://") && !before_query.contains("evil"),
     };
-    ensure!(is_allowed, "the browser is sent to {before_query}, which is not registered");
+    ensure!(is_allowed, "the browser was redirected to {before_query}, which is not registered");
     Ok(())
 }
 
@@ -70,14 +70,17 @@ fn check_page(request: &HttpRequest, page: &Page) -> Result<()> {
     }
     // The page for `response_mode=form_post` is the only one whose form leads to an app.
     let posts_to_app = request.path.starts_with("/authorize?") && request.path.contains("response_mode=form_post");
-    ensure!(posts_to_app || policy.contains(&"form-action 'self'"), "the page's forms may lead to other sites");
+    ensure!(
+        posts_to_app || policy.contains(&"form-action 'self'"),
+        "the page allows forms to be submitted to other sites"
+    );
     let referrer = page.header("referrer-policy");
     ensure!(referrer == "same-origin" || posts_to_app && referrer == "strict-origin", "the Referrer-Policy is wrong");
-    ensure!(page.header("x-frame-options") == "DENY", "the page may be framed");
+    ensure!(page.header("x-frame-options") == "DENY", "the page can be embedded in a frame");
     ensure!(page.header("x-content-type-options") == "nosniff", "the page lacks X-Content-Type-Options");
     let caching = page.header("cache-control");
     let is_form_result = request.method == Method::POST || page.status >= 400;
-    ensure!(caching == "no-store" || is_form_result && caching == "private, no-cache", "a cache may store the page");
+    ensure!(caching == "no-store" || is_form_result && caching == "private, no-cache", "the page is cacheable");
     ensure!(!page.text.contains("<evil"), "the page contains unescaped input");
     Ok(())
 }

@@ -16,7 +16,7 @@ use crate::worlds::client::api::segment;
 /// The help desk member of the run.
 pub(super) const HELP_DESK: &str = "helpdesk";
 /// The password of all users that HTTP errands create for themselves.
-pub(super) const OWN_PASSWORD: &str = "a password for one errand";
+pub(super) const OWN_PASSWORD: &str = "single-operation password";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
@@ -148,7 +148,7 @@ impl Visitor<'_> {
             (role, access) if !role.may_use(access) => {
                 let page = self.send_without_effect(request).await?;
                 let is_refused = if role == Role::OtherSite { page.status == 403 } else { is_refusal(&page) };
-                ensure!(is_refused, "{}, but the role may not use this route", page.summary());
+                ensure!(is_refused, "{}, but the role is not allowed to use this route", page.summary());
                 Ok(())
             }
             // An administrator's event stream never ends.
@@ -156,13 +156,17 @@ impl Visitor<'_> {
             _ if is_read => {
                 let page = self.read(request).await?;
                 let is_served = page.status < 400 || route.path.contains("{unknown}");
-                ensure!(is_served && !is_refusal(&page), "{}, but the role may use this route", page.summary());
+                ensure!(
+                    is_served && !is_refusal(&page),
+                    "{}, but the role is allowed to use this route",
+                    page.summary()
+                );
                 Ok(())
             }
             _ if route.has_target() => {
                 let page =
                     self.send(HttpRequest { body: None, ..route.request("unknown", &self.targets.sid) }).await?;
-                ensure!(!is_refusal(&page), "{}, but the role may use this route", page.summary());
+                ensure!(!is_refusal(&page), "{}, but the role is allowed to use this route", page.summary());
                 Ok(())
             }
             _ => Ok(()),
@@ -274,7 +278,9 @@ impl HttpNode {
             Role::Anonymous | Role::ServiceToken | Role::Operator => Ok(Browser::script()),
             Role::HelpDesk => self.sign_in_as(self.any_client(), HELP_DESK, OWN_PASSWORD).await,
             Role::Administrator | Role::OtherSite => self.sign_in_as(self.any_client(), USER, PASSWORD).await,
-            Role::StaleHelpDesk | Role::StaleAdministrator => self.stale_browser(role).context("no session is stale"),
+            Role::StaleHelpDesk | Role::StaleAdministrator => {
+                self.stale_browser(role).context("no stale session is available")
+            }
             Role::User => {
                 self.add_own_user(&name, &[]).await?;
                 self.sign_in_as(self.any_client(), &name, OWN_PASSWORD).await

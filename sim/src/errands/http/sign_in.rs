@@ -48,7 +48,7 @@ impl HttpNode {
         }
         let page = self.browse(browser, get(&format!("{SIGN_IN}?{query}"))).await?;
         let stay = if browser.stays { "on" } else { "" };
-        ensure!(page.form(SIGN_IN)?.get("stay").is_empty(), "\"Stay signed in\" is ticked by default");
+        ensure!(page.form(SIGN_IN)?.get("stay").is_empty(), "\"Stay signed in\" is selected by default");
         self.submit(browser, &page, SIGN_IN, &[("username", username), ("password", password), ("stay", stay)]).await
     }
 
@@ -75,14 +75,14 @@ impl HttpNode {
             left_s.abs_diff(chosen_s) <= 2,
             "a session {choice} \"Stay signed in\" lasts {left_s} s, not {chosen_s} s"
         );
-        ensure!(browser.cookie(TICKET).is_none(), "the browser keeps its ticket after the sign-in");
+        ensure!(browser.cookie(TICKET).is_none(), "the second-factor ticket was not cleared after sign-in");
         Ok(logged_in)
     }
 
     /// Stores a browser that must have a valid session, and returns that session.
     pub(super) fn keep_session(&self, browser: &Browser) -> Result<LoggedIn> {
         let session = browser.session(&self.probe()).or_else(|| browser.link_session(&self.probe()));
-        let session = session.context("the browser gets no valid session cookie")?;
+        let session = session.context("the browser did not receive a valid session cookie")?;
         let mut browsers = self.browsers.borrow_mut();
         browsers.signed_in.insert(session.sid, browser.clone());
         browsers.latest = browser.clone();
@@ -102,13 +102,13 @@ impl HttpNode {
             .signed_in
             .get(&sid)
             .cloned()
-            .context("the operation uses a session that no browser has")
+            .context("the operation's session does not belong to any browser")
     }
 
     /// The ticket of a browser that was sent to the second-factor page.
     fn keep_ticket(&self, browser: Browser) -> Result<Ticket> {
-        ensure!(browser.cookie(SESSION).is_none(), "the browser gets a session cookie before the second factor");
-        let ticket = browser.cookie(TICKET).context("the browser gets no second-factor ticket")?.to_owned();
+        ensure!(browser.cookie(SESSION).is_none(), "a session cookie was set before the second factor was verified");
+        let ticket = browser.cookie(TICKET).context("the browser did not receive a second-factor ticket")?.to_owned();
         self.browsers.borrow_mut().half_way.insert(ticket.clone(), browser);
         Ok(Ticket(ticket.into()))
     }
@@ -125,14 +125,19 @@ impl HttpNode {
             if page.leads_to(SECOND_STEP) {
                 return Ok(Some(Passed::Half(self.keep_ticket(browser)?)));
             }
-            ensure!(page.is_success() || browser.cookie(SESSION).is_none(), "a failed sign-in sets a session cookie");
+            ensure!(
+                page.is_success() || browser.cookie(SESSION).is_none(),
+                "a session cookie was set after a failed sign-in"
+            );
             page.is_success().then(|| self.new_session(&browser).map(Passed::In)).transpose()
         };
         self.answer(question, send).await
     }
 
     pub(super) async fn show_second_factor(&self, question: &ShowSecondFactor) -> AnswerOf<ShowSecondFactor> {
-        let FactorProof::Code(code) = &question.proof else { bail!("a trusted browser has no form of its own") };
+        let FactorProof::Code(code) = &question.proof else {
+            bail!("a trusted-browser proof cannot be submitted through a form")
+        };
         let known = self.browsers.borrow_mut().half_way.remove(question.ticket.as_str());
         let mut browser = known.unwrap_or_else(|| Browser::default().with_cookie(TICKET, &question.ticket));
         let send = async {
@@ -149,12 +154,12 @@ impl HttpNode {
             if browser.cookie(LINK).is_some() {
                 ensure!(
                     browser.cookie(TRUSTED).is_none(),
-                    "a link marks a browser as trusted before the link is consumed"
+                    "a browser was marked as trusted before the link was consumed"
                 );
                 self.browse(&mut browser.clone(), get("/api/auth/session")).await?.expect(401)?;
             } else {
                 let is_trusted = browser.cookie(TRUSTED).is_some();
-                ensure!(is_trusted != trust.is_empty(), "\"Don't ask again\" is not respected");
+                ensure!(is_trusted != trust.is_empty(), "\"Don't ask again\" was ignored");
             }
             self.new_session(&browser).map(Some)
         };
@@ -205,7 +210,7 @@ impl HttpNode {
         } else {
             self.browse(&mut browser, post_form("/ui/sign-out", &[])).await?.expect(200)?;
         }
-        ensure!(browser.cookie(SESSION).is_none(), "the browser keeps its session cookie after signing out");
+        ensure!(browser.cookie(SESSION).is_none(), "the session cookie was not cleared on sign-out");
         Ok(true)
     }
 
@@ -246,7 +251,7 @@ impl HttpNode {
         if !page.leads_to("/ui/account") && !page.leads_to("/ui/my-apps") {
             return Ok(false);
         }
-        ensure!(browser.cookie(LINK).is_none(), "the browser keeps the cookie of a used link");
+        ensure!(browser.cookie(LINK).is_none(), "the link cookie was not cleared after the link was used");
         self.new_session(browser).map(|_| true)
     }
 }

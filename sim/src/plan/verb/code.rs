@@ -74,7 +74,7 @@ async fn authorize(replica: Asker, (client, session, how): (Client, Session, Aut
         Authorization::Post { .. } => bail!("the response is a form post instead of a redirect"),
         Authorization::SignIn { .. } => bail!("sign-in is required"),
         Authorization::Consent(_) => bail!("the app requires the user's consent"),
-        Authorization::Barred(turned) => bail!("the user may not use the app: {}", turned.why.name()),
+        Authorization::Barred(turned) => bail!("the user does not have access to the app: {}", turned.why.name()),
         Authorization::Broken { problem, .. } | Authorization::NotNow(problem) => bail!("{problem}"),
     }
 }
@@ -136,7 +136,7 @@ impl Describe for Refresh {
     fn action(&self) -> Action<'_> {
         let who = if self.stolen { " as an attacker" } else { "" };
         let lost = if self.lost { ", and lose the response" } else { "" };
-        Action::new(format!("refresh the tokens of code {}{who}{lost}", self.code)).needs("code", &self.code)
+        Action::new(format!("refresh the tokens from code {}{who}{lost}", self.code)).needs("code", &self.code)
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {

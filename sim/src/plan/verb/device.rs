@@ -122,7 +122,7 @@ impl Describe for AnswerDevice {
 
 impl Describe for PollDevice {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("poll for the tokens of device {}", self.device)).needs("device", &self.device)
+        Action::new(format!("poll for tokens as device {}", self.device)).needs("device", &self.device)
     }
 
     fn ask(&self, names: &Names) -> Option<Ask> {

@@ -70,7 +70,7 @@ impl Describe for LoseSecret {
     fn action(&self) -> Action<'_> {
         let what = match self.what {
             LostSecret::Absent => "restart without the link secret",
-            LostSecret::Wrong => "use a wrong link secret",
+            LostSecret::Wrong => "use an incorrect link secret",
         };
         Action::new(format!("{what}{}", lasting(self.lasts))).needs_port().acts(move |nodes, node| {
             let loss = nodes.lose_secret(node, self.what);

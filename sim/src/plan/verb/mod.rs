@@ -185,7 +185,7 @@ macro_rules! verbs {
             pub(super) fn read(key: &str, table: ValueDeserializer<'_>) -> Result<Verb, Error> {
                 match key {
                     $($key => $name::deserialize(table).map(Verb::$name),)*
-                    unknown => unreachable!("{unknown} is not among Verb::KEYS"),
+                    unknown => unreachable!("{unknown} is missing from Verb::KEYS"),
                 }
             }
 

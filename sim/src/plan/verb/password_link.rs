@@ -107,7 +107,7 @@ impl PasswordLink {
             link: self.value.clone().into(),
             user: self.user.clone(),
             session: None,
-            password: "whatever somebody likes".to_owned().into(),
+            password: "arbitrary test password".to_owned().into(),
         };
         let mut known = Known::default();
         loop {

@@ -149,7 +149,7 @@ fn ending(message: &Message) -> String {
     match message.fate {
         Fate::UnderWay => "still in flight".into(),
         Fate::Arrived { .. } if message.corrupt => "arrived corrupted".into(),
-        Fate::Arrived { .. } => "arrived without effect".into(),
+        Fate::Arrived { .. } => "arrived but had no effect".into(),
         Fate::Refused { reason, .. } => format!("rejected ({})", reason.replace('_', " ")),
         Fate::Lost(Loss::Weather) => "lost in transit".into(),
         Fate::Lost(Loss::Cut) => "dropped by a partition".into(),

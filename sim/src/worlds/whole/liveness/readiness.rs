@@ -76,13 +76,13 @@ pub(super) fn check_node(world: &WholeWorld, node: usize) -> Result<()> {
     let timeline = &world.liveness.nodes[node];
     for (reason, _) in timeline.reasons().filter(|(_, period)| period.is_active()) {
         let is_explained = has_cause(world, node, reason)
-            .with_context(|| format!("is not ready for the undocumented reason `{reason}`"))?;
-        ensure!(is_explained, "is not ready with the reason `{reason}`, which no injected fault explains");
+            .with_context(|| format!("reports not ready with the undocumented reason `{reason}`"))?;
+        ensure!(is_explained, "reports not ready (`{reason}`), which no injected fault explains");
     }
     if timeline.disk_failed.overlaps(world.at_ms) && timeline.failed_process == world.incarnation(node) {
         let incarnation = world.places[node].incarnation();
         let has_exited = incarnation.gave_up.as_ref().is_some_and(|why| !matches!(why, NodeError::Superseded));
-        ensure!(!has_exited, "exited after a failed write, and must keep validating tokens instead");
+        ensure!(!has_exited, "exited after a failed write instead of continuing to validate tokens");
     }
     if let Some(since_ms) = timeline.awaits_reboot_since_ms {
         let is_ending = timeline.down.is_active() || timeline.superseded.has_occurred();
@@ -128,14 +128,14 @@ pub(super) fn check_exchange(world: &WholeWorld, exchange: &Exchange) -> Result<
     match (route, &exchange.reply) {
         ("/readyz" | "/livez", None) => {
             let was_away = [timeline.down, timeline.boot, timeline.paused].iter().any(|it| it.overlaps(asked_ms));
-            ensure!(!exchange.timed_out || was_away, "is running, but did not answer {route}");
+            ensure!(!exchange.timed_out || was_away, "is running, but did not respond to {route}");
         }
         ("/livez", Some(reply)) => ensure!(reply.status == StatusCode::OK, "answered /livez with {}", reply.status),
         ("/readyz", Some(reply)) => check_readyz(timeline, asked_ms, reply)?,
         ("/token", Some(reply)) if reply.status.is_success() => {
             ensure!(!timeline.disk_failed.covers(asked_ms), "issued a token although its disk has failed");
             if let Some((reason, _)) = timeline.not_serving.iter().find(|(_, period)| period.covers(asked_ms)) {
-                bail!("issued a token although it is not ready with the reason `{reason}`");
+                bail!("issued a token although it is not ready (`{reason}`)");
             }
         }
         _ => {}

@@ -40,7 +40,7 @@ pub(super) fn check(world: &WholeWorld, exchange: &Exchange) -> Result<()> {
         return Ok(());
     }
     if exchange.route() == "/introspect" && has_stored_answer(world, exchange) {
-        bail!("{answer} after its disk failed, although its stored data answers the request");
+        bail!("{answer} after its disk failed, although it could have responded from stored data");
     }
     let is_explained = has_local_cause(world, exchange) || has_remote_cause(world, exchange, reply);
     ensure!(is_explained, "{answer}, which no injected fault explains");
