@@ -52,7 +52,7 @@ fn a_session_that_ends_behind_the_back_of_the_ledger_is_missed() {
     let steps = ["errand = \"sign-in\"", "end-sessions = \"jan\"", "errand = \"look\""];
     let steps = steps.map(|verb| format!("[[step]]\non = \"n1\"\ndo = {{ {verb} }}\n")).concat();
     let failure = quick::run(&plan(2, &steps)).failure.expect("the session is gone");
-    assert_eq!(failure.what, "a session of jan is rejected, although it is still valid");
+    assert_eq!(failure.what, "jan's session is rejected, although it is still valid");
 }
 
 #[test]
