@@ -118,8 +118,8 @@ fn flags_set_user_fields_and_conflict_with_the_same_field() {
     let fields = ["email", "name", "nickname", "given_name", "family_name"].map(|name| eva[name].as_str());
     assert_eq!(fields, ["eva@example.org", "Eva", "e", "Eve", "Adams"].map(Some), "{eva}");
     assert_eq!(eva["email_verified"], true, "{eva}");
-    run("user invite bob --email bob@example.org");
-    assert_eq!(run("user get bob")["email"], "bob@example.org");
+    run("user invite tom --email tom@example.org");
+    assert_eq!(run("user get tom")["email"], "tom@example.org");
 
     let both = solo.runs(&["user", "set", "eva", "email=a@example.org", "--email", "b@example.org"], "");
     assert_eq!(both.status.code(), Some(2), "{}", stderr(&both));

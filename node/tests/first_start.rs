@@ -173,7 +173,7 @@ async fn a_link_makes_a_node_on_the_same_port() {
             "another user name",
         ),
         ([("address", &address), ("name", "admin"), ("password", "short"), ("again", "short")], "At least"),
-        ([("address", &address), ("name", "admin"), ("password", PASSWORD), ("again", "other")], "differ"),
+        ([("address", &address), ("name", "admin"), ("password", PASSWORD), ("again", "other")], "do not match"),
     ];
     for (fields, why) in wrong {
         let page = said(&place.fill_in(&token, &fields).await.expect(400));

@@ -134,7 +134,7 @@ fn a_certificate_that_cannot_serve_names_its_mend() {
     let pfx = [&[0x30, 0x82, 0x0a, 0x00, 0x02, 0x01, 0x03][..], &[0; 20]].concat();
     let cases: [(&[u8], &[u8], &str); 9] = [
         (own, other.key.as_bytes(), "does not match any certificate in"),
-        (own, encrypted.as_bytes(), "is encrypted with a passphrase: `openssl pkey"),
+        (own, encrypted.as_bytes(), "is encrypted with a passphrase: decrypt it with `openssl pkey"),
         (own, own, "contains a certificate but no private key"),
         (key, key, "contains a private key but no PEM certificate"),
         (&pfx, key, "is a PFX (PKCS#12) file, but PEM is required: convert it with `openssl pkcs12"),

@@ -111,9 +111,9 @@ async fn a_way_back_that_was_taken_is_kept_once_more() {
 #[tokio::test]
 async fn what_cannot_be_brought_up_stays_as_it_is() {
     let damage: [(&str, &str); 3] = [
-        ("UPDATE cells SET value = (SELECT value FROM cells LIMIT 1)", "does not match its own digest"),
+        ("UPDATE cells SET value = (SELECT value FROM cells LIMIT 1)", "does not match its stored digest"),
         ("UPDATE records SET value = x'8301ff'", "a row of table records cannot be read"),
-        ("DELETE FROM marks", "does not match its own digest"),
+        ("DELETE FROM marks", "does not match its stored digest"),
     ];
     for (statement, reason) in damage {
         let dir = left_by(FORMER);
@@ -123,7 +123,7 @@ async fn what_cannot_be_brought_up_stays_as_it_is() {
         let problem = open(&path).await.expect_err(statement);
         assert!(!problem.is_corrupt(), "it is not moved aside");
         let said = problem.to_string();
-        assert!(said.contains(reason) && said.contains("put a backup in its place"), "{said}");
+        assert!(said.contains(reason) && said.contains("restore a backup"), "{said}");
         assert_eq!(rows(&path), before);
         assert_eq!(files(&path), ["symbolon.db"]);
     }
@@ -138,7 +138,7 @@ async fn another_program_that_reads_it_is_named() {
     let reading = connection.unchecked_transaction().expect("a transaction");
     let _: u32 = reading.query_row("SELECT count(*) FROM cells", [], |row| row.get(0)).expect("a number");
     let said = open(&path).await.expect_err("its log cannot be removed").to_string();
-    assert!(said.contains("another program has it open"), "{said}");
+    assert!(said.contains("open in another program"), "{said}");
 }
 
 /// Files may grow to 34 KiB: enough for the shared memory of SQLite, too little for the new database.
@@ -154,7 +154,7 @@ fn a_full_disk_changes_nothing() {
     let refused = command.output().expect("there is a shell");
     let said = String::from_utf8_lossy(&refused.stderr).into_owned() + &String::from_utf8_lossy(&refused.stdout);
     assert_eq!(refused.status.code(), Some(1), "{said}");
-    assert!(said.contains("stays as it is"), "{said}");
+    assert!(said.contains("was left unchanged"), "{said}");
     assert_eq!(rows(&path), before);
     assert_eq!(files(&path), ["symbolon.db"]);
 }
