@@ -142,7 +142,9 @@ fn accepted_lies_are_noticed_in_the_whole_world() {
     for (bug, scenario, check) in told {
         let member = CATALOGUE.iter().find(|member| member.name == bug).expect("the bug is in the catalogue");
         let text = std::fs::read_to_string(format!("{ROOT}/scenarios/{scenario}.toml")).expect("the file is there");
-        let plan = Plan::parse(scenario, &text).expect("the text is a plan");
+        let mut plan = Plan::parse(scenario, &text).expect("the text is a plan");
+        // An expectation without a deadline may notice the bug before the invariant does.
+        plan.acts.retain(|act| !matches!(&act.what, What::Expect(expect) if expect.within.is_none()));
         let failure = whole::run_planted(&plan, Some(member.planted)).verdict.failure;
         assert_eq!(failure.map(|failure| failure.check), Some(check), "{bug}");
     }

@@ -112,7 +112,7 @@ async fn a_way_back_that_was_taken_is_kept_once_more() {
 async fn what_cannot_be_brought_up_stays_as_it_is() {
     let damage: [(&str, &str); 3] = [
         ("UPDATE cells SET value = (SELECT value FROM cells LIMIT 1)", "does not match its stored digest"),
-        ("UPDATE records SET value = x'8301ff'", "a row of table records cannot be read"),
+        ("UPDATE records SET value = x'8301ff'", "cannot read a row of table records"),
         ("DELETE FROM marks", "does not match its stored digest"),
     ];
     for (statement, reason) in damage {
