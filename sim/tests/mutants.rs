@@ -9,7 +9,7 @@ use symbolon_engine::fleet::{named, quietly};
 use symbolon_engine::shrink::{Bound, Limit};
 use symbolon_sim::hunt::{Catch, hunt};
 use symbolon_sim::mutants::{CATALOGUE, CatalogueEntry, Noticed};
-use symbolon_sim::plan::{Plan, draw};
+use symbolon_sim::plan::{Plan, What, draw};
 use symbolon_sim::simulation::World;
 use symbolon_sim::worlds::quick::{Planted, run, run_planted};
 use symbolon_sim::worlds::whole;
