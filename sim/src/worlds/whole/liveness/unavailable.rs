@@ -10,6 +10,7 @@ use symbolon_core::ask::{Unavailable, at_once};
 use symbolon_core::oauth::{Form, Introspect, Presentation};
 
 use super::super::world::WholeWorld;
+use super::period::TOLERANCE_MS;
 use super::timeline::Timeline;
 use super::{Exchange, json};
 use crate::worlds::Stage;
@@ -23,6 +24,8 @@ const STALE: [&str; 3] = ["starting", "catching_up", "unconfirmed"];
 /// A lookup at peers may take 400 ms, and several gossip rounds. It is certain to finish in that time only if a message
 /// and a commit together take at most this long.
 const FAST_MS: u64 = 10;
+/// The times in a token are whole seconds, so samples at this interval cannot miss its period of validity.
+const SAMPLE_MS: usize = 1000;
 
 /// Checks a response with a 5xx status.
 pub(super) fn check(world: &WholeWorld, exchange: &Exchange) -> Result<()> {
@@ -74,7 +77,7 @@ fn rejects_frames(timeline: &Timeline, from_ms: u64) -> bool {
 }
 
 /// Whether the node's disk had failed during the whole introspection request, and the state from before the failure
-/// answers that request without a peer.
+/// answers that request without a peer at every instant at which the node may have handled it.
 fn has_stored_answer(world: &WholeWorld, exchange: &Exchange) -> bool {
     let (node, request) = (exchange.node, &exchange.request);
     let timeline = &world.liveness.nodes[node];
@@ -85,7 +88,12 @@ fn has_stored_answer(world: &WholeWorld, exchange: &Exchange) -> bool {
     let form = request.body.as_ref().and_then(|(_, body)| Form::parse(body).ok());
     let (Some(view), Some(form)) = (&timeline.view, form) else { return false };
     let question = Introspect::new(Presentation::new(request.authorization.as_deref(), form));
-    at_once(&question, view, world.now(node), world.crypto(node)).is_some_and(|answer| answer.is_ok())
+    // A token with an unknown signing key requires a lookup until it expires, which may happen during the request.
+    let earlier = (exchange.asked_ms.saturating_sub(TOLERANCE_MS)..world.at_ms).step_by(SAMPLE_MS);
+    earlier.chain([world.at_ms]).all(|at_ms| {
+        let now = world.places[node].clock().now(at_ms);
+        at_once(&question, view, now, world.crypto(node)).is_some_and(|answer| answer.is_ok())
+    })
 }
 
 /// Whether the state of the node itself explains a 503. The check `readiness` demands a fault for each logged reason.
