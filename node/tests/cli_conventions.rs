@@ -125,11 +125,11 @@ fn flags_set_user_fields_and_conflict_with_the_same_field() {
     assert_eq!(both.status.code(), Some(2), "{}", stderr(&both));
     assert_eq!(run("user get eva")["email"], "eva@example.org");
 
-    run("group create staff");
-    let is_member = |user: Value| user["groups"].as_array().is_some_and(|groups| groups.contains(&"staff".into()));
-    run("group add-member staff eva");
+    run("group create editors");
+    let is_member = |user: Value| user["groups"].as_array().is_some_and(|groups| groups.contains(&"editors".into()));
+    run("group add-member editors eva");
     assert!(is_member(run("user get eva")));
-    run("group remove-member staff eva");
+    run("group remove-member editors eva");
     assert!(!is_member(run("user get eva")));
     assert!(run("audit --since 24h").is_array());
     assert_eq!(run("node changed --since 1w")["complete"], true);
