@@ -307,7 +307,7 @@ fn a_mistake_outside_the_acts_is_reported_at_its_line() {
 #[test]
 fn characters_from_word_processors_are_named() {
     refused("until = \u{201c}1s\u{201d}\n", "U+201C, a typographic quote");
-    refused("until\u{a0}= \"1s\"\n", "U+00A0, a special space");
+    refused("until\u{a0}= \"1s\"\n", "U+00A0, a non-ASCII space");
 }
 
 #[test]
