@@ -521,7 +521,7 @@ pub(super) fn not_now(app: &Pages, why: &str) -> Response {
     wait(app, app.text.problem.not_now_lead(), why)
 }
 
-/// A page for somebody who can only try again later. It shows `why` as a detail for operators.
+/// The page that asks the user to try again later. It shows `why` as a detail for operators.
 fn wait(app: &Pages, lead: Words<'_>, why: &str) -> Response {
     let (site, text) = (app.site(), &app.text.problem);
     let page = ProblemPage {
