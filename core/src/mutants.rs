@@ -63,6 +63,7 @@ pub enum Mutant {
     CallerForgotten,
     PartCountsAsAnswer,
     ClockStepBackUndetected,
+    BootTimeUncorrected,
     // Frames.
     SignatureUnchecked,
     NoncesForgotten,

@@ -74,6 +74,7 @@ impl QueryParty<'_> {
         if question.len() > MAX_QUESTION_BYTES {
             return Err(Reject::Oversized);
         }
+        replay.lower_origin(self.view.booted);
         replay.check_and_insert(from.0, packet.sent, packet.nonce, self.now)?;
         Ok(Query { from, kind, question, nonce: packet.nonce })
     }

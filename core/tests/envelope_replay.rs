@@ -62,6 +62,19 @@ fn a_frame_from_before_the_origin_is_stale() {
 }
 
 #[test]
+fn lowered_origin_admits_later_frames_but_no_dropped_nonce() {
+    let mut window = ReplayWindow::new(WIDTH, NOW.after(seconds(3600)));
+    assert_eq!(window.check_and_insert(ALICE, NOW, nonce(1), NOW), Err(Reject::Stale));
+    window.lower_origin(NOW.before(seconds(10)));
+    window.lower_origin(NOW.after(seconds(60)));
+    assert_eq!(window.check_and_insert(ALICE, NOW.before(seconds(10)), nonce(2), NOW), Err(Reject::Stale));
+    assert_eq!(window.check_and_insert(ALICE, NOW, nonce(1), NOW), Ok(()));
+    window.expire(NOW.after(WIDTH + seconds(1)));
+    window.lower_origin(Wall(0));
+    assert_eq!(window.check_and_insert(ALICE, NOW, nonce(1), NOW), Err(Reject::Stale));
+}
+
+#[test]
 fn old_nonces_are_dropped_and_their_frames_stay_stale() {
     let mut window = window();
     assert_eq!(window.check_and_insert(ALICE, NOW, nonce(1), NOW), Ok(()));

@@ -2,6 +2,7 @@
 
 use symbolon_core::admin::{CreateClient, Created, PutPlain};
 use symbolon_core::ask::{Unavailable, at_once};
+use symbolon_core::fault::Reject;
 use symbolon_core::oauth::{Form, IssueToken, Presentation};
 use symbolon_core::replica::Event;
 use symbolon_core::state::{CellId, EntryId, Scope};
@@ -45,6 +46,29 @@ fn a_clock_liar_hurts_itself_alone_however_great_the_lie() {
         cluster.run_ms(5_000);
         cluster.assert_converged();
     }
+}
+
+#[test]
+fn boot_time_of_a_fast_clock_is_corrected_only_after_peers_confirm_the_clock() {
+    let mut cluster = Cluster::of(3);
+    cluster.run_ms(3_000);
+    cluster.kill(2);
+    let true_boot = cluster.now(2).wall;
+    cluster.nodes[2].skew_ms = 3_600_000;
+    cluster.boot(2).expect("its disk is intact");
+    let fast_boot = cluster.now(2).wall;
+    cluster.run_ms(5_000);
+    cluster.nodes[2].skew_ms = -60_000;
+    cluster.run_ms(60_000);
+    assert_eq!(cluster.nodes[2].view.booted, fast_boot, "no peer confirms a clock that is behind");
+    cluster.nodes[2].skew_ms = 0;
+    cluster.run_ms(120_000);
+    assert_eq!(cluster.nodes[2].view.booted, true_boot);
+    let stale = cluster.rejects(2, 0, Reject::Stale);
+    cluster.define(0, "after.the.correction");
+    cluster.run_ms(5_000);
+    assert_eq!(cluster.rejects(2, 0, Reject::Stale), stale);
+    cluster.assert_converged();
 }
 
 #[test]

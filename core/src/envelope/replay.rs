@@ -34,6 +34,12 @@ impl ReplayWindow {
         ReplayWindow { width, origin, senders: BTreeMap::new() }
     }
 
+    /// Moves the origin back to `origin`, if that is earlier: the node booted with a clock that was ahead, and now knows
+    /// its true boot time. Frames whose nonces were dropped stay stale.
+    pub fn lower_origin(&mut self, origin: Wall) {
+        self.origin = self.origin.min(origin);
+    }
+
     /// Records a frame. Call this only after the frame was verified and opened and its packet checked.
     ///
     /// # Errors
@@ -49,9 +55,9 @@ impl ReplayWindow {
         if sent.distance(now) > self.width {
             return Err(Reject::Stale);
         }
-        let seen = self.senders.entry(sender).or_insert_with(|| SenderNonces::above(self.origin));
+        let seen = self.senders.entry(sender).or_insert_with(|| SenderNonces::above(Wall(0)));
         seen.expire(now.before(self.width));
-        seen.insert(sent, nonce)
+        seen.insert(sent, nonce, self.origin)
     }
 
     /// Drops the nonces that have left the window, for all senders.
@@ -80,11 +86,12 @@ impl SenderNonces {
         }
     }
 
-    fn insert(&mut self, sent: Wall, nonce: [u8; 16]) -> Result<(), Reject> {
+    fn insert(&mut self, sent: Wall, nonce: [u8; 16], origin: Wall) -> Result<(), Reject> {
         if self.nonces.contains(&nonce) && !mutants::on(Mutant::NoncesForgotten) {
             return Err(Reject::Replayed);
         }
-        if sent < self.floor || sent == self.floor && !mutants::on(Mutant::ReplayWindowOffByOne) {
+        let floor = self.floor.max(origin);
+        if sent < floor || sent == floor && !mutants::on(Mutant::ReplayWindowOffByOne) {
             return Err(Reject::Stale);
         }
         if self.nonces.len() >= MAX_NONCES_PER_SENDER

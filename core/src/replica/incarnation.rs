@@ -32,6 +32,7 @@ const READING: Duration = Duration::from_secs(60);
 fn empty_view(config: Arc<Config>, identity: Identity, now: Now) -> View {
     View {
         read: now,
+        booted: now.wall,
         config,
         identity,
         cells: DottedStore::new(),

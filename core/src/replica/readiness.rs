@@ -217,6 +217,22 @@ impl Replica {
         if !self.clock.is_doubtful() && (was_doubtful || is_ahead) {
             self.continue_after_stamps();
         }
+        self.correct_boot_time();
+    }
+
+    /// Recomputes the boot time if the clock was ahead at boot, because frames sent before that time are rejected. Peers must
+    /// confirm the clock first: one that is behind would admit replays of frames from before the boot. An error within
+    /// `max_clock_drift` passes by itself.
+    fn correct_boot_time(&mut self) {
+        let booted = self.clock.wall().before(self.clock.tick().since(self.clock.woke()));
+        let head = self.journal.head();
+        if booted.after(head.config.gossip.max_clock_drift) >= head.booted || mutants::on(Mutant::BootTimeUncorrected)
+        {
+            return;
+        }
+        if !self.clock.is_doubtful() && !self.gossip.peers.is_empty() && is_confirmed(&self.gossip) {
+            self.journal.correct_boot_time(booted, self.clock.now());
+        }
     }
 
     /// Purges the expiring entries that have expired by every clock within `max_clock_drift`, in whole epochs, so that all nodes purge the

@@ -109,6 +109,7 @@ impl World {
         let view = View {
             replay_cache: Default::default(),
             read: at(0),
+            booted: Wall(0),
             config: Arc::new(config()),
             identity,
             cells: DottedStore::new(),

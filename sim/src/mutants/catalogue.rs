@@ -90,6 +90,9 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("clock-step-back-undetected", Core(ClockStepBackUndetected), BySeeds(8))
         .does("A node detects only forward steps of its wall clock.")
         .breaks("design: time"),
+    bug("boot-time-uncorrected", Core(BootTimeUncorrected), ByPlan(plan!("regressions/booted-with-a-fast-clock")))
+        .does("A node that booted with a fast clock rejects requests as stale after the clock is corrected.")
+        .breaks("design: time"),
     bug("clock-not-hybrid", Core(ClockNotHybrid), BySeeds(1))
         .does("Timestamps of other nodes do not advance the hybrid clock.")
         .breaks("design: time"),

@@ -122,6 +122,7 @@ impl Frames {
             if packet.sent.distance(now) > view.config.gossip.max_clock_drift {
                 return Err(proven(Reject::ClockDrift));
             }
+            self.replay.lower_origin(view.booted);
             self.replay.check_and_insert(packet.sender, packet.sent, nonce, now).map_err(unproven)?;
         }
         Ok(OpenedFrame { from, packet })

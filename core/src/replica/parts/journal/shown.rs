@@ -11,7 +11,7 @@ use crate::config::Config;
 use crate::crdt::Incarnation;
 use crate::replica::WriteId;
 use crate::state::{JwsSigner, Readiness, Roster, Signer, TokenKey, View, WrappingKey};
-use crate::time::Now;
+use crate::time::{Now, Wall};
 
 impl Journal {
     /// Publishes the view of a write that is durable. The parts that are not stored are brought up to date first.
@@ -19,6 +19,7 @@ impl Journal {
         let shown = Arc::make_mut(&mut view);
         shown.readiness = self.head.readiness.clone();
         shown.is_caught_up = self.head.is_caught_up;
+        shown.booted = self.head.booted;
         shown.read = now;
         let sealing = self.head.wrapping.sealing().map(|key| key.id);
         shown.wrapping.sealing =
@@ -62,6 +63,13 @@ impl Journal {
     pub fn catch_up(&mut self, now: Now) {
         self.head.is_caught_up = true;
         Arc::make_mut(&mut self.durable).is_caught_up = true;
+        self.republish(now);
+    }
+
+    /// Corrects the boot time that a wrong clock gave.
+    pub fn correct_boot_time(&mut self, booted: Wall, now: Now) {
+        self.head.booted = booted;
+        Arc::make_mut(&mut self.durable).booted = booted;
         self.republish(now);
     }
 
