@@ -8,21 +8,29 @@ use symbolon_core::time::Wall;
 
 use super::{Check, Kinds, Moment, Observation, Result, bail, ensure};
 
+/// A clock that has lost more than this since boot was set back, and does not merely run slowly.
+const MAX_SLEW_MS: u64 = 1000;
+
 #[derive(Default)]
 pub(super) struct Frames {
-    /// The time at which each request was sent, by the clock of its sender.
-    sent: HashMap<u64, Wall, FixedState>,
+    /// The time at which each request was sent, by the clock of its sender and in true time.
+    sent: HashMap<u64, (Wall, u64), FixedState>,
+    /// The true time at which each node last booted.
+    booted_ms: HashMap<usize, u64, FixedState>,
     /// The requests that each node has accepted in its present incarnation.
     taken: HashMap<usize, HashSet<u64, FixedState>, FixedState>,
 }
 
 impl Frames {
     fn took(&mut self, moment: Moment<'_>, name: u64, wall: Wall, began: Wall) -> Result<()> {
-        let Some(sent) = self.sent.get(&name).copied() else {
+        let Some((sent, sent_ms)) = self.sent.get(&name).copied() else {
             bail!("the node accepted a frame that no node had sent")
         };
         ensure!(self.taken.entry(moment.node).or_default().insert(name), "a frame was accepted twice");
-        if sent <= began {
+        // After the node's clock was set back, its reading at boot no longer orders frames, and only true time does.
+        let booted_ms = self.booted_ms.get(&moment.node).copied().unwrap_or_default();
+        let is_set_back = wall.0 + MAX_SLEW_MS < began.0 + moment.at_ms.saturating_sub(booted_ms);
+        if sent <= began && !(is_set_back && sent_ms > booted_ms) {
             let early_ms = began.distance(sent).as_millis();
             bail!("the node accepted a frame sent {early_ms} ms before this incarnation started");
         }
@@ -37,13 +45,16 @@ impl Frames {
 
 impl Check for Frames {
     fn watches(&self) -> Kinds {
-        Kinds::ENDED | Kinds::REQUESTED | Kinds::TOOK
+        Kinds::BOOTED | Kinds::ENDED | Kinds::REQUESTED | Kinds::TOOK
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Requested { name, wall } => {
-                self.sent.insert(*name, *wall);
+                self.sent.insert(*name, (*wall, moment.at_ms));
+            }
+            Observation::Booted { .. } => {
+                self.booted_ms.insert(moment.node, moment.at_ms);
             }
             Observation::Took { name, wall, began } => return self.took(moment, *name, *wall, *began),
             Observation::Ended => {
