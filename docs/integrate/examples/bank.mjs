@@ -20,7 +20,7 @@ const query = {
 const url = await oidc.buildAuthorizationUrlWithPAR(symbolon, query, { DPoP });
 
 const terminal = createInterface({ input: process.stdin, output: process.stdout });
-const back = new URL(await terminal.question(`Open ${url}\nand say where it led you: `));
+const back = new URL(await terminal.question(`Open ${url}\nand paste the URL that you were redirected to: `));
 terminal.close();
 
 const checks = { pkceCodeVerifier, expectedNonce, expectedState };
