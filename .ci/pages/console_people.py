@@ -124,7 +124,7 @@ def look_after(stage, person):
         stage.node.run("user", "add", f"{name}-{number}", "name=Ana Lima", f"email={name}-{number}@example.org", text=PASSWORD + "\n")
     person.fill("Name or email address", "ana lima")
     person.press("Add")
-    person.read("Select the user that you mean by “ana lima”.")
+    person.read("Select a user from the matches for “ana lima”.")
     person.look("group-who")
     person.page.locator(f"button[value='{name}-2']").click()
     person.read("Saved.")

@@ -98,12 +98,12 @@ fn each_flaw_of_a_signed_request_has_its_error() {
     assert!(bank.push(&bank.signed(&json!({})), None).is_ok());
     assert!(bank.push(&bank.signed(&json!({ "nbf": now - 3000, "exp": now + 600 })), None).is_ok(), "60 minutes");
     for (other, words) in [
-        (json!({ "exp": null }), "requires an nbf"),
-        (json!({ "nbf": null }), "requires an nbf"),
+        (json!({ "exp": null }), "must have an nbf"),
+        (json!({ "nbf": null }), "must have an nbf"),
         (json!({ "nbf": now - 300, "exp": now - 10 }), "has expired"),
         (json!({ "nbf": now - 3000, "exp": now + 3000 }), "one hour after nbf"),
         (json!({ "exp": now + 4200 }), "one hour after nbf"),
-        (json!({ "nbf": now - 4200 }), "one hour old"),
+        (json!({ "nbf": now - 4200 }), "one hour in the past"),
         (json!({ "aud": "https://other.example" }), "aud must be the issuer URL"),
         (json!({ "request_uri": "urn:example:x" }), "request_uri"),
         (json!({ "request": "x.y.z" }), "request_uri"),

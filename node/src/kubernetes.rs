@@ -83,7 +83,9 @@ pub fn read_token(path: &Path) -> Result<Zeroizing<String>, String> {
 fn whose(status: &Value, account: &str) -> Result<String, String> {
     let is_for_us = || status["audiences"].as_array().is_some_and(|all| all.iter().any(|one| one == AUDIENCE));
     if status["authenticated"] != true || !is_for_us() {
-        return Err(format!("the token is invalid: it must be unexpired and issued for the audience {AUDIENCE}"));
+        return Err(format!(
+            "the token is invalid: it must not have expired and must be issued for the audience {AUDIENCE}"
+        ));
     }
     let user = status["user"]["username"].as_str().unwrap_or_default();
     let named = user.strip_prefix("system:serviceaccount:").map(|name| name.replacen(':', "/", 1));

@@ -80,7 +80,7 @@ async fn an_address_that_was_refused_is_allowed_by_a_button() {
     trial.says(&["No sign-ins to Wiki yet", "must be able to reach https://id.example"]).await;
 
     trial.authorize(&request("redirect_uri=https://elsewhere.example/in")).await;
-    trial.says(&["currently registered at wiki.example", "only if it belongs to the app"]).await;
+    trial.says(&["currently registered at a different address, wiki.example", "only if it belongs to the app"]).await;
     let address = "https://wiki.example/other";
     trial.authorize(&request(&format!("redirect_uri={address}"))).await;
     let page = trial.says(&["Sign-in to Wiki failed", "Allow this redirect URI", address]).await;

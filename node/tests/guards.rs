@@ -244,7 +244,7 @@ async fn app_that_is_connected_again_keeps_the_rule_of_the_deleted_one() {
     for (typed, group) in [("staff", "staff"), ("", "staff"), ("admins", "admins")] {
         let form = [("name", "Shop"), ("redirect_uris", "https://shop.example/back"), ("for", typed)];
         let page = html(&alice.post("/ui/apps/new", &form).await.expect(200));
-        assert_eq!(page.contains("Its access rule still applies"), typed.is_empty());
+        assert_eq!(page.contains("its access rule now applies to this app"), typed.is_empty());
         assert_eq!(get(&world, "/api/admin/clients/shop").await["for"], json!([group]));
         alice.post("/ui/apps/shop/delete", &[("sure", "shop")]).await.expect(303);
     }

@@ -68,7 +68,7 @@ async fn a_file_of_another_node_is_not_believed() {
     assert!(made.status.success(), "{made:?}");
     std::fs::copy(dir.path().join("other/identity.cluster"), &path).expect("it is ours");
     let said = refused(dir.path()).await;
-    assert!(said.contains("identity.cluster: it does not match the membership statements"), "{said}");
+    assert!(said.contains("identity.cluster: the file does not match the membership statements"), "{said}");
     std::fs::remove_file(&path).expect("it is there");
     World::begin(dir, &PLAIN, Gate::default()).await.stop().await;
 }
@@ -94,7 +94,7 @@ async fn a_member_that_knows_nobody_does_not_serve() {
     as_if_joined(&settings);
     let said = refused(dir.path()).await;
     assert!(
-        said.contains("identity.peers: both it and the database are missing") && said.contains("--join"),
+        said.contains("identity.peers: this file and the database are both missing") && said.contains("--join"),
         "{said}"
     );
     assert!(!settings.database().exists(), "an invitation counts only where there is no database");

@@ -199,7 +199,7 @@ async fn operators_try_the_mail_server_by_a_command() {
     assert!(arrived.parts()[0].starts_with("Hello,\n\nThis test confirms"), "{arrived:?}");
     assert!(
         solo.refuses(&["mail", "test", "eva"])
-            .contains("\"eva\" is not a valid email address, such as eva@example.org")
+            .contains("\"eva\" is not a valid email address; use an address such as eva@example.org")
     );
 }
 

@@ -59,7 +59,7 @@ const NO_MESSAGES: &[&str] = &[
     "-----BEGIN ",
     "Basic realm=",
     "Bearer realm=",
-    "Client id",
+    "Client ID",
     "Client secret",
     "DPoP error=",
     "Option<",

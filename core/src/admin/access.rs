@@ -189,19 +189,22 @@ impl Verdict {
             Barred::Disabled => {
                 format!("no: {user} is disabled; to enable the account, run `symbolon user enable {user}`")
             }
-            Barred::Ended => format!("no: the directory account of {user} is locked or has expired"),
+            Barred::Ended => format!("no: the directory account for {user} is locked or has expired"),
             Barred::DirectorySilent => {
                 format!("unknown: {user} has never signed in, and the directory is unreachable; try again later")
             }
             Barred::Denied { by, .. } => {
                 let by = if by.is_empty() { String::new() } else { format!(" by {by}") };
                 format!(
-                    "no: {user} was denied access to {client}{by}; to allow it, run `symbolon app allow {client} \
+                    "no: {user} was denied access to {client}{by}; to restore access, run `symbolon app allow {client} \
                      {user}`"
                 )
             }
             Barred::Unreadable => {
-                format!("no: the access rule of {client} requires a newer version, so this node denies all users")
+                format!(
+                    "no: the access rule for {client} requires a newer version of Symbolon, so this node denies \
+                     all users"
+                )
             }
             Barred::InNoGroup(groups) if groups.is_empty() => {
                 format!(

@@ -69,7 +69,7 @@ impl JoinByHost {
         let is_ours = |realm: &str| !realm.is_empty() && realm == config.gossip.kerberos_realm;
         let Some((host, _)) = named.filter(|(_, realm)| is_ours(realm)) else {
             return Err(HostFault::Forbidden(
-                "the Kerberos ticket must belong to a principal HTTP/HOST in this cluster's realm",
+                "the Kerberos ticket must belong to a principal of the form HTTP/HOST in this cluster's realm",
             ));
         };
         if state.roster.key().is_none() {

@@ -145,7 +145,7 @@ impl Decision for Found {
         let is_about_this = said.word == Word::In && said.subject() == on.state.identity.node;
         match is_about_this && said.is_signed(on.crypto, &said.author) {
             true => Ok((said.author, Vec::new())),
-            false => wrong("the statement is not a valid admission of this node"),
+            false => wrong("the membership statement does not admit this node, or its signature is invalid"),
         }
     }
 }
@@ -271,7 +271,8 @@ impl Decision for Join {
 pub(super) fn admit(on: &Context<'_>, node: &PeerInfo, invitation: [u8; 16], is_known: bool) -> Decided {
     node.terms.check(&on.state.config)?;
     if !on.state.roster.is_member(on.state.identity.node) {
-        let problem = "this node is not a cluster member, so it cannot admit nodes: join through another node";
+        let problem =
+            "the contacted node is not a cluster member, so it cannot admit nodes: join through another node";
         return Err(Refusal::invalid("invitation", problem).into());
     }
     if !is_known && on.state.roster.members().count() >= MAX_MEMBERS {
@@ -343,7 +344,7 @@ impl Decision for TellRoster {
             Some(author) => on.state.roster.is_member(author),
         };
         if !statements.iter().all(|statement| counts(statement) && statement.is_signed(on.crypto, key)) {
-            return wrong("a statement is not signed by this cluster's cluster key or by a member");
+            return wrong("a membership statement is not signed with the cluster key or by a member of this cluster");
         }
         let is_new = |statement: &&Statement| !on.state.entries.contains(&statement.entry().0);
         let changes = statements.iter().filter(is_new).map(|statement| Change::Tell(Arc::new(statement.clone())));

@@ -103,7 +103,7 @@ impl Decision for PinPeer {
         }
         let roster = &on.state.roster;
         if roster.is_out(*node) {
-            let right = "this node has left the cluster or was expelled: it needs a new identity to rejoin";
+            let right = "the peer has left the cluster or was expelled: it needs a new identity to rejoin";
             return Err(Refusal::invalid("node_id", right).into());
         }
         // A peer that an administrator introduces to a member becomes a member of the whole cluster.

@@ -243,7 +243,7 @@ impl ClaimWish {
 
 fn client_id(state: &View) -> Result<&str, OAuthError> {
     let id = state.config.tokens.password_login.as_str();
-    let off = "issuing tokens for a password is disabled: set tokens.password_login to enable it";
+    let off = "password-based token requests are disabled: set tokens.password_login to enable them";
     if id.is_empty() { Err(OAuthError::unauthorized_client(off)) } else { Ok(id) }
 }
 

@@ -40,7 +40,7 @@ pub enum BootError {
     #[error("{0}")]
     Config(String),
     /// The cluster key of the node's cluster cannot be determined.
-    #[error("the file with the cluster's public key: {0}")]
+    #[error("cannot use the cluster's public key file: {0}")]
     Belonging(#[from] Doubt),
 }
 

@@ -13,7 +13,7 @@ use crate::time::{Now, Wall};
 
 /// The description of the `unconfirmed` reason and alarm, with the remedy.
 const UNCONFIRMED: &str = "this node's database was lost, damaged or restored and may lack revocations: start a peer with an intact database, \
-                           or restore a backup with `symbolon restore`, or accept the current data with `symbolon node accept-database`";
+                           restore a backup with `symbolon restore`, or accept the current data with `symbolon node accept-database`";
 
 /// All possible obstacles to serving. Each field is true if that obstacle exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +55,8 @@ impl Against {
             (
                 self.signing_key,
                 "no_signing_key",
-                "a signing key is not active yet: it is being generated or replicated to peers".into(),
+                "one of this node's signing keys is not active yet: it is being generated or replicated to peers"
+                    .into(),
             ),
             (self.wrapping_key, "no_wrapping_key", "this node has no wrapping key yet".into()),
             (

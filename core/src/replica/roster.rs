@@ -25,27 +25,27 @@ const DAY_S: u64 = 24 * 3600;
 pub enum Doubt {
     /// The cluster key is missing, and the known statements about members are signed by several keys.
     #[error(
-        "it is missing, and the stored membership statements are signed by several cluster keys: copy the file from \
-         another member"
+        "the file is missing, and the stored membership statements are signed by several cluster keys: copy it \
+         from another member"
     )]
     Several,
     /// The cluster key is missing, and no key signed the known statements about members.
     #[error(
-        "it is missing, and no stored membership statement is signed by a cluster key: copy the file from another \
+        "the file is missing, and no stored membership statement is signed by a cluster key: copy it from another \
          member"
     )]
     Unsigned,
     /// The given cluster key belongs to another cluster than this node.
     #[error(
-        "it does not match the membership statements stored on this node: restore the correct file, or delete this \
-         one so that the node recreates it"
+        "the file does not match the membership statements stored on this node: restore the correct file, or delete \
+         this one so that the node recreates it"
     )]
     Foreign,
     /// This node is a member of a cluster, but both its database and its peers are missing. It could get its data from nobody, and would
     /// serve as if there were none.
     #[error(
-        "both it and the database are missing, but this node has joined a cluster: restore one of them, or start the \
-         node with --join and a new invitation"
+        "this file and the database are both missing, but this node has joined a cluster: restore one of them, or \
+         start the node with --join and a new invitation"
     )]
     Alone,
 }

@@ -151,8 +151,8 @@ fn check_characters(field: &'static str, uri: &str) -> Result<(), Invalid> {
     match uri.bytes().all(is_of_uri) {
         true => Ok(()),
         false => {
-            let right = "the URI contains a character that is not allowed: percent-encode spaces, special and \
-                 non-ASCII characters";
+            let right = "the URI contains a character that is not allowed: percent-encode spaces, special \
+                 characters and non-ASCII characters";
             Err(Invalid::new(field, format!("{uri:?}: {right}")))
         }
     }

@@ -77,8 +77,8 @@ async fn login(
     };
     let visitor = Visitor::program(&app, peer.ip(), &headers);
     let SignInStep::In(session, _) = visitor.log_in(&username, password).await?? else {
-        let why = "this user has two-factor authentication, so a password alone cannot obtain a token: sign in with a \
-             browser";
+        let why = "this user has two-factor authentication enabled, so a password alone is not enough to obtain \
+             a token: sign in with a browser";
         return Err(ApiError::new(401, "second_factor_required", why));
     };
     let (wish, user) = (ClaimWish { required, filter: filter_claims }, session.user.clone());

@@ -89,7 +89,7 @@ async fn login(
         (entry, _) => entry,
     };
     let SignInStep::In(session, cookies) = entry else {
-        let how = "this user has two-factor authentication: send a TOTP code or a recovery code in `code`";
+        let how = "this user has two-factor authentication enabled: send a TOTP code or a recovery code in `code`";
         return Err(ApiError::new(401, "second_factor_required", how));
     };
     let mut response = axum::Json(render(&app.handle.view(), &session)).into_response();

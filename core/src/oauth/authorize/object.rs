@@ -74,9 +74,9 @@ fn check(on: &Context<'_>, id: &str, client: &Client, jws: &Jws<'_>, is_under_wa
         (Some(begins), Some(ends)) if begins > now + AHEAD_S || ends <= now || begins >= ends => {
             Err("the request object has expired or is not yet valid: check exp and nbf")
         }
-        (Some(begins), Some(ends)) if is_strict && !(has_both && is_bounded(begins, ends)) => {
-            Err("the request object requires an nbf at most one hour old and an exp at most one hour after nbf")
-        }
+        (Some(begins), Some(ends)) if is_strict && !(has_both && is_bounded(begins, ends)) => Err(
+            "the request object must have an nbf at most one hour in the past and an exp at most one hour after nbf",
+        ),
         (Some(_), Some(_)) => Ok(()),
         _ => Err("the request object's exp and nbf claims must be numbers"),
     }

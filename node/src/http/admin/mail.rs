@@ -38,7 +38,7 @@ async fn test(
         return Err(ApiError::new(
             400,
             "invalid",
-            format!("to: {to:?} is not a valid email address, such as eva@example.org"),
+            format!("to: {to:?} is not a valid email address; use an address such as eva@example.org"),
         ));
     }
     if !app.mailer.is_there() {

@@ -98,8 +98,8 @@ fn check_recent(app: &App, session: &Session, request: &Parts) -> Result<(), Api
     }
     let (user, path) = (Actor::User(session.user.clone()), request.uri.path().to_owned());
     app.note_refusal(&user, "administer", path, &AccountFault::SignInAgain.to_string());
-    let how = "a browser session can make changes only within 15 minutes of a sign-in with all factors: sign in \
-         again, or use /api/auth/login";
+    let how = "a browser session can make changes only within 15 minutes of a full sign-in, including any second \
+         factor: sign in again, or use /api/auth/login";
     Err(ApiError::new(403, "sign_in_again", how))
 }
 
