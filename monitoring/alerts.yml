@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} is unreachable"
-          description: "Restart the node and check the end of its log. The other nodes keep serving requests."
+          description: "Restart the node, and check its most recent log entries for the cause. The other nodes keep serving requests."
           runbook: docs/operate/alerts.md#node-down
 
       - alert: SymbolonNotReady
@@ -49,7 +49,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free on its database disk"
-          description: "Free up space before writes fail. Keep at least 100 MB or the size of the database free, whichever is larger."
+          description: "Free up space before writes fail. The free space should be at least 100 MB or the size of the database, whichever is larger."
           runbook: docs/operate/alerts.md#disk-full-or-failing
 
       - alert: SymbolonCertificate
@@ -100,7 +100,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.name }} is {{ $value }} changes behind {{ $labels.instance }}"
-          description: "{{ $labels.name }} may reject users that {{ $labels.instance }} accepts. If the nodes can reach each other, check the log of {{ $labels.name }} to see why it rejects the changes."
+          description: "Until {{ $labels.name }} catches up, it may reject users that {{ $labels.instance }} accepts. If the nodes can reach each other, check the log of {{ $labels.name }} to see why it rejects the changes."
           runbook: docs/operate/alerts.md#peer-unreachable-or-behind
 
       - alert: SymbolonDiverged
@@ -118,7 +118,7 @@ groups:
           severity: critical
         annotations:
           summary: "another process is signing messages as {{ $labels.instance }}"
-          description: "The node's identity was copied. If you started the node twice, stop one copy. Otherwise, expel it with `symbolon node expel --compromised`."
+          description: "The node's identity was copied. If you started the node twice, stop one copy. Otherwise, expel the node with `symbolon node expel --compromised`."
           runbook: docs/operate/alerts.md#node-impersonated
 
       - alert: SymbolonInvitationUsedTwice
@@ -139,7 +139,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ printf `%.0f` $value }} failed password attempts in 10 minutes, outnumbering successful sign-ins"
-          description: "This may be a password-guessing attack. `symbolon audit --since 1` shows the source addresses and the targeted users."
+          description: "This may be a password-guessing attack. `symbolon audit --since 1h` shows the source addresses and the targeted users."
           runbook: docs/operate/alerts.md#password-guessing
 
       - alert: SymbolonNobodyToAsk

@@ -203,7 +203,7 @@ impl<'a> Newcomer<'a> {
     /// A message: the invitation is malformed or refused, or the response is not authentic.
     pub async fn show_invitation(&self, string: &str) -> Result<Welcome, String> {
         let (origin, invitation) =
-            read(string).ok_or("the invitation is invalid: create one with `symbolon cluster invite`")?;
+            read(string).ok_or("the invitation is invalid: create one with `symbolon node invite`")?;
         let key = invitation.key(&self.crypto);
         let mut node = self.introduction();
         node["inviter"] = json!(encode(&invitation.fingerprint));

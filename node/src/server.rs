@@ -127,7 +127,8 @@ impl<L: Listen> Server<L> {
             let Some(slot) = slot else {
                 tracing::debug!(
                     %peer,
-                    "connection rejected: its network uses half of all connections and sends requests too slowly"
+                    "connection rejected: the client's network uses half of all connections and sends requests too \
+                     slowly"
                 );
                 continue;
             };
@@ -198,7 +199,7 @@ impl Inbound {
         if caller.ip() != peer.ip() && !slot.belongs_to(caller.ip()) {
             return tracing::debug!(
                 %caller,
-                "connection rejected: its network uses half of all connections and sends requests too slowly"
+                "connection rejected: the client's network uses half of all connections and sends requests too slowly"
             );
         }
         let slot = Arc::new(slot);

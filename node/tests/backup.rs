@@ -314,7 +314,7 @@ fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
     fs::write(home.config(), text.replace("users.toml", "../users.toml")).expect("our file");
     pack("outside.tar", &[("users.file", "n1/users.toml")]);
     let unnamed = symbolon(&["restore", &home.at("outside.tar"), "--force"]);
-    assert!(said(&unnamed).contains("confirm it by passing it explicitly"), "{}", said(&unnamed));
+    assert!(said(&unnamed).contains("pass the directory explicitly"), "{}", said(&unnamed));
     assert!(!Path::new(&home.at("users.toml")).exists());
     home.refuses("outside.tar", "n1", &[], "n1/../users.toml");
 }

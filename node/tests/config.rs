@@ -166,7 +166,7 @@ fn a_wrong_upstream_provider_names_its_line() {
     }
     let groups = read(&format!("{secret}groups = [\"admins\"]\n"), &[]).expect_err("no pair");
     assert!(groups[0].contains("\"their-group = our-group\""), "{groups:?}");
-    refused("upstream = [1]\n", &[], &[&at(1, "upstream: expected tables, each under [[upstream]]")]);
+    refused("upstream = [1]\n", &[], &[&at(1, "upstream: expected a separate [[upstream]] table for each provider")]);
     let nobody = ("SYMBOLON_UPSTREAM__X__CLIENT_SECRET", "s");
     let expected =
         "environment variable SYMBOLON_UPSTREAM__X__CLIENT_SECRET: upstream: no [[upstream]] is named \"x\"";

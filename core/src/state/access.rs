@@ -37,7 +37,8 @@ pub struct AppRule {
     #[n(0)]
     #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
     pub groups: Option<BTreeSet<String>>,
-    /// `required` denies users who sign in without a second factor. If absent, a second factor is optional.
+    /// Set to `required` to deny access to users who sign in without a second factor. If absent, a second factor is
+    /// optional.
     #[n(1)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub second_factor: Option<SecondFactor>,

@@ -30,8 +30,8 @@ pub struct Client {
     #[n(0)]
     #[serde(rename = "client_name")]
     pub name: String,
-    /// The client authentication method. A version that does not support the method cannot read the client, so it never
-    /// treats a confidential client as a public one.
+    /// The client authentication method. A Symbolon version that does not support the method cannot read the client, so
+    /// it never treats a confidential client as a public one.
     #[n(1)]
     #[serde(rename = "token_endpoint_auth_method")]
     #[schemars(with = "String", extend("enum" = ClientAuthMethod::ALL.map(ClientAuthMethod::name)))]
@@ -101,7 +101,7 @@ pub struct Client {
     #[n(16)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub subject_type: Option<String>,
-    /// Clients with the same sector identifier receive the same pairwise subject identifiers.
+    /// A URL that groups clients into a sector, so that they receive the same pairwise subject identifiers.
     #[n(17)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sector_identifier_uri: Option<String>,
@@ -109,7 +109,7 @@ pub struct Client {
     #[n(18)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub default_max_age: Option<u32>,
-    /// Whether ID tokens must contain `auth_time`. It is always included.
+    /// Whether ID tokens must contain `auth_time`. The claim is included regardless of this field.
     #[n(19)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub require_auth_time: Option<bool>,
@@ -138,7 +138,7 @@ pub struct Client {
     #[n(25)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tos_uri: Option<String>,
-    /// Contact addresses of those responsible for the client.
+    /// Contact addresses of the people responsible for the client.
     #[n(26)]
     #[cbor(skip_if = "Vec::is_empty")]
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -147,7 +147,7 @@ pub struct Client {
     #[n(27)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backchannel_logout_uri: Option<String>,
-    /// Whether logout tokens must contain `sid`. It is always included.
+    /// Whether logout tokens must contain `sid`. The claim is included regardless of this field.
     #[n(28)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backchannel_logout_session_required: Option<bool>,
@@ -175,11 +175,11 @@ pub struct Client {
     #[n(34)]
     #[serde(skip)]
     pub is_self_registered: Option<bool>,
-    /// `web` or `native`.
+    /// The application type: `web` or `native`.
     #[n(35)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub application_type: Option<String>,
-    /// The subject DN of the client certificate, for `tls_client_auth`: `CN=bank,O=Example` (RFC 4514).
+    /// The subject DN of the client certificate, for `tls_client_auth`, such as `CN=bank,O=Example` (RFC 4514).
     #[n(36)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_client_auth_subject_dn: Option<String>,
@@ -216,8 +216,8 @@ pub struct Client {
     #[n(44)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id_token_claims: Option<bool>,
-    /// The groups disclosed to the client with the scope `groups`. A trailing `*`, as in `wiki-*`, matches any suffix.
-    /// Defaults to all groups.
+    /// The groups that the client can see when it is granted the `groups` scope. A trailing `*`, as in `wiki-*`,
+    /// matches any suffix. Defaults to all groups.
     #[n(45)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token_groups: Option<Vec<String>>,

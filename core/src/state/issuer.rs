@@ -38,7 +38,8 @@ pub struct TrustedIssuer {
     #[n(3)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub audience: Option<String>,
-    /// Maps a `sub` of this issuer to the client for which it may obtain tokens. A trailing `*` matches any suffix.
+    /// Maps each `sub` in the issuer's tokens to the client for which that subject may obtain tokens. A trailing `*`
+    /// matches any suffix.
     #[n(4)]
     #[cbor(default)]
     pub subjects: BTreeMap<String, String>,

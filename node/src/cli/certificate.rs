@@ -42,8 +42,8 @@ pub(super) enum CertificateCommand {
         host: Vec<String>,
         /// Also generate a new private key.
         ///
-        /// By default the key is kept, because a node that restarts between the two writes would find a key that
-        /// does not match its certificate.
+        /// By default, the existing key is kept. The key and the certificate are written one after the other, so a node
+        /// that restarts in between would find that they do not match.
         #[arg(long)]
         new_key: bool,
     },

@@ -43,10 +43,10 @@ pub(super) struct Bootstrap {
     /// The origins of the nodes, such as `https://10.0.0.1:8443`.
     #[arg(required = true, num_args = 2.., value_name = "ORIGIN")]
     nodes: Vec<String>,
-    /// The CA certificate that verifies the nodes' certificates. Required for remote nodes.
+    /// The CA certificate used to verify the nodes' certificates. Required for remote nodes.
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
-    /// An administrator who exists on all of the nodes. The password is read from standard input.
+    /// The username of an administrator who exists on all of the nodes. The password is read from standard input.
     #[arg(long, default_value = "admin")]
     user: String,
     /// How long to wait for the nodes to converge, in seconds.

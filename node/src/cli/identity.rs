@@ -20,7 +20,7 @@ const VARIABLE: &str = "SYMBOLON_IDENTITY_KEY";
 pub(super) enum IdentityCommand {
     /// Encrypt the identity file, or change its encryption key.
     ///
-    /// The key is then required at every start of the node, and by local commands.
+    /// The key is then required to start the node and to run local commands.
     Protect {
         /// Read the new key from this file instead of prompting for it.
         #[arg(long, value_name = "FILE")]

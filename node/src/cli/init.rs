@@ -47,19 +47,19 @@ pub(super) struct InitArgs {
     /// The origin at which clients and peers reach this node, if it differs from the listen address.
     #[arg(long)]
     address: Option<String>,
-    /// The cluster name, which must be the same on every node. Defaults to `symbolon`, or with --join to the name
-    /// of that cluster.
+    /// The cluster name, which must be the same on every node. Defaults to `symbolon`. With --join, defaults to the
+    /// name of the cluster being joined.
     #[arg(long, conflicts_with = "like")]
     cluster: Option<String>,
     /// The issuer URL, such as `https://id.example.org`.
     ///
-    /// It must be the same on every node, and should resolve to all of them. Defaults to the node's own origin,
-    /// which is suitable for a single node, or with --join to the issuer URL of that cluster.
+    /// It must be the same on every node, and should resolve to all of them. Defaults to the node's own origin, which
+    /// is suitable for a single node. With --join, defaults to the issuer URL of the cluster being joined.
     #[arg(long, conflicts_with = "like")]
     issuer: Option<String>,
     /// Join an existing cluster at first start, using an invitation from `symbolon node invite`.
     ///
-    /// No administrator or cluster key is generated, because the node uses those of the cluster.
+    /// No administrator or cluster key is generated, because the cluster already has both.
     #[arg(long, value_name = "INVITATION", conflicts_with = "like")]
     join: Option<String>,
     /// Copy the cluster name, issuer URL, users and CA from another node's directory, so that the two nodes can

@@ -36,14 +36,14 @@ struct Cli {
 }
 
 const EXIT_CODES: &str = "Exit codes: 0 success, 1 failure, 2 usage or configuration error, \
-                          3 change applied but not replicated as far as --wait requires, \
+                          3 change applied but not replicated to as many peers as --wait requires, \
                           4 access denied (`symbolon why`).";
 
 #[derive(Subcommand)]
 enum Command {
     /// Create a node directory with a configuration, an identity, a certificate and an administrator.
     Init(init::InitArgs),
-    /// Run a node, starting with browser-based setup if none exists yet.
+    /// Run a node. If no node exists yet, start the browser-based setup.
     ///
     /// SIGTERM and SIGINT stop the node. SIGHUP reloads its configuration and certificates.
     Serve(serve::ServeArgs),
@@ -86,7 +86,7 @@ enum Command {
 enum ConfigCommand {
     /// Validate the configuration and the files it refers to, and report all errors.
     Check {
-        /// The configuration file. Defaults to the local node's.
+        /// The configuration file to validate. Defaults to the local node's file.
         #[arg(long, short)]
         config: Option<PathBuf>,
     },

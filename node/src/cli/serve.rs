@@ -41,7 +41,7 @@ pub(super) struct ServeArgs {
     /// The configuration file of an existing node.
     #[arg(long, short)]
     config: Option<PathBuf>,
-    /// The directory of an existing node, or in which to set up a new one. Defaults to $SYMBOLON_DIR.
+    /// The directory of an existing node, or the directory in which to set up a new one. Defaults to $SYMBOLON_DIR.
     #[arg(long, conflicts_with = "config")]
     dir: Option<PathBuf>,
     /// The listen address of a new node, such as 0.0.0.0:443. An existing node uses http.listen from its
@@ -53,8 +53,8 @@ pub(super) struct ServeArgs {
     accept_clock: bool,
     /// Join a cluster, using an invitation from `symbolon node invite`. Defaults to $SYMBOLON_JOIN.
     ///
-    /// A node that has run before ignores the invitation. A node created with `symbolon init --join` does not
-    /// require it.
+    /// A node that has run before ignores the invitation. A node created with `symbolon init --join` does not require
+    /// this option.
     #[arg(long, value_name = "INVITATION")]
     join: Option<String>,
 }
@@ -116,7 +116,7 @@ fn prepare_to_join(vacant: &Vacant, invitation: &str) -> Result<bool, Failure> {
     let (cluster, issuer) = match init::terms(&member) {
         Ok(terms) => terms,
         Err(problem) if join::is_for_pods(invitation) && vacant.settings.node_name.ends_with("-0") => {
-            tracing::info!(problem, "no member is reachable, so this pod, as the first, is waiting for setup");
+            tracing::info!(problem, "no member is reachable and this is the first pod, so it is waiting for setup");
             return Ok(false);
         }
         Err(problem) => return Err(Failure::Failed(format!("--join: {problem}"))),
@@ -221,7 +221,7 @@ impl Process {
 fn announce(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
     let (dir, link, another) = (dir.display(), &*open.link, place::command_for_link(dir));
     let elsewhere = match &open.here {
-        Some(here) => format!("If that address does not reach this host yet, replace it with {here}.\n"),
+        Some(here) => format!("If that address does not point to this host yet, replace it with {here}.\n"),
         None if open.is_anywhere => {
             "To open the link on another computer, replace localhost with this host's name.\n".into()
         }

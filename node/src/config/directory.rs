@@ -263,8 +263,8 @@ pub const OPTIONS: &[Opt] = &[
         kind: OptionKind::Text,
         default: Some(""),
         meaning: "Base DN for searching groups that list their members in `member`, `uniqueMember` or `memberUid`. \
-                  If empty, the subtrees in `directory.groups` and the parent entries of the groups mapped there \
-                  are searched.",
+                  If empty, the node searches each subtree listed in `directory.groups`, and the parent entry of \
+                  each group listed there.",
         set: |s, v| {
             s.directory.groups_base = v.text();
             Ok(())
@@ -275,10 +275,11 @@ pub const OPTIONS: &[Opt] = &[
         kind: OptionKind::List,
         default: Some(""),
         meaning: "Mappings from LDAP groups to Symbolon groups. With `\"cn=it,ou=groups,dc=example,dc=org = \
-                  admins\"`, the user is added to or removed from `admins` at each sign-in. With a subtree such as \
-                  `\"ou=groups,dc=example,dc=org\"`, every group in it maps to a group of the same name, which is \
-                  created on demand. A subtree mapping removes only memberships that it added, and never grants \
-                  administrator rights. Other groups are not affected.",
+                  admins\"`, each sign-in adds the user to `admins` or removes them from it, depending on their \
+                  membership in the LDAP group. With a subtree such as `\"ou=groups,dc=example,dc=org\"`, every \
+                  group in it maps to a group of the same name, which is created on demand. A subtree mapping \
+                  removes only memberships that it added, and never grants administrator rights. Other groups are \
+                  not affected.",
         set: |s, v| {
             let (branches, pairs): (Vec<String>, Vec<String>) =
                 v.list().into_iter().partition(|text| is_branch(text));

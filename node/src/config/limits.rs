@@ -59,8 +59,9 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "log.level",
         kind: OptionKind::Choice(&["error", "warn", "info", "debug", "trace"]),
         default: Some("info"),
-        meaning: "Minimum severity of logged messages. `error`: failures that require an operator. `warn`: problems \
-                  that were handled. `info`: notable events. `debug` and `trace`: details for troubleshooting.",
+        meaning: "Minimum severity of logged messages. `error`: failures that require an operator's attention. \
+                  `warn`: problems that were handled. `info`: notable events. `debug` and `trace`: details for \
+                  troubleshooting.",
         set: |s, v| {
             s.log_level = v.text();
             Ok(())
@@ -80,8 +81,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "record.file",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "File in which this node records its events for `symbolon-sim recording`. Older events are rotated \
-                  to a file with the suffix `.1`. If empty, recording is disabled.",
+        meaning: "File in which this node records its events, for analysis with `symbolon-sim recording`. Older \
+                  events are rotated to a file with the suffix `.1`. If empty, recording is disabled.",
         set: |s, v| {
             s.record_file = v.maybe_path();
             Ok(())

@@ -211,7 +211,7 @@ const OPTIONS: &[Opt] = &[
         key: "node.name",
         kind: OptionKind::Text,
         default: Some("n1"),
-        meaning: "Display name of this node, used in logs, statistics and the node's record.",
+        meaning: "Display name of this node, used in logs and statistics, and shared with its peers.",
         set: |s, v| filled(v.text()).map(|text| s.node_name = text),
     },
     Opt {
@@ -308,8 +308,9 @@ const OPTIONS: &[Opt] = &[
         key: "http.direct",
         kind: OptionKind::Flag,
         default: Some("false"),
-        meaning: "Whether all clients connect to this node directly, without a proxy. If this option, `balancers` \
-                  or `proxies` is set, failed password attempts are also rate-limited by client address.",
+        meaning: "Whether all clients connect to this node directly, without a proxy. If this option is enabled, or \
+                  if `http.balancers` or `http.proxies` is set, failed password attempts are also rate-limited by \
+                  client address.",
         set: |s, v| {
             s.callers.are_direct = v.flag();
             Ok(())
@@ -480,8 +481,8 @@ const OPTIONS: &[Opt] = &[
         key: "gossip.allowed_nodes",
         kind: OptionKind::List,
         default: Some(""),
-        meaning: "Allowlist of nodes, by node ID, name or the host in their address. If empty, every pinned peer is \
-                  allowed.",
+        meaning: "Allowlist of nodes. Each entry is a node ID, a node name or the host in a node's address. If \
+                  empty, every pinned peer is allowed.",
         set: |s, v| {
             s.allowed_nodes = v.list().into_iter().collect();
             Ok(())
@@ -560,8 +561,8 @@ const OPTIONS: &[Opt] = &[
         key: "link.secret_file",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "File containing the link secret, with mode 0600. Generate a secret with `symbolon cluster \
-                  secret`. The secret can also be set in `SYMBOLON_LINK__SECRET`, but not in the configuration file.",
+        meaning: "File containing the link secret, with mode 0600. Generate a secret with `symbolon node secret`. \
+                  The secret can also be set in `SYMBOLON_LINK__SECRET`, but not in the configuration file.",
         set: |s, v| {
             s.link.secret_file = v.maybe_path();
             Ok(())

@@ -139,7 +139,11 @@ impl ConfigReader<'_> {
     fn upstream(&mut self, span: Range<usize>, value: &Spanned<DeValue<'_>>) {
         let DeValue::Table(table) = value.get_ref() else {
             let place = self.at(span);
-            return self.problem(place, SECTION, "expected tables, each under [[upstream]]".to_owned());
+            return self.problem(
+                place,
+                SECTION,
+                "expected a separate [[upstream]] table for each provider".to_owned(),
+            );
         };
         let mut upstream = upstreams::blank();
         for (key, value) in table {

@@ -84,8 +84,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "tokens.codes",
         kind: OptionKind::Choice(&["eventual", "strict"]),
         default: Some("eventual"),
-        meaning: "How single use of authorization codes is enforced. `eventual`: any node issues tokens \
-                  immediately, and if a code is used twice, the tokens of both uses are revoked once the nodes \
+        meaning: "How nodes ensure that an authorization code is used only once. `eventual`: any node issues tokens \
+                  immediately, and if a code is used twice, the tokens issued for both uses are revoked once the nodes \
                   sync. `strict`: tokens are issued only after a quorum of nodes has recorded the use.",
         set: |s, v| {
             s.tokens.strict_codes = v.text() == "strict";

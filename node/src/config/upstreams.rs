@@ -113,8 +113,9 @@ pub const FIELDS: &[UpstreamField] = &[
         key: "groups",
         kind: OptionKind::List,
         default: Some(""),
-        meaning: "Mappings from the provider's groups to Symbolon groups. With `\"it-admins = admins\"`, the user \
-                  is added to or removed from `admins` at each sign-in. Other groups are not affected.",
+        meaning: "Mappings from the provider's groups to Symbolon groups. With `\"it-admins = admins\"`, each \
+                  sign-in adds the user to `admins` or removes them from it, depending on their membership in \
+                  `it-admins`. Other groups are not affected.",
         set: |upstream, given| {
             let groups = given.list().iter().map(|text| group(text)).collect::<Result<Vec<_>, String>>()?;
             upstream.groups = groups;

@@ -21,7 +21,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "users.file",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "A TOML file of users: `[[user]]` with `name`, `password_hash` (from `symbolon user hash`) and `groups`.",
+        meaning: "TOML file with the users to import. Each `[[user]]` table contains `name`, `password_hash` (from \
+                  `symbolon user hash`) and `groups`.",
         set: |s, v| {
             s.users_file = v.maybe_path();
             Ok(())

@@ -121,7 +121,7 @@ fn certificate(app: &App, newcomer: &PeerInfo, wish: &SignedCertificateRequest) 
             tracing::info!(
                 node = %newcomer.node,
                 problem,
-                "could not issue a certificate to the new member; another member may be able to"
+                "could not issue a certificate to the new member; another member may be able to issue one"
             );
             None
         }

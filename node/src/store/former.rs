@@ -46,7 +46,7 @@ pub(super) fn bring_up(path: &Path, peers: &Path, former: Connection) -> Result<
         .map_err(|problem| StoreError::Former { path: path.to_owned(), problem: problem.to_string() })?;
     tracing::info!(
         former = %kept.display(),
-        "migrated the database from format version 1; the old file was kept, and must be restored to downgrade"
+        "migrated the database from format version 1; the old file was kept: restore it if you downgrade"
     );
     Ok(())
 }

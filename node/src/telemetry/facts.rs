@@ -123,11 +123,11 @@ impl Facts {
             Fact::Confirmed { by } => info!(peer = %by, "a peer has confirmed this node's database"),
             Fact::Impersonated { from, what } => {
                 self.impersonations.increment(1);
-                let right = "expel this node: symbolon cluster expel NAME --compromised";
+                let right = "expel this node: symbolon node expel NAME --compromised";
                 error!(%from, what, right, "this node's identity is compromised: a copy was used to sign data");
             }
             Fact::Superseded { by, stops: false } => {
-                let why = "the clock was set back before this start, or another process uses this identity";
+                let why = "the clock was set back before the node started, or another process uses this identity";
                 warn!(by = by.0, why, "found a newer incarnation of this node; continuing with a new incarnation")
             }
             Fact::Superseded { by, .. } => {
@@ -161,7 +161,7 @@ fn begun_from_backup(made: Wall, is_alone: bool) {
 fn log_unconfirmed(cause: Unconfirmed, is_alone: bool) {
     let remedy = match (cause, is_alone) {
         (Unconfirmed::Joining, _) => {
-            let remedy = "connect it to its peers with `symbolon cluster bootstrap`, or start a new cluster with \
+            let remedy = "connect it to its peers with `symbolon node bootstrap`, or start a new cluster with \
                  `symbolon node accept-database`";
             return warn!(remedy, "this node has no users until it has synchronized with its cluster");
         }
@@ -169,7 +169,8 @@ fn log_unconfirmed(cause: Unconfirmed, is_alone: bool) {
             "stop the node and run `symbolon restore`, or continue with the current data by running `symbolon node accept-database`"
         }
         (_, false) => {
-            "start a peer with an intact database; if there is none, run `symbolon node accept-database` on the node with the best data"
+            "start a peer with an intact database; if there is none, run `symbolon node accept-database` on the node \
+             with the most complete data"
         }
     };
     error!(?cause, remedy, "this node will not serve requests until its database is confirmed");

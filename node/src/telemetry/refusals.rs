@@ -47,8 +47,8 @@ impl LoggedRefusals {
             let Logged { left_out, .. } = std::mem::replace(logged, Logged { at: now, left_out: 0 });
             match from {
                 _ if left_out == 0 => return false,
-                None => debug!(%reason, left_out, "more unauthenticated frames rejected"),
-                Some(from) => warn!(%from, %reason, left_out, "more frames rejected"),
+                None => debug!(%reason, left_out, "more unauthenticated frames rejected (not logged individually)"),
+                Some(from) => warn!(%from, %reason, left_out, "more frames rejected (not logged individually)"),
             }
             true
         });

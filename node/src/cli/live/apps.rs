@@ -27,7 +27,7 @@ pub(in crate::cli) enum AppCommand {
     Settings {
         /// The app's client ID or name.
         name: String,
-        /// The output format, if the app's recipe offers several, such as env, compose or file.
+        /// The output format, such as env, compose or file. The available formats depend on the app's recipe.
         #[arg(long = "as", value_name = "FORM")]
         way: Option<String>,
     },
@@ -38,7 +38,7 @@ pub(in crate::cli) enum AppCommand {
 /// A new app.
 #[derive(clap::Args)]
 pub(in crate::cli) struct Add {
-    /// The app's name, from which its client ID is derived. Selects the recipe of the same name, unless you pass
+    /// The app's name, from which its client ID is derived. The recipe with the same name is used, unless you pass
     /// recipe=NAME.
     name: String,
     /// The app's URL, such as `https://grafana.example.org`, followed by fields as name=value.
@@ -46,7 +46,7 @@ pub(in crate::cli) struct Add {
     /// For example, admin=it gives members of the group `it` the recipe's admin role.
     #[arg(value_name = "ADDRESS|FIELD")]
     more: Vec<String>,
-    /// The output format, if the app's recipe offers several, such as env, compose or file.
+    /// The output format, such as env, compose or file. The available formats depend on the app's recipe.
     #[arg(long = "as", value_name = "FORM")]
     way: Option<String>,
     #[command(flatten)]

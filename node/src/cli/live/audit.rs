@@ -92,7 +92,7 @@ impl AuditArgs {
         lines.reverse();
         let silent = answer["silent"].as_array().into_iter().flatten().map(|silent| {
             let (name, why) = (show::words(&silent["name"]), show::words(&silent["why"]));
-            format!("cannot fetch the audit log of {name}, so sign-ins there are not shown: {why}")
+            format!("cannot fetch the audit log of {name}, so sign-ins on that node are not shown: {why}")
         });
         Ok((lines, silent.collect()))
     }

@@ -20,7 +20,7 @@ pub(in crate::cli) enum KeyCommand {
     ///
     /// The new key is published immediately. The current key keeps signing until cached key sets have expired.
     Rotate(WaitArgs),
-    /// Revoke any node's signing key, which immediately invalidates all tokens that it signed.
+    /// Revoke a signing key of any node. All tokens signed with the key immediately become invalid.
     Withdraw {
         /// The key ID (`kid`).
         kid: String,

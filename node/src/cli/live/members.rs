@@ -30,7 +30,7 @@ const AT_ONCE: usize = 16;
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum NodeCommand {
-    /// Create an invitation for `symbolon serve --join`. It is valid for one node, for one hour.
+    /// Create an invitation for `symbolon serve --join`. It admits one node, and expires after one hour.
     Invite,
     /// List the cluster's members, and who admitted each one.
     List,
@@ -42,7 +42,7 @@ pub(in crate::cli) enum NodeCommand {
     ///
     /// Members reject all messages from an expelled node.
     Expel(Expulsion),
-    /// List recently changed entries and their authors, according to this node's audit log.
+    /// List recently changed entries, such as users and apps, and who changed them, according to this node's audit log.
     ///
     /// After expelling a node, run this command on every member, because each may have received different changes.
     Changed(Since),
@@ -62,7 +62,7 @@ pub(in crate::cli) struct Expulsion {
     /// The names or IDs of the nodes to expel.
     #[arg(required = true, value_name = "NODE")]
     nodes: Vec<String>,
-    /// Keep this member, although its membership was not signed with the cluster key. Can be repeated.
+    /// Keep this member even though its membership was not signed with the cluster key. Can be repeated.
     #[arg(long, value_name = "NODE")]
     keep: Vec<String>,
     /// Treat the nodes as compromised: revoke all sessions, replace the wrapping keys, and reset the passwords and
@@ -182,8 +182,8 @@ async fn leave(node: &RemoteNode) -> Result<(), Failure> {
             Some("left") => return show::line("left the cluster: stop this node, and delete its identity and data"),
             Some("waits") if begun.elapsed() < PATIENCE => tokio::time::sleep(POLL).await,
             Some("waits") => {
-                let problem = "still depend on this node, because no other member that could re-sign their memberships \
-                 is reachable";
+                let problem = "still depend on this node for their membership, and none of the members that could \
+                     re-sign it is reachable";
                 return Err(Failure::Failed(format!("members{resting} {problem}: try again later")));
             }
             _ => {
@@ -275,9 +275,9 @@ async fn start_over(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
         return Ok(());
     }
     show::line(&format!(
-        "Also replace the secrets that could be read on {}: users' passwords and TOTP secrets, client \
+        "Also replace the secrets that an attacker could have read on {}: users' passwords and TOTP secrets, client \
          secrets and the TLS key. Remove the node from your load balancer.\n\
-         Review the changes below, and restore any that are not legitimate from a backup. Run `symbolon \
+         Review the changes below, and use a backup to revert any that are not legitimate. Run `symbolon \
          node changed` on the other members too, because each lists only the changes that it received.",
         out.join(", ")
     ))

@@ -53,7 +53,7 @@ pub(in crate::cli) fn commands() -> impl Iterator<Item = Clap> {
             .subcommand(Clap::new("list").about(format!("List all {plural}")))
             .subcommand(Clap::new("show").about(format!("Show {one}")).arg(name.clone()))
             .subcommand(with_fields("add", format!("Add {one}")))
-            .subcommand(with_fields("set", format!("Change {one}'s fields, creating it if it does not exist")))
+            .subcommand(with_fields("set", format!("Change {one}'s fields, creating the {singular} if needed")))
             .subcommand(changing("delete", format!("Delete {one}")))
     })
 }

@@ -20,8 +20,9 @@ pub(super) async fn accept_database(node: &RemoteNode, wait: &WaitArgs) -> Resul
     let no_administrator =
         "none; check `symbolon user list`, and add one with `symbolon user add NAME --group GROUP`";
     show::line(&format!(
-        "Changes that are missing from this database are lost: deleted or disabled users and apps, old \
-         passwords and old client secrets may be valid again. Review them, starting with these.\n\
+        "Changes that are missing from this database are lost. Users and apps that were deleted or disabled may be \
+         active again, and old passwords and client secrets may work again. Start by reviewing the following \
+         administrators and upstream providers.\n\
          Administrators: {}\n\
          Providers: {}",
         list("administrators").as_deref().unwrap_or(no_administrator),

@@ -16,7 +16,7 @@ use crate::client::Client;
 /// Signs in.
 #[derive(clap::Args)]
 pub(in crate::cli) struct LoginArgs {
-    /// The CA certificate that verifies the node's certificate.
+    /// The CA certificate used to verify the node's certificate.
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
     /// The username. The password and, if required, a two-factor code are read from standard input.

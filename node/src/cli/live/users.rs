@@ -39,7 +39,7 @@ pub(in crate::cli) enum UserCommand {
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Add a user, and print an invitation link with which they choose a password.
+    /// Add a user, and print an invitation link that lets them choose a password.
     ///
     /// The link is single-use and valid for 7 days. For an existing user who has no password yet, the command
     /// creates a new link.
@@ -349,7 +349,7 @@ impl SessionCommand {
             }
             SessionCommand::End { id, app_of: Some(user), wait } => {
                 let endpoint = ("DELETE", &*format!("{}/apps/{}", path(&user), segment(&id)));
-                let done = format!("revoked the access of {id} to the account of {user}");
+                let done = format!("revoked {id}'s access to {user}'s account");
                 change(node, endpoint, None, &wait, &done).await.map(drop)
             }
         }

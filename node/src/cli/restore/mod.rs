@@ -327,8 +327,8 @@ fn tell(
             .to_owned(),
     };
     if plan.is_new && !has_peers {
-        text += "If other nodes joined after this backup, do not start this node yet: it would serve stale data and reject \
-                 them. First restore a backup that was made after they joined.\n";
+        text += "If other nodes joined after this backup, do not start this node yet: it would serve stale data and \
+                 reject those nodes. First restore a backup that was made after they joined.\n";
     }
     if plan.is_new {
         text += "Two nodes must never run with the same identity. If the original node is still running, stop it \

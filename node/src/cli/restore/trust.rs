@@ -69,7 +69,7 @@ pub(super) fn list_outside_paths(plan: &Plan, is_trusted: bool) -> Result<(), Fa
     let about = format!("The restore writes these files outside {}:\n{list}", directory.display());
     if !is_trusted {
         return Err(Failure::Failed(format!(
-            "{about}If that is the node's directory, confirm it by passing it explicitly: symbolon \
+            "{about}To confirm that the node belongs in that directory, pass the directory explicitly: symbolon \
              restore FILE DIR"
         )));
     }

@@ -194,7 +194,7 @@ fn users() -> Vec<Operation> {
         )),
         makes_link(post(
             "/api/admin/users/{name}/invitation",
-            "Creates a single-use invitation link, valid for 7 days, with which a new user sets a password.",
+            "Creates a single-use invitation link, valid for 7 days, that lets a new user set a password.",
         )),
         makes_link(post(
             "/api/admin/users/{name}/reset",
@@ -274,10 +274,13 @@ fn nodes() -> Vec<Operation> {
         get("/api/admin/status", "Returns the status of this node and its peers, as seen by this node.")
             .by(Admin)
             .gives(200, json!({ "now": 0.5, "issuer": "", "nodes": [node_status()] })),
-        post("/api/admin/nodes/seed", "Pins a peer manually, using the response from its `/api/gossip/kem-info`.")
-            .by(Admin)
-            .json(peer, example)
-            .done(),
+        post(
+            "/api/admin/nodes/seed",
+            "Pins a peer's public keys manually, using the response from its `/api/gossip/kem-info`.",
+        )
+        .by(Admin)
+        .json(peer, example)
+        .done(),
         get(
             "/api/admin/members",
             "Lists the cluster's members and their inviters, and the nodes that left or were expelled.",

@@ -34,7 +34,7 @@ pub(super) fn apps() -> Vec<Operation> {
             .by(Client)
             .form(with_client(json!({ "*": null })), wish())
             .gives(201, pushed),
-        post("/token", "Issues tokens for a grant.")
+        post("/token", "Token endpoint. Exchanges an authorization grant for tokens.")
             .of_oauth()
             .by(Client)
             .form(with_client(grant()), json!({ "grant_type": "client_credentials" }))
@@ -159,9 +159,9 @@ fn wishes() -> Vec<(&'static str, &'static str, Value)> {
         ("code_challenge?", "PKCE code challenge, derived from the code verifier (RFC 7636).", text()),
         ("code_challenge_method?", "PKCE code challenge method: `S256`.", text()),
         ("response_mode?", "How the authorization response is delivered: `query` or `form_post`.", text()),
-        ("prompt?", "`none`, `login`, `consent` or `select_account`.", text()),
+        ("prompt?", "How the user is prompted: `none`, `login`, `consent` or `select_account`.", text()),
         ("max_age?", "Maximum time since the last sign-in, in seconds, before the user must sign in again.", text()),
-        ("login_hint?", "The expected username, if available.", text()),
+        ("login_hint?", "The username that the app expects the user to sign in with.", text()),
         ("claims?", "Individual claims to request, as JSON.", text()),
         ("request?", "The request parameters as a signed JWT (request object).", text()),
         ("request_uri?", "The URI of a pushed authorization request.", text()),

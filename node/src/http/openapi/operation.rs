@@ -158,7 +158,7 @@ impl Operation {
     /// Marks the operation as a change. Callers may choose how many nodes must hold it before the answer.
     pub(super) fn waits(self) -> Operation {
         let holders =
-            "Number of peers that must store the change before the response: a number, `majority` or `all`.";
+            "Number of peers that must store the change before the node responds: a number, `majority` or `all`.";
         let time = "Maximum time to wait for replication. The response lists the peers that stored the change.";
         self.asks(&[
             ("wait?", holders, text("^(all|majority|[0-9]{1,3})$")),

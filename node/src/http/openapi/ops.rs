@@ -49,13 +49,16 @@ pub(super) fn well_known() -> Vec<Operation> {
         )
         .fails(&[404])
         .gives_as(200, "application/x-pem-file", json!("")),
-        get("/.well-known/webfinger", "Returns this server as the OpenID Connect issuer for an account (RFC 7033).")
-            .asks(&[
-                ("resource", "The account to look up.", json!("acct:eva@example.org")),
-                ("rel?", "The link relation to return.", json!("http://openid.net/specs/connect/1.0/issuer")),
-            ])
-            .fails(&[400])
-            .gives_as(200, "application/jrd+json", found),
+        get(
+            "/.well-known/webfinger",
+            "WebFinger endpoint. Identifies this server as the OpenID Connect issuer for an account (RFC 7033).",
+        )
+        .asks(&[
+            ("resource", "The account to look up.", json!("acct:eva@example.org")),
+            ("rel?", "The link relation to return.", json!("http://openid.net/specs/connect/1.0/issuer")),
+        ])
+        .fails(&[400])
+        .gives_as(200, "application/jrd+json", found),
     ]
 }
 

@@ -34,7 +34,7 @@ pub(in crate::cli) struct InTurnArgs {
     /// The longest acceptable time without a successful response.
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = span::parse)]
     longest_gap: Duration,
-    /// Expect a node to be stopped during the check. The check then fails if no node does.
+    /// Expect a node to be stopped during the check. With this option, the check fails if no node goes down.
     #[arg(long)]
     expect_failover: bool,
 }
