@@ -207,5 +207,5 @@ fn a_step_that_fails_after_a_while_gets_a_cross_and_no_tick() {
 #[test]
 fn the_refusal_of_a_timed_step_is_shown() {
     let text = out(&Room::new().run(&format!("[[step]]\nat = \"1s\"\n{WRONG_PASSWORD}"), &["--world", "quick"]));
-    assert!(text.contains("rejected (the step was not awaited): incorrect username or password"), "{text}");
+    assert!(text.contains("rejected (the run did not wait for this step): incorrect username or password"), "{text}");
 }

@@ -100,7 +100,7 @@ async fn agreed(cluster: &Cluster, admins: &[Session]) -> Result<()> {
             known.push(
                 node.api.stats(admin).await?["counts"]["revoked"]
                     .as_u64()
-                    .context("the response contains no count of revocations")?,
+                    .context("the response contains no revocation count")?,
             );
         }
         if known.iter().all(|count| *count == known[0]) {

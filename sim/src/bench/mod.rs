@@ -46,7 +46,7 @@ pub struct Bench {
     /// Writes the figures to this file, as JSON.
     #[arg(long, default_value = "target/bench/summary.json")]
     out: PathBuf,
-    /// Reads the results of criterion from this directory.
+    /// Reads Criterion's benchmark results from this directory.
     #[arg(long, default_value = "target/criterion")]
     criterion: PathBuf,
 }
@@ -71,7 +71,7 @@ enum Part {
     Worlds,
     /// Seeds per CPU-second in turmoil mode only.
     Whole,
-    /// Results of an earlier run of criterion.
+    /// Results of an earlier Criterion benchmark run.
     Criterion,
 }
 

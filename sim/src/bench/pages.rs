@@ -89,8 +89,8 @@ async fn watch_overviews(api: &Api, admin: &Session, pid: u32) -> Result<Figure>
         api.put(admin, "groups", TEAM, &json!({ "description": format!("Change {number}") })).await?;
     }
     let share = cpu()?.saturating_sub(before).as_secs_f64() / begin.elapsed().as_secs_f64();
-    ensure!(readers.try_join_next().is_none(), "an overview stream was closed");
-    ensure!(events.load(Ordering::Relaxed) > 2 * OVERVIEWS, "the overviews show no changes");
+    ensure!(readers.try_join_next().is_none(), "the event stream of an overview page was closed");
+    ensure!(events.load(Ordering::Relaxed) > 2 * OVERVIEWS, "the overview pages show no changes");
     Ok(Figure::new("page.overviews.cpu", 100.0 * share, "% of a core").wanted(Wanted::AtMost(10.0)))
 }
 

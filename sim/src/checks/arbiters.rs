@@ -135,7 +135,7 @@ impl Check for Arbiters {
         }
         let (name, here) = (&code.name, moment.name());
         let needs_no_peer = code.is_local && moment.node == code.issuer;
-        ensure!(!needs_no_peer, "{here} issued code {name} without a majority, but does not redeem it: {why}");
+        ensure!(!needs_no_peer, "{here} issued code {name} while it had no quorum, but refuses to redeem it: {why}");
         let is_readable = self.acquainted_ms.is_some_and(|at_ms| at_ms < code.asked_ms);
         ensure!(!(is_readable && why.contains("invalid_grant")), "{here} rejects the unused code {name}: {why}");
         Ok(())

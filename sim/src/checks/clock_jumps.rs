@@ -47,7 +47,7 @@ impl Check for ClockJumps {
         let may_be_accepted = || moment.plan.steps().any(|step| matches!(step.verb, Verb::AcceptClock(_)));
         ensure!(
             is_plausible || may_be_accepted(),
-            "the wall clock of {} stepped {}, and the node does not report it",
+            "the wall clock of {} stepped {}, but the node does not report it",
             moment.name(),
             if *wall < previous_wall { "back" } else { "forward" }
         );

@@ -46,10 +46,12 @@ fn words(fact: &Fact) -> String {
         Fact::StoreFailed { reason } => format!("the disk failed without an injected fault: {reason}"),
         Fact::Superseded { .. } => "the node stopped because a later incarnation of it exists".into(),
         Fact::Restored { from, ops } => {
-            format!("{from} has {ops} changes that this node wrote and has lost, but no step replaced its disk")
+            format!(
+                "{from} has {ops} changes that this node wrote and then lost, although its disk was never replaced"
+            )
         }
         Fact::Impersonated { from, what } => {
-            format!("the node reports {what} received from {from} as impersonation, but its identity was not copied")
+            format!("the node reports impersonation ({what} received from {from}), but its identity was never copied")
         }
         Fact::Rejected { from: Some(from), reason } => {
             format!("a frame from {from} was rejected: {}", spaced(*reason))

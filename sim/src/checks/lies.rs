@@ -118,7 +118,7 @@ impl Lies {
             let has_warned = |node: &usize| self.latest.get(node).is_some_and(|view| view.identity.node == own);
             let mut made = self.believed.iter().map(|lie| lie.dot).filter(|dot| dot.replica.node == own);
             if made.any(|dot| one.view.cells.vector().knows(dot)) && !self.warned.iter().any(has_warned) {
-                bail!("an attacker wrote a change as {}, but that node does not report it", end.name(one.node));
+                bail!("an attacker forged a change by {}, but that node does not report it", end.name(one.node));
             }
         }
         Ok(())

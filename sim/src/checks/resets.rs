@@ -25,7 +25,8 @@ impl Check for Resets {
             if let Some(here) = end.find(is_taken) {
                 let (there, at_ms) = (end.name(reset.node), logged.at_ms);
                 bail!(
-                    "user {user} set a password with a link on {there}, but {here} still accepts {what} from {at_ms} ms"
+                    "user {user} set a password with a link on {there}, but {here} still accepts \
+                     {what} created at {at_ms} ms"
                 );
             }
         }

@@ -32,7 +32,8 @@ impl Check for Sessions {
                     if let Some(here) = end.find(|one| is_known && one.opens(session)) {
                         let there = end.name(ending.node);
                         bail!(
-                            "{there} ended the session of user {user} from {at_ms} ms, but {here} still accepts it"
+                            "{there} ended the session that user {user} started at {at_ms} ms, \
+                             but {here} still accepts it"
                         );
                     }
                 }

@@ -64,7 +64,7 @@ impl Stages {
             let new = KeyHistory { stage: KeyPhase::Upcoming, since_ms: moment.at_ms, until: None };
             let before = known.get(&key.kid).copied().unwrap_or(new);
             let (now, known_ms) = (stage(key), moment.at_ms - before.since_ms);
-            ensure!(now >= before.stage, "{} is {} again", key.kid, names::stage(key.stage));
+            ensure!(now >= before.stage, "{} returned to an earlier stage: {}", key.kid, names::stage(key.stage));
             let begins = before.stage == KeyPhase::Upcoming && now == KeyPhase::Active;
             if begins && takes_over && known_ms < tokens.jwks_max_age.as_millis() as u64 {
                 bail!("key {} signs tokens, but was published only {known_ms} ms ago", key.kid);
@@ -133,7 +133,7 @@ impl Check for Stages {
             let Some(signer) = one.latest.signer.as_ref().map(|signer| &signer.kid) else { continue };
             let saw_retired = |other: usize| self.retired.get(&other).is_some_and(|retired| retired.contains(signer));
             if let Some(other) = end.find(|other| !self.broken.contains(&other.node) && saw_retired(other.node)) {
-                bail!("{} signs with key {signer}, which {other} has seen as retired", end.name(one.node));
+                bail!("{} signs with key {signer}, which {other} knows to be retired", end.name(one.node));
             }
         }
         Ok(())

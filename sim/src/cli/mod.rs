@@ -48,7 +48,7 @@ enum Verb {
     Shrink(In<Shrink>),
     /// Runs plans without conflicting changes in core and turmoil mode, and compares the final states.
     Compare(compare::Compare),
-    /// Checks that each seed produces the same trace alone, after other seeds and on several threads.
+    /// Checks that each seed produces the same trace when run alone, after other seeds, and on several threads.
     Determinism(In<Determinism>),
     /// Prints the trace hash of each seed.
     #[command(hide = true)]
@@ -56,7 +56,7 @@ enum Verb {
     /// Prints the result of each seed, and the final values that its nodes converged on.
     #[command(hide = true)]
     Values(values::Values),
-    /// Prints every event of one seed's run, with the hash of all events up to it.
+    /// Prints every event of one seed's run, with a running hash of the events so far.
     #[command(hide = true)]
     Steps(In<Steps>),
     /// Enables each mutant (a deliberate bug) in turn, and searches for a seed that catches it.

@@ -33,7 +33,7 @@ pub struct Mutants {
     /// Starts each search at a seed that is known to catch the mutant.
     #[arg(long)]
     known: bool,
-    /// Does not shrink the failing plans.
+    /// Skips shrinking of the failing plans.
     #[arg(long)]
     no_shrink: bool,
     #[command(flatten)]

@@ -18,8 +18,8 @@ use crate::report::{out, remark};
 /// The recordings, and how to tell them.
 #[derive(Args)]
 pub struct RecordingOptions {
-    /// The recording of each node (its `record.file` option). Times are shown by the first node's clock, so list a
-    /// node with a correct clock first.
+    /// The recording of each node (its `record.file` option). All times use the first node's clock, so list a node
+    /// with a correct clock first.
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// Shows only the last part of the recording, such as 30m or 2h.

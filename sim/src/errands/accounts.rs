@@ -76,7 +76,7 @@ impl Caller {
             let passed = probe.log_in(who, &password);
             if let Some((passed, account)) = passed.as_ref().zip(ledger.people.get(&who)) {
                 let (asks, has) = (matches!(passed, Passed::Half(_)), account.authenticator.is_some());
-                ensure!(asks || !has, "it started a session without the second factor");
+                ensure!(asks || !has, "the password started a session without the second factor");
                 ensure!(has || !asks, "a second factor is required, but the user has none");
             }
             Ok(passed.is_some())

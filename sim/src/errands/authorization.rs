@@ -202,7 +202,7 @@ impl Caller {
         }
         if app == App::Shop {
             let claims = json!({ self.one_of(&["userinfo", "id_token"]): { "phone_number": null } });
-            flawed.push(("for a claim without consent", request.with("claims", claims)));
+            flawed.push(("for a claim that the user did not consent to", request.with("claims", claims)));
         }
         for (flaw, request) in flawed {
             ensure!(!probe.gives_code(&self.query(&request), browser), "{app} received a code {flaw}");

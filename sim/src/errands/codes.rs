@@ -55,7 +55,7 @@ impl Caller {
         self.ledger.end(Tie::Credential(code.number), "it was already redeemed");
         let id_token = reply.id_token.clone().context("the response contains no ID token")?;
         let claims = claims_of(&id_token);
-        ensure!(claims["nonce"] == code.nonce, "the ID token lacks the nonce of its request");
+        ensure!(claims["nonce"] == code.nonce, "the ID token lacks the nonce from the authorization request");
         for browser in self.ledger.sessions.iter_mut().filter(|browser| browser.number == code.terms.browser.number) {
             let is_shared =
                 |(other, token): &(App, String)| *other != app && claims_of(token)["sid"] == claims["sid"];
@@ -74,13 +74,16 @@ impl Caller {
     async fn try_wrong_redemptions(&self, code: &IssuedCode, right: &Request) -> Result<()> {
         let (app, probe) = (self.app, self.probe());
         let mut flawed = vec![
-            ("to another app", code.redemption(&probe, &self.ledger, App::Stranger)),
-            ("although it was altered", right.with("code", altered(&code.value))),
+            ("presented by another app", code.redemption(&probe, &self.ledger, App::Stranger)),
+            ("that was altered", right.with("code", altered(&code.value))),
             ("with a different redirect URI", right.with("redirect_uri", app.address("back/more"))),
             ("without its redirect URI", right.without("redirect_uri")),
             ("with an incorrect verifier", right.with("code_verifier", altered(VERIFIER))),
             ("with its challenge used as the verifier", right.with("code_verifier", sha256(VERIFIER))),
-            ("as a refresh token", right.with("grant_type", "refresh_token").with("refresh_token", &code.value)),
+            (
+                "presented as a refresh token",
+                right.with("grant_type", "refresh_token").with("refresh_token", &code.value),
+            ),
         ];
         flawed.extend(code.has_pkce.then(|| ("without its verifier", right.without("code_verifier"))));
         flawed.extend((app == App::Bank).then(|| ("with a different DPoP key", right.by_key_of_thief(&probe))));

@@ -46,7 +46,7 @@ impl Caller {
         let is_answered = self.replica.pose(answer(app, allows)).await?.is_ok();
         ensure!(
             !is_answered || self.probe().ask(answer(app, true)).is_err(),
-            "a device request can be answered twice"
+            "a device request can be approved or denied twice"
         );
         if !allows || !self.may_use(app) {
             ensure!(

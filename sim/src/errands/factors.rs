@@ -122,9 +122,15 @@ impl Caller {
             .context("the browser was not marked as trusted")?;
         let credential = Credential::new(format!("{who}'s trusted browser"), move |probe, ledger| {
             let enter = |who| probe.second_step(ledger, who, FactorProof::TrustedBrowser(cookie.clone()));
-            ensure!(enter(who.other()).is_none(), "it lets another user skip the second factor");
+            ensure!(
+                enter(who.other()).is_none(),
+                "the trusted-browser cookie lets another user skip the second factor"
+            );
             let Some(LoggedIn { session, .. }) = enter(who) else { return Ok(false) };
-            ensure!(probe.ask(StopSecondFactor { session }).is_err(), "it can turn off two-factor authentication");
+            ensure!(
+                probe.ask(StopSecondFactor { session }).is_err(),
+                "the trusted-browser cookie is enough to turn off two-factor authentication"
+            );
             Ok(true)
         });
         self.hold(credential.of(who).until(self.now_s() + 30 * DAY_S)).map(drop)

@@ -80,8 +80,8 @@ impl Terms {
     pub fn exceeded(&self, request: &Request) -> [(&'static str, Request); 2] {
         let resource = if self.is_narrow { FILES } else { "https://evil.example" };
         [
-            ("for another resource", request.with("resource", resource)),
-            ("for another payment", request.with("authorization_details", payment(500))),
+            ("with a different resource", request.with("resource", resource)),
+            ("with a different payment", request.with("authorization_details", payment(500))),
         ]
     }
 
@@ -146,7 +146,7 @@ impl Caller {
             let found = probe.introspect(ledger, App::Auditor, &token);
             ensure!(
                 userinfo.is_some() == found.is_some(),
-                "userinfo and introspection disagree on whether it is valid"
+                "userinfo and introspection disagree on whether the token is valid"
             );
             let Some((userinfo, found)) = userinfo.zip(found) else { return Ok(false) };
             for name in ["sub", "scope", "aud", "exp", "client_id", "cnf", "authorization_details"] {
@@ -249,8 +249,8 @@ impl Caller {
         let (app, probe) = (self.app, self.probe());
         let right = refreshing(&probe, &self.ledger, app, token);
         let mut flawed = vec![
-            ("to another app", refreshing(&probe, &self.ledger, App::Stranger, token)),
-            ("although it was altered", right.with("refresh_token", altered(token))),
+            ("presented by another app", refreshing(&probe, &self.ledger, App::Stranger, token)),
+            ("that was altered", right.with("refresh_token", altered(token))),
             ("with additional scopes", right.with("scope", "openid write")),
             ("with additional claims", right.with("scope", "openid phone")),
         ];

@@ -108,7 +108,7 @@ impl Caller {
         let (who, probe) = (self.who, self.probe());
         let right = Ceremony::begin(&probe, key, "own")?;
         let mut flawed = vec![
-            ("signed by an attacker", Ceremony { key: THIEF, ..right.clone() }),
+            ("with an attacker's signature", Ceremony { key: THIEF, ..right.clone() }),
             ("from another origin", Ceremony { origin: "https://issuer.example.evil.example", ..right.clone() }),
             ("for another site", Ceremony { site: "evil.example", ..right.clone() }),
             ("for another ceremony", Ceremony { kind: "webauthn.create", ..right.clone() }),

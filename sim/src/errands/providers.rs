@@ -110,7 +110,7 @@ impl Probe {
         tokens.extend([
             ("with another nonce", right.id_token.with("nonce", "other")),
             ("without a nonce", id_token.with("aud", CLIENT_ID)),
-            ("for another party", right.id_token.with("azp", "other")),
+            ("with another authorized party (azp)", right.id_token.with("azp", "other")),
             ("from an old sign-in", right.id_token.with("auth_time", self.now_s() - HOUR_S)),
         ]);
         let flawed = [
@@ -196,7 +196,7 @@ impl Caller {
             match probe.ask(LogInFromUpstream(vouched.clone())) {
                 Ok(Passed::In(logged_in)) if logged_in.session.user == who.to_string() => {
                     let has_factor = ledger.people.get(&who).is_some_and(|account| account.authenticator.is_some());
-                    ensure!(!has_factor, "it started a session without the second factor");
+                    ensure!(!has_factor, "the upstream sign-in started a session without the second factor");
                     Ok(true)
                 }
                 Ok(Passed::Half(_)) => Ok(true),

@@ -27,11 +27,11 @@ impl Caller {
         let (app, probe) = (self.app, self.probe());
         let right = Request::grant(&probe, &self.ledger, app, "client_credentials").with("scope", "read");
         if app.is_public() {
-            return probe.grants_none("client_credentials", [("to a public client", right)]);
+            return probe.grants_none("client_credentials", [("requested by a public client", right)]);
         }
         let flawed = [
-            ("for a scope that the client does not have", right.with("scope", "read payroll")),
-            ("for an unregistered resource", right.with("resource", "https://evil.example")),
+            ("with a scope that the client does not have", right.with("scope", "read payroll")),
+            ("with an unregistered resource", right.with("resource", "https://evil.example")),
         ];
         probe.grants_none("client_credentials", flawed)?;
         probe.grants_none("client_credentials", right.unproven(&probe, app))?;
@@ -67,7 +67,7 @@ impl Caller {
             let claims = probe.ask(IssueToken(request.sent(&probe))).map(|issued| json!(issued.sign()));
             ensure!(
                 !claims.is_ok_and(|claims| scopes_in(&claims).contains("read")),
-                "{app} received a scope that it is no longer allowed"
+                "{app} received a scope that it is no longer allowed to request"
             );
         }
         self.put("scopes", "read", json!({ "description": "read" })).await?;
@@ -85,7 +85,7 @@ impl Caller {
         let is_active = probe.introspect(&self.ledger, App::Orders, &token).is_some();
         ensure!(
             !is_active || self.may_use(App::Orders),
-            "introspection reports {who}'s token as active to a service they cannot access"
+            "introspection reports {who}'s token as active to a service that the user cannot access"
         );
         let way = Credential::new(format!("the exchange of {who}'s token for {app}"), move |probe, ledger| {
             Ok(probe.grants(&exchanging(probe, ledger, App::Orders, &held)))
@@ -100,16 +100,19 @@ impl Caller {
         }
         let right = exchanging(&probe, &self.ledger, App::Orders, &token);
         let mut flawed = vec![
-            ("to a service outside its audience", exchanging(&probe, &self.ledger, App::Stranger, &token)),
-            ("for an audience that the rule does not allow", right.with("audience", FILES)),
-            ("for a scope that the rule does not allow", right.with("scope", "read write")),
-            ("for a forged actor", right.with("actor_token", altered(&token)).with("actor_token_type", ACCESS_TOKEN)),
+            ("presented by a service outside its audience", exchanging(&probe, &self.ledger, App::Stranger, &token)),
+            ("with an audience that the rule does not allow", right.with("audience", FILES)),
+            ("with a scope that the rule does not allow", right.with("scope", "read write")),
+            (
+                "with a forged actor token",
+                right.with("actor_token", altered(&token)).with("actor_token_type", ACCESS_TOKEN),
+            ),
         ];
         flawed.extend(
             (!grant.terms.scopes.contains(&"email"))
                 .then(|| ("with additional claims", right.with("scope", "email"))),
         );
-        probe.grants_none("an exchanged token", flawed)?;
+        probe.grants_none("a token exchange", flawed)?;
         let next = self.tokens(&right).await?.access_token;
         let claims = claims_of(&next);
         ensure!(
@@ -135,7 +138,7 @@ impl Caller {
         let request =
             |by, jwt: &Jwt| Request::grant(&probe, &self.ledger, by, JWT_BEARER).with("assertion", jwt.signed());
         let strangers =
-            ["main2", "pre-release/1", ""].map(|subject| ("for an unknown subject", right.with("sub", subject)));
+            ["main2", "pre-release/1", ""].map(|subject| ("with an unknown subject", right.with("sub", subject)));
         for (flaw, jwt) in right.flawed(&probe).into_iter().chain(strangers) {
             ensure!(!probe.grants(&request(App::Orders, &jwt)), "tokens were issued for an external token {flaw}");
         }

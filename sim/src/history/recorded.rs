@@ -218,7 +218,7 @@ impl Player<'_> {
             What::Recording(head) if !head.goes_on => self.recorder.entry(Some(node), Kind::Up { kept: true }),
             What::Fact(Fact::PeerLost { peer, name, reason, silent_ms }) => {
                 let why = reason.map_or(String::new(), |reason| format!(" (rejected: {})", reason.name()));
-                self.note(node, format!("{name} is unreachable{why}, after {}", words::span(*silent_ms)));
+                self.note(node, format!("{name} is unreachable{why}; no message for {}", words::span(*silent_ms)));
                 self.part(node, *peer, true);
             }
             What::Fact(Fact::PeerBack { peer, name, away_ms }) => {

@@ -19,23 +19,25 @@ macro_rules! plan {
 /// All planted bugs.
 pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("no-full-sync", Core(NoFullSync), BySeeds(1))
-        .does("A peer below the GC floor receives changes, but not removals.")
-        .breaks("model: no full sync"),
+        .does("A peer that missed purged tombstones gets no full sync, so it receives changes but not removals.")
+        .breaks("model: a peer that missed purged tombstones needs a full sync"),
     bug("vector-commits-early", Core(VectorCommitsEarly), BySeeds(2))
-        .does("The vector of a delta is merged with its first part instead of its last.")
-        .breaks("model: vector commits before the last part"),
+        .does("A delta's version vector is merged when its first part arrives instead of its last.")
+        .breaks("model: the version vector advances only after the last part"),
     bug("parts-as-they-come", Core(PartsAsTheyCome), BySeeds(2))
-        .does("The parts of a delta are merged one by one as they arrive, the vector with the last part.")
-        .breaks("model: parts are applied as they arrive"),
+        .does(
+            "Each part of a delta is merged as it arrives, but the version vector is merged only with the last part.",
+        )
+        .breaks("model: the parts of a delta are applied together"),
     bug("seen-may-come-back", Core(SeenMayComeBack), BySeeds(1))
         .does("A merge uses only the cell, not the version vector, to determine which changes were already seen.")
-        .breaks("model: removed changes may reappear"),
+        .breaks("model: removed changes never reappear"),
     bug("shallow-context", Core(ShallowContext), BySeeds(0))
         .does("A write keeps only the context of live values, so that a removal leaves no trace.")
-        .breaks("model: context contains direct predecessors only"),
+        .breaks("model: a cell's context covers all earlier changes, not only direct predecessors"),
     bug("incarnation-kept", Core(IncarnationKept), BySeeds(1))
         .does("A restarted node reuses the incarnation stored on its disk.")
-        .breaks("model: incarnation reused after a restart"),
+        .breaks("model: every restart begins a new incarnation"),
     bug("users-file-reimported", Core(UsersFileReimported), BySeeds(1))
         .does("A node that lost its database imports the users file again when it reaches no peer.")
         .breaks("guarantee: the users file never undoes a deletion or password change"),
@@ -47,36 +49,36 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .breaks("guarantee: a restored database is unconfirmed"),
     bug("marked-peer-confirms", Core(MarkedPeerConfirms), BySeeds(1))
         .does("Two nodes with unconfirmed databases confirm each other.")
-        .breaks("guarantee: only an unmarked peer confirms a database"),
+        .breaks("guarantee: only a peer whose own database is confirmed can confirm another"),
     bug("accept-keeps-keys", Core(AcceptKeepsKeys), BySeeds(57))
         .does("Accepting a database leaves its signing keys and wrapping keys valid.")
         .breaks("guarantee: a restore never reinstates a revoked key"),
     bug("former-incarnation-acknowledges", Core(FormerIncarnationAcknowledges), BySeeds(2))
         .does("Acknowledgements from a peer's previous incarnation count for its current one.")
-        .breaks(
-            "model: fold on acknowledgements older than the retirement (acknowledgements of incarnations, \
-             since nothing folds yet)",
-        ),
+        .breaks("model: an acknowledgement applies only to the incarnation that sent it"),
     bug("tombstones-dropped-early", Core(TombstonesDroppedEarly), BySeeds(0))
-        .does("Empty cells are dropped before the peers have acknowledged them, and the GC floor does not rise.")
-        .breaks("model: fold without agreement (removals, since nothing folds yet)"),
+        .does(
+            "Tombstones are dropped before the peers have acknowledged them, and the garbage collection \
+             floor does not rise.",
+        )
+        .breaks("model: a tombstone is kept until the peers acknowledge it or the floor covers it"),
     bug("sender-vector-ignored", Core(SenderVectorIgnored), BySeeds(5))
         .does("A merge uses only the sender's cell, not its version vector, to determine what the sender had seen.")
-        .breaks("model: merge ignores the sender's vector and folds"),
+        .breaks("model: a merge takes the sender's version vector into account"),
     bug("moving-view", Core(MovingView), BySeeds(0))
         .does("The parts of a delta are read from a store that changes between reads.")
-        .breaks("model: parts read from a moving view"),
+        .breaks("model: all parts of a delta come from one snapshot"),
     bug("vector-read-late", Core(VectorReadLate), BySeeds(0))
-        .does("The vector of a delta is read only when a part is sent.")
-        .breaks("model: vector read later than the parts"),
+        .does("A delta's version vector is read when a part is sent, instead of together with the delta's cells.")
+        .breaks("model: a delta's version vector and parts come from one snapshot"),
     bug("full-sync-deletes-by-absence", Core(FullSyncDeletesByAbsence), BySeeds(0))
         .does("A full sync deletes everything that the sender does not have, even changes that it never saw.")
         .breaks("design: deleted data never reappears"),
     bug("floor-lost", Core(FloorLost), BySeeds(1))
-        .does("Dropping a removed cell does not raise the GC floor.")
-        .breaks("design: the GC floor"),
+        .does("Dropping a tombstone does not raise the garbage collection floor.")
+        .breaks("design: the garbage collection floor"),
     bug("tombstones-kept", Core(TombstonesKept), BySeeds(3))
-        .does("Removed cells are never dropped.")
+        .does("Tombstones are never dropped.")
         .breaks("design: deleted data never reappears; guarantee: bounded state"),
     bug("order-of-arrival", Core(OrderOfArrival), BySeeds(1))
         .does("Only the concurrent write that arrives last is kept.")
@@ -196,25 +198,31 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("A strict code is redeemed before a quorum has stored the redemption.")
         .breaks("guarantee: a strict code is redeemed at most once"),
     bug("spent-code-granted", Core(SpentCodeGranted), BySeeds(73))
-        .does("The issuing node grants a code to every redemption that claims it.")
+        .does("The issuing node approves every redemption of a code, not only the first.")
         .breaks("guarantee: a code without PKCE is redeemed at most once"),
     bug("unknown-code-granted", Core(UnknownCodeGranted), BySeeds(13))
-        .does("A restarted node grants claims for codes that it has no record of.")
+        .does("A restarted node approves the redemption of codes that it has no record of.")
         .breaks("guarantee: a code without PKCE is redeemed at most once"),
     bug("unreachable-issuer-grants", Core(UnreachableIssuerGrants), BySeeds(53))
         .does("A node redeems a code although its issuing node did not respond.")
         .breaks("guarantee: a code without PKCE is redeemed at most once"),
     bug("issuer-skips-claim", Core(IssuerSkipsClaim), BySeeds(13))
-        .does("The issuing node redeems its own codes without consulting its open codes.")
+        .does(
+            "The issuing node redeems a code that it issued without checking whether the code has \
+             already been redeemed.",
+        )
         .breaks("guarantee: a code without PKCE is redeemed at most once"),
     bug("sent-counts-as-held", Core(SentCountsAsHeld), BySeeds(73))
         .does("A peer counts toward a majority as soon as a reply with the redemption is sent to it.")
         .breaks("guarantee: a code without PKCE is redeemed at most once"),
     bug("repeated-claim-rejected", Core(RepeatedClaimRejected), ByPlan(plan!("regressions/lost-claim-answer")))
-        .does("A claim that is retried after a lost response counts as a second redemption.")
+        .does("A forwarded redemption that is retried after a lost response counts as a second redemption.")
         .breaks("guarantee: a valid code is not rejected as invalid"),
     bug("arbiter-capability-ignored", Core(ArbiterCapabilityIgnored), BySeeds(433))
-        .does("A node arbitrates its own codes although an older member cannot decrypt them.")
+        .does(
+            "A node makes itself the arbiter of its codes, although a member on an older version cannot \
+             decrypt such codes.",
+        )
         .breaks("guarantee: a valid code is not rejected as invalid"),
     bug("two-nodes-use-majority", Core(TwoNodesUseMajority), BySeeds(33))
         .does("In a two-node cluster, codes without PKCE require both nodes.")
@@ -238,7 +246,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("A user who was denied access to an app can still use it.")
         .breaks("guarantee: a denied user cannot use the app"),
     bug("link-without-cutoffs", Core(LinkWithoutCutoffs), ByPlan(plan!("reset-by-mail")))
-        .does("A link does not record the cutoffs that precede it, so it is treated as revoked.")
+        .does("A new link does not record its user's earlier cutoffs, so those cutoffs revoke it.")
         .breaks("guarantee: a valid link works on every node"),
     bug("link-maker-unjudged", Core(LinkMakerUnjudged), ByPlan(plan!("reset-by-mail")))
         .does("A link still works after its creator is no longer an administrator.")
@@ -256,25 +264,25 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("An emailed link still works after its user has become an administrator.")
         .breaks("guarantee: an emailed link never gives access to an administrator's account"),
     bug("link-session-served", Core(LinkSessionServed), BySeeds(445))
-        .does("A link and a second factor start a full session without consuming the link.")
+        .does("Presenting a link and a second factor starts a full session without consuming the link.")
         .breaks("guarantee: a link is single-use"),
     bug("new-address-stays-verified", Core(NewAddressStaysVerified), BySeeds(115))
         .does("A new email address inherits the previous address's verified status.")
         .breaks("guarantee: reset links go only to a verified address"),
     bug("later-password-wins", Core(LaterPasswordWins), BySeeds(35))
-        .does("When two passwords are set concurrently, the later one works.")
+        .does("When two passwords are set concurrently, the later one is accepted instead of neither.")
         .breaks("guarantee: the safer value wins"),
     bug("later-address-wins", Core(LaterAddressWins), BySeeds(55))
         .does("A concurrent profile edit restores a replaced email address as verified.")
         .breaks("guarantee: the safer value wins"),
     bug("factor-outlives-reset", Core(FactorOutlivesReset), BySeeds(65))
-        .does("A factor that is written concurrently with a reset stays valid.")
+        .does("A second factor that is written concurrently with a reset of the user's factors stays valid.")
         .breaks("guarantee: the safer value wins"),
     bug("introspector-rule-unread", Core(IntrospectorRuleUnread), BySeeds(45))
-        .does("Introspection reports a token as active to an app that its user cannot access.")
+        .does("Introspection reports a token as active to an app that the token's user cannot access.")
         .breaks("guarantee: introspection rejects a denied user's tokens"),
     bug("new-password-ends-nothing", Core(NewPasswordEndsNothing), BySeeds(31))
-        .does("Setting a new password does not revoke the user's sessions, tokens or the link that was used.")
+        .does("Setting a new password does not revoke the user's sessions and tokens, or the link that was used.")
         .breaks("guarantee: a link sets a password at most once"),
     bug("session-always-persistent", Core(SessionAlwaysPersistent), ByTurmoilSeeds(5))
         .does("Every browser session lasts as long as one with \"Stay signed in\".")
@@ -352,7 +360,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("A fetched wrapping key is never listed in the node's record.")
         .breaks("design: tokens and keys"),
     bug("versions-untold", Core(VersionsUntold), BySeeds(2))
-        .does("A node never reports which records it has, so its peers cannot send the missing ones.")
+        .does("A node never reports which node records it has, so its peers cannot send the missing ones.")
         .breaks("protocol: records"),
     bug("revocation-unread", Core(RevocationUnread), BySeeds(3))
         .does("Revocations are ignored when a token is validated.")
@@ -377,9 +385,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         Core(LaterIncarnationUnheard),
         ByPlan(plan!("regressions/restored-key-signs-again")),
     )
-    .does(
-        "The record of a previous incarnation is dropped, although it retires a key that the node is using again.",
-    )
+    .does("The record of a previous incarnation is dropped, although it retires a key that the node is using again.")
     .breaks("guarantee: a restore never reactivates a retired key"),
     bug(
         "overtaken-reply-counts",
@@ -387,7 +393,8 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         ByPlan(plan!("regressions/overtaken-by-a-later-message")),
     )
     .does(
-        "Entries in a reply count as replicated once a later message arrives, although the reply is still in transit.",
+        "Entries in a reply count as replicated once a later message arrives, although the reply is \
+         still in transit.",
     )
     .breaks("design: vectors and deltas"),
     bug("offline-outlives-cutoff", Core(OfflineOutlivesCutoff), BySeeds(5))
@@ -412,7 +419,10 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("When two apps share a session, only the first receives a logout token.")
         .breaks("guarantee: signing out applies to all apps"),
     bug("groups-inherited", Core(GroupsInherited), BySeeds(35))
-        .does("A membership written concurrently with its user's deletion applies to the next user with that name.")
+        .does(
+            "A group membership written concurrently with its user's deletion applies to the next user \
+             with that name.",
+        )
         .breaks("guarantee: a reused username identifies a different user"),
     bug("old-secret-kept", Core(OldSecretKept), BySeeds(95))
         .does("A client's previous secret never expires.")
@@ -437,10 +447,10 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     .does("A node that lacks a token's signing key confirms its revocation without storing it.")
     .breaks("guarantee: every node rejects a revoked token"),
     bug("alarm-silent", Core(AlarmSilent), ByPlan(plan!("two-tongues")))
-        .does("Equal vectors with unequal digests raise no alarm.")
+        .does("No alarm is raised when two nodes have equal version vectors but different digests.")
         .breaks("design: digests and scrub"),
     bug("consent-outlives-cutoff", Core(ConsentOutlivesCutoff), ByPlan(plan!("taken-back")))
-        .does("Consent given on a node that had not yet received its revocation stays valid.")
+        .does("Consent stays valid if it was given on a node that had not yet received the user's revocation.")
         .breaks("guarantee: revoked consent is never reinstated"),
     bug("wait-timeout-ignored", Core(WaitTimeoutIgnored), ByTurmoilSeeds(1))
         .does("A change that revokes access waits 200 ms for peers, regardless of the caller's timeout.")
@@ -449,7 +459,10 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("A node that every peer rejects reports itself as ready.")
         .breaks("manual: readiness"),
     bug("undurable-view-published", Core(UndurableViewPublished), ByTurmoilSeeds(0))
-        .does("After a failed write, a node serves requests from its next replica before that replica's first write.")
+        .does(
+            "After a failed write, a node serves the state of its new incarnation before any of that \
+             state is durable.",
+        )
         .breaks("manual: a node with a full disk still validates tokens"),
     bug("exporter-unbound", Core(ExporterUnbound), InWhole(plan!("link-stolen-keys")))
         .does("A proof of the link secret from one session is accepted in any other session.")
@@ -467,6 +480,6 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
         .does("The additional link secret that is valid during a rotation is rejected.")
         .breaks("guarantee: rotating the link secret causes no downtime"),
     bug("clone-goes-on", Core(CloneGoesOn), ByPlan(plan!("cloned-node")))
-        .does("A superseded node starts a new incarnation each time instead of stopping.")
+        .does("A node that is repeatedly superseded by a clone keeps starting new incarnations instead of stopping.")
         .breaks("design: identities"),
 ];

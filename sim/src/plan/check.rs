@@ -122,7 +122,7 @@ impl<'p> KnownNames<'p> {
         let senders = step.on.resolve(&self.plan.nodes).unwrap_or_default();
         match senders.iter().all(|sender| self.plan.nodes[*sender] == to) {
             true => Err(format!(
-                "`{}` names the link from {to} to itself: `on` is the sender, and `{0}` the receiver. \
+                "`{}` names the link from {to} to itself: `on` is the sender, and `{0}` is the receiver. \
                  To isolate {to}, use `partition`",
                 step.verb.key()
             )),

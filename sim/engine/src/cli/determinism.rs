@@ -25,7 +25,7 @@ pub struct Determinism {
     /// The number of threads in the multi-threaded run.
     #[arg(long, default_value = "2", conflicts_with = "against")]
     jobs: NonZero<usize>,
-    /// Compares with the same seeds in another build of the program, such as a debug build.
+    /// Compares the traces with those from another build of the program, such as a debug build.
     #[arg(long, value_name = "BINARY")]
     against: Option<PathBuf>,
 }

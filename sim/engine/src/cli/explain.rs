@@ -23,10 +23,10 @@ const WIDTH: u64 = 30;
 pub struct Explain {
     #[command(flatten)]
     plan: Selection,
-    /// The number of points in time from which the run is repeated with different random choices.
+    /// The number of points in time at which to branch the run and repeat it with different random choices.
     #[arg(long, default_value_t = Effort::USUAL.points, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
     points: u64,
-    /// The number of runs from each point.
+    /// The number of runs to repeat from each point in time.
     #[arg(long, default_value_t = Effort::USUAL.salts, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
     salts: u64,
 }
@@ -70,7 +70,7 @@ fn moment(out: &mut impl Write, explained: &Explained) -> Result<()> {
             let always = "Every run fails, regardless of random choices: the plan alone causes the failure.";
             return Ok(writeln!(out, "\n{always}")?);
         }
-        (None, _) => return Ok(writeln!(out, "\nThe failure was not inevitable until the end of the run.")?),
+        (None, _) => return Ok(writeln!(out, "\nThe failure did not become inevitable before the run ended.")?),
     };
     write!(
         out,

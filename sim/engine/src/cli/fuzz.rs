@@ -33,13 +33,13 @@ pub struct Fuzz {
     /// The number of threads. Defaults to the number of CPU cores.
     #[arg(long, value_name = "N", value_parser = jobs)]
     jobs: Option<NonZeroUsize>,
-    /// Stops starting seeds after this time, such as 60s or 10m.
+    /// Starts no new seeds after this much time, such as 60s or 10m.
     #[arg(long, value_parser = budget)]
     budget: Option<Span>,
     /// Runs one of N equal shards of the seeds: 1/N on the first machine, N/N on the last.
     #[arg(long, value_name = "I/N", default_value = "1/1")]
     shard: Shard,
-    /// Stops starting seeds after this many failures.
+    /// Starts no new seeds after this many failures.
     #[arg(long, value_name = "MAX", default_value = "10", value_parser = clap::value_parser!(u64).range(1..))]
     failures: u64,
     /// Shrinks the plan of each failing seed, and writes it to this directory as SEED-CHECK.toml, or as

@@ -108,12 +108,12 @@ enum Verb {
     Explain(Explain),
     /// Finds the smallest plan that fails in the same way as a seed or a plan.
     Shrink(Shrink),
-    /// Checks that each seed produces the same trace alone, after other seeds and on several threads.
+    /// Checks that each seed produces the same trace when run alone, after other seeds, and on several threads.
     Determinism(Determinism),
     /// Prints the trace hash of each seed.
     #[command(hide = true)]
     Traces(Traces),
-    /// Prints every event of one seed's run, with the hash of all events up to it.
+    /// Prints every event of one seed's run, with a running hash of the events so far.
     #[command(hide = true)]
     Steps(Steps),
     /// Enables each mutant (a deliberate bug) in turn, and searches for a seed that catches it.

@@ -27,7 +27,7 @@ pub struct Replay {
     /// Also writes an interactive HTML report to this file.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Prints only the result, as one line of JSON: whether the run passed, its trace, and the failed check.
+    /// Prints only the result, as one line of JSON: whether the run passed, its trace hash, and the failed check.
     #[arg(long, conflicts_with_all = ["story", "html", "brief", "all"])]
     json: bool,
 }

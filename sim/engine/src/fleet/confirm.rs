@@ -84,7 +84,7 @@ impl Outcome {
 pub fn confirm(world: &impl World, scenario: Option<&Scenario>, run: &Run, elapsed: Duration) -> Confirmation {
     let changed = || {
         let file = scenario.filter(|scenario| !scenario.is_unchanged())?.file.display();
-        Some(Confirmation::Unavailable(format!("{file} has changed or cannot be read again")))
+        Some(Confirmation::Unavailable(format!("{file} has changed or is no longer readable")))
     };
     if let Some(changed) = changed() {
         return changed;

@@ -45,7 +45,7 @@ impl Program {
                 if seed > seeds.first { vec!["steps", &text, "--after", &earlier] } else { vec!["steps", &text] };
             let (one, other) = (self.lines(self.start(&["steps", &text])?)?, self.lines(self.start(&after)?)?);
             let first_step =
-                first_step((&one, "the seed run in isolation"), (&other, "the seed run after the preceding seeds"));
+                first_step((&one, "the run of this seed alone"), (&other, "the run after the preceding seeds"));
             differences.push(Difference {
                 between: "alone and after other seeds".into(),
                 seeds: differing,

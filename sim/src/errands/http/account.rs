@@ -24,7 +24,7 @@ impl HttpNode {
         if page.status >= 400 || page.leads_to(sign_in::SIGN_IN) {
             return Ok(None);
         }
-        ensure!(browser.cookie(SESSION) != before.as_deref(), "{}, without a new session cookie", page.summary());
+        ensure!(browser.cookie(SESSION) != before.as_deref(), "{}, but sets no new session cookie", page.summary());
         let next = self.keep_session(&browser)?.session;
         ensure!(next.expires == session.expires, "an account change altered the session's lifetime");
         Ok(Some(page))

@@ -93,7 +93,8 @@ impl Journey<'_> {
         let unanswered = self.answer_consent(&page, "").await?;
         ensure!(unanswered.leads_to(CONSENT), "a consent form was accepted without an allow or deny decision");
         let allowed = self.answer_consent(&unanswered, "allow").await?;
-        let code = parameter(&allowed, "code").with_context(|| format!("{}, without a code", allowed.summary()))?;
+        let code =
+            parameter(&allowed, "code").with_context(|| format!("{}, but no code was issued", allowed.summary()))?;
         ensure!(
             parameter(&allowed, "state").as_ref() == request.form.get("state"),
             "the authorization response does not return the request's state"
@@ -126,7 +127,11 @@ impl Journey<'_> {
         let page = self.authorize(&request.with("prompt", "login")).await?;
         let page = self.enter_password(&page).await?;
         let page = self.node.follow(&mut self.browser, &page).await?;
-        ensure!(parameter(&page, "code").is_some(), "{}, without a code after signing in again", page.summary());
+        ensure!(
+            parameter(&page, "code").is_some(),
+            "{}, but no code was issued after the user signed in again",
+            page.summary()
+        );
         Ok(())
     }
 
@@ -147,7 +152,7 @@ impl Journey<'_> {
         } else {
             let page =
                 self.open(&format!("/ui/sign-out?{}", request.with("id_token_hint", id_token).query())).await?;
-            ensure!(page.leads_to(BYE), "{}, expected the app", page.summary());
+            ensure!(page.leads_to(BYE), "{}, expected a redirect to the app", page.summary());
         }
         ensure!(before.session(&node.probe()).is_none(), "the session is still valid after sign-out");
         ensure!(self.browser.cookie(SESSION).is_none(), "the session cookie was not cleared on sign-out");
@@ -195,7 +200,7 @@ impl Journey<'_> {
         node.admin_api(Method::PUT, &format!("users/{}/groups/{ADMINS}", self.name), &Value::Null).await?.json()?;
         let secret = format!("/apps/{}/secret", self.name);
         let page = node.browse(&mut self.browser, post_form(&format!("/ui{secret}"), &[])).await?;
-        ensure!(page.leads_to(SIGN_IN), "{}, without the second factor", page.summary());
+        ensure!(page.leads_to(SIGN_IN), "{}, without asking for the second factor", page.summary());
         let rotation = post_form(&format!("/api/admin{}", secret.replace("apps", "clients")), &[]);
         node.browse(&mut self.browser, rotation).await?.expect(403).map(drop)
     }

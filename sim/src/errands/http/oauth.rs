@@ -27,7 +27,11 @@ impl HttpNode {
         call.headers.extend(request.signed_proof(&probe.unique()).map(|proof| ("dpop", proof)));
         let page = self.send(call).await?;
         let is_unchallenged = page.status == 401 && page.header("www-authenticate").is_empty();
-        ensure!(request.authorization.is_none() || !is_unchallenged, "{}, without a challenge", page.summary());
+        ensure!(
+            request.authorization.is_none() || !is_unchallenged,
+            "{}, without a WWW-Authenticate header",
+            page.summary()
+        );
         Ok(page)
     }
 
@@ -197,7 +201,7 @@ impl HttpNode {
         let request = Request::by(&probe, ledger, by, "/introspect").with("token", token);
         let found = self.post_as_app("/introspect", &request).await?.json()?;
         let expected = probe.introspect(ledger, by, token).unwrap_or_else(|| json!({ "active": false }));
-        ensure!(found == expected, "introspection over HTTP differs from the core");
+        ensure!(found == expected, "the introspection response over HTTP differs from the core's result");
         self.post_as_app("/introspect", &request.with_secret(by, "a guess")).await?.expect(401).map(drop)
     }
 }

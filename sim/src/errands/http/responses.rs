@@ -44,10 +44,13 @@ pub(super) fn check(request: &HttpRequest, page: &Page, probe: &Probe) -> Result
 fn check_cors(request: &HttpRequest, page: &Page) -> Result<()> {
     let is_open = CROSS_ORIGIN.iter().any(|path| request.path.starts_with(path));
     let allowed = page.header("access-control-allow-origin");
-    ensure!(page.header("access-control-allow-credentials").is_empty(), "other sites may send cookies (CORS)");
-    ensure!(is_open || allowed.is_empty(), "other sites may read the response (CORS)");
+    ensure!(
+        page.header("access-control-allow-credentials").is_empty(),
+        "the CORS headers allow other sites to send cookies"
+    );
+    ensure!(is_open || allowed.is_empty(), "the CORS headers allow other sites to read the response");
     let is_for_apps = is_open && !request.path.contains("change-password") && !request.path.contains("webfinger");
-    ensure!(!is_for_apps || allowed == "*", "apps in a browser cannot read the response (CORS)");
+    ensure!(!is_for_apps || allowed == "*", "the CORS headers prevent browser apps from reading the response");
     Ok(())
 }
 

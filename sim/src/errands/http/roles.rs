@@ -196,7 +196,7 @@ impl Visitor<'_> {
         let page = self.node.browse(&mut browser, request).await?;
         ensure!(
             browser.cookie(SESSION) == self.browser.cookie(SESSION),
-            "{}, and changes the session",
+            "{}, and unexpectedly changes the session",
             page.summary()
         );
         Ok(page)
@@ -210,8 +210,8 @@ impl Visitor<'_> {
         };
         let before = state();
         let page = self.send(request).await?;
-        ensure!(state() == before, "{}, and changes the state", page.summary());
-        ensure!(self.node.take_mails().is_empty(), "{}, and sends an email", page.summary());
+        ensure!(state() == before, "{}, and unexpectedly changes the node's state", page.summary());
+        ensure!(self.node.take_mails().is_empty(), "{}, and unexpectedly sends an email", page.summary());
         Ok(page)
     }
 
@@ -222,7 +222,10 @@ impl Visitor<'_> {
         }
         let statistics = self.node.browse(&mut self.browser.clone(), get("/api/gossip/stats")).await?.json()?;
         let is_administrator = matches!(self.role, Role::Administrator | Role::StaleAdministrator);
-        ensure!(statistics["gossip"].is_object() == is_administrator, "the gossip statistics ignore the role");
+        ensure!(
+            statistics["gossip"].is_object() == is_administrator,
+            "the gossip statistics must include details for administrators, and only for them"
+        );
         Ok(())
     }
 }

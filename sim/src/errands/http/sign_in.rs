@@ -136,7 +136,7 @@ impl HttpNode {
 
     pub(super) async fn show_second_factor(&self, question: &ShowSecondFactor) -> AnswerOf<ShowSecondFactor> {
         let FactorProof::Code(code) = &question.proof else {
-            bail!("a trusted-browser proof cannot be submitted through a form")
+            bail!("a trusted-browser cookie cannot be submitted as a form field")
         };
         let known = self.browsers.borrow_mut().half_way.remove(question.ticket.as_str());
         let mut browser = known.unwrap_or_else(|| Browser::default().with_cookie(TICKET, &question.ticket));

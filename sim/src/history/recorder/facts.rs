@@ -29,7 +29,7 @@ impl Recorder {
                 return self.merged(node, *from, what, *full, CHANGES);
             }
             Fact::PutOff { from } => {
-                plain(format!("defer a delta from {} that has unknown authors", self.named(*from)))
+                plain(format!("defer a delta from {} that contains changes by unknown nodes", self.named(*from)))
             }
             Fact::BrokenOff { from, parts, .. } => {
                 let (from, unit) = (self.named(*from), plural(*parts as usize, "part", "parts"));

@@ -8,7 +8,8 @@ use crate::errands::{self, App, Task, Transport, Who};
 use crate::plan::{On, Plan};
 use crate::worlds::{Ask, Names};
 
-const SIMULATED_ONLY: &str = "model-checked operations query a node at future times, which requires a simulated node";
+const SIMULATED_ONLY: &str =
+    "model-checked operations query a node at future times, so they require a simulated mode";
 
 /// Waits until all nodes agree, and does one task. The person and the app are created if they are missing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -71,12 +71,16 @@ impl ForgeDots {
         let (now, cluster) = (liar.wall, liar.config.cluster_id());
         let own_hand = Mark::sign(&*hand, &cluster, replica, held + BEYOND);
         let true_one = author.hand().map(|author| Mark::sign(&*author, &cluster, replica, held));
-        let marks =
-            [("without its mark", None), ("with another's mark", Some(own_hand)), ("beyond its mark", true_one)];
-        for (how, mark) in marks {
+        let marks = [
+            ("without its mark", "without a mark", None),
+            ("with another's mark", "with a mark signed by another node", Some(own_hand)),
+            ("beyond its mark", "with a mark that does not cover the change", true_one),
+        ];
+        // The label is part of the scope's name, so changing it would change the run's trace.
+        for (label, how, mark) in marks {
             let nodes = &stage.plan().nodes;
             let what = format!("claims a change by {} {how}", nodes[of]);
-            let scope = format!("forged at {} by {} {how}", stage.at_ms(), nodes[node]);
+            let scope = format!("forged at {} by {} {label}", stage.at_ms(), nodes[node]);
             let scope = stage.run_mut().said.unused(scope);
             let (shows, seq, description) = (Shows::Always, held + BEYOND, scope.clone());
             let claim = Claim { what, shows, replica, seq, scope, description, stamp: now, mark, sent: now };

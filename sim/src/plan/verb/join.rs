@@ -75,7 +75,9 @@ impl Admission {
 }
 
 async fn join_core(replica: Asker, (applicant, invitation): (Applicant, NodeInvitation)) -> Result<Heard> {
-    let NodeInvitation::Core(invitation) = invitation else { bail!("the invitation is from another mode") };
+    let NodeInvitation::Core(invitation) = invitation else {
+        bail!("the invitation was created in another simulation mode")
+    };
     let mut node = testkit::peer(&applicant.keys, &applicant.config);
     node.terms.inviter = Some(invitation.fingerprint);
     let (key, signed, own) = (invitation.key(&applicant.crypto), joining(&node), node.node);

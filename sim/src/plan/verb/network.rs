@@ -155,7 +155,7 @@ impl Describe for Heal {
 
 impl Describe for Replay {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("replay an old frame ({} back)", self.back))
+        Action::new(format!("replay an old frame ({} before the latest)", self.back))
             .acts(move |nodes, node| nodes.replay(node, self.back))
     }
 }

@@ -17,7 +17,7 @@ impl<'de> Deserialize<'de> for Yes {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Yes, D::Error> {
         match bool::deserialize(deserializer)? {
             true => Ok(Yes),
-            false => Err(D::Error::custom("this action only accepts `true`; remove the step to disable it")),
+            false => Err(D::Error::custom("this action only accepts `true`; to disable the step, remove it")),
         }
     }
 }

@@ -10,7 +10,8 @@ pub fn cannot(plan: &Plan) -> Option<Cannot> {
     let head = [
         (
             plan.start == Start::Acquainted,
-            "`start = \"acquainted\"`: live nodes must be pinned by an operator; use a simulated mode".to_owned(),
+            "`start = \"acquainted\"`: live nodes cannot start with their peers already pinned; use a simulated mode"
+                .to_owned(),
         ),
         (plan.link != Link::None, "`link`: the proxies in live mode support only HTTP; use turmoil mode".into()),
         (plan.callers != Default::default(), "`callers`: only turmoil mode checks receipts and readiness".into()),

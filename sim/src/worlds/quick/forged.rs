@@ -28,7 +28,7 @@ pub(super) fn forgeries(token: &str, key: &TokenKey) -> Vec<(&'static str, Strin
     vec![
         ("is unsigned", format!("{}.{claims}.{nothing}", encoded(&unsigned))),
         ("was altered", format!("{header}.{longer}.{signature}")),
-        ("another issuer signed", format!("{foreign}.{signed}")),
+        ("names another issuer", format!("{foreign}.{signed}")),
     ]
 }
 

@@ -45,7 +45,7 @@ impl Script {
     pub fn take_results(&mut self) -> Vec<Done> {
         for done in &mut self.done {
             if let (Ok(saw), Some(why)) = (&mut done.saw, self.refused_unawaited.get(&done.act)) {
-                *saw = format!("rejected (the step was not awaited): {why}");
+                *saw = format!("rejected (the run did not wait for this step): {why}");
             }
         }
         std::mem::take(&mut self.done)

@@ -14,7 +14,9 @@ use crate::worlds::client::http::HttpRequest;
 
 /// Presents the invitation to the node behind `api`, whichever member it names, as a load balancer might.
 pub async fn join(api: Api, (applicant, invitation): (Applicant, NodeInvitation)) -> Result<Heard> {
-    let NodeInvitation::Text(invitation) = invitation else { bail!("the invitation is from another mode") };
+    let NodeInvitation::Text(invitation) = invitation else {
+        bail!("the invitation was created in another simulation mode")
+    };
     let Applicant { keys, config, crypto, link_secrets } = applicant;
     let transport: Transport = Box::new(move |_, request| {
         let api = api.clone();

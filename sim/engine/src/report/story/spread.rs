@@ -147,7 +147,7 @@ fn first(spread: &[Holding], node: usize, end: Place) -> Option<Holding> {
 
 fn ending(message: &Message) -> String {
     match message.fate {
-        Fate::UnderWay => "still in flight".into(),
+        Fate::UnderWay => "remained in flight".into(),
         Fate::Arrived { .. } if message.corrupt => "arrived corrupted".into(),
         Fate::Arrived { .. } => "arrived but had no effect".into(),
         Fate::Refused { reason, .. } => format!("rejected ({})", reason.replace('_', " ")),

@@ -64,7 +64,7 @@ fn required(timeline: &Timeline, from_ms: u64) -> impl Iterator<Item = (&'static
     let all: [(bool, &'static str, &'static [&'static str]); 5] = [
         (timeline.disk_failed.covers(from_ms), "its disk has failed", &["store", "store_failed"]),
         (is_current && timeline.unwritten.covers(from_ms), "its first write is not durable", &["starting"]),
-        (is_current && timeline.expelled.covers(from_ms), "it has stored its expulsion", &["not_a_member"]),
+        (is_current && timeline.expelled.covers(from_ms), "it has recorded that it was expelled", &["not_a_member"]),
         (is_current && has_jumped, "its clock has jumped", &["clock_jumped"]),
         (timeline.refused.covers(from_ms), "every reachable peer rejects it", &[]),
     ];

@@ -174,6 +174,6 @@ fn check_time(world: &WholeWorld, exchange: &Exchange, receipt: &Receipt, timeou
         timeline.paused.overlaps(asked_ms) || timeline.slow_disk.overlaps(asked_ms.saturating_sub(MOST_SLOW.ms()));
     // A message arrives only at the beginning of a step.
     let latest_ms = timeout_ms + LOOKUPS_MS + 6 * (weather.latency.max.ms() + STEP_MS + weather.commit.max.ms());
-    ensure!(took_ms <= latest_ms || is_delayed, "only after {took_ms} ms");
+    ensure!(took_ms <= latest_ms || is_delayed, "after {took_ms} ms, long after the timeout");
     Ok(())
 }
