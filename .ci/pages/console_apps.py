@@ -128,7 +128,7 @@ def connect_another(stage, person):
     person.see(f"{person.name} is connected")
     person.look("app-connected-other")
     shown = dict(zip(person.page.locator("dt").all_inner_texts(), person.page.locator("dd code").all_inner_texts()))
-    client = shown["Client ID"]
+    client = shown["Client id"]
     stage.secrets[client] = shown["Client secret"]
     with person.context.expect_page() as opened:
         person.press("Check the result")

@@ -52,7 +52,7 @@ fn so_many_nodes_that_left_are_remembered_and_then_the_key_begins_anew() {
     world.cluster.run_ms(10);
     let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.stranger());
     let refused = world.knock(0, newcomer, &invitation).expect_err("no more could leave").to_string();
-    assert!(refused.contains("symbolon cluster renew"), "{refused}");
+    assert!(refused.contains("symbolon node renew"), "{refused}");
     let anew = [Word::In, Word::Anew].map(|word| world.by_key(word, world.id(0)));
     tell(&mut world, &anew);
     world.cluster.run_ms(10);

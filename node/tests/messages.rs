@@ -59,7 +59,7 @@ const NO_MESSAGES: &[&str] = &[
     "-----BEGIN ",
     "Basic realm=",
     "Bearer realm=",
-    "Client ID",
+    "Client id",
     "Client secret",
     "DPoP error=",
     "Option<",

@@ -102,7 +102,7 @@ impl JoinByHost {
         let mut staying = roster.guests(name).chain(known).filter(|node| !roster.has_left(*node)).peekable();
         staying.peek()?;
         Some(match staying.any(|node| roster.is_member(node)) {
-            true => "this host already has a node in the cluster: run `symbolon cluster leave` on that node first",
+            true => "this host already has a node in the cluster: run `symbolon node leave` on that node first",
             false => {
                 "this host's previous node did not leave the cluster voluntarily: an administrator must invite the \
                  new node"

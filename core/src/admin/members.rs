@@ -280,7 +280,7 @@ pub(super) fn admit(on: &Context<'_>, node: &PeerInfo, invitation: [u8; 16], is_
         return Err(Refusal::invalid("invitation", problem).into());
     }
     if !is_known && on.state.roster.out_len() >= MAX_OUT {
-        let problem = "the list of former members is full: run `symbolon cluster renew` first";
+        let problem = "the list of former members is full: run `symbolon node renew` first";
         return Err(Refusal::invalid("invitation", problem).into());
     }
     let ((), changes) = PinPeer(node.clone()).judge(on)?;
@@ -376,7 +376,7 @@ fn is_named(state: &View, node: &PeerInfo) -> Result<(), &'static str> {
 
 pub(super) fn no_key() -> Refusal {
     let right = "this cluster has no cluster key: on a single node, run `symbolon node invite` locally to create one; \
-         to connect peers without a cluster key, use `symbolon cluster bootstrap`";
+         to connect peers without a cluster key, use `symbolon node bootstrap`";
     Refusal::invalid("cluster", right)
 }
 

@@ -44,10 +44,10 @@ pub struct Secrets {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SecretFlaw {
     /// It might be guessed.
-    #[error("the link secret is shorter than {MIN_SECRET_BYTES} bytes: generate one with `symbolon cluster secret`")]
+    #[error("the link secret is shorter than {MIN_SECRET_BYTES} bytes: generate one with `symbolon node secret`")]
     Short,
     /// There is none.
-    #[error("this link mode requires a secret, but none is configured: generate one with `symbolon cluster secret`")]
+    #[error("this link mode requires a secret, but none is configured: generate one with `symbolon node secret`")]
     Missing,
     /// Nothing would change.
     #[error("the previous link secret is the same as the current one: remove it once all nodes have the new secret")]

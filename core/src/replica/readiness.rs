@@ -76,7 +76,7 @@ impl Against {
     /// Problems that need a person at once, even if the node continues to serve.
     fn alarms(self) -> Vec<(&'static str, String)> {
         let copied = "another process is signing with a copy of this node's identity: expel this node with `symbolon \
-             cluster expel --compromised`";
+             node expel --compromised`";
         let doubled =
             "two members joined with the same invitation: if you recognize only one of them, expel the other";
         let all = [

@@ -1,4 +1,4 @@
-// Signs a person in with the OAuth 2.0 SDK of Nimbus. pom.xml names what it needs:
+// Signs a user in with the Nimbus OAuth 2.0 SDK. pom.xml lists the dependencies:
 //   mvn dependency:copy-dependencies -DoutputDirectory=libraries
 //   java -cp 'libraries/*' SignIn.java
 
@@ -22,7 +22,7 @@ class SignIn {
         var id = new ClientID(System.getenv("CLIENT_ID"));
         var secret = new ClientSecretBasic(id, new Secret(System.getenv("CLIENT_SECRET")));
 
-        // The page to which people come back.
+        // The redirect URI.
         var answers = new SynchronousQueue<URI>();
         var server = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
         server.createContext("/back", exchange -> {
@@ -43,7 +43,7 @@ class SignIn {
 
         var answer = AuthenticationResponseParser.parse(back.resolve(answers.take()));
         server.stop(0);
-        if (!state.equals(answer.getState())) throw new Exception("an answer to somebody else's question");
+        if (!state.equals(answer.getState())) throw new Exception("the state does not match");
         if (!answer.indicatesSuccess()) throw new Exception("" + answer.toErrorResponse().getErrorObject());
 
         var code = new AuthorizationCodeGrant(answer.toSuccessResponse().getAuthorizationCode(), back, verifier);
@@ -55,7 +55,7 @@ class SignIn {
         var token = tokens.getTokens().getAccessToken();
         var info = new UserInfoRequest(symbolon.getUserInfoEndpointURI(), token).toHTTPRequest().send();
         UserInfo person = UserInfoResponse.parse(info).toSuccessResponse().getUserInfo();
-        if (!person.getSubject().equals(who.getSubject())) throw new Exception("somebody else");
+        if (!person.getSubject().equals(who.getSubject())) throw new Exception("the userinfo subject does not match the ID token");
         System.out.println("Hello " + person.getPreferredUsername());
 
         tokens = ask(symbolon, secret, new RefreshTokenGrant(tokens.getTokens().getRefreshToken()));

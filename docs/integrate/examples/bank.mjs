@@ -1,5 +1,5 @@
-// An app that does all that the FAPI 2.0 Security Profile wants: it has a key in place of a secret, it pushes its
-// requests, and its tokens are bound to a key.
+// An app that follows the FAPI 2.0 Security Profile: it authenticates with a private key instead of a secret, pushes its
+// authorization requests, and receives sender-constrained tokens.
 // npm install openid-client
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline/promises";

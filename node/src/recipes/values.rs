@@ -76,7 +76,7 @@ pub fn general(values: &Values, client: &Value) -> FilledSetting {
     let fields = [
         ("Issuer", "issuer", true),
         ("Discovery", "discovery", true),
-        ("Client ID", "id", true),
+        ("Client id", "id", true),
         ("Client secret", "secret", true),
         ("Authorization", "authorization_endpoint", is_for_people),
         ("Token", "token_endpoint", true),

@@ -1,4 +1,4 @@
-//! Signs a person in with the crate `openidconnect`: a program on somebody's own machine, without a secret.
+//! Signs a user in with the `openidconnect` crate, as a native app without a client secret.
 
 use std::env::var;
 use std::error::Error;
@@ -42,7 +42,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let find =
         |wanted: &str| answer.query_pairs().find(|(name, _)| name == wanted).map(|(_, value)| value.into_owned());
     if find("state").as_ref() != Some(state.secret()) {
-        return Err("an answer to somebody else's question".into());
+        return Err("the state does not match".into());
     }
 
     let code = AuthorizationCode::new(find("code").ok_or_else(|| format!("refused: {answer}"))?);
