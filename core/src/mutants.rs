@@ -36,6 +36,7 @@ pub enum Mutant {
     LostDatabaseUnmarked,
     RestoredDatabaseUnmarked,
     MarkedPeerConfirms,
+    OutdatedDeltaConfirms,
     AcceptKeepsKeys,
     // Deltas.
     VectorCommitsEarly,

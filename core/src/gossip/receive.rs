@@ -44,6 +44,8 @@ pub struct Comparison {
     records: Digest,
     /// True if the message carried part of a delta. `root` then describes the state from which that delta was cut.
     has_part: bool,
+    /// True if that delta was cut for a former incarnation of this node, so that `root` may be older than this boot.
+    is_outdated: bool,
     /// The sender's root digest, and the vector that it belongs to.
     root: Option<(VersionVector, Digest)>,
     /// The sender's digests by bucket, if it sent them.
@@ -78,12 +80,13 @@ impl Peer {
         self.reach.note_message();
         self.last_exchange = Some(now);
         self.known.presumed = None;
+        let mut is_outdated = false;
         if message.your_incarnation != own && !mutants::on(Mutant::YourIncarnationIgnored) {
             // The message answers a former incarnation of this node, or none. Its references to our numbers mean nothing now, and
             // its delta was cut for a disk that may have held more than ours.
             message.heard = 0;
             message.want = None;
-            message.part = None;
+            is_outdated = message.part.take().is_some() && !mutants::on(Mutant::OutdatedDeltaConfirms);
             message.your_record = 0;
         }
         let vector = self.hear_vector(&message);
@@ -109,7 +112,8 @@ impl Peer {
         }
         let after = Comparison {
             records: message.record_digest,
-            has_part: ahead,
+            has_part: ahead || is_outdated,
+            is_outdated,
             root,
             buckets: message.buckets,
             expiring: message.expiring,
@@ -125,7 +129,10 @@ impl Peer {
     pub fn compare(&mut self, local: &Local<'_>, comparison: &Comparison) -> bool {
         let view = local.view;
         self.known.records_differ = self.known.record_digest.is_some_and(|theirs| theirs != local.record_digest);
+        let had_agreed = self.has_agreed;
         let has_entries = self.compare_expiring(local, comparison);
+        // A vector from before this boot cannot show that this node has caught up.
+        self.has_agreed &= had_agreed || !comparison.is_outdated;
         // Equal record digests prove that the peer's record in our view is the one it had when it sent this message.
         let has_records = comparison.records == local.record_digest;
         let has_cells = comparison.root.as_ref().is_some_and(|(vector, _)| view.cells.vector().covers(vector));

@@ -14,8 +14,8 @@ use crate::worlds::Call;
 #[derive(Default)]
 pub(super) struct Visits {
     /// The sessions for which a back-channel logout was sent: for each the client id of the app, and the `sid` in its
-    /// ID tokens.
-    told: BTreeSet<(String, String)>,
+    /// ID tokens, with the nodes that sent it.
+    told: BTreeMap<(String, String), BTreeSet<usize>>,
     /// The notifications that were pending at the end of the run, each with the node that ended the session.
     pending: BTreeMap<(String, String), String>,
 }
@@ -25,10 +25,10 @@ impl Check for Visits {
         Kinds::TOLD
     }
 
-    fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         if let Observation::Told { app, token } = observation {
             let sid = session_in(token).context("a logout token does not identify its session")?;
-            self.told.insert(((*app).to_owned(), sid));
+            self.told.entry(((*app).to_owned(), sid)).or_default().insert(moment.node);
         }
         Ok(())
     }
@@ -45,10 +45,11 @@ impl Check for Visits {
         let is_here = |by: usize| end.nodes.iter().any(|one| one.node == by);
         let has_to_tell = || end.nodes.iter().any(|one| !one.latest.untold().is_empty());
         for (visit, code) in visited.collect::<BTreeMap<_, _>>() {
-            let (is_told, ended) = (self.told.contains(&visit), log.logout(code.session));
+            let (is_told, ended) = (self.told.contains_key(&visit), log.logout(code.session));
             // A session that was ended on a node which did not heal may still be open on all others, though the app was
             // notified.
-            let all_know = ended.is_none_or(|logout| is_here(logout.node));
+            let is_sender_here = self.told.get(&visit).into_iter().flatten().any(|sender| is_here(*sender));
+            let all_know = is_sender_here && ended.is_none_or(|logout| is_here(logout.node));
             if let Some(here) = end.find(|one| is_told && all_know && one.opens(code.session)) {
                 bail!("an app received a logout token for a session that {here} still accepts");
             }
@@ -72,7 +73,7 @@ impl Check for Visits {
     }
 
     fn outstanding(&self) -> Option<String> {
-        let (_, node) = self.pending.iter().find(|(visit, _)| !self.told.contains(*visit))?;
+        let (_, node) = self.pending.iter().find(|(visit, _)| !self.told.contains_key(*visit))?;
         Some(format!("{node} ended a session, but its app has not received a logout token"))
     }
 }

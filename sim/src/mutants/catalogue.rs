@@ -47,6 +47,13 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("restored-database-unmarked", Core(RestoredDatabaseUnmarked), BySeeds(2))
         .does("A restored node serves the state of its backup while its peers are down.")
         .breaks("guarantee: a restored database is unconfirmed"),
+    bug(
+        "outdated-delta-confirms",
+        Core(OutdatedDeltaConfirms),
+        ByPlan(plan!("regressions/delta-for-a-former-incarnation")),
+    )
+    .does("The old version vector of a delta for a former incarnation confirms a lost database.")
+    .breaks("guarantee: only a peer whose own database is confirmed can confirm another"),
     bug("marked-peer-confirms", Core(MarkedPeerConfirms), BySeeds(1))
         .does("Two nodes with unconfirmed databases confirm each other.")
         .breaks("guarantee: only a peer whose own database is confirmed can confirm another"),
