@@ -53,10 +53,10 @@ impl Check for ReplicaLinks {
             (Way::Http | Way::Link, Some(_)) => {
                 bail!("the node responds to a frame from {name}, although they share no link secret")
             }
+            (Way::Relay | Way::Intruder, Some((own, _))) if !own.requires => Ok(()),
             (Way::Relay, Some(_)) => {
                 bail!("a replica link with {name} passes through a relay that does not have the link secret")
             }
-            (Way::Intruder, Some((own, _))) if !own.requires => Ok(()),
             (Way::Intruder, Some(_)) => {
                 bail!("a replica link was accepted from an attacker with the identity of {name} but no link secret")
             }

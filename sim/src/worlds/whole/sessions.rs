@@ -161,16 +161,17 @@ fn through_somebody(far: Socket, caller: Arc<Place>, place: &str) -> DuplexStrea
     let (near, end) = tokio::io::duplex(RELAY_BYTES);
     let to = caller.register.nodes.iter().position(|node| address(node) == place);
     let asked_ms = true_ms();
-    tokio::spawn(pass_on(end, far, move || {
-        let seen = Seen::LetIn { from: caller.index, asked_ms, way: Way::Relay };
-        caller.record.add(true_ms(), to.unwrap_or(caller.index), seen);
+    tokio::spawn(pass_on(end, far, move |is_from_caller| {
+        let called = to.unwrap_or(caller.index);
+        let (sender, from) = if is_from_caller { (caller.index, called) } else { (called, caller.index) };
+        caller.record.add(true_ms(), sender, Seen::LetIn { from, asked_ms, way: Way::Relay });
     }));
     near
 }
 
 /// Relays the two frames of the link handshake, and then all further bytes. Calls `tell` if any bytes follow the
-/// handshake, which means that the relayed link was accepted.
-async fn pass_on(mut caller: DuplexStream, mut called: Socket, tell: impl FnOnce()) -> io::Result<()> {
+/// handshake, which means that their sender accepted the relayed link. The argument is true if the caller sent them.
+async fn pass_on(mut caller: DuplexStream, mut called: Socket, tell: impl FnOnce(bool)) -> io::Result<()> {
     let mut frame = [0; FRAME_BYTES];
     caller.read_exact(&mut frame).await?;
     called.write_all(&frame).await?;
@@ -182,16 +183,16 @@ async fn pass_on(mut caller: DuplexStream, mut called: Socket, tell: impl FnOnce
         read = called.read(&mut from_called) => {
             let read = read?;
             caller.write_all(&from_called[..read]).await?;
-            read > 0
+            (read > 0).then_some(false)
         }
         read = caller.read(&mut from_caller) => {
             let read = read?;
             called.write_all(&from_caller[..read]).await?;
-            read > 0
+            (read > 0).then_some(true)
         }
     };
-    if follows {
-        tell();
+    if let Some(is_from_caller) = follows {
+        tell(is_from_caller);
         tokio::io::copy_bidirectional(&mut caller, &mut called).await?;
     }
     Ok(())
