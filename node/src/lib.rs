@@ -1,58 +1,26 @@
-//! The Symbolon node: network, disk and clocks around the pure replica of `symbolon-core`. It contains no rules of
-//! the protocol.
+//! The `symbolon` command line. The running node is in `symbolon-server`, whose modules are re-exported here under their
+//! released paths.
 
-// Only the testbed and the tests use this crate as a library.
+// Only the binary and the tests use this crate as a library.
 #![allow(missing_docs)]
 
-pub mod authority;
-pub mod backup;
-pub mod blocking_pool;
-pub mod branding;
-pub mod callers;
-pub mod certificate;
-mod claim;
 pub mod cli;
-pub mod client;
-pub mod clock;
-pub mod cluster_file;
-pub mod config;
-mod connection_limits;
-pub mod crypto;
-pub mod dial;
-pub mod directory;
-pub mod dn;
-pub mod driver;
-pub mod fetch;
-pub mod first_start;
-pub mod handle;
-pub mod http;
-pub mod identity;
-pub mod join;
-pub mod jws;
-pub mod kubernetes;
-pub mod link;
-pub mod listeners;
-pub mod mail;
-pub mod mail_message;
-pub mod members;
-pub mod net;
-pub mod new_node;
-pub mod node;
-pub mod own_command;
-pub mod password;
-mod pem;
-pub mod ports;
-pub mod recipes;
-pub mod recording;
-pub mod secret_text;
-pub mod server;
-mod shutdown;
-pub mod store;
-pub mod systemd;
-mod task;
-pub mod telemetry;
-pub mod texts;
-pub mod tls;
-mod verified;
-mod web_origin;
-pub mod write_timeout;
+
+#[doc(hidden)]
+pub use symbolon_server::cluster::{cluster_file, join, kubernetes, link, members, peer_http as net};
+#[doc(hidden)]
+pub use symbolon_server::crypto::{identity, jws, password, provider as crypto, secret_text};
+#[doc(hidden)]
+pub use symbolon_server::mail::message as mail_message;
+#[doc(hidden)]
+pub use symbolon_server::net::{callers, client, dial, fetch, listeners, server, write_timeout};
+#[doc(hidden)]
+pub use symbolon_server::pki::{authority, certificate, dn, tls};
+#[doc(hidden)]
+pub use symbolon_server::runtime::{blocking_pool, clock, driver, handle, node, ports, systemd};
+#[doc(hidden)]
+pub use symbolon_server::setup::{branding, first_start, new_node, own_command};
+#[doc(hidden)]
+pub use symbolon_server::storage::{backup, recording, store};
+#[doc(hidden)]
+pub use symbolon_server::{config, directory, http, i18n as texts, mail, recipes, telemetry};

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use rustix::process::{Pid, Signal, geteuid, kill_process};
-use symbolon_node::backup::{ArchiveWriter, FORMAT, Manifest, Seal};
-use symbolon_node::crypto::production;
+use symbolon_server::crypto::provider::production;
+use symbolon_server::storage::backup::{ArchiveWriter, FORMAT, Manifest, Seal};
 use tempfile::TempDir;
 
 use crate::common::trio::{eventually, with_input};
@@ -285,7 +285,8 @@ fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
     let home = Home::new();
     drop(home.serve("n1"));
     let path = Path::new;
-    let keys = symbolon_node::identity::load(path(&home.at("n1/identity.key")), None, &production()).expect("keys");
+    let keys = symbolon_server::crypto::identity::load(path(&home.at("n1/identity.key")), None, &production())
+        .expect("keys");
     let manifest = Manifest {
         format: FORMAT,
         build: "0.1.0".into(),

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use symbolon_node::branding::{Logo, MAX_LOGO_BYTES};
-use symbolon_node::config::{Accent, Settings, parse};
+use symbolon_server::config::{Accent, Settings, parse};
+use symbolon_server::setup::branding::{Logo, MAX_LOGO_BYTES};
 
 use crate::common::{World, directory};
 

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use rustls_pki_types::{CertificateDer, ServerName};
-use symbolon_node::client::{Client, Trust};
-use symbolon_node::tls;
+use symbolon_server::net::client::{Client, Trust};
+use symbolon_server::pki::tls;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 

@@ -9,11 +9,11 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use rustls_pki_types::CertificateDer;
 use serde_json::Value;
 use symbolon_core::time::Wall;
-use symbolon_node::authority::{Authority, Validity};
-use symbolon_node::client::{Client, Trust};
-use symbolon_node::clock::SystemClock;
-use symbolon_node::ports::Clock as _;
-use symbolon_node::tls::{ExpectedCertificate, JudgedCertificate};
+use symbolon_server::net::client::{Client, Trust};
+use symbolon_server::pki::authority::{Authority, Validity};
+use symbolon_server::pki::tls::{ExpectedCertificate, JudgedCertificate};
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::Clock as _;
 
 use crate::common::{self, Gate, World, at, directory, settings, symbolon};
 

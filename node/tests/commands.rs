@@ -3,7 +3,7 @@
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
-use symbolon_node::client::Client;
+use symbolon_server::net::client::Client;
 
 use crate::common::trio::{Trio, eventually, with_input};
 use crate::common::{Process, World, at, free_address, symbolon};

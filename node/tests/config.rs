@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use symbolon_node::config::options::{self, OptionKind};
-use symbolon_node::config::{Settings, docs, parse, parse_users, variables};
+use symbolon_server::config::options::{self, OptionKind};
+use symbolon_server::config::{Settings, docs, parse, parse_users, variables};
 
 const FILE: &str = "/etc/symbolon/symbolon.toml";
 

@@ -11,7 +11,7 @@ use symbolon_core::crypto::{
     Crypto, JwsAlgorithm, KEM_PUBLIC_KEY_BYTES, Signature, SigningKey, is_low_s, normalize_s,
 };
 use symbolon_core::fault::Reject;
-use symbolon_node::crypto::production;
+use symbolon_server::crypto::provider::production;
 
 fn providers() -> [Crypto; 2] {
     [soft::crypto(Arc::new(SeededRandom::new([9; 32]))), production()]

@@ -8,8 +8,8 @@ use hyper::Request;
 use serde_json::{Value, json};
 use symbolon_core::ask::{Attested, Inquiry};
 use symbolon_core::login::Vouched;
-use symbolon_node::directory::Ldap;
-use symbolon_node::dn::Dn;
+use symbolon_server::directory::Ldap;
+use symbolon_server::pki::dn::Dn;
 
 use crate::common::slapd::{self, READER, Slapd};
 use crate::common::{self, Answer, FORM, PATIENCE, World, directory, free_address};
@@ -425,7 +425,7 @@ fn the_password_of_the_node_comes_from_where_it_can_lie() {
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("ldap.password");
     let text = "[directory]\nurls = [\"ldaps://127.0.0.1:1\"]\npeople = \"dc=x\"\nbind_dn = \"cn=x\"\npassword_file = \"ldap.password\"\n";
-    let settings = symbolon_node::config::parse(&dir.path().join("symbolon.toml"), text, []).expect("it is right");
+    let settings = symbolon_server::config::parse(&dir.path().join("symbolon.toml"), text, []).expect("it is right");
     let cases = [
         ("s", 0o600, true),
         ("s\r\n", 0o400, true),
@@ -523,7 +523,7 @@ async fn join(member: &World) -> Result<(), String> {
         ("SYMBOLON_CLUSTER__ISSUER", &*member.settings.issuer),
     ];
     let invitation = invited["invitation"].as_str().expect("a string");
-    symbolon_node::join::join(&common::settings(dir.path(), &environment), invitation).await
+    symbolon_server::cluster::join::join(&common::settings(dir.path(), &environment), invitation).await
 }
 
 /// Retries joining, because new nodes get a different answer until the member has read the directory.

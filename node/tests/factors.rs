@@ -168,7 +168,7 @@ async fn use_passkey(world: &World, key: &mut SoftwareKey, forged: Option<&Softw
 async fn passkeys_with_real_keys_of_each_algorithm_sign_in() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
     let world = World::of(common::directory(), &environment).await;
-    let crypto = symbolon_node::crypto::production();
+    let crypto = symbolon_server::crypto::provider::production();
     for (fill, algorithm) in [(1, JwsAlgorithm::EdDsa), (2, JwsAlgorithm::Rs256)] {
         let mut keys = Vec::new();
         while keys.len() < 2 {

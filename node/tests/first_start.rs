@@ -14,7 +14,7 @@ use hyper::client::conn::http1;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HOST};
 use hyper_util::rt::TokioIo;
 use symbolon_core::time::Wall;
-use symbolon_node::first_start::link::LinkKey;
+use symbolon_server::setup::first_start::link::LinkKey;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde_json::{Value, json};
 use symbolon_core::ask::{Unavailable, Work, Worked};
 use symbolon_core::config::MIN_CLIENT_SECRET_BYTES;
-use symbolon_node::mail::MAX_WAITING;
-use symbolon_node::mail_message::Message;
-use symbolon_node::ports::{BlockingPool, Mail, Pending, Ports, Unsent};
+use symbolon_server::mail::MAX_WAITING;
+use symbolon_server::mail::message::Message;
+use symbolon_server::runtime::ports::{BlockingPool, Mail, Pending, Ports, Unsent};
 
 use crate::common::ahead::Ahead;
 use crate::common::browser::{Browser, ISSUER, html, value};

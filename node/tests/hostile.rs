@@ -9,7 +9,7 @@ use http_body_util::Full;
 use hyper::Request;
 use hyper::header::{CONTENT_TYPE, COOKIE};
 use serde_json::{Value, json};
-use symbolon_node::write_timeout::WriteTimeout;
+use symbolon_server::net::write_timeout::WriteTimeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 

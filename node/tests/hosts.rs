@@ -10,8 +10,8 @@ use hyper::Request;
 use serde_json::json;
 use symbolon_core::crypto::{spki_der_ml_kem, spki_der_p256};
 use symbolon_core::replica::IdentityKeys;
-use symbolon_node::crypto;
-use symbolon_node::ports::{Accepted, Kerberos, Pending, Ticket};
+use symbolon_server::crypto::provider as crypto;
+use symbolon_server::runtime::ports::{Accepted, Kerberos, Pending, Ticket};
 
 use crate::common::{Gate, World, directory};
 
@@ -31,7 +31,7 @@ impl Kerberos for Strict {
 #[tokio::test]
 async fn a_node_that_requires_an_unknown_secret_is_not_taken_in() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_GOSSIP__KERBEROS_REALM", "TEST.EXAMPLE")];
-    let use_strict = |ports: &mut symbolon_node::ports::Ports| ports.kerberos = Some(Arc::new(Strict));
+    let use_strict = |ports: &mut symbolon_server::runtime::ports::Ports| ports.kerberos = Some(Arc::new(Strict));
     let world = World::begin_on(directory(), &environment, Gate::default(), use_strict).await;
     world.ready().await;
     let (keys, encode) =

@@ -9,7 +9,7 @@ use hyper::body::Bytes;
 use hyper::header::CONTENT_TYPE;
 use hyper::{HeaderMap, Request};
 use serde_json::json;
-use symbolon_node::callers::{Callers, Network};
+use symbolon_server::net::callers::{Callers, Network};
 
 use crate::common::{FORM, World, directory};
 

@@ -8,8 +8,8 @@ use std::process::{Command, Output, Stdio};
 
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::IdentityKeys;
-use symbolon_node::crypto::production;
-use symbolon_node::identity::{self, IdentityError, ProtectionKey};
+use symbolon_server::crypto::identity::{self, IdentityError, ProtectionKey};
+use symbolon_server::crypto::provider::production;
 use tempfile::TempDir;
 
 use crate::common::{PATIENCE, at, directory};

@@ -6,8 +6,8 @@ use std::process::Output;
 
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
-use symbolon_node::config::{self, Settings};
-use symbolon_node::{crypto, identity};
+use symbolon_server::config::{self, Settings};
+use symbolon_server::crypto::{identity, provider as crypto};
 
 use crate::common::{at, symbolon};
 

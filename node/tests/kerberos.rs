@@ -19,9 +19,9 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{PeerInfo, joining, welcoming};
 use symbolon_core::crypto::{spki_der_ml_kem, spki_der_p256};
 use symbolon_core::replica::IdentityKeys;
-use symbolon_node::crypto;
-use symbolon_node::directory::kerberos;
-use symbolon_node::ports::{Ticket, TicketReply};
+use symbolon_server::crypto::provider as crypto;
+use symbolon_server::directory::kerberos;
+use symbolon_server::runtime::ports::{Ticket, TicketReply};
 use tempfile::TempDir;
 
 const REALM: &str = "TEST.EXAMPLE";

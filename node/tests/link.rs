@@ -18,17 +18,18 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::link::{FRAME_BYTES, HEADER_BYTES, Mode, Party, Place, Secret, SecretProof, Secrets, Status};
 use symbolon_core::login::operator;
 use symbolon_core::replica::IdentityKeys;
-use symbolon_node::clock::SystemClock;
-use symbolon_node::dial::TcpDial;
-use symbolon_node::handle::{Handle, Input, Shared};
-use symbolon_node::link::{
+use symbolon_server::cluster::link::{
     HEAD_BYTES, Identity, Link, Links, MAX_AT_ONCE, MAX_FOR_ONE_ADDRESS, MAX_HANDSHAKES, MemberAddresses, Slots,
     exporter,
 };
-use symbolon_node::net::{FRAME_HEADER, FRAME_TYPE, HttpNet, SECRET_HEADER};
-use symbolon_node::ports::{Clock, Net, Outgoing, Payload};
-use symbolon_node::telemetry::{Facts, Meters};
-use symbolon_node::{crypto, identity, tls};
+use symbolon_server::cluster::peer_http::{FRAME_HEADER, FRAME_TYPE, HttpNet, SECRET_HEADER};
+use symbolon_server::crypto::{identity, provider as crypto};
+use symbolon_server::net::dial::TcpDial;
+use symbolon_server::pki::tls;
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::handle::{Handle, Input, Shared};
+use symbolon_server::runtime::ports::{Clock, Net, Outgoing, Payload};
+use symbolon_server::telemetry::{Facts, Meters};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};

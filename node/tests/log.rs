@@ -7,7 +7,7 @@ use std::time::Duration;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
-use symbolon_node::telemetry::{Facts, Meters};
+use symbolon_server::telemetry::{Facts, Meters};
 
 #[test]
 fn refused_frames_do_not_fill_the_log() {

@@ -7,11 +7,11 @@ use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::{PinnedPeer, Statement, Word};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
-use symbolon_node::cluster_file::ClusterFile;
-use symbolon_node::config::Settings;
-use symbolon_node::node::{Node, production};
-use symbolon_node::store::write_peers;
-use symbolon_node::{crypto, identity};
+use symbolon_server::cluster::cluster_file::ClusterFile;
+use symbolon_server::config::Settings;
+use symbolon_server::crypto::{identity, provider as crypto};
+use symbolon_server::runtime::node::{Node, production};
+use symbolon_server::storage::store::write_peers;
 use tempfile::TempDir;
 
 use crate::common::trio::eventually;

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use serde_json::json;
 use symbolon_core::time::Wall;
-use symbolon_node::config::parse;
-use symbolon_node::mail::{self, MAX_WAITING, Mailer, SmtpRelay};
-use symbolon_node::mail_message::Message;
-use symbolon_node::ports::Unsent;
-use symbolon_node::telemetry::Meters;
+use symbolon_server::config::parse;
+use symbolon_server::mail::message::Message;
+use symbolon_server::mail::{self, MAX_WAITING, Mailer, SmtpRelay};
+use symbolon_server::runtime::ports::Unsent;
+use symbolon_server::telemetry::Meters;
 
 use crate::common::smtp::{ACCOUNT, Arrived, Manners, PLAIN, Smtp, Tls};
 use crate::common::solo::Solo;

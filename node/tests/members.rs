@@ -13,8 +13,9 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::login::operator::{self, Request};
 use symbolon_core::state::{Statement, Word};
 use symbolon_core::time::Wall;
-use symbolon_node::client::{Client, Trust};
-use symbolon_node::{config, crypto, identity};
+use symbolon_server::config;
+use symbolon_server::crypto::{identity, provider as crypto};
+use symbolon_server::net::client::{Client, Trust};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
 

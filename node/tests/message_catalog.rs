@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::json;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
-use symbolon_node::texts::{Messages, message_record, messages, recognize};
+use symbolon_server::i18n::{Messages, message_record, messages, recognize};
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::{World, directory};
@@ -34,7 +34,8 @@ impl Entry {
 /// The entries of all files of the catalog.
 pub fn catalog() -> Vec<Entry> {
     let mut entries = Vec::new();
-    for file in std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("texts/messages")).expect("a directory")
+    for file in
+        std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("server/texts/messages")).expect("a directory")
     {
         let path = file.expect("a file").path();
         let text = std::fs::read_to_string(&path).expect("text");
@@ -65,7 +66,7 @@ fn filled(sentence: &str) -> String {
 #[test]
 fn ids_are_snake_case_and_no_key_names_two_messages() {
     let entries = catalog();
-    assert_eq!(entries.len(), messages().count(), "node/src/texts/catalog.rs lists every file");
+    assert_eq!(entries.len(), messages().count(), "node/server/src/i18n/catalog.rs lists every file");
     let mut keys = BTreeSet::new();
     for entry in &entries {
         let is_word = |word: &str| {

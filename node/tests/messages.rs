@@ -6,8 +6,8 @@
 mod source;
 
 use source::{Literal, Source};
-use symbolon_node::recipes;
-use symbolon_node::texts::{Messages, messages, recognize};
+use symbolon_server::i18n::{Messages, messages, recognize};
+use symbolon_server::recipes;
 
 /// Where such sentences arise.
 const PLACES: &[&str] = &[
@@ -18,21 +18,21 @@ const PLACES: &[&str] = &[
     "core/src/replica/ask.rs",
     "core/src/replica/readiness.rs",
     "core/src/state/",
-    "node/src/http/",
-    "node/src/kubernetes.rs",
-    "node/src/recipes/values.rs",
-    "node/src/recipes/wanted.rs",
+    "node/server/src/http/",
+    "node/server/src/cluster/kubernetes.rs",
+    "node/server/src/recipes/values.rs",
+    "node/server/src/recipes/wanted.rs",
 ];
 /// The source paths whose messages only programs read.
 const FOR_PROGRAMS: &[&str] = &[
-    "node/src/http/browsers.rs",
-    "node/src/http/gossip.rs",
-    "node/src/http/join.rs",
-    "node/src/http/openapi/",
-    "node/src/http/operator.rs",
-    "node/src/http/query/",
-    "node/src/http/secret.rs",
-    "node/src/http/uploads.rs",
+    "node/server/src/http/login/browsers.rs",
+    "node/server/src/http/peer/gossip.rs",
+    "node/server/src/http/peer/join.rs",
+    "node/server/src/http/openapi/",
+    "node/server/src/http/admin/operator.rs",
+    "node/server/src/http/peer/query/",
+    "node/server/src/http/peer/secret.rs",
+    "node/server/src/http/peer/uploads.rs",
 ];
 /// String literals after these tokens are log messages, notes for developers, or keys.
 const SILENT: &[&str] = &[
@@ -151,8 +151,7 @@ fn is_current(sentence: &str) -> bool {
 #[test]
 fn each_message_has_its_translations() {
     let missing = untranslated(source::project(), is_current);
-    let right =
-        "each is the `en` of an entry in node/texts/messages/; node/tests/messages.rs lists what no page shows";
+    let right = "each is the `en` of an entry in node/server/texts/messages/; node/tests/messages.rs lists what no page shows";
     assert!(missing.is_empty(), "these have no translation:\n{}\nright: {right}", missing.join("\n"));
 }
 
@@ -168,11 +167,11 @@ fn each_sentence_of_a_recipe_has_its_translations() {
         let said = said.chain(recipe.setting.iter().map(|setting| &setting.place).filter(is_place));
         for sentence in said.filter(|sentence| !sentence.is_empty()) {
             if !is_current(sentence) {
-                findings.push(format!("node/recipes/{name}.toml: {sentence:?}"));
+                findings.push(format!("node/server/recipes/{name}.toml: {sentence:?}"));
             }
         }
     }
-    assert!(findings.is_empty(), "translate these in node/texts/messages/:\n{}", findings.join("\n"));
+    assert!(findings.is_empty(), "translate these in node/server/texts/messages/:\n{}", findings.join("\n"));
 }
 
 #[test]
@@ -183,7 +182,7 @@ fn no_translation_outlives_its_sentence() {
     said.extend(
         source::project()
             .iter()
-            .filter(|source| source.path.starts_with("node/recipes/"))
+            .filter(|source| source.path.starts_with("node/server/recipes/"))
             .map(|source| source.text.clone()),
     );
     let said = said.join("\n").replace("\\\"", "\"");
@@ -194,7 +193,10 @@ fn no_translation_outlives_its_sentence() {
             findings.push(english);
         }
     }
-    assert!(findings.is_empty(), "nobody says these any more: remove them from node/texts/messages/: {findings:#?}");
+    assert!(
+        findings.is_empty(),
+        "nobody says these any more: remove them from node/server/texts/messages/: {findings:#?}"
+    );
 }
 
 /// Questions that change nothing, and whose refusal leaves no audit line.
@@ -219,8 +221,10 @@ const WITHOUT_A_LINE: &[&str] = &[
 #[test]
 fn each_deed_has_a_sentence_in_the_audit_log() {
     let (mut missing, mut seen) = (Vec::new(), 0);
-    let teller =
-        concat!(include_str!("../src/http/console/line/mod.rs"), include_str!("../src/http/console/line/apps.rs"));
+    let teller = concat!(
+        include_str!("../server/src/http/console/line/mod.rs"),
+        include_str!("../server/src/http/console/line/apps.rs")
+    );
     for source in source::project().iter().filter(|source| source.path.starts_with("core/src/")) {
         let questions = source
             .text
@@ -238,7 +242,7 @@ fn each_deed_has_a_sentence_in_the_audit_log() {
     assert!(seen > 60, "{seen} questions");
     assert!(
         missing.is_empty(),
-        "the audit log has no sentence for these: give them one in node/src/http/console/line/: {missing:?}"
+        "the audit log has no sentence for these: give them one in node/server/src/http/console/line/: {missing:?}"
     );
 }
 

@@ -17,7 +17,7 @@ use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use serde_json::{Value, json};
-use symbolon_node::tls;
+use symbolon_server::pki::tls;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 

@@ -1,8 +1,8 @@
 //! People sign in with names and passwords as phones, macOS, copied text and keyboards of many languages write them.
 
 use serde_json::json;
-use symbolon_node::crypto::production;
-use symbolon_node::password::{hash, verify};
+use symbolon_server::crypto::password::{hash, verify};
+use symbolon_server::crypto::provider::production;
 
 use crate::common::{World, at, directory, symbolon};
 

@@ -219,7 +219,7 @@ async fn a_stopping_node_answers_what_is_open() {
 #[tokio::test]
 async fn the_key_exchange_is_the_hybrid_one() {
     let world = World::start().await;
-    let trust = symbolon_node::tls::client(Some(&world.ca())).expect("the CA of init");
+    let trust = symbolon_server::pki::tls::client(Some(&world.ca())).expect("the CA of init");
     let stream = tokio::net::TcpStream::connect(world.node.address).await.expect("it listens");
     let name = rustls_pki_types::ServerName::try_from("localhost").expect("a name");
     let stream = tokio_rustls::TlsConnector::from(trust).connect(name, stream).await.expect("a handshake");
@@ -345,8 +345,8 @@ async fn comes_back_empty_after(damage: impl FnOnce(&std::path::Path)) {
     damage(&database);
 
     let settings = crate::common::settings(dir.path(), &plain);
-    let ports = symbolon_node::node::production(&settings).expect("ports");
-    let node = symbolon_node::node::Node::start(&settings, ports).await.expect("it starts");
+    let ports = symbolon_server::runtime::node::production(&settings).expect("ports");
+    let node = symbolon_server::runtime::node::Node::start(&settings, ports).await.expect("it starts");
     node.handle.report().await.expect("the replica runs");
     assert!(node.handle.reasons().iter().any(|(name, _)| *name == "unconfirmed"));
     let view = node.handle.view().clone();

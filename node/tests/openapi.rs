@@ -19,7 +19,7 @@ fn is_described(path: &str) -> bool {
 /// The paths that the sources of the HTTP interface route, those of plain collections included.
 fn routed() -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
-    let mut directories = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("src/http")];
+    let mut directories = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("server/src/http")];
     while let Some(directory) = directories.pop() {
         for entry in std::fs::read_dir(directory).expect("our sources") {
             let path = entry.expect("an entry").path();
@@ -47,7 +47,11 @@ async fn every_route_is_described_with_its_methods_and_nothing_else_is() {
     let world = World::plain().await;
     let document = world.get("/api/openapi.json").await.expect(200).json();
     let paths: BTreeSet<String> = routed().into_iter().filter(|path| is_described(path)).collect();
-    assert_eq!(described(&document), paths, "a route has a line in node/src/http/openapi, and a line has a route");
+    assert_eq!(
+        described(&document),
+        paths,
+        "a route has a line in node/server/src/http/openapi, and a line has a route"
+    );
     for path in paths {
         let request = Request::builder().method("BREW").uri(path.replace(['{', '}'], ""));
         let refused = world.send(request.body(Full::<Bytes>::default()).expect("a request")).await.expect(405);

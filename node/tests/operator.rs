@@ -6,16 +6,17 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use symbolon_core::login::operator::{Request, sign};
-use symbolon_node::clock::SystemClock;
-use symbolon_node::ports::Clock;
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::Clock;
 
 use crate::common::{PATIENCE, World, at, symbolon};
 
 #[tokio::test]
 async fn the_identity_file_is_enough_to_administer_a_node() {
     let world = World::plain().await;
-    let crypto = symbolon_node::crypto::production();
-    let keys = symbolon_node::identity::load(&world.settings.identity_file, None, &crypto).expect("init made it");
+    let crypto = symbolon_server::crypto::provider::production();
+    let keys =
+        symbolon_server::crypto::identity::load(&world.settings.identity_file, None, &crypto).expect("init made it");
     let target = "/api/admin/scopes/read";
     let signed = |body: &str| {
         let request = Request { node: keys.node().0, method: "PUT", target, body: body.as_bytes() };

@@ -8,9 +8,9 @@ use axum::http::HeaderMap;
 use axum::routing::post;
 use axum::{Json, Router};
 use serde_json::{Value, json};
-use symbolon_node::join::join;
-use symbolon_node::kubernetes::Interface;
-use symbolon_node::ports::{Pods, Ports};
+use symbolon_server::cluster::join::join;
+use symbolon_server::cluster::kubernetes::Interface;
+use symbolon_server::runtime::ports::{Pods, Ports};
 use tempfile::TempDir;
 
 use crate::common::{Gate, World, at, directory, free_address, settings};

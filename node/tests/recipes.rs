@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use symbolon_node::recipes::quote::{Syntax, Within};
-use symbolon_node::recipes::{Filling, Recipe, When, all, docs, read, registrations, wanted};
+use symbolon_server::recipes::quote::{Syntax, Within};
+use symbolon_server::recipes::{Filling, Recipe, When, all, docs, read, registrations, wanted};
 
 use crate::common;
 use crate::common::solo::Solo;
@@ -40,7 +40,7 @@ fn values(recipe: &Recipe) -> BTreeMap<String, String> {
 
 #[test]
 fn each_recipe_is_without_mistakes_and_can_be_filled_in() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("recipes");
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("server/recipes");
     let mut count = 0;
     for file in std::fs::read_dir(folder).expect("the folder is there") {
         let path = file.expect("a file").path();

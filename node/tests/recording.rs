@@ -9,9 +9,9 @@ use std::time::Duration;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::Fact;
 use symbolon_core::replica::recording::{Line, What};
-use symbolon_node::clock::SystemClock;
-use symbolon_node::ports::Observer;
-use symbolon_node::recording::Recording;
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::Observer;
+use symbolon_server::storage::recording::Recording;
 
 use crate::common::{Gate, World, directory};
 

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
-use symbolon_node::client::{Client, NodeResponse};
-use symbolon_node::cluster_file::ClusterFile;
+use symbolon_server::cluster::cluster_file::ClusterFile;
+use symbolon_server::net::client::{Client, NodeResponse};
 use tempfile::TempDir;
 
 use crate::common::trio::{eventually, with_input};

@@ -7,8 +7,10 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use symbolon_node::authority::{Authority, Validity, new_key};
-use symbolon_node::{config, secret_text, tls};
+use symbolon_server::config;
+use symbolon_server::crypto::secret_text;
+use symbolon_server::pki::authority::{Authority, Validity, new_key};
+use symbolon_server::pki::tls;
 
 use crate::common::{at, directory, symbolon};
 

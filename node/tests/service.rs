@@ -10,7 +10,7 @@ use std::os::unix::net::{SocketAddr as UnixAddr, UnixDatagram};
 use std::process::{Command, Output, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
-use symbolon_node::systemd::Manager;
+use symbolon_server::runtime::systemd::Manager;
 use tempfile::TempDir;
 
 use crate::common::{PATIENCE, Process, at, directory, free_address, symbolon};

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use symbolon_core::replica::{Auditor, IdentityKeys, Row, Table, WriteId};
-use symbolon_node::clock::SystemClock;
-use symbolon_node::ports::{Past, Report, Storage, Store, StoreError};
-use symbolon_node::store::SqliteStorage;
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::{Past, Report, Storage, Store, StoreError};
+use symbolon_server::storage::store::SqliteStorage;
 use tokio::sync::mpsc;
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -42,7 +42,7 @@ fn rows(path: &Path) -> rusqlite::Result<Vec<Row>> {
 }
 
 fn auditor() -> Auditor {
-    let crypto = symbolon_node::crypto::production();
+    let crypto = symbolon_server::crypto::provider::production();
     Auditor::new(crypto.clone(), IdentityKeys::generate(&crypto))
 }
 

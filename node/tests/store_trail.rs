@@ -5,9 +5,9 @@ use std::sync::Arc;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{self, AuditEntry};
-use symbolon_node::clock::SystemClock;
-use symbolon_node::ports::{Authors, Past, Storage, Store};
-use symbolon_node::store::SqliteStorage;
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::{Authors, Past, Storage, Store};
+use symbolon_server::storage::store::SqliteStorage;
 use tokio::sync::mpsc;
 
 /// Names that are rare in the trail: short ones, and some that JSON escapes.

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
-use symbolon_node::config::{MAX_LANGUAGES, parse};
-use symbolon_node::texts::{BUILT_IN, ENGLISH, Languages, MAX_TEXTS_BYTES, MAX_WISHES, Messages, messages};
+use symbolon_server::config::{MAX_LANGUAGES, parse};
+use symbolon_server::i18n::{BUILT_IN, ENGLISH, Languages, MAX_TEXTS_BYTES, MAX_WISHES, Messages, messages};
 use tempfile::TempDir;
 
 use crate::common::{FORM, World, directory, symbolon};
@@ -109,7 +109,7 @@ fn german_and_french_have_each_sentence_in_their_own_words() {
             None => true,
         };
         let missing: Vec<_> = english.iter().filter(lacks).collect();
-        assert!(missing.is_empty(), "translate these in node/texts/{language}.toml: {missing:#?}");
+        assert!(missing.is_empty(), "translate these in node/server/texts/{language}.toml: {missing:#?}");
     }
     assert_eq!(SAME.len() + 1, BUILT_IN.len(), "each language is looked at");
 }
@@ -137,7 +137,7 @@ fn translations_have_the_marks_of_their_language() {
 /// Only `api.html` has words of its own: it shows a document that is written in English.
 #[test]
 fn templates_have_no_words_of_their_own() {
-    let templates = Path::new(env!("CARGO_MANIFEST_DIR")).join("templates");
+    let templates = Path::new(env!("CARGO_MANIFEST_DIR")).join("server/templates");
     let in_directory =
         |path: PathBuf| std::fs::read_dir(path).expect("it is there").map(|entry| entry.expect("a file").path());
     let all = in_directory(templates.clone()).chain(in_directory(templates.join("account")));

@@ -11,7 +11,7 @@ use hyper::{Request, header};
 use hyper_util::rt::TokioIo;
 use rustls_pki_types::ServerName;
 use serde_json::{Value, json};
-use symbolon_node::tls;
+use symbolon_server::pki::tls;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;

@@ -236,7 +236,7 @@ fn what_a_provider_gave_is_taken_as_it_meant_it() {
         );
         let variables = ["CLIENT_ID", "CLIENT_SECRET"]
             .map(|field| (format!("SYMBOLON_UPSTREAM__WORK__{field}"), spelling.to_owned()));
-        let settings = symbolon_node::config::parse(file, &text, variables).expect("an ordinary value");
+        let settings = symbolon_server::config::parse(file, &text, variables).expect("an ordinary value");
         let upstream = &settings.upstreams[0];
         assert_eq!(
             (upstream.client_id.as_str(), upstream.client_secret.as_str()),
@@ -246,5 +246,5 @@ fn what_a_provider_gave_is_taken_as_it_meant_it() {
     }
     let text =
         "[[upstream]]\nname = \"work\"\nissuer = \"https://a.example\"\nclient_id = \"a\"\nclient_secret = \"\\n\"\n";
-    symbolon_node::config::parse(file, text, []).expect_err("a blank line is no secret");
+    symbolon_server::config::parse(file, text, []).expect_err("a blank line is no secret");
 }

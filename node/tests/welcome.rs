@@ -12,8 +12,9 @@ use symbolon_core::crypto::{SigningKey, spki_der_ml_kem, spki_der_p256};
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::{Statement, Word};
 use symbolon_core::time::Wall;
-use symbolon_node::config::Settings;
-use symbolon_node::{crypto, identity, join};
+use symbolon_server::cluster::join;
+use symbolon_server::config::Settings;
+use symbolon_server::crypto::{identity, provider as crypto};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 

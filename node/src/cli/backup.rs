@@ -15,12 +15,13 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::identity::{chosen, unlocked};
 use super::{Failure, live, print, settings};
-use crate::backup::{ArchiveWriter, Backup, DATABASE, FORMAT, Manifest, NodeFile, Seal, parts};
-use crate::clock::SystemClock;
-use crate::config::Settings;
-use crate::identity::ProtectionKey;
-use crate::ports::Clock;
-use crate::{crypto, identity, password, store};
+use symbolon_server::config::Settings;
+use symbolon_server::crypto::identity::ProtectionKey;
+use symbolon_server::crypto::{identity, password, provider as crypto};
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::Clock;
+use symbolon_server::storage::backup::{ArchiveWriter, Backup, DATABASE, FORMAT, Manifest, NodeFile, Seal, parts};
+use symbolon_server::storage::store;
 
 /// The suffix of a backup until it is complete.
 const UNFINISHED: &str = "unfinished";

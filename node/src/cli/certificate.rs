@@ -8,10 +8,10 @@ use rcgen::KeyPair;
 use zeroize::Zeroizing;
 
 use super::{Failure, live, print, settings};
-use crate::authority::{self, Authority, CERTIFICATE, KEY};
-use crate::clock::SystemClock;
-use crate::identity::{write_new, write_over};
-use crate::ports::Clock as _;
+use symbolon_server::crypto::identity::{write_new, write_over};
+use symbolon_server::pki::authority::{self, Authority, CERTIFICATE, KEY};
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::Clock as _;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// The longest validity of a certificate, in days. Some browsers reject longer ones.

@@ -13,9 +13,9 @@ use zeroize::Zeroizing;
 
 use super::ask_password::ask_password;
 use super::{Failure, live, print};
-use crate::client::{Client, NodeResponse};
-use crate::crypto;
-use crate::dial::Target;
+use symbolon_server::crypto::provider as crypto;
+use symbolon_server::net::client::{Client, NodeResponse};
+use symbolon_server::net::dial::Target;
 
 /// The pause between two checks whether all nodes are equal, or one of them has started.
 const POLL: Duration = Duration::from_millis(100);

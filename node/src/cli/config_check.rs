@@ -5,15 +5,18 @@ use std::fmt::Display;
 use std::path::Path;
 
 use super::{Failure, identity, print, settings};
-use crate::branding::Branding;
-use crate::clock::SystemClock;
-use crate::config::{self, Settings};
-use crate::directory::{self, Ldap};
-use crate::fetch::Fetcher;
-use crate::ports::Clock as _;
-use crate::texts::Languages;
-use crate::tls::JudgedCertificate;
-use crate::{crypto, mail, node, tls};
+use symbolon_server::config::{self, Settings};
+use symbolon_server::crypto::provider as crypto;
+use symbolon_server::directory::{self, Ldap};
+use symbolon_server::i18n::Languages;
+use symbolon_server::mail;
+use symbolon_server::net::fetch::Fetcher;
+use symbolon_server::pki::tls;
+use symbolon_server::pki::tls::JudgedCertificate;
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::node;
+use symbolon_server::runtime::ports::Clock as _;
+use symbolon_server::setup::branding::Branding;
 
 pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let settings = settings(path).and_then(identity::unlocked)?;
@@ -45,7 +48,7 @@ fn problems(settings: &Settings) -> Vec<String> {
         told(Fetcher::new(outgoing_ca.as_deref(), settings.calls_private_addresses)),
         told(Ldap::of(&settings.directory)),
         told(mail::SmtpRelay::of(settings)),
-        told(crate::identity::load(identity_file, identity_key.as_ref(), &crypto::production())),
+        told(symbolon_server::crypto::identity::load(identity_file, identity_key.as_ref(), &crypto::production())),
         told(node::cluster(settings)),
         told(directory::begin(&settings.hosts_file()))
             .map(|problem| format!("{}: {problem}", settings.hosts_file().display())),

@@ -7,9 +7,9 @@ use symbolon_core::replica::IdentityKeys;
 use zeroize::Zeroizing;
 
 use super::{Failure, ask_password, live, print, settings, variable};
-use crate::config::Settings;
-use crate::identity::{self, ProtectionKey};
-use crate::{crypto, password, secret_text};
+use symbolon_server::config::Settings;
+use symbolon_server::crypto::identity::{self, ProtectionKey};
+use symbolon_server::crypto::{password, provider as crypto, secret_text};
 
 /// The name of the systemd credential.
 const CREDENTIAL: &str = "symbolon-identity-key";

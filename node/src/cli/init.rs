@@ -16,16 +16,16 @@ use symbolon_core::wire::imports::ImportRecord;
 use zeroize::Zeroizing;
 
 use super::{Failure, print};
-use crate::authority::Authority;
-use crate::client::{Client, Trust};
-use crate::clock::SystemClock;
-use crate::cluster_file::ClusterFile;
-use crate::config::{self, Problem, Settings};
-use crate::identity::{self, write_new};
-use crate::join;
-use crate::new_node::{Basics, CLUSTER, NO_USERS, Pems, in_the_way, users_toml};
-use crate::ports::Clock as _;
-use crate::{crypto, password};
+use symbolon_server::cluster::cluster_file::ClusterFile;
+use symbolon_server::cluster::join;
+use symbolon_server::config::{self, Problem, Settings};
+use symbolon_server::crypto::identity::{self, write_new};
+use symbolon_server::crypto::{password, provider as crypto};
+use symbolon_server::net::client::{Client, Trust};
+use symbolon_server::pki::authority::Authority;
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::Clock as _;
+use symbolon_server::setup::new_node::{Basics, CLUSTER, NO_USERS, Pems, in_the_way, users_toml};
 
 /// The characters of a generated password: none that look alike.
 const LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";

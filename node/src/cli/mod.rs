@@ -22,8 +22,9 @@ use std::process::ExitCode;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use self::ask_password::{ask_new_password, ask_password};
-use crate::config::{self, Problem, Settings, docs};
-use crate::{crypto, password, texts};
+use symbolon_server::config::{self, Problem, Settings, docs};
+use symbolon_server::crypto::{password, provider as crypto};
+use symbolon_server::i18n as texts;
 
 /// A self-hosted OpenID Connect provider that runs as one node or as a leaderless cluster.
 #[derive(Parser)]

@@ -5,9 +5,9 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use super::{Failure, print, variable};
-use crate::config;
-use crate::first_start::{self, CONFIG, link};
-use crate::own_command::OF_MACHINE;
+use symbolon_server::config;
+use symbolon_server::setup::first_start::{self, CONFIG, link};
+use symbolon_server::setup::own_command::OF_MACHINE;
 
 /// The variable that names the directory of a node.
 const NAMED: &str = "SYMBOLON_DIR";

@@ -11,17 +11,17 @@ use zeroize::Zeroizing;
 
 use super::place::{self, ServeTarget};
 use super::{Failure, identity, init, print, variable};
-use crate::config::Settings;
-use crate::first_start::{self, CONFIG, NodeDirectory, SetupServer, Vacant};
-use crate::handle::Handle;
-use crate::http::SetupResponder;
-use crate::join;
-use crate::listeners::Listeners;
-use crate::node::{Node, Reloader, cluster, knows_its_peers, production, users};
-use crate::server::DRAIN;
-use crate::systemd::{self, Manager};
-use crate::task;
-use crate::telemetry::{self, LogLevel};
+use symbolon_server::cluster::join;
+use symbolon_server::config::Settings;
+use symbolon_server::http::SetupResponder;
+use symbolon_server::net::listeners::Listeners;
+use symbolon_server::net::server::DRAIN;
+use symbolon_server::runtime::handle::Handle;
+use symbolon_server::runtime::node::{Node, Reloader, cluster, knows_its_peers, production, users};
+use symbolon_server::runtime::systemd::{self, Manager};
+use symbolon_server::runtime::task;
+use symbolon_server::setup::first_start::{self, CONFIG, NodeDirectory, SetupServer, Vacant};
+use symbolon_server::telemetry::{self, LogLevel};
 
 /// The variable that holds an invitation.
 const INVITATION: &str = "SYMBOLON_JOIN";

@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use symbolon_core::time::Now;
-use symbolon_node::clock::SystemClock;
-use symbolon_node::ports::Clock;
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::Clock;
 
 /// A clock that is a given number of minutes ahead.
 #[derive(Default)]

@@ -5,7 +5,7 @@ use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use symbolon_node::client::{Client, NodeResponse};
+use symbolon_server::net::client::{Client, NodeResponse};
 use tempfile::TempDir;
 
 use super::{PATIENCE, Process, at, directory, free_address, symbolon};

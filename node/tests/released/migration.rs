@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use symbolon_core::replica::Row;
-use symbolon_node::clock::SystemClock;
-use symbolon_node::ports::{Storage, StoreError};
-use symbolon_node::store::SqliteStorage;
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::{Storage, StoreError};
+use symbolon_server::storage::store::SqliteStorage;
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 

@@ -98,7 +98,7 @@ fn every_option_of_the_configuration_is_known() {
         let header = if section == "upstream" { "[[upstream]]" } else { &format!("[{section}]") };
         // No option takes a table, so each gives an error. An unknown option gives a different error.
         let text = format!("{header}\n{key} = {{}}\n");
-        let problems = symbolon_node::config::parse(Path::new("symbolon.toml"), &text, []).expect_err("no table");
+        let problems = symbolon_server::config::parse(Path::new("symbolon.toml"), &text, []).expect_err("no table");
         let of_it = problems.iter().find(|problem| problem.key.as_deref() == Some(&*line)).expect("it complains");
         assert!(!of_it.message.starts_with("unknown"), "{of_it}");
     }

@@ -9,8 +9,8 @@ use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
 use symbolon_core::login::totp;
 use symbolon_core::time::{Now, Wall};
-use symbolon_node::clock::SystemClock;
-use symbolon_node::ports::Clock;
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::Clock;
 use tempfile::TempDir;
 
 use super::{FORMER, RELEASES, expected, left_by, rows};

@@ -4,17 +4,16 @@ use crate::source::{self, Source};
 use crate::{Finding, lines, uphold};
 
 /// The code that runs on simulated hosts.
-const SIMULATED: &[&str] = &["node/src/", "sim/src/worlds/", "sim/src/errands/"];
-/// Parts of it that only run in real processes: commands, and the production side of ports.
+const SIMULATED: &[&str] = &["node/server/src/", "sim/src/worlds/", "sim/src/errands/"];
+/// Parts of it that only run in real processes: the production side of ports.
 const NOT_SIMULATED: &[&str] = &[
-    "node/src/cli/",
-    "node/src/clock.rs",
-    "node/src/blocking_pool.rs",
-    "node/src/directory/",
-    "node/src/first_start/",
-    "node/src/ports/mod.rs",
-    "node/src/recording.rs",
-    "node/src/store/",
+    "node/server/src/runtime/clock.rs",
+    "node/server/src/runtime/blocking_pool.rs",
+    "node/server/src/directory/",
+    "node/server/src/setup/first_start/",
+    "node/server/src/runtime/ports/mod.rs",
+    "node/server/src/storage/recording.rs",
+    "node/server/src/storage/store/",
     "sim/src/worlds/live/",
 ];
 /// Forbidden words, each with its replacement.
@@ -27,10 +26,10 @@ const FORBIDDEN: &[(&str, &str)] = &[
 ];
 /// The files that may open connections.
 const DIALING: &[&str] = &[
-    "node/src/dial.rs",
-    "node/src/fetch.rs",
-    "node/src/link/session.rs",
-    "node/src/mail/smtp.rs",
+    "node/server/src/net/dial.rs",
+    "node/server/src/net/fetch.rs",
+    "node/server/src/cluster/link/session.rs",
+    "node/server/src/mail/smtp.rs",
     "sim/src/worlds/whole/socket.rs",
 ];
 
@@ -66,6 +65,6 @@ fn simulated_code_has_no_source_of_nondeterminism() {
 #[test]
 fn threads_and_unbiased_select_are_found_in_simulated_code_only() {
     let text = "spawn_blocking(f);\nselect! {\n biased;\n}\ntokio::select! {\n a = b => {}\n}\n// HashMap\n";
-    assert_eq!(lines(&nondeterminism(&[Source::new("node/src/http/x.rs", text)])), [1, 5]);
+    assert_eq!(lines(&nondeterminism(&[Source::new("node/server/src/http/x.rs", text)])), [1, 5]);
     assert_eq!(nondeterminism(&[Source::new("node/src/cli/x.rs", text)]), []);
 }

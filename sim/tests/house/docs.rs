@@ -10,8 +10,8 @@ use crate::{Finding, lines, uphold};
 
 /// The page with the code map.
 const MAP: &str = "ARCHITECTURE.md";
-/// Directories whose direct children, the modules, must be on the map.
-const ROOM_PARENTS: &[&str] = &["core/src/", "node/src/", "sim/src/", "sim/engine/src/"];
+/// Directories whose subdirectories must be on the map.
+const ROOM_PARENTS: &[&str] = &["core/src/", "node/src/", "node/server/src/", "sim/src/", "sim/engine/src/"];
 /// Marks of unfinished work. They are written in halves, so that this file does not contain them.
 const MARKS: &[&str] = &[
     concat!("TO", "DO"),
@@ -120,7 +120,7 @@ fn exists(sources: &[Source], path: &str) -> bool {
         || source::root().join(path).is_file()
 }
 
-/// The map must name every module, and no path that does not exist.
+/// The map must name every source folder, and no path that does not exist.
 fn map_gaps(sources: &[Source]) -> Vec<Finding> {
     let Some(map) = sources.iter().find(|source| source.path == MAP) else {
         return vec![Finding::new(MAP, 1, "the page is missing", "one page: picture, code map, labelled absences")];
@@ -134,8 +134,8 @@ fn map_gaps(sources: &[Source]) -> Vec<Finding> {
     }
     for room in rooms(sources) {
         if !named.iter().any(|(_, path)| path.trim_end_matches('/') == room) {
-            let wrong = format!("the module `{room}` is not on the map");
-            findings.push(Finding::new(MAP, 1, wrong, "a row: its path, what it is, what it never does"));
+            let wrong = format!("the folder `{room}` is not on the map");
+            findings.push(Finding::new(MAP, 1, wrong, "a row with its path and its purpose"));
         }
     }
     findings
@@ -161,10 +161,7 @@ fn rooms(sources: &[Source]) -> BTreeSet<String> {
     let mut rooms = BTreeSet::new();
     for parent in ROOM_PARENTS {
         for rest in sources.iter().filter_map(|source| source.path.strip_prefix(parent)) {
-            let room = rest.split('/').next().unwrap_or(rest);
-            if room != "lib.rs" && room != "main.rs" {
-                rooms.insert(format!("{parent}{room}"));
-            }
+            rooms.extend(rest.split_once('/').map(|(folder, _)| format!("{parent}{folder}")));
         }
     }
     rooms
@@ -236,11 +233,12 @@ fn a_dead_link_is_found() {
 #[test]
 fn a_gap_in_the_map_is_found() {
     let map = "# Map\n| `core/src/crdt/` | laws |\n| `core/src/attic/` | gone |\n`crate::x` `a b/c` `/token`\n";
-    let rooms = ["core/src/crdt/mod.rs", "core/src/time.rs", "core/src/lib.rs"].map(|path| Source::new(path, ""));
+    let rooms =
+        ["core/src/crdt/mod.rs", "core/src/wire/mod.rs", "core/src/time.rs"].map(|path| Source::new(path, ""));
     let sources: Vec<Source> = rooms.into_iter().chain([Source::new(MAP, map)]).collect();
     let found = map_gaps(&sources);
     let wrongs: Vec<&str> = found.iter().map(|finding| finding.wrong.as_str()).collect();
-    assert_eq!(wrongs, ["`core/src/attic/` does not exist", "the module `core/src/time.rs` is not on the map"]);
+    assert_eq!(wrongs, ["`core/src/attic/` does not exist", "the folder `core/src/wire` is not on the map"]);
     assert_eq!(lines(&map_gaps(&[])), [1]);
 }
 

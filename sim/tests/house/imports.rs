@@ -1,6 +1,6 @@
 //! Checks the imports between modules: the layers of each crate, and the crates that may be used in one place only.
 //!
-//! The tables below are the pictures of ARCHITECTURE.md in rows. Nothing else decides which imports are allowed.
+//! The tables below define which imports are allowed.
 
 use std::collections::BTreeSet;
 
@@ -55,7 +55,8 @@ const CORE: &[(&str, &[&str])] = &[
 type Layers = &'static [&'static [&'static str]];
 
 /// The directory of each layered crate, with its layers.
-const LAYERED: &[(&str, Layers)] = &[("node/src/", NODE), ("sim/src/", TESTBED), ("sim/engine/src/", ENGINE_LAYERS)];
+const LAYERED: &[(&str, Layers)] =
+    &[("node/server/src/", SERVER), ("sim/src/", TESTBED), ("sim/engine/src/", ENGINE_LAYERS)];
 
 const TESTBED: Layers = &[
     &["cli"],
@@ -88,35 +89,36 @@ const UPWARDS: &[(&str, &[&str])] = &[
     ("sim/src/errands", &["worlds"]),
 ];
 
-const NODE: Layers = &[
-    &["cli"],
-    &["join", "node"],
-    &["driver", "http", "store"],
-    &["backup", "first_start", "recording", "systemd"],
-    &["branding", "certificate", "new_node"],
-    &["blocking_pool", "link", "listeners", "members", "own_command"],
-    &["directory", "fetch", "kubernetes", "mail", "net", "recipes", "server"],
-    &["client", "handle", "texts"],
-    &["clock", "dial", "telemetry", "tls"],
-    &["authority", "ports"],
+/// A name with `::` is a module that is layered separately from its folder.
+const SERVER: Layers = &[
+    &["cluster::join", "runtime::node"],
+    &["runtime::driver", "http", "storage::store"],
+    &["storage::backup", "setup::first_start", "storage::recording", "runtime::systemd"],
+    &["setup::branding", "pki::certificate", "setup::new_node"],
+    &["runtime::blocking_pool", "cluster::link", "net::listeners", "cluster::members", "setup::own_command"],
+    &["directory", "net::fetch", "cluster::kubernetes", "mail", "cluster::peer_http", "recipes", "net::server"],
+    &["net::client", "runtime::handle", "i18n"],
+    &["runtime::clock", "net::dial", "telemetry", "pki::tls"],
+    &["pki::authority", "runtime::ports"],
     &["config"],
-    &["cluster_file"],
-    &["identity", "pem"],
-    &["crypto", "secret_text"],
+    &["cluster::cluster_file"],
+    &["crypto::identity", "pki::pem"],
+    &["crypto::provider", "crypto::secret_text"],
     &[
-        "callers",
-        "claim",
-        "connection_limits",
-        "dn",
-        "jws",
-        "mail_message",
-        "password",
-        "shutdown",
-        "task",
-        "verified",
-        "web_origin",
-        "write_timeout",
+        "config::claim",
+        "crypto::jws",
+        "crypto::password",
+        "crypto::verified",
+        "mail::message",
+        "net::callers",
+        "net::connection_limits",
+        "net::web_origin",
+        "net::write_timeout",
+        "pki::dn",
+        "runtime::shutdown",
+        "runtime::task",
     ],
+    &["cluster", "crypto", "net", "pki", "runtime", "setup", "storage"],
 ];
 
 /// The parts of the replica. Each gets what it needs as arguments.
@@ -151,9 +153,13 @@ fn forbidden_imports(
     let mut findings = Vec::new();
     for source in sources.iter().filter(|source| source.is_rust()) {
         let Some(module) = module_of(source, directory) else { continue };
-        let Some(room) = module.first() else { continue };
+        let room_of = |path: &[String]| {
+            let nested = path.get(..2).map(|segments| segments.join("::"));
+            nested.filter(|name| may_import(name).is_some()).or_else(|| path.first().cloned())
+        };
+        let Some(room) = &room_of(&module) else { continue };
         let Some(allowed) = may_import(room) else {
-            let right = "add it to sim/tests/house/imports.rs, above all that it imports, and to ARCHITECTURE.md";
+            let right = "add it to sim/tests/house/imports.rs, above all that it imports";
             findings.push(Finding::new(&source.path, 1, format!("the module `{room}` is in no layer"), right));
             continue;
         };
@@ -162,12 +168,13 @@ fn forbidden_imports(
             some => format!("`{room}` may import {} and nothing else of its crate", some.join(", ")),
         };
         for (line, named) in rooms_named(source, &module) {
-            let known = may_import(&named.room).is_some();
+            let Some(target) = room_of(&named.path) else { continue };
+            let known = may_import(&target).is_some();
             let wrong = match known {
-                true => format!("`{room}` imports `{}`", named.room),
-                false => format!("`crate::{}` is not the path of a module", named.room),
+                true => format!("`{room}` imports `{target}`"),
+                false => format!("`crate::{target}` is not the path of a module"),
             };
-            let harmless = named.room == *room || allowed.contains(&named.room.as_str()) || !known && !named.surely;
+            let harmless = target == *room || allowed.contains(&target.as_str()) || !known && !named.surely;
             let finding = Finding::new(&source.path, line, wrong, &right);
             if !harmless && !findings.contains(&finding) {
                 findings.push(finding);
@@ -189,7 +196,7 @@ fn parts_alone(sources: &[Source]) -> Vec<Finding> {
 fn engine_alone(sources: &[Source]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for source in sources.iter().filter(|source| source.is_rust() && source.path.starts_with(ENGINE)) {
-        for name in ["symbolon_core", "symbolon_node", "symbolon_sim"] {
+        for name in ["symbolon_core", "symbolon_node", "symbolon_server", "symbolon_sim"] {
             let lines = source::lines_with_word(&source.code, name).into_iter();
             let finding = |line| {
                 Finding::new(
@@ -218,7 +225,7 @@ fn kept_in_place(sources: &[Source]) -> Vec<Finding> {
         if !source.path.strip_prefix(WHOLE).is_some_and(|rest| rest.starts_with(['/', '.'])) {
             refuse("turmoil", "only sim/src/worlds/whole knows the simulated network");
             if source.path.starts_with("sim/") {
-                refuse("symbolon_node", "only sim/src/worlds/whole runs a node; all others use it from outside");
+                refuse("symbolon_server", "only sim/src/worlds/whole runs a node; all others use it from outside");
             }
         }
         if !source.path.contains("/tests/") {
@@ -240,20 +247,19 @@ fn module_of(source: &Source, prefix: &str) -> Option<Vec<String>> {
 
 /// A module that a path leads to. `surely` is false if an inline module may have changed what `super` means.
 struct Named {
-    room: String,
+    path: Vec<String>,
     surely: bool,
 }
 
 fn rooms_named(source: &Source, module: &[String]) -> Vec<(usize, Named)> {
     let mut named = Vec::new();
     for (line, path) in source::paths(&source.code, "crate") {
-        named.extend(path.into_iter().next().map(|room| (line, Named { room, surely: true })));
+        named.push((line, Named { path, surely: true }));
     }
     for (line, path) in source::paths(&source.code, "super") {
         let further = path.iter().take_while(|segment| *segment == "super").count();
-        if 1 + further >= module.len() {
-            named.extend(path.into_iter().nth(further).map(|room| (line, Named { room, surely: false })));
-        }
+        let parent = &module[..module.len().saturating_sub(1 + further)];
+        named.push((line, Named { path: [parent, &path[further..]].concat(), surely: false }));
     }
     named
 }
@@ -272,8 +278,9 @@ fn layers_import_downwards_only() {
 #[test]
 fn each_module_of_a_layer_exists_and_is_named_once() {
     for (directory, layers) in LAYERED {
-        let modules = source::project().iter().filter_map(|source| module_of(source, directory)?.into_iter().next());
-        let mut unnamed: BTreeSet<String> = modules.collect();
+        let modules = source::project().iter().filter_map(|source| module_of(source, directory));
+        let prefixes = |module: Vec<String>| [1, 2].map(|length| Some(module.get(..length)?.join("::")));
+        let mut unnamed: BTreeSet<String> = modules.flat_map(prefixes).flatten().collect();
         for room in layers.concat() {
             assert!(unnamed.remove(room), "`{room}` is in two layers, or is no module in {directory}");
         }
@@ -355,10 +362,12 @@ fn a_part_that_sees_the_replica_is_found() {
 
 #[test]
 fn an_import_between_http_and_store_is_found() {
-    let http =
-        Source::new("node/src/http/token.rs", "use http::Request;\nuse crate::handle;\nuse crate::store::Rows;\n");
-    let store = Source::new("node/src/store/mod.rs", "use super::http::render;\n");
-    assert_eq!(lines(&crate_layers(&[http, store], "node/src/", NODE)), [3, 1]);
+    let http = Source::new(
+        "node/server/src/http/token.rs",
+        "use http::Request;\nuse crate::runtime::handle;\nuse crate::storage::store::Rows;\n",
+    );
+    let store = Source::new("node/server/src/storage/store/mod.rs", "use super::super::http::render;\n");
+    assert_eq!(lines(&crate_layers(&[http, store], "node/server/src/", SERVER)), [3, 1]);
 }
 
 #[test]
@@ -366,8 +375,8 @@ fn a_crate_out_of_place_is_found() {
     let quick = Source::new("sim/src/worlds/quick.rs", "use turmoil::Builder;\n");
     let whole = Source::new("sim/src/worlds/whole/net.rs", "use turmoil::Builder;\n");
     let wholesale = Source::new("sim/src/worlds/wholesale.rs", "\nuse turmoil::Builder;\n");
-    let bench = Source::new("sim/src/bench/mod.rs", "use symbolon_node::node::Node;\n");
-    let ports = Source::new("sim/src/worlds/whole/host.rs", "use symbolon_node::ports::Ports;\n");
+    let bench = Source::new("sim/src/bench/mod.rs", "use symbolon_server::runtime::node::Node;\n");
+    let ports = Source::new("sim/src/worlds/whole/host.rs", "use symbolon_server::runtime::ports::Ports;\n");
     let program = Source::new("node/src/main.rs", "symbolon_node::cli::main()\n");
     let timeline = Source::new("sim/src/timeline.rs", "\n\ninsta::assert_snapshot!(x);\n");
     let test = Source::new("sim/tests/convergence.rs", "insta::assert_snapshot!(x);\n");

@@ -9,10 +9,10 @@ use super::recipes::found;
 use super::settings::{common_values, notes, print_filled, print_settings};
 use super::{WaitArgs, change, clients, holders, made, show};
 use crate::cli::Failure;
-use crate::dial::Target;
-use crate::recipes::values::{self, NO_RANDOM, NO_SECRET, general, random};
-use crate::recipes::wanted::{self, WantedApp, of_suffix, slug};
-use crate::recipes::{Addresses, Filling, Recipe, Values, nearest};
+use symbolon_server::net::dial::Target;
+use symbolon_server::recipes::values::{self, NO_RANDOM, NO_SECRET, general, random};
+use symbolon_server::recipes::wanted::{self, WantedApp, of_suffix, slug};
+use symbolon_server::recipes::{Addresses, Filling, Recipe, Values, nearest};
 
 /// `recipe=none` connects an app without a recipe, even if a recipe of that name exists.
 const WITHOUT: &str = "none";

@@ -10,7 +10,7 @@ use super::reach::{RemoteNode, segment};
 use super::show::{self, column};
 use super::{WaitArgs, all, change, holders, made};
 use crate::cli::Failure;
-use crate::recipes::wanted::RULE;
+use symbolon_server::recipes::wanted::RULE;
 
 /// The fields that can be set for a new client beside its profile.
 pub(super) const SECRETS: [&str; 2] = ["client_id", "client_secret"];

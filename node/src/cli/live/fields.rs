@@ -4,8 +4,8 @@
 use serde_json::{Map, Value, json};
 
 use super::reach::RemoteNode;
-use crate::claim;
 use crate::cli::Failure;
+use symbolon_server::config::claim;
 
 /// The help text for the field arguments of a command.
 pub(super) const HELP: &str = "Fields as name=value. Write a list as comma-separated values or JSON, and change it \

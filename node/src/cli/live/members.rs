@@ -18,8 +18,8 @@ use super::reach::{RemoteNode, now, segment};
 use super::show::{self, column, field};
 use super::{WaitArgs, change};
 use crate::cli::{Failure, ask_password};
-use crate::cluster_file::ClusterFile;
-use crate::crypto;
+use symbolon_server::cluster::cluster_file::ClusterFile;
+use symbolon_server::crypto::provider as crypto;
 
 /// How long a leaving node waits until other members have vouched for the nodes that it invited, and the pause between
 /// two checks.

@@ -20,10 +20,11 @@ use zeroize::Zeroizing;
 use super::saved::Saved;
 use crate::cli::identity::unlocked;
 use crate::cli::{Failure, place, settings};
-use crate::client::{Client, NodeResponse, Trust};
-use crate::http::JUST_BEGUN;
-use crate::net::SECRET_HEADER;
-use crate::{clock, crypto, identity};
+use symbolon_server::cluster::peer_http::SECRET_HEADER;
+use symbolon_server::crypto::{identity, provider as crypto};
+use symbolon_server::http::JUST_BEGUN;
+use symbolon_server::net::client::{Client, NodeResponse, Trust};
+use symbolon_server::runtime::clock;
 
 /// How long to wait for a newly started node to load its identity, and how often to poll it.
 const START: Duration = Duration::from_secs(5);
@@ -232,7 +233,7 @@ fn from_here(mut address: SocketAddr) -> SocketAddr {
 }
 
 pub(super) fn now() -> Wall {
-    use crate::ports::Clock as _;
+    use symbolon_server::runtime::ports::Clock as _;
     clock::SystemClock::default().now().wall
 }
 

@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use super::reach::Reach;
 use super::saved::Saved;
 use super::show::{self, column, field};
-use crate::certificate::CertificateFiles;
 use crate::cli::{Failure, settings};
-use crate::config::Settings;
-use crate::recipes::{self, Addresses, Recipe, nearest, read, values};
+use symbolon_server::config::Settings;
+use symbolon_server::pki::certificate::CertificateFiles;
+use symbolon_server::recipes::{self, Addresses, Recipe, nearest, read, values};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum RecipeCommand {

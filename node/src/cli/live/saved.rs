@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 use super::reach::{Reach, RemoteNode};
 use super::show;
 use crate::cli::{Failure, ask_password, variable};
-use crate::client::Client;
+use symbolon_server::net::client::Client;
 
 /// Signs in.
 #[derive(clap::Args)]

@@ -6,7 +6,7 @@ use super::reach::{Reach, RemoteNode};
 use super::recipes::{authority, place};
 use super::{all, show};
 use crate::cli::Failure;
-use crate::recipes::{FilledSetting, Filling, Recipe, Values, values};
+use symbolon_server::recipes::{FilledSetting, Filling, Recipe, Values, values};
 
 /// The maximum number of users listed in the warning that an app would refuse them.
 const NAMED: usize = 5;

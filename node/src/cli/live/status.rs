@@ -9,7 +9,7 @@ use super::issuer_warning::{self, IssuerWarning};
 use super::reach::{Reach, RemoteNode};
 use super::show::{self, column, field};
 use crate::cli::Failure;
-use crate::client::{Client, Trust};
+use symbolon_server::net::client::{Client, Trust};
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_secs(2);

@@ -15,13 +15,13 @@ use zeroize::Zeroizing;
 use super::backup::{date, failed};
 use super::identity::{given, opened};
 use super::{Failure, confirm, live, print, settings_of};
-use crate::backup::{
+use symbolon_server::config::{self, Settings};
+use symbolon_server::crypto::provider as crypto;
+use symbolon_server::runtime::ports::StoreError;
+use symbolon_server::storage::backup::{
     ArchiveEntry, Backup, CONFIGURATION, DATABASE, FileOwner, IDENTITY, Manifest, NodeFile, Seal, parts,
 };
-use crate::config::{self, Settings};
-use crate::crypto;
-use crate::ports::StoreError;
-use crate::store::{self, Stopped};
+use symbolon_server::storage::store::{self, Stopped};
 
 /// The suffix of a former file after a restored one took its place.
 const KEPT: &str = "before-restore";
@@ -114,7 +114,9 @@ impl Plan {
             // A backup without the identity can only be restored to the node that made it, with that node's existing
             // configuration.
             (Ok(text), _) if !is_whole => text,
-            (_, Some(bytes)) => String::from_utf8_lossy(&crate::secret_text::meant(&bytes)).into_owned(),
+            (_, Some(bytes)) => {
+                String::from_utf8_lossy(&symbolon_server::crypto::secret_text::meant(&bytes)).into_owned()
+            }
             (Err(_), None) => return Err(directory_first(&place.display().to_string())),
             (Ok(text), None) => text,
         };

@@ -8,10 +8,10 @@ use symbolon_core::crdt::NodeId;
 use zeroize::Zeroizing;
 
 use super::{Plan, directory_first, parent};
-use crate::backup::{Backup, IDENTITY, Manifest};
 use crate::cli::identity::opened;
 use crate::cli::{Failure, settings};
-use crate::config::Settings;
+use symbolon_server::config::Settings;
+use symbolon_server::storage::backup::{Backup, IDENTITY, Manifest};
 
 /// Refuses an unsealed archive with an identity, which would verify its own signature.
 pub(super) fn check_sealed(backup: &Backup) -> Result<(), Failure> {
@@ -37,7 +37,7 @@ pub(super) fn check_existing_identity(place: &Path, manifest: &Manifest) -> Resu
 /// For an archive without an identity: if the configuration has to come from the archive, it must not choose an
 /// identity outside the node's directory to verify the archive with.
 pub(super) fn check_identity_location(place: &Path, settings: &Settings) -> Result<(), Failure> {
-    match crate::config::text(place).is_ok() || is_inside(&settings.identity_file, parent(place)) {
+    match symbolon_server::config::text(place).is_ok() || is_inside(&settings.identity_file, parent(place)) {
         true => Ok(()),
         false => Err(directory_first(&place.display().to_string())),
     }

@@ -8,7 +8,7 @@ use symbolon_core::crypto::{
     Crypto, DecapsulationKey, KEM_CIPHERTEXT_BYTES, KEM_PUBLIC_KEY_BYTES, SigningKey, ml_kem_from_spki_der,
     p256_from_spki_der, signature_from_der, spki_der_ml_kem, spki_der_p256,
 };
-use symbolon_node::crypto::production;
+use symbolon_server::crypto::provider::production;
 
 const MESSAGE: &[u8] = b"a message";
 

@@ -15,9 +15,9 @@ use symbolon_core::crypto::{Crypto, JwsPublicKey, SigningKey, spki_der_ml_kem, s
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::*;
 use symbolon_core::time::Wall;
-use symbolon_node::config::{self, Settings};
-use symbolon_node::crypto::production;
-use symbolon_node::join::{self, Welcome};
+use symbolon_server::cluster::join::{self, Welcome};
+use symbolon_server::config::{self, Settings};
+use symbolon_server::crypto::provider::production;
 
 /// Fields that a value lacks may be written with their defaults.
 const MORE_BYTES: usize = 1024;

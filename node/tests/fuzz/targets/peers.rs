@@ -21,7 +21,7 @@ use symbolon_core::wire::message::{self, Arrival, Body, Message, Part};
 use symbolon_core::wire::record::{self, MAX_RECORD_BYTES};
 use symbolon_core::wire::row::{self, Meta};
 use symbolon_core::wire::{WireFault, packet, query};
-use symbolon_node::crypto::production;
+use symbolon_server::crypto::provider::production;
 
 /// Alice, who sends one frame to Bob. Both exist twice: with the cryptography of the core, and with that of a node.
 struct Two {

@@ -13,7 +13,7 @@ use symbolon_core::ask::{Context, Known, Outcome, Question};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::oauth::{Form, IssueToken, Issued, OAuthError, Presentation};
 use symbolon_core::state::{Client, ClientAuthMethod, TrustedIssuer, View};
-use symbolon_node::crypto::production;
+use symbolon_server::crypto::provider::production;
 
 /// An outside issuer, whose keys are those of [`Provider::key`].
 pub const OUTSIDE: &str = "https://builds.example";

@@ -21,7 +21,7 @@ use symbolon_core::oauth::{
     Authorization, Authorize, ClientCertificate, Form, MAX_PARAMETERS, Presentation, Proof, verify,
 };
 use symbolon_core::state::{Client, Member, View};
-use symbolon_node::callers;
+use symbolon_server::net::callers;
 
 use super::provider::oauth_fixture::flow::{APP, VERIFIER};
 use super::provider::oauth_fixture::{ISSUER, NOW, SECRET, basic, config, soft_crypto};

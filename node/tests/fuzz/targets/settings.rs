@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
-use symbolon_node::config::options::{self, Opt, OptionKind};
-use symbolon_node::config::{self, ProblemLocation};
+use symbolon_server::config::options::{self, Opt, OptionKind};
+use symbolon_server::config::{self, ProblemLocation};
 
 /// Each error names an existing line, and accepted settings are complete.
 pub fn configuration(data: &[u8]) -> bool {

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use symbolon_core::time::Now;
-use symbolon_node::ports::Clock;
+use symbolon_server::runtime::ports::Clock;
 
 use super::place::Place;
 

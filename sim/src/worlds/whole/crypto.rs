@@ -13,7 +13,7 @@ use super::signing;
 
 /// The cryptography of a node that draws its random numbers from this source.
 pub fn crypto(random: Arc<dyn Random>) -> Crypto {
-    let (drawing, pure) = (soft::crypto(random.clone()), symbolon_node::crypto::production());
+    let (drawing, pure) = (soft::crypto(random.clone()), symbolon_server::crypto::provider::production());
     Crypto {
         random,
         ecdsa: Arc::new(SeededEcdsa { pure: pure.ecdsa }),

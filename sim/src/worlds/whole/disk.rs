@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use symbolon_core::replica::{Auditor, Recovered, Row, WriteId};
 use symbolon_core::testkit;
-use symbolon_node::ports::{Past, Pending, Report, Storage, Store, StoreError};
+use symbolon_server::runtime::ports::{Past, Pending, Report, Storage, Store, StoreError};
 use tokio::sync::{Notify, mpsc};
 
 use super::clock::true_ms;

@@ -4,8 +4,8 @@ use anyhow::{Result, anyhow, bail};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Bytes;
 use hyper::{Request, Response};
-use symbolon_node::join::{Newcomer, Transport};
-use symbolon_node::net::SECRET_HEADER;
+use symbolon_server::cluster::join::{Newcomer, Transport};
+use symbolon_server::cluster::peer_http::SECRET_HEADER;
 
 use crate::plan::verb::{Admission, Applicant, NodeInvitation};
 use crate::worlds::Heard;

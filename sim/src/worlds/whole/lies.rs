@@ -11,7 +11,7 @@ use symbolon_core::fault::Reject;
 use symbolon_core::link;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::message::{self, Body};
-use symbolon_node::net::SECRET_HEADER;
+use symbolon_server::cluster::peer_http::SECRET_HEADER;
 
 use super::clock::true_ms;
 use super::network::unclogged;

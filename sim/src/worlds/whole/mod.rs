@@ -31,8 +31,8 @@ pub use crypto::crypto;
 pub use gateway::{Gateway, PeerLinks};
 pub use join::join;
 pub use run::{Outcome, play, run, run_planted};
-pub(crate) use symbolon_node::http::route_list;
-pub(crate) use symbolon_node::mail_message::Message;
+pub(crate) use symbolon_server::http::route_list;
+pub(crate) use symbolon_server::mail::message::Message;
 
 use super::Cannot;
 use crate::plan::{Plan, Verb};

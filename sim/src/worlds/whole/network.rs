@@ -6,11 +6,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use symbolon_node::dial::{Dial, Stream};
-use symbolon_node::net::HttpNet;
-use symbolon_node::ports::{Net, NetFault, Outgoing, Payload, Pending};
-use symbolon_node::server::Listen;
-use symbolon_node::tls;
+use symbolon_server::cluster::peer_http::HttpNet;
+use symbolon_server::net::dial::{Dial, Stream};
+use symbolon_server::net::server::Listen;
+use symbolon_server::pki::tls;
+use symbolon_server::runtime::ports::{Net, NetFault, Outgoing, Payload, Pending};
 use turmoil::net::TcpListener;
 
 use super::clock::true_ms;

@@ -5,8 +5,8 @@ use std::future::ready;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use symbolon_core::ask::{Attested, Inquiry};
-use symbolon_node::mail_message::Message;
-use symbolon_node::ports::{Directory, Mail, Pending, Unsent};
+use symbolon_server::mail::message::Message;
+use symbolon_server::runtime::ports::{Directory, Mail, Pending, Unsent};
 
 use crate::errands;
 

@@ -9,9 +9,9 @@ use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 use symbolon_engine::Reseed;
-use symbolon_node::handle::Handle;
-use symbolon_node::link::Links;
-use symbolon_node::node::NodeError;
+use symbolon_server::cluster::link::Links;
+use symbolon_server::runtime::handle::Handle;
+use symbolon_server::runtime::node::NodeError;
 use tokio::sync::watch;
 
 use super::crypto;

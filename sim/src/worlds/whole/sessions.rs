@@ -12,10 +12,10 @@ use symbolon_core::crdt::{Incarnation, NodeId};
 use symbolon_core::crypto::{PublicPoint, node_id};
 use symbolon_core::link::{FRAME_BYTES, Party, Secrets};
 use symbolon_core::state::PinnedPeer;
-use symbolon_node::dial::Stream;
-use symbolon_node::handle::Handle;
-use symbolon_node::link::{Session, Sessions, is_member};
-use symbolon_node::ports::Pending;
+use symbolon_server::cluster::link::{Session, Sessions, is_member};
+use symbolon_server::net::dial::Stream;
+use symbolon_server::runtime::handle::Handle;
+use symbolon_server::runtime::ports::Pending;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use turmoil::net::TcpListener;
 

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use symbolon_engine::Reseed;
-use symbolon_node::ports::{Outgoing, Payload};
+use symbolon_server::runtime::ports::{Outgoing, Payload};
 
 use super::drawn::Drawn;
 use crate::plan::verb::flip;

@@ -8,7 +8,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use symbolon_core::admin::PeerInfo;
 use symbolon_core::testkit::{self, pins};
 use symbolon_engine::{How, panics};
-use symbolon_node::node::NodeError;
+use symbolon_server::runtime::node::NodeError;
 use turmoil::Sim;
 
 use super::answers::{Inbox, Uptime};

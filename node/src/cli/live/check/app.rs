@@ -9,7 +9,7 @@ use serde_json::Value;
 use zeroize::Zeroizing;
 
 use super::{CheckedNode, reason};
-use crate::client::Client;
+use symbolon_server::net::client::Client;
 
 /// An app with its id and secret.
 pub(super) struct CheckApp {

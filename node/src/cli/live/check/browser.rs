@@ -12,7 +12,7 @@ use symbolon_core::login::session::{COOKIE as SESSION, COOKIE_OVER_TLS};
 use zeroize::Zeroizing;
 
 use super::CheckedNode;
-use crate::client::Client;
+use symbolon_server::net::client::Client;
 
 /// Cookies that are kept.
 const MAX_COOKIES: usize = 16;

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{Check, CheckedNode};
 use crate::cli::Failure;
 use crate::cli::live::reach;
-use crate::tls::{CertificateFlaw, ENDS_SOON, ExpectedCertificate, JudgedCertificate};
+use symbolon_server::pki::tls::{CertificateFlaw, ENDS_SOON, ExpectedCertificate, JudgedCertificate};
 
 /// The prefix in the names of alarms about certificates.
 const ALARMS: &str = "certificate_";

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 
-use crate::crypto;
+use symbolon_server::crypto::provider as crypto;
 
 /// The claims that the app expects in an ID token.
 pub(super) struct ExpectedClaims<'a> {

@@ -18,7 +18,7 @@ use super::issuer_warning::{self, IssuerWarning};
 use super::reach::{Reach, RemoteNode};
 use super::show;
 use crate::cli::Failure;
-use crate::dial::Target;
+use symbolon_server::net::dial::Target;
 
 const EXIT_CODES: &str = "Exit codes: 0 passed, 1 failed, 2 usage or configuration error.";
 

@@ -12,7 +12,7 @@ use super::{Check, CheckedNode};
 use crate::cli::Failure;
 use crate::cli::live::all;
 use crate::cli::live::reach::segment;
-use crate::crypto;
+use symbolon_server::crypto::provider as crypto;
 
 /// The test app's redirect URI. It is never requested, and its host never resolves (RFC 6761, section 6.4).
 pub(super) const BACK: &str = "https://check.invalid/back";

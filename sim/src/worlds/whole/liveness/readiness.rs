@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use hyper::StatusCode;
-use symbolon_node::node::NodeError;
+use symbolon_server::runtime::node::NodeError;
 
 use super::super::world::WholeWorld;
 use super::timeline::Timeline;

@@ -1,0 +1,70 @@
+//! The file beside the identity that records which cluster this node belongs to: the public half of the cluster key,
+//! and the statements with which the node begins. No call over the network changes the file. If it was lost, the node
+//! writes it again from the data on its own disk.
+
+use std::io;
+use std::path::Path;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use symbolon_core::crdt::NodeId;
+use symbolon_core::crypto::{Crypto, PublicPoint};
+use symbolon_core::state::{Roster, Statement};
+
+use crate::crypto::identity::write_new;
+
+const HEADER: &str = "symbolon-cluster-v1";
+/// The longest file that is read, in bytes: as long as the longest roster.
+const MAX_FILE_BYTES: u64 = 4 << 20;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClusterFile {
+    pub key: PublicPoint,
+    /// The signed statements that lead from the cluster key to this node.
+    pub statements: Vec<Statement>,
+}
+
+impl ClusterFile {
+    /// The content of the file for this roster; `None` if the roster has no cluster key.
+    pub fn of(roster: &Roster) -> Option<ClusterFile> {
+        Some(ClusterFile { key: *roster.key()?, statements: roster.statements().cloned().collect() })
+    }
+
+    /// Whether this node joined by an invitation. If so, it also received the list of its peers.
+    pub fn has_joined(&self, node: NodeId, crypto: &Crypto) -> bool {
+        Roster::of(self.key, &self.statements, crypto).invitation_of(node).is_some()
+    }
+
+    /// Reads the file; `None` if there is none.
+    ///
+    /// # Errors
+    /// The file cannot be read, or is damaged.
+    pub fn read(path: &Path) -> io::Result<Option<ClusterFile>> {
+        let damaged = || io::Error::new(io::ErrorKind::InvalidData, "the file is damaged: restore it from a backup");
+        let text = match std::fs::metadata(path) {
+            Ok(metadata) if metadata.len() > MAX_FILE_BYTES => return Err(damaged()),
+            Ok(_) => std::fs::read_to_string(path)?,
+            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(e) => return Err(e),
+        };
+        let decode = |line: &str| URL_SAFE_NO_PAD.decode(line).ok();
+        let mut lines = text.lines();
+        let is_ours = lines.next() == Some(HEADER);
+        let key = lines.next().and_then(decode).and_then(|key| key.try_into().ok()).filter(|_| is_ours);
+        let statements = lines.map(|line| decode(line).and_then(|bytes| Statement::from_bytes(&bytes)));
+        let statements: Option<Vec<Statement>> = statements.collect();
+        let (key, statements) = key.zip(statements).ok_or_else(damaged)?;
+        Ok(Some(ClusterFile { key, statements }))
+    }
+
+    /// Writes the file.
+    ///
+    /// # Errors
+    /// An error of the file system, and if the file exists.
+    pub fn write(&self, path: &Path) -> io::Result<()> {
+        let statements = self.statements.iter().map(|statement| URL_SAFE_NO_PAD.encode(statement.to_bytes()));
+        let lines = [HEADER.to_owned(), URL_SAFE_NO_PAD.encode(self.key)].into_iter().chain(statements);
+        let text: String = lines.map(|line| line + "\n").collect();
+        write_new(path, text.as_bytes(), 0o644)
+    }
+}

@@ -1,0 +1,454 @@
+//! A new node joins: it presents its invitation, or its host's Kerberos ticket, to a member, and learns who the others
+//! are. Joining happens before the node serves for the first time, and leaves two files beside its identity.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use http_body_util::Full;
+use hyper::body::Bytes;
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE};
+use hyper::{HeaderMap, Request, Response};
+use serde_json::{Value, json};
+use symbolon_core::admin::{Invitation, PeerInfo, Terms, fingerprint, joining, welcoming};
+use symbolon_core::config::host_of;
+use symbolon_core::crdt::NodeId;
+use symbolon_core::crypto::{
+    Crypto, PublicPoint, Signature, ml_kem_from_spki_der, node_id, p256_from_spki_der, spki_der_ml_kem, spki_der_p256,
+};
+use symbolon_core::link::{Mode, NO_NAME, Place, Secrets};
+use symbolon_core::replica::IdentityKeys;
+use symbolon_core::state::{PinnedPeer, Roster, Statement};
+use symbolon_core::wire::row;
+use zeroize::Zeroizing;
+
+use crate::cluster::cluster_file::ClusterFile;
+use crate::cluster::kubernetes;
+use crate::cluster::peer_http::SECRET_HEADER;
+use crate::config::Settings;
+use crate::crypto::secret_text::SecretFileError;
+use crate::crypto::{identity, provider as crypto, secret_text};
+use crate::directory;
+use crate::net::client::{Client, NodeResponse, Trust};
+use crate::pki::certificate::{CertificateFiles, Issued, SignedCertificateRequest, wishing};
+use crate::pki::tls::ExpectedCertificate;
+use crate::runtime::clock::SystemClock;
+use crate::runtime::ports::{Clock as _, Pending, Ticket, TicketReply};
+use crate::storage::store::write_peers;
+
+const UNREAD: &str = "the response cannot be parsed";
+/// Where a member takes newcomers.
+const JOIN: &str = "/api/gossip/join";
+/// The endpoint for new nodes whose hosts prove themselves by a Kerberos ticket.
+const REGISTER: &str = "/api/gossip/register-kem";
+/// The endpoint that gives invitations to pods of Kubernetes.
+const POD: &str = "/api/gossip/pod";
+/// The prefix that, followed by a member's origin, replaces an invitation. The node then authenticates with a Kerberos
+/// ticket.
+const BY_TICKET: &str = "kerberos:";
+/// The prefix that, followed by the origin of the members' Kubernetes service, replaces an invitation. The node then
+/// authenticates as a pod.
+const BY_POD: &str = "kubernetes:";
+/// The longest invitation that is read from a file, in bytes: an address and a code.
+const MAX_INVITATION_BYTES: u64 = 4096;
+
+/// Joins the cluster that invited this node, or that admits this node's host.
+///
+/// # Errors
+/// A message: what is wrong with the invitation, the ticket, the answer or the configuration.
+pub async fn join(settings: &Settings, string: &str) -> Result<(), String> {
+    let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production());
+    let keys = keys.map_err(|e| e.to_string())?;
+    let secrets = settings.link.secrets().map_err(|e| e.to_string())?;
+    let transport: Transport = Box::new(|origin, request| {
+        Box::pin(async move { Client::trusting(Trust::Anybody, None)?.exchange(&origin, request).await })
+    });
+    let mut newcomer =
+        Newcomer::new(keys, &settings.address, cluster_of(settings), secrets, crypto::production(), transport);
+    newcomer.certificate_files = CertificateFiles::of(settings);
+    let string = string.trim();
+    let welcome = match (string.strip_prefix(BY_TICKET), string.strip_prefix(BY_POD)) {
+        (Some(member), _) => newcomer.show_ticket(&origin_of(member)).await?,
+        (_, Some(members)) => {
+            let invitation =
+                newcomer.ask_for_invitation(&origin_of(members), &settings.kubernetes_token_file).await?;
+            newcomer.show_invitation(&invitation).await?
+        }
+        _ => newcomer.show_invitation(string).await?,
+    };
+    welcome.keep(settings).map_err(|e| format!("{}: {e}", settings.cluster_file().display()))?;
+    take_certificate(settings, welcome.certificate.as_ref());
+    Ok(())
+}
+
+/// Installs the certificate that a member signed, so that clients that trust the other nodes trust this one, too. If
+/// none was issued, the node keeps its present certificate.
+fn take_certificate(settings: &Settings, issued: Option<&Issued>) {
+    let Some(office) = CertificateFiles::of(settings).filter(|office| office.wish().is_some()) else { return };
+    let Some(issued) = issued else {
+        tracing::info!("the contacted member did not issue a TLS certificate; requesting one from the other members");
+        return;
+    };
+    let now = SystemClock::default().now().wall;
+    match office.take(issued, &ExpectedCertificate::of(settings), now).and_then(|()| office.adopt(&issued.authority))
+    {
+        Ok(()) => {
+            tracing::info!("the cluster CA issued this node's TLS certificate, which will be renewed automatically")
+        }
+        Err(problem) => tracing::warn!(problem, "cannot install the TLS certificate issued by the cluster CA"),
+    }
+}
+
+/// The invitation that `init --join` left for the first start; `None` if there is none.
+///
+/// # Errors
+/// The file cannot be read, or everybody can read it.
+pub fn kept_invitation(settings: &Settings) -> Result<Option<Zeroizing<String>>, String> {
+    let path = settings.invitation_file();
+    match secret_text::read(&path, MAX_INVITATION_BYTES) {
+        // Bytes that are no text make an invalid invitation, which is refused later.
+        Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned().into())),
+        Err(SecretFileError::Io(e)) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(flaw) => Err(format!("{}: {flaw}", path.display())),
+    }
+}
+
+/// Removes the invitation after the node has joined.
+///
+/// # Errors
+/// A message: the file cannot be removed.
+pub fn forget_invitation(settings: &Settings) -> Result<(), String> {
+    let path = settings.invitation_file();
+    remove(&path).map_err(|e| format!("{}: {e}", path.display()))
+}
+
+/// Removes a file, if it exists.
+fn remove(path: &Path) -> io::Result<()> {
+    match fs::remove_file(path) {
+        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
+        _ => Ok(()),
+    }
+}
+
+/// The name and the issuer of the cluster that a node is configured for.
+fn cluster_of(settings: &Settings) -> (&str, &str) {
+    (&settings.cluster_name, &settings.issuer)
+}
+
+/// Sends a request to the member at an origin, and returns its response or an error message.
+pub type Transport =
+    Box<dyn Fn(String, Request<Full<Bytes>>) -> Pending<Result<Response<Bytes>, String>> + Send + Sync>;
+
+/// This node, as it introduces itself to the cluster that it joins.
+pub struct Newcomer<'a> {
+    info: PeerInfo,
+    keys: IdentityKeys,
+    /// The name and the issuer of the cluster.
+    cluster: (&'a str, &'a str),
+    secrets: Secrets,
+    certificate_files: Option<CertificateFiles>,
+    crypto: Crypto,
+    transport: Transport,
+    said: Vec<u8>,
+}
+
+impl<'a> Newcomer<'a> {
+    /// A node at this address that wants to join the cluster with this name and issuer. It requests no certificate.
+    pub fn new(
+        keys: IdentityKeys,
+        address: &str,
+        cluster: (&'a str, &'a str),
+        secrets: Secrets,
+        crypto: Crypto,
+        transport: Transport,
+    ) -> Newcomer<'a> {
+        let info = PeerInfo {
+            node: keys.node(),
+            gossip_key: keys.gossip_key(),
+            kem_key: Box::new(*keys.kem_key()),
+            address: address.to_owned(),
+            terms: Terms { cluster: Some(cluster.0.to_owned()), issuer: Some(cluster.1.to_owned()), inviter: None },
+        };
+        Newcomer { said: joining(&info), info, keys, cluster, secrets, certificate_files: None, crypto, transport }
+    }
+
+    /// The request to join. It contains everything for which this node might refuse the answer, so that the member can compare it first, and admits
+    /// no node that could not stay.
+    fn introduction(&self) -> Value {
+        json!({
+            "node_id": self.info.node.to_string(),
+            "kem_public_key_der": encode(&spki_der_ml_kem(&self.info.kem_key)),
+            "gossip_signing_pub_key_der": encode(&spki_der_p256(&self.info.gossip_key)),
+            "address": self.info.address,
+            "cluster": self.info.terms.cluster,
+            "issuer": self.info.terms.issuer,
+            "requires_secret": self.secrets.mode() == Mode::Required,
+            "certificate": self.wish(),
+        })
+    }
+
+    fn wish(&self) -> Option<SignedCertificateRequest> {
+        let wanted = self.certificate_files.as_ref()?.wish()?;
+        let signature = encode(&self.keys.signer().sign(&wishing(&self.said, &wanted)));
+        Some(SignedCertificateRequest { wanted, signature })
+    }
+
+    fn signature(&self) -> String {
+        encode(&self.keys.signer().sign(&self.said))
+    }
+
+    /// Presents an invitation to the member that it names, and verifies the response.
+    ///
+    /// # Errors
+    /// A message: the invitation is malformed or refused, or the response is not authentic.
+    pub async fn show_invitation(&self, string: &str) -> Result<Welcome, String> {
+        let (origin, invitation) =
+            read(string).ok_or("the invitation is invalid: create one with `symbolon node invite`")?;
+        let key = invitation.key(&self.crypto);
+        let mut node = self.introduction();
+        node["inviter"] = json!(encode(&invitation.fingerprint));
+        let request = json!({
+            "node": node,
+            "invitation": encode(&key.public()),
+            "by_invitation": encode(&key.sign(&self.said)),
+            "by_newcomer": self.signature(),
+        });
+        let place = Place { to: invitation.fingerprint, path: JOIN };
+        let (_, answer) = self.ask(&origin, place, None, request).await?;
+        let welcome = Welcome::verify(&answer, self.cluster, &invitation, &self.keys, &self.crypto);
+        welcome.map_err(|problem| format!("{origin}: {problem}"))
+    }
+
+    /// Exchanges the pod's service account token for an invitation. The member also requires the link secret, so the token alone is worth nothing
+    /// to an eavesdropper or an impostor.
+    async fn ask_for_invitation(&self, origin: &str, token_file: &Path) -> Result<Zeroizing<String>, String> {
+        let place = Place { to: NO_NAME, path: POD };
+        if self.secrets.asks(place, b"").is_none() {
+            return Err("joining as a pod requires the same link secret on all nodes: set link.secret_file".into());
+        }
+        let token = kubernetes::read_token(token_file)?;
+        let (_, answer) = self.ask(origin, place, None, json!({ "token": *token })).await?;
+        let invitation = answer["invitation"].as_str().ok_or_else(|| format!("{origin}: {UNREAD}"))?;
+        Ok(invitation.to_owned().into())
+    }
+
+    /// Joins by a Kerberos ticket, which proves this host to the member, and the member to this host.
+    async fn show_ticket(&self, origin: &str) -> Result<Welcome, String> {
+        let kerberos = directory::kerberos::of_this_build();
+        let kerberos =
+            kerberos.ok_or("this binary has no Kerberos support: compile it with the `kerberos` feature")?;
+        let failed = |problem: String| format!("Kerberos: {problem}");
+        let ticket = kerberos.ask(host_of(&self.info.address), host_of(origin), self.said.clone());
+        let Ticket { token, check } = ticket.await.map_err(failed)?;
+        let mut request = self.introduction();
+        request["by_newcomer"] = json!(self.signature());
+        let ticket = format!("Negotiate {}", STANDARD.encode(token));
+        let place = Place { to: NO_NAME, path: REGISTER };
+        let (headers, answer) = self.ask(origin, place, Some(ticket), request).await?;
+        let unread = || format!("{origin}: {UNREAD}");
+        let shown = headers.get(WWW_AUTHENTICATE).and_then(|header| header.to_str().ok());
+        let shown = shown.and_then(|header| STANDARD.decode(header.strip_prefix("Negotiate ")?).ok());
+        let (told, signature) = told(&answer).ok_or_else(unread)?;
+        let text = welcoming(self.info.node, told);
+        check(TicketReply { answer: &shown.ok_or_else(unread)?, text: &text, signature: &signature })
+            .map_err(failed)?;
+        let welcome = Welcome::of(told, self.cluster).and_then(|welcome| {
+            welcome.check(&self.keys, &self.crypto)?;
+            Ok(welcome)
+        });
+        welcome.map_err(|problem| format!("{origin}: {problem}"))
+    }
+
+    /// Sends a request to a member. Both sides prove the secret of the link, if there is one.
+    async fn ask(
+        &self,
+        origin: &str,
+        place: Place<'_>,
+        ticket: Option<String>,
+        body: Value,
+    ) -> Result<(HeaderMap, Value), String> {
+        let body = body.to_string();
+        let proof = self.secrets.asks(place, body.as_bytes());
+        let mut request = Request::post(place.path).header(CONTENT_TYPE, "application/json");
+        if let Some(ticket) = ticket {
+            request = request.header(AUTHORIZATION, ticket);
+        }
+        if let Some(proof) = &proof {
+            request = request.header(SECRET_HEADER, encode(proof.header()));
+        }
+        let response =
+            (self.transport)(origin.to_owned(), request.body(body.into()).map_err(|e| e.to_string())?).await?;
+        let answer = NodeResponse::of(&response).success(origin)?;
+        let shown = response.headers().get(SECRET_HEADER).and_then(|value| URL_SAFE_NO_PAD.decode(value).ok());
+        match proof.map_or(Ok(()), |proof| proof.check(shown.as_deref(), response.body())) {
+            Ok(()) => Ok((response.into_parts().0.headers, answer.body)),
+            Err(status) => Err(format!(
+                "{origin}: {status}: the response was not authenticated with the secret in link.secret_file"
+            )),
+        }
+    }
+}
+
+/// Parses an invitation into the origin of the member to contact, and the credential to present.
+pub fn read(string: &str) -> Option<(String, Invitation)> {
+    let (address, code) = string.trim().rsplit_once('/')?;
+    let code: [u8; 32] = URL_SAFE_NO_PAD.decode(code).ok()?.try_into().ok()?;
+    let (fingerprint, seed) = code.split_first_chunk::<16>()?;
+    Some((
+        origin_of(address),
+        Invitation { fingerprint: *fingerprint, seed: seed.try_into().map(Zeroizing::new).ok()? },
+    ))
+}
+
+/// The origin of the member that this invitation names; `None` if the string is not an invitation.
+pub fn member(string: &str) -> Option<String> {
+    let string = string.trim();
+    match string.strip_prefix(BY_TICKET).or_else(|| string.strip_prefix(BY_POD)) {
+        Some(member) => Some(origin_of(member)),
+        None => read(string).map(|(origin, _)| origin),
+    }
+}
+
+/// Whether this join string is shared by all pods of a cluster, including the pod that starts the cluster.
+pub fn is_for_pods(string: &str) -> bool {
+    string.trim().starts_with(BY_POD)
+}
+
+fn origin_of(address: &str) -> String {
+    if address.contains("://") { address.to_owned() } else { format!("https://{address}") }
+}
+
+/// The signed text in a member's answer, and its signature.
+fn told(answer: &Value) -> Option<(&str, Vec<u8>)> {
+    Some((answer["welcome"].as_str()?, decoded(&answer["signature"])?))
+}
+
+fn encode(bytes: &[u8]) -> String {
+    URL_SAFE_NO_PAD.encode(bytes)
+}
+
+fn decoded(text: &Value) -> Option<Vec<u8>> {
+    URL_SAFE_NO_PAD.decode(text.as_str()?).ok()
+}
+
+/// Checks that an option has the same value in the cluster as on this node.
+fn is_same(option: &str, theirs: &Value, ours: &str) -> Result<(), String> {
+    match theirs.as_str() {
+        Some(theirs) if theirs == ours => Ok(()),
+        Some(theirs) => Err(format!("{option} is {theirs:?} in the cluster, but {ours:?} on this node")),
+        None => Err(format!("the response does not include {option}")),
+    }
+}
+
+/// The answer of a member to a node that joins.
+#[derive(Debug)]
+pub struct Welcome {
+    /// The cluster key, and the statements that say who belongs to the cluster.
+    pub file: ClusterFile,
+    /// The other nodes.
+    pub peers: Vec<PinnedPeer>,
+    /// The certificate of the new node, if the member has an authority.
+    pub certificate: Option<Issued>,
+}
+
+impl Welcome {
+    /// Parses a member's answer to a join request, and checks that the node that made the invitation signed it.
+    ///
+    /// # Errors
+    /// A message for the operator: the answer is unreadable, belongs to another cluster, or is not signed.
+    pub fn open(
+        answer: &Value,
+        settings: &Settings,
+        invitation: &Invitation,
+        keys: &IdentityKeys,
+    ) -> Result<Welcome, String> {
+        Welcome::verify(answer, cluster_of(settings), invitation, keys, &crypto::production())
+    }
+
+    fn verify(
+        answer: &Value,
+        cluster: (&str, &str),
+        invitation: &Invitation,
+        keys: &IdentityKeys,
+        crypto: &Crypto,
+    ) -> Result<Welcome, String> {
+        let (told, signature) = told(answer).ok_or(UNREAD)?;
+        let signature = signature.try_into().map_err(|_| UNREAD)?;
+        let welcome = Welcome::of(told, cluster)?;
+        welcome.is_by_inviter(invitation, keys.node(), told, &signature, crypto)?;
+        welcome.check(keys, crypto)?;
+        Ok(welcome)
+    }
+
+    /// Parses the text of a member's answer, and checks that it is about the cluster with this name and issuer.
+    fn of(told: &str, (name, issuer): (&str, &str)) -> Result<Welcome, String> {
+        let answer: Value = serde_json::from_str(told).map_err(|_| UNREAD)?;
+        is_same("cluster.name", &answer["cluster"], name)?;
+        is_same("cluster.issuer", &answer["issuer"], issuer)?;
+        Ok(Welcome::read(&answer).ok_or(UNREAD)?)
+    }
+
+    fn read(answer: &Value) -> Option<Welcome> {
+        let key: PublicPoint = decoded(&answer["cluster_key"])?.try_into().ok()?;
+        let statements = answer["statements"].as_array()?.iter();
+        let statements = statements.map(|text| Statement::from_bytes(&decoded(text)?)).collect::<Option<_>>()?;
+        let peer = |peer: &Value| {
+            let gossip_key = p256_from_spki_der(&decoded(&peer["gossip_signing_pub_key_der"])?)?;
+            let kem_key = Box::new(ml_kem_from_spki_der(&decoded(&peer["kem_public_key_der"])?)?);
+            let node = NodeId(node_id(&gossip_key));
+            Some(PinnedPeer::new(node, gossip_key, kem_key, peer["address"].as_str()?))
+        };
+        let peers = answer["peers"].as_array()?.iter().map(peer).collect::<Option<_>>()?;
+        // Nodes of older versions send no certificate.
+        let certificate = serde_json::from_value(answer["certificate"].clone()).ok();
+        Some(Welcome { file: ClusterFile { key, statements }, peers, certificate })
+    }
+
+    /// Checks that the node that made the invitation signed the whole answer. Otherwise an on-path attacker could leave
+    /// out which nodes were expelled.
+    fn is_by_inviter(
+        &self,
+        invitation: &Invitation,
+        newcomer: NodeId,
+        told: &str,
+        signature: &Signature,
+        crypto: &Crypto,
+    ) -> Result<(), &'static str> {
+        let key = &self.file.key;
+        let inviter = self.peers.iter().find(|peer| fingerprint(key, &peer.gossip_key) == invitation.fingerprint);
+        let inviter =
+            inviter.ok_or("the node that created the invitation is not a member of the responding cluster")?;
+        let signer = crypto.ecdsa.verifying_key(&inviter.gossip_key);
+        match signer.is_some_and(|signer| signer.verify(&welcoming(newcomer, told), signature)) {
+            true => Ok(()),
+            false => Err(
+                "the response was not signed by the inviting node: the invitation's address must point to that node",
+            ),
+        }
+    }
+
+    /// Checks that this node, and all peers that the answer names, are members according to the answer's signed
+    /// statements.
+    fn check(&self, keys: &IdentityKeys, crypto: &Crypto) -> Result<(), &'static str> {
+        let ClusterFile { key, statements } = &self.file;
+        let roster = Roster::of(*key, statements, crypto);
+        match roster.is_member(keys.node()) && self.peers.iter().all(|peer| roster.is_member(peer.node)) {
+            true => Ok(()),
+            false => {
+                Err("the response does not prove that this node and all listed peers are members of the cluster")
+            }
+        }
+    }
+
+    /// Writes the peers first, because the node counts as a member as soon as the cluster file exists.
+    fn keep(&self, settings: &Settings) -> io::Result<()> {
+        let rows = self.peers.iter().map(|peer| (peer.node.0.to_vec(), row::pinned(peer)));
+        write_peers(&settings.peers_file(), rows)?;
+        let path = settings.cluster_file();
+        // `init` may have left a cluster file for a node that begins a cluster of its own.
+        remove(&path)?;
+        self.file.write(&path)
+    }
+}

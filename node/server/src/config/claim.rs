@@ -1,0 +1,49 @@
+//! Values of custom claims as people type them in a command or on a page. `5` is a number, `red, blue` a list, `Night shift` a text.
+
+use serde_json::Value;
+
+/// Parses a typed claim value: a single value, comma-separated values, a list in brackets, or JSON. Empty input and
+/// `null` remove the claim.
+pub fn read(typed: &str) -> Value {
+    let typed = typed.trim();
+    match serde_json::from_str(typed) {
+        Ok(Value::Array(values)) => return values.into_iter().map(as_text).collect(),
+        Ok(text @ (Value::String(_) | Value::Null)) => return text,
+        // A number that JSON would write in another way, such as a very long one or `1e5`, stays text.
+        Ok(simple @ (Value::Number(_) | Value::Bool(_))) if format!("{simple}") == typed => return simple,
+        Ok(_) | Err(_) => {}
+    }
+    let listed = typed.strip_prefix('[').and_then(|inner| inner.strip_suffix(']'));
+    let values = listed.unwrap_or(typed).split(',').map(|value| bare(value.trim()));
+    let values: Vec<&str> = values.filter(|value| !value.is_empty()).collect();
+    match values[..] {
+        [] if listed.is_none() => Value::Null,
+        [one] if listed.is_none() => one.into(),
+        _ => values.into(),
+    }
+}
+
+/// The plainest text that people can type for this value.
+pub(crate) fn typed(value: &Value) -> String {
+    let plain = match value {
+        Value::Array(values) => values.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(", "),
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    };
+    let bracketed = format!("[{plain}]");
+    [plain, bracketed].into_iter().find(|typed| read(typed) == *value).unwrap_or_else(|| value.to_string())
+}
+
+/// Lists hold texts.
+fn as_text(value: Value) -> Value {
+    match value {
+        Value::Number(_) | Value::Bool(_) => value.to_string().into(),
+        other => other,
+    }
+}
+
+/// A text without the quotes around it, which some shells leave.
+fn bare(text: &str) -> &str {
+    let inner = |quote| text.strip_prefix(quote).and_then(|text: &str| text.strip_suffix(quote));
+    inner('"').or_else(|| inner('\'')).unwrap_or(text)
+}

@@ -1,0 +1,386 @@
+//! The options of the section `directory`: the address of the LDAP directory, and how to find people in it.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use symbolon_core::config::Upstream;
+use zeroize::Zeroizing;
+
+use super::options::{Opt, OptionKind, filled, number};
+use super::upstreams::group;
+use crate::crypto::secret_text;
+use crate::pki::dn::Dn;
+
+/// The name that identifies the LDAP directory in the core, among issuers and in the audit trail.
+const NAME: &str = "directory";
+/// The claims to which a person's LDAP attributes can be mapped.
+const CLAIMS: &[&str] = &[
+    "preferred_username",
+    "name",
+    "given_name",
+    "family_name",
+    "middle_name",
+    "nickname",
+    "email",
+    "picture",
+    "zoneinfo",
+    "locale",
+];
+
+#[derive(Clone, Debug, Default)]
+pub struct DirectorySettings {
+    pub urls: Vec<String>,
+    pub ca: Option<PathBuf>,
+    pub bind_dn: String,
+    pub password_file: Option<PathBuf>,
+    pub password: Secret,
+    pub timeout: Duration,
+    pub connections: usize,
+    pub people: String,
+    pub filter: String,
+    pub login: Vec<String>,
+    pub id: String,
+    /// Each claim with its attribute.
+    pub claims: Vec<(String, String)>,
+    pub trusts_email: bool,
+    pub groups_attribute: String,
+    pub groups_base: String,
+    /// LDAP groups, each with the Symbolon group that its members get.
+    pub groups: Vec<(String, String)>,
+    /// LDAP subtrees whose groups all keep their own names in Symbolon.
+    pub group_branches: Vec<String>,
+    pub nodes: String,
+    pub nodes_filter: String,
+    pub nodes_attributes: Vec<String>,
+    pub nodes_interval: Duration,
+}
+
+/// A password that was given in the configuration itself; empty if none was. It is never printed.
+#[derive(Clone, Default)]
+pub struct Secret(pub Zeroizing<String>);
+
+impl Secret {
+    /// The password in this text, without a byte order mark and line ends.
+    pub(super) fn of(text: &str) -> Secret {
+        let meant = secret_text::meant(text.as_bytes());
+        Secret(Zeroizing::new(String::from_utf8_lossy(&meant).into_owned()))
+    }
+}
+
+impl std::fmt::Debug for Secret {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Secret")
+    }
+}
+
+impl DirectorySettings {
+    /// The directory as an upstream provider for the core, if people sign in with their directory passwords.
+    pub fn provider(&self) -> Option<Upstream> {
+        let provider = || Upstream {
+            name: NAME.to_owned(),
+            issuer: NAME.to_owned(),
+            adds_users: true,
+            trusts_email: self.trusts_email,
+            groups_claim: "groups".to_owned(),
+            groups: self.groups.clone(),
+            ..Upstream::default()
+        };
+        (!self.urls.is_empty() && !self.people.is_empty()).then(provider)
+    }
+
+    /// Contradictions between these options, each with the key that it is about.
+    pub(super) fn contradictions(&self) -> Vec<(&'static str, String)> {
+        let mut found = Vec::new();
+        let is_of_use = !self.people.is_empty() || !self.nodes.is_empty();
+        if !self.urls.is_empty() && !is_of_use {
+            let message =
+                "requires directory.people (the base DN for users) or directory.nodes (the base DN for node hosts)";
+            found.push(("directory.urls", message.into()));
+        }
+        if self.urls.is_empty() && is_of_use {
+            let message = "is required when directory.people or directory.nodes is set";
+            found.push(("directory.urls", message.into()));
+        }
+        if self.bind_dn.is_empty() != (self.password_file.is_none() && self.password.0.is_empty()) {
+            let message = "must be used together with directory.password_file: set both or neither";
+            found.push(("directory.bind_dn", message.into()));
+        }
+        found
+    }
+}
+
+/// All options of the section, in the order of the documentation.
+pub const OPTIONS: &[Opt] = &[
+    Opt {
+        key: "directory.urls",
+        kind: OptionKind::List,
+        default: Some(""),
+        meaning: "URLs of the LDAP servers, such as `ldaps://ldap.example.org`. They must be replicas of one \
+                  directory, and are tried in order. `ldap://` connections are upgraded with StartTLS before any \
+                  data is sent. If empty, LDAP is disabled.",
+        set: |s, v| urls(v.list()).map(|urls| s.directory.urls = urls),
+    },
+    Opt {
+        key: "directory.ca",
+        kind: OptionKind::Path,
+        default: Some(""),
+        meaning: "PEM file with the CA certificates used to verify the LDAP servers. Defaults to the system trust \
+                  store.",
+        set: |s, v| {
+            s.directory.ca = v.maybe_path();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.bind_dn",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "DN that this node binds as to search for users. It needs only read access. If empty, the node \
+                  binds anonymously.",
+        set: |s, v| {
+            s.directory.bind_dn = v.text();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.password_file",
+        kind: OptionKind::Path,
+        default: Some(""),
+        meaning: "File containing the password for `directory.bind_dn`. It must not be world-readable, unless it is \
+                  a secret mounted into a container.",
+        set: |s, v| {
+            s.directory.password_file = v.maybe_path();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.password",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "Password for `directory.bind_dn`. Overrides `directory.password_file`. Set it with \
+                  `SYMBOLON_DIRECTORY__PASSWORD`, because the configuration file is often readable by other users.",
+        set: |s, v| {
+            s.directory.password = Secret::of(&Zeroizing::new(v.text()));
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.timeout_ms",
+        kind: number("milliseconds", 100, 12_000),
+        default: Some("5000"),
+        meaning: "Maximum time that a sign-in waits for the directory. It is divided evenly among the servers.",
+        set: |s, v| {
+            s.directory.timeout = v.millis();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.connections",
+        kind: number("connections", 1, 256),
+        default: Some("8"),
+        meaning: "Maximum number of concurrent password checks against the directory. Further checks wait in a \
+                  short queue.",
+        set: |s, v| {
+            s.directory.connections = v.count();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.people",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "Base DN for user searches, such as `ou=people,dc=example,dc=org`.",
+        set: |s, v| {
+            s.directory.people = v.text();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.filter",
+        kind: OptionKind::Text,
+        default: Some("(|(objectClass=person)(objectClass=nsPerson))"),
+        meaning: "LDAP filter that selects the users who may sign in. Computer accounts are always excluded.",
+        set: |s, v| filter(v.text()).map(|filter| s.directory.filter = filter),
+    },
+    Opt {
+        key: "directory.login",
+        kind: OptionKind::List,
+        default: Some(""),
+        meaning: "Attributes that are matched against the username at sign-in, such as `uid` and `mail`. The first \
+                  is the fallback for `preferred_username`. Defaults to `uid`, or to `sAMAccountName` and \
+                  `userPrincipalName` for Active Directory.",
+        set: |s, v| {
+            s.directory.login = v.list().into_iter().map(attribute).collect::<Result<_, String>>()?;
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.id",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "Attribute that permanently identifies a user, even after a rename. Defaults to `entryUUID`, or to \
+                  `objectGUID` for Active Directory. FreeIPA also provides `ipaUniqueID`. Do not change it after \
+                  users have signed in: they would be treated as new users.",
+        set: |s, v| {
+            let name = v.text();
+            s.directory.id = if name.is_empty() { name } else { attribute(name)? };
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.claims",
+        kind: OptionKind::List,
+        default: Some("preferred_username=uid, name=cn, given_name=givenName, family_name=sn, email=mail"),
+        meaning: "Mappings from standard claims to LDAP attributes, as `claim=attribute`. They are applied at a \
+                  user's first sign-in.",
+        set: |s, v| {
+            let claims = v.list().iter().map(|text| claim(text)).collect::<Result<Vec<_>, String>>()?;
+            s.directory.claims = claims;
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.trust_email",
+        kind: OptionKind::Flag,
+        default: Some("false"),
+        meaning: "Whether email addresses from the directory are reported to apps as verified. Leave this disabled \
+                  if users can change their own address.",
+        set: |s, v| {
+            s.directory.trusts_email = v.flag();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.groups_attribute",
+        kind: OptionKind::Text,
+        default: Some("memberOf"),
+        meaning: "User attribute that lists the user's groups. Nested groups and the Active Directory primary group \
+                  are also resolved.",
+        set: |s, v| attribute(v.text()).map(|name| s.directory.groups_attribute = name),
+    },
+    Opt {
+        key: "directory.groups_base",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "Base DN for searching groups that list their members in `member`, `uniqueMember` or `memberUid`. \
+                  If empty, the node searches each subtree listed in `directory.groups`, and the parent entry of \
+                  each group listed there.",
+        set: |s, v| {
+            s.directory.groups_base = v.text();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.groups",
+        kind: OptionKind::List,
+        default: Some(""),
+        meaning: "Mappings from LDAP groups to Symbolon groups. With `\"cn=it,ou=groups,dc=example,dc=org = \
+                  admins\"`, each sign-in adds the user to `admins` or removes them from it, depending on their \
+                  membership in the LDAP group. With a subtree such as `\"ou=groups,dc=example,dc=org\"`, every \
+                  group in it maps to a group of the same name, which is created on demand. A subtree mapping \
+                  removes only memberships that it added, and never grants administrator rights. Other groups are \
+                  not affected.",
+        set: |s, v| {
+            let (branches, pairs): (Vec<String>, Vec<String>) =
+                v.list().into_iter().partition(|text| is_branch(text));
+            s.directory.groups = pairs.iter().map(|text| group(text)).collect::<Result<_, String>>()?;
+            s.directory.group_branches = branches;
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.nodes",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "Base DN of the entries that list the hosts allowed to be nodes, such as \
+                  `cn=topology,cn=ipa,cn=etc,dc=example,dc=org` for FreeIPA. These hosts are allowed in addition to \
+                  `gossip.allowed_nodes`. If empty, the directory does not control which nodes are allowed.",
+        set: |s, v| {
+            s.directory.nodes = v.text();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.nodes_filter",
+        kind: OptionKind::Text,
+        default: Some("(objectClass=ipaReplTopoSegment)"),
+        meaning: "LDAP filter that selects the entries under `directory.nodes`.",
+        set: |s, v| filter(v.text()).map(|filter| s.directory.nodes_filter = filter),
+    },
+    Opt {
+        key: "directory.nodes_attributes",
+        kind: OptionKind::List,
+        default: Some("ipaReplTopoSegmentLeftNode, ipaReplTopoSegmentRightNode"),
+        meaning: "Attributes that contain the host names of allowed nodes. They are compared with the host in each \
+                  node's `http.address`.",
+        set: |s, v| attributes(v.list()).map(|names| s.directory.nodes_attributes = names),
+    },
+    Opt {
+        key: "directory.nodes_interval_s",
+        kind: number("seconds", 1, 24 * 3600),
+        default: Some("60"),
+        meaning: "Interval at which the list of allowed hosts is refreshed from the directory.",
+        set: |s, v| {
+            s.directory.nodes_interval = v.seconds();
+            Ok(())
+        },
+    },
+];
+
+fn urls(urls: Vec<String>) -> Result<Vec<String>, String> {
+    let is_server = |url: &String| {
+        let rest = url.strip_prefix("ldaps://").or_else(|| url.strip_prefix("ldap://"));
+        let authority: Option<hyper::http::uri::Authority> = rest.and_then(|rest| rest.parse().ok());
+        authority.is_some_and(|authority| !authority.host().is_empty() && !authority.as_str().contains('@'))
+    };
+    match urls.iter().find(|url| !is_server(url)) {
+        Some(wrong) => {
+            Err(format!("{wrong:?} is not a valid LDAP URL; expected a value such as ldaps://ldap.example.org"))
+        }
+        None => Ok(urls),
+    }
+}
+
+fn filter(text: String) -> Result<String, String> {
+    match text.starts_with('(') && ldap3::parse_filter(&text).is_ok() {
+        true => Ok(text),
+        false => Err(format!("{text:?} is not a valid LDAP filter; expected a value such as (objectClass=person)")),
+    }
+}
+
+fn attributes(names: Vec<String>) -> Result<Vec<String>, String> {
+    match names.is_empty() {
+        true => Err("must contain at least one attribute".to_owned()),
+        false => names.into_iter().map(attribute).collect(),
+    }
+}
+
+/// Validates an LDAP attribute name (RFC 4512, section 2.5). The name is used in search filters, where other characters
+/// have a special meaning.
+fn attribute(name: String) -> Result<String, String> {
+    let is_of_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-.;".contains(&byte);
+    match filled(name)? {
+        name if name.bytes().all(is_of_name) => Ok(name),
+        name => Err(format!("{name:?} is not a valid LDAP attribute name")),
+    }
+}
+
+/// Whether the text is only a DN, and not a mapping from an LDAP group to a Symbolon group. In a mapping, a complete DN
+/// precedes the last `=`.
+fn is_branch(text: &str) -> bool {
+    let before = text.rsplit_once('=').map_or(text, |(before, _)| before);
+    Dn::parse(text).is_some_and(|name| name.is_deep()) && Dn::parse(before).is_none()
+}
+
+fn claim(text: &str) -> Result<(String, String), String> {
+    let pair = text.split_once('=').map(|(claim, name)| (claim.trim().to_owned(), name.trim().to_owned()));
+    let known = pair.filter(|(claim, _)| CLAIMS.contains(&claim.as_str()));
+    let right = || {
+        format!(
+            "{text:?} is not a valid claim mapping such as \"name=cn\"; supported claims are {}",
+            CLAIMS.join(", ")
+        )
+    };
+    let (claim, name) = known.ok_or_else(right)?;
+    Ok((claim, attribute(name)?))
+}

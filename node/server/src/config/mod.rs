@@ -1,0 +1,372 @@
+//! The configuration of a node, from one TOML file and the environment. Parsing is a pure function from text to
+//! settings or problems.
+//!
+//! The tables behind [`options::all`] are the only source of names, defaults, checks and docs/reference/configuration.md.
+
+mod accent;
+pub mod claim;
+mod directory;
+pub mod docs;
+mod limits;
+mod link;
+mod mail;
+pub mod options;
+mod pages;
+mod read;
+mod tokens;
+pub mod upstreams;
+mod users;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::net::{SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use symbolon_core::config as core;
+use symbolon_core::state::Statement;
+
+use crate::cluster::cluster_file::ClusterFile;
+use crate::crypto::identity::ProtectionKey;
+use crate::net::callers::Callers;
+pub use accent::Accent;
+pub use directory::DirectorySettings;
+pub use link::{LinkSettings, MAX_SECRET_BYTES, SecretError};
+pub use mail::{MailServer, MailSettings};
+use options::{Given, Opt};
+pub use pages::MAX_LANGUAGES;
+pub use read::{PREFIX, parse, read, text, variables};
+pub use users::{UsersError, meant_admin_group, parse_users, tell_of_admin_group};
+
+/// All settings of a node. Paths are relative to the directory of the file until [`parse`] has resolved them.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// The file that was read.
+    pub file: PathBuf,
+    pub cluster_name: String,
+    pub issuer: String,
+    pub node_name: String,
+    pub data_dir: PathBuf,
+    pub identity_file: PathBuf,
+    pub identity_key_file: Option<PathBuf>,
+    pub listen: SocketAddr,
+    pub address: String,
+    pub plain: bool,
+    pub allow_plain: bool,
+    pub callers: Callers,
+    pub drain: Duration,
+    pub tls_cert: PathBuf,
+    pub tls_key: PathBuf,
+    pub mtls_listen: Option<SocketAddr>,
+    pub mtls_address: String,
+    pub mtls_ca: Option<PathBuf>,
+    pub mtls_revoked: Option<PathBuf>,
+    pub gossip_ca: Option<PathBuf>,
+    pub gossip: core::GossipConfig,
+    pub allowed_nodes: BTreeSet<String>,
+    pub link: LinkSettings,
+    pub tokens: core::TokenConfig,
+    pub users_file: Option<PathBuf>,
+    pub admin_group: String,
+    pub helper_group: String,
+    pub password_hashes: usize,
+    pub connections: usize,
+    pub scrub_interval: Duration,
+    pub health_listen: Option<SocketAddr>,
+    pub registration: core::Registration,
+    pub pages_name: String,
+    pub pages_logo: Option<PathBuf>,
+    pub pages_accent: Option<Accent>,
+    pub pages_texts: Vec<PathBuf>,
+    pub pages_help: String,
+    pub mail: MailSettings,
+    pub outgoing_ca: Option<PathBuf>,
+    pub calls_private_addresses: bool,
+    /// The service account of Kubernetes whose pods may join; empty if none may.
+    pub kubernetes_account: String,
+    /// The token with which this node joins as a pod.
+    pub kubernetes_token_file: PathBuf,
+    pub upstreams: Vec<core::Upstream>,
+    pub directory: DirectorySettings,
+    pub log_level: String,
+    pub log_json: bool,
+    /// The file in which the node records its events, if any.
+    pub record_file: Option<PathBuf>,
+    pub record_max_bytes: u64,
+    /// Warnings about values that were set and have no effect, which is probably unintended.
+    pub notices: Vec<String>,
+    /// The key of a protected identity, once a command found it.
+    pub identity_key: Option<ProtectionKey>,
+    /// The socket of http.listen, if the service manager opened it.
+    pub socket: Option<Arc<TcpListener>>,
+    /// Where the issuer is set.
+    pub issuer_place: IssuerPlace,
+    /// The value of each option as it was given, to find out which ones changed.
+    pub(crate) given: BTreeMap<&'static str, Given>,
+}
+
+/// The place where a node's issuer is configured, for operators who want to change it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IssuerPlace {
+    /// The configuration file.
+    pub file: String,
+    /// Whether the configuration file sets the issuer.
+    pub is_in_file: bool,
+    /// Whether the configuration file has the section in which the issuer belongs.
+    pub has_section: bool,
+    /// The environment variable that sets the issuer. It takes precedence over the file.
+    pub variable: Option<String>,
+}
+
+/// A problem in the configuration, with its place and the correct form.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Problem {
+    /// The file and line, or the environment variable.
+    pub place: ProblemLocation,
+    /// The key, if the problem belongs to one.
+    pub key: Option<String>,
+    /// A description of the problem, and of what would be right.
+    pub message: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProblemLocation {
+    File {
+        /// The path of the file, as it was given.
+        path: PathBuf,
+        /// The line, from 1, or `None` if something is missing in the file.
+        line: Option<usize>,
+    },
+    Environment {
+        /// The variable.
+        variable: String,
+    },
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.place {
+            ProblemLocation::File { path, line: Some(line) } => write!(f, "{}:{line}: ", path.display())?,
+            ProblemLocation::File { path, line: None } => write!(f, "{}: ", path.display())?,
+            ProblemLocation::Environment { variable } => write!(f, "environment variable {variable}: ")?,
+        }
+        match &self.key {
+            Some(key) => write!(f, "{key}: {}", self.message),
+            None => f.write_str(&self.message),
+        }
+    }
+}
+
+impl Settings {
+    /// Empty settings. The defaults of the options fill them first, then the file and the environment.
+    pub(crate) fn blank() -> Settings {
+        Settings {
+            file: PathBuf::new(),
+            cluster_name: String::new(),
+            issuer: String::new(),
+            node_name: String::new(),
+            data_dir: PathBuf::new(),
+            identity_file: PathBuf::new(),
+            identity_key_file: None,
+            listen: SocketAddr::from(([127, 0, 0, 1], 8080)),
+            address: String::new(),
+            plain: false,
+            allow_plain: false,
+            callers: Callers::default(),
+            drain: Duration::ZERO,
+            tls_cert: PathBuf::new(),
+            tls_key: PathBuf::new(),
+            mtls_listen: None,
+            mtls_address: String::new(),
+            mtls_ca: None,
+            mtls_revoked: None,
+            gossip_ca: None,
+            gossip: core::GossipConfig::default(),
+            allowed_nodes: BTreeSet::new(),
+            link: LinkSettings::default(),
+            tokens: core::TokenConfig::default(),
+            users_file: None,
+            admin_group: String::new(),
+            helper_group: String::new(),
+            password_hashes: 1,
+            connections: 1,
+            scrub_interval: Duration::from_secs(3600),
+            health_listen: None,
+            registration: core::Registration::Off,
+            pages_name: String::new(),
+            pages_logo: None,
+            pages_accent: None,
+            pages_texts: Vec::new(),
+            pages_help: String::new(),
+            mail: MailSettings::default(),
+            outgoing_ca: None,
+            calls_private_addresses: false,
+            kubernetes_account: String::new(),
+            kubernetes_token_file: PathBuf::new(),
+            upstreams: Vec::new(),
+            directory: DirectorySettings::default(),
+            log_level: String::new(),
+            log_json: false,
+            record_file: None,
+            record_max_bytes: 0,
+            notices: Vec::new(),
+            identity_key: None,
+            socket: None,
+            issuer_place: IssuerPlace::default(),
+            given: BTreeMap::new(),
+        }
+    }
+
+    /// Problems that appear only when options are combined. Each has the key to which it belongs.
+    pub(crate) fn contradictions(&self) -> Vec<(&'static str, String)> {
+        let mut found = Vec::new();
+        if self.plain && !self.allow_plain && !self.listen.ip().is_loopback() {
+            let message = format!(
+                "plain HTTP on {} would expose tokens and passwords to the network: set tls.cert and tls.key, or \
+                 set http.allow_plain = true if a reverse proxy terminates TLS",
+                self.listen
+            );
+            found.push(("http.plain", message));
+        }
+        if self.listen.ip().is_unspecified() && self.address.is_empty() {
+            let message = format!(
+                "is required when http.listen is {}, because peers and browsers cannot connect to a wildcard address",
+                self.listen
+            );
+            found.push(("http.address", message));
+        }
+        if self.gossip.heartbeat < self.gossip.interval {
+            found.push(("gossip.heartbeat_ms", "must not be less than gossip.interval_ms".to_owned()));
+        }
+        found.extend(self.directory.contradictions());
+        found.extend(self.mail.contradictions());
+        found
+    }
+
+    /// The files with the authorities for client certificates, and with their revocation lists.
+    pub fn authorities(&self) -> (Option<&Path>, Option<&Path>) {
+        (self.mtls_ca.as_deref(), self.mtls_revoked.as_deref())
+    }
+
+    pub(crate) fn rebase(&mut self, base: &Path) {
+        let plain = [&mut self.data_dir, &mut self.identity_file, &mut self.tls_cert, &mut self.tls_key];
+        let maybe = [
+            &mut self.identity_key_file,
+            &mut self.gossip_ca,
+            &mut self.mtls_ca,
+            &mut self.mtls_revoked,
+            &mut self.users_file,
+            &mut self.pages_logo,
+            &mut self.outgoing_ca,
+            &mut self.link.secret_file,
+            &mut self.link.previous_secret_file,
+            &mut self.directory.ca,
+            &mut self.directory.password_file,
+            &mut self.mail.ca,
+            &mut self.mail.password_file,
+            &mut self.record_file,
+        ];
+        for path in plain.into_iter().chain(maybe.into_iter().flatten()).chain(&mut self.pages_texts) {
+            *path = base.join(&*path);
+        }
+        if self.address.is_empty() {
+            self.address = format!("{}://{}", if self.plain { "http" } else { "https" }, self.listen);
+        }
+        if self.issuer.is_empty() {
+            self.issuer = self.address.clone();
+        }
+        self.link.announce(&self.address);
+        if let Some(listen) = self.mtls_listen.filter(|_| self.mtls_address.is_empty()) {
+            let host = self.issuer.parse::<hyper::Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
+            let host = host.unwrap_or_else(|| listen.ip().to_string());
+            self.mtls_address = format!("https://{host}:{}", listen.port());
+        }
+    }
+
+    /// The settings of a node that was started with `self` after it reloads `new`, and the keys of changed options that need a restart.
+    pub fn reloaded(&self, new: &Settings) -> (Settings, Vec<&'static str>) {
+        let needs_restart =
+            |option: &&Opt| !option.reloads() && self.given.get(option.key) != new.given.get(option.key);
+        let kept = options::all().filter(needs_restart).map(|option| option.key).collect();
+        let new = new.clone();
+        let settings = Settings {
+            tls_cert: new.tls_cert,
+            tls_key: new.tls_key,
+            mtls_ca: new.mtls_ca,
+            mtls_revoked: new.mtls_revoked,
+            gossip_ca: new.gossip_ca,
+            gossip: new.gossip,
+            allowed_nodes: new.allowed_nodes,
+            link: self.link.reloaded(new.link),
+            tokens: new.tokens,
+            users_file: new.users_file,
+            admin_group: new.admin_group,
+            helper_group: new.helper_group,
+            registration: new.registration,
+            upstreams: new.upstreams,
+            mail: new.mail,
+            log_level: new.log_level,
+            ..self.clone()
+        };
+        (settings, kept)
+    }
+
+    pub fn database(&self) -> PathBuf {
+        self.data_dir.join("symbolon.db")
+    }
+
+    /// The file with the copy of the pinned peers, beside the identity.
+    pub fn peers_file(&self) -> PathBuf {
+        self.identity_file.with_extension("peers")
+    }
+
+    /// The import record, beside the identity.
+    pub fn imports_file(&self) -> PathBuf {
+        self.identity_file.with_extension(IMPORTS_EXTENSION)
+    }
+
+    /// The file that records which cluster this node belongs to, beside the identity.
+    pub fn cluster_file(&self) -> PathBuf {
+        self.identity_file.with_extension("cluster")
+    }
+
+    /// The file with the invitation of a node that was made to join, until it has joined, beside the identity.
+    pub fn invitation_file(&self) -> PathBuf {
+        self.identity_file.with_extension("invitation")
+    }
+
+    /// The file that keeps the directory's last answer about nodes, beside the identity.
+    pub fn hosts_file(&self) -> PathBuf {
+        self.identity_file.with_extension("hosts")
+    }
+
+    /// The settings that the replica needs.
+    pub fn replica(&self, users: Vec<core::StaticUser>, cluster: Option<ClusterFile>) -> core::Config {
+        core::Config {
+            cluster: self.cluster_name.clone(),
+            name: self.node_name.clone(),
+            address: self.address.clone(),
+            link_address: self.link.address.clone(),
+            issuer: self.issuer.clone(),
+            allowed_nodes: self.allowed_nodes.clone(),
+            // If the directory names the hosts of nodes, the list is empty until the directory was asked.
+            directory_hosts: (!self.directory.nodes.is_empty()).then(core::Hosts::default),
+            gossip: self.gossip.clone(),
+            tokens: self.tokens.clone(),
+            users,
+            admin_group: self.admin_group.clone(),
+            helper_group: self.helper_group.clone(),
+            registration: self.registration,
+            certificates_at: self.mtls_listen.map(|_| self.mtls_address.clone()),
+            cluster_key: cluster.map(|file| (file.key, file.statements.iter().map(Statement::to_bytes).collect())),
+            upstreams: self.upstreams.clone(),
+            directory: self.directory.provider(),
+            without: core::Without::default(),
+        }
+    }
+}
+
+/// The extension of the import record, whose name is otherwise that of the identity file.
+pub const IMPORTS_EXTENSION: &str = "imports";

@@ -1,0 +1,308 @@
+//! Parses the configuration. A single run finds every problem, with its place and a description of what would be
+//! right.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::Path;
+
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+use super::options::{self, Given, Opt, OptionKind, find};
+use super::upstreams::{self, SECTION};
+use super::{IssuerPlace, Problem, ProblemLocation, Settings};
+use crate::crypto::secret_text;
+
+/// The prefix of the environment variables that set options.
+pub const PREFIX: &str = "SYMBOLON_";
+
+/// The variables of this program in an environment file of systemd: a line is `NAME=value`, and the value may stand in quotation marks.
+pub fn variables(text: &str) -> BTreeMap<String, String> {
+    let lines = text.lines().filter_map(|line| line.trim().split_once('='));
+    let ours = lines.filter(|(name, _)| name.starts_with(PREFIX));
+    ours.map(|(name, value)| (name.to_owned(), without_quotes(value.trim()).to_owned())).collect()
+}
+
+fn without_quotes(value: &str) -> &str {
+    let inner = |quote: char| value.strip_prefix(quote)?.strip_suffix(quote);
+    inner('"').or_else(|| inner('\'')).unwrap_or(value)
+}
+/// The option with the public address of the cluster.
+const ISSUER: &str = "cluster.issuer";
+/// Short aliases of environment variables, as (alias, full name), both without the prefix.
+const SHORT: [(&str, &str); 1] = [("ISSUER", "CLUSTER__ISSUER")];
+/// The least similarity between an unknown key and a suggested one, from 0 to 1.
+const MIN_LIKENESS: f64 = 0.75;
+/// The longest configuration file, in bytes.
+const MAX_FILE_BYTES: u64 = 1 << 20;
+
+/// Reads the file and applies the environment variables, which take precedence.
+pub fn read(path: &Path, environment: impl IntoIterator<Item = (String, String)>) -> Result<Settings, Vec<Problem>> {
+    let cannot = |message: String| {
+        vec![Problem { place: ProblemLocation::File { path: path.to_owned(), line: None }, key: None, message }]
+    };
+    let length = std::fs::metadata(path).map_err(|e| cannot(format!("cannot be read: {e}")))?.len();
+    if length > MAX_FILE_BYTES {
+        return Err(cannot(format!("is larger than {MAX_FILE_BYTES} bytes")));
+    }
+    let text = text(path).map_err(|e| cannot(format!("cannot be read: {e}")))?;
+    parse(path, &text, environment)
+}
+
+/// Reads a hand-edited text file, dropping a byte order mark and decoding UTF-16 if needed.
+///
+/// # Errors
+/// The file cannot be read, or has an unsupported encoding.
+pub fn text(path: &Path) -> std::io::Result<String> {
+    let other = |_| std::io::Error::other("the file is not valid UTF-8: save it as UTF-8 in your editor");
+    String::from_utf8(secret_text::meant(&std::fs::read(path)?).to_vec()).map_err(other)
+}
+
+/// Parses the text of the file at `path` and applies the environment variables, which take precedence.
+pub fn parse(
+    path: &Path,
+    text: &str,
+    environment: impl IntoIterator<Item = (String, String)>,
+) -> Result<Settings, Vec<Problem>> {
+    let (problems, given, upstreams, settings) = (Vec::new(), Vec::new(), Vec::new(), Settings::blank());
+    let mut reader = ConfigReader { path, text, problems, given, upstreams, settings };
+    reader.defaults();
+    reader.file();
+    for (variable, value) in environment {
+        reader.variable(variable, &value);
+    }
+    reader.finish()
+}
+
+struct ConfigReader<'a> {
+    path: &'a Path,
+    text: &'a str,
+    problems: Vec<Problem>,
+    /// The places where keys were set. For each key the last one counts.
+    given: Vec<(&'static str, ProblemLocation)>,
+    /// The location in the configuration at which each upstream provider is defined.
+    upstreams: Vec<ProblemLocation>,
+    settings: Settings,
+}
+
+impl ConfigReader<'_> {
+    fn defaults(&mut self) {
+        for option in options::all() {
+            let Some(default) = option.default else { continue };
+            option
+                .kind
+                .parse(default)
+                .and_then(|given| self.set(option, given))
+                .expect("the default of an option is right");
+        }
+    }
+
+    fn file(&mut self) {
+        match DeTable::parse(self.text) {
+            Ok(table) => table.get_ref().iter().for_each(|(name, value)| self.section(name, value)),
+            Err(error) => {
+                let place = self.at(error.span().unwrap_or_default());
+                self.problems.push(Problem { place, key: None, message: error.message().to_owned() });
+            }
+        }
+    }
+
+    fn section(&mut self, name: &Spanned<std::borrow::Cow<'_, str>>, value: &Spanned<DeValue<'_>>) {
+        let section = name.get_ref();
+        let known = options::all().any(|option| option.key.split_once('.').is_some_and(|(s, _)| s == section));
+        match value.get_ref() {
+            DeValue::Array(tables) if section == SECTION => {
+                tables.iter().for_each(|table| self.upstream(name.span(), table));
+            }
+            DeValue::Table(table) if known => {
+                for (key, value) in table {
+                    self.entry(format!("{section}.{}", key.get_ref()), key.span(), value);
+                }
+            }
+            _ => {
+                let place = self.at(name.span());
+                self.problem(place, section, unknown(section));
+            }
+        }
+    }
+
+    fn entry(&mut self, key: String, span: Range<usize>, value: &Spanned<DeValue<'_>>) {
+        let place = self.at(span);
+        let Some(option) = find(&key) else { return self.problem(place, &key, unknown(&key)) };
+        let checked = given(option.kind, value.get_ref()).and_then(|given| self.set(option, given));
+        match checked {
+            Ok(()) => self.given.push((option.key, place)),
+            Err(message) => self.problem(place, &key, message),
+        }
+    }
+
+    fn upstream(&mut self, span: Range<usize>, value: &Spanned<DeValue<'_>>) {
+        let DeValue::Table(table) = value.get_ref() else {
+            let place = self.at(span);
+            return self.problem(
+                place,
+                SECTION,
+                "expected a separate [[upstream]] table for each provider".to_owned(),
+            );
+        };
+        let mut upstream = upstreams::blank();
+        for (key, value) in table {
+            let set = upstreams::find(key.get_ref()).and_then(|field| {
+                let given = given(field.kind, value.get_ref());
+                // The message must not repeat the value, which may be the secret itself.
+                let given = if field.key == "client_secret" {
+                    given.map_err(|_| "expected a string".to_owned())
+                } else {
+                    given
+                };
+                (field.set)(&mut upstream, given?)
+            });
+            if let Err(message) = set {
+                let place = self.at(key.span());
+                self.problem(place, &format!("{SECTION}.{}", key.get_ref()), message);
+            }
+        }
+        // The span of a table under [[upstream]] begins with its header.
+        self.upstreams.push(self.at(value.span()));
+        self.settings.upstreams.push(upstream);
+    }
+
+    /// A field of one upstream provider, as in `SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET`.
+    fn upstream_variable(&mut self, name: &str, field: &str, value: &str) -> Result<(), String> {
+        let name = name.to_lowercase().replace('_', "-");
+        let upstream = self.settings.upstreams.iter_mut().find(|upstream| upstream.name == name);
+        let upstream = upstream.ok_or_else(|| format!("no [[upstream]] is named {name:?}"))?;
+        let field = upstreams::find(&field.to_lowercase())?;
+        (field.set)(upstream, field.kind.parse(value)?)
+    }
+
+    fn variable(&mut self, variable: String, value: &str) {
+        let Some(name) = variable.strip_prefix(PREFIX) else { return };
+        let name = SHORT.iter().find(|(short, _)| *short == name).map_or(name, |(_, whole)| whole);
+        let Some((section, key)) = name.split_once("__") else { return self.ignored(&variable, name) };
+        let place = ProblemLocation::Environment { variable: variable.clone() };
+        if let Some((name, field)) = key.split_once("__").filter(|_| section.eq_ignore_ascii_case(SECTION)) {
+            if let Err(message) = self.upstream_variable(name, field, value) {
+                self.problem(place, SECTION, message);
+            }
+            return;
+        }
+        let key = format!("{section}.{key}").to_lowercase();
+        if let Some(taken) = self.settings.link.take_secret(&key, value) {
+            return taken.unwrap_or_else(|message| self.problem(place, &key, message));
+        }
+        let Some(option) = find(&key) else { return self.problem(place, &key, unknown(&key)) };
+        let before = self.settings.given.get(option.key).cloned();
+        let other = self.given.iter().find_map(|(given, place)| match place {
+            ProblemLocation::Environment { variable } if *given == option.key => Some(variable.clone()),
+            _ => None,
+        });
+        match option.kind.parse(value).and_then(|given| self.set(option, given)) {
+            Ok(()) => self.given.push((option.key, place)),
+            Err(message) => return self.problem(place, &key, message),
+        }
+        if let Some(other) = other.filter(|_| self.settings.given.get(option.key) != before.as_ref()) {
+            let place = ProblemLocation::Environment { variable };
+            self.problem(place, &key, format!("conflicts with {other}: set only one of the two"));
+        }
+    }
+
+    /// Adds a warning about a variable that would set an option if it had two underscores. Other unknown variables may have nothing to do with this
+    /// server.
+    fn ignored(&mut self, variable: &str, name: &str) {
+        let is_meant = |option: &&Opt| option.key.replace('.', "_").eq_ignore_ascii_case(name);
+        if let Some((section, key)) = options::all().find(is_meant).and_then(|option| option.key.split_once('.')) {
+            let right = format!("{PREFIX}{section}__{key}").to_uppercase();
+            self.settings
+                .notices
+                .push(format!("the environment variable {variable} is ignored; did you mean {right}?"));
+        }
+    }
+
+    fn set(&mut self, option: &Opt, given: Given) -> Result<(), String> {
+        (option.set)(&mut self.settings, given.clone())?;
+        self.settings.given.insert(option.key, given);
+        Ok(())
+    }
+
+    fn finish(mut self) -> Result<Settings, Vec<Problem>> {
+        if self.problems.is_empty() {
+            for (key, message) in self.settings.contradictions() {
+                let place = self.given.iter().rev().find(|(given, _)| *given == key).map(|(_, place)| place.clone());
+                let place = place.unwrap_or(ProblemLocation::File { path: self.path.to_owned(), line: None });
+                self.problem(place, key, message);
+            }
+            for (at, message) in upstreams::flaws(&self.settings.upstreams) {
+                let place = self.upstreams[at].clone();
+                self.problem(place, SECTION, message);
+            }
+        }
+        if !self.problems.is_empty() {
+            return Err(self.problems);
+        }
+        self.settings.issuer_place = self.issuer_place();
+        self.settings.rebase(self.path.parent().unwrap_or(Path::new("")));
+        self.settings.file = self.path.to_owned();
+        Ok(self.settings)
+    }
+
+    fn issuer_place(&self) -> IssuerPlace {
+        let is_in_file = |place: &ProblemLocation| matches!(place, ProblemLocation::File { .. });
+        let places = || self.given.iter().filter(|(key, _)| *key == ISSUER).map(|(_, place)| place);
+        let variable = places().find_map(|place| match place {
+            ProblemLocation::Environment { variable } => Some(variable.clone()),
+            ProblemLocation::File { .. } => None,
+        });
+        IssuerPlace {
+            file: std::path::absolute(self.path).unwrap_or_else(|_| self.path.to_owned()).display().to_string(),
+            is_in_file: places().any(is_in_file),
+            has_section: self.given.iter().any(|(key, place)| key.starts_with("cluster.") && is_in_file(place)),
+            variable,
+        }
+    }
+
+    fn problem(&mut self, place: ProblemLocation, key: &str, message: String) {
+        self.problems.push(Problem { place, key: Some(key.to_owned()), message });
+    }
+
+    fn at(&self, span: Range<usize>) -> ProblemLocation {
+        let before = self.text.get(..span.start).unwrap_or(self.text);
+        let line = before.bytes().filter(|byte| *byte == b'\n').count() + 1;
+        ProblemLocation::File { path: self.path.to_owned(), line: Some(line) }
+    }
+}
+
+fn given(kind: OptionKind, value: &DeValue<'_>) -> Result<Given, String> {
+    match value {
+        DeValue::String(text) => kind.check(Given::Text(text.to_string())),
+        DeValue::Boolean(flag) => kind.check(Given::Flag(*flag)),
+        DeValue::Integer(digits) => u64::from_str_radix(digits.as_str(), digits.radix())
+            .map_err(|_| kind.expected(digits.as_str()))
+            .and_then(|number| kind.check(Given::Number(number))),
+        DeValue::Array(items) => {
+            let texts: Option<Vec<String>> =
+                items.iter().map(|item| item.get_ref().as_str().map(str::to_owned)).collect();
+            kind.check(Given::List(texts.ok_or_else(|| kind.expected("an array with non-string values"))?))
+        }
+        DeValue::Float(_) | DeValue::Datetime(_) | DeValue::Table(_) => {
+            Err(kind.expected(format!("a {}", value.type_str())))
+        }
+    }
+}
+
+fn unknown(key: &str) -> String {
+    let sections = options::all().filter_map(|option| option.key.split_once('.')).map(|(section, _)| section);
+    let keys = options::all().map(|option| option.key);
+    let candidates: Vec<&str> = if key.contains('.') { keys.collect() } else { sections.chain(keys).collect() };
+    let likeness = |candidate: &str| {
+        let whole = strsim::jaro_winkler(key, candidate);
+        let last = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
+        let tail = if last(key) == last(candidate) { 1.0 } else { 0.0 };
+        f64::max(whole, tail)
+    };
+    let nearest = candidates.into_iter().map(|candidate| (likeness(candidate), candidate));
+    match nearest.max_by(|a, b| a.0.total_cmp(&b.0)).filter(|(likeness, _)| *likeness >= MIN_LIKENESS) {
+        Some((_, candidate)) => format!("unknown key; did you mean {candidate}?"),
+        None => "unknown key; run `symbolon config docs` to list the valid keys".to_owned(),
+    }
+}

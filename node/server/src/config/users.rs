@@ -1,0 +1,127 @@
+//! The section `users`, and the static users file. A hash that would cost more than [`crate::crypto::password`] allows is refused here, not at log-in.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+use symbolon_core::config::StaticUser;
+use symbolon_core::state::text::check_name;
+use symbolon_core::state::{Group, View, name};
+
+use super::Settings;
+use super::options::{Opt, OptionKind, filled};
+use crate::crypto::password;
+
+/// Users in one file.
+const MAX_USERS: usize = 10_000;
+
+/// The options, in the order of the documentation.
+pub(super) const OPTIONS: &[Opt] = &[
+    Opt {
+        key: "users.file",
+        kind: OptionKind::Path,
+        default: Some(""),
+        meaning: "TOML file with the users to import. Each `[[user]]` table contains `name`, `password_hash` (from \
+                  `symbolon user hash`) and `groups`.",
+        set: |s, v| {
+            s.users_file = v.maybe_path();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "users.admin_group",
+        kind: OptionKind::Text,
+        default: Some("admins"),
+        meaning: "Members of this group are administrators.",
+        set: |s, v| filled(v.text()).map(|text| s.admin_group = text),
+    },
+    Opt {
+        key: "users.helper_group",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "Members of this group have the help desk role. They can view users and create invitation and \
+                  password reset links, in the console or with the CLI. They cannot make other changes, or create \
+                  links for administrators or other help desk members. If empty, the role is disabled.",
+        set: |s, v| {
+            s.helper_group = v.text();
+            Ok(())
+        },
+    },
+];
+
+/// What is wrong with a users file.
+#[derive(Debug, thiserror::Error)]
+#[error("{path}{line}: {problem}", path = path.display(), line = line.map(|l| format!(":{l}")).unwrap_or_default())]
+pub struct UsersError {
+    pub path: PathBuf,
+    /// From 1.
+    pub line: Option<usize>,
+    /// A description of the problem, and of how to fix it.
+    pub problem: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Users {
+    #[serde(default)]
+    user: Vec<toml::Spanned<User>>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct User {
+    name: String,
+    password_hash: String,
+    #[serde(default)]
+    groups: BTreeSet<String>,
+    #[serde(default)]
+    protected: bool,
+}
+
+/// Users from the text of a file at `path`.
+pub fn parse_users(path: &Path, text: &str) -> Result<Vec<StaticUser>, UsersError> {
+    let error = |start: Option<usize>, problem: String| {
+        let line = start.and_then(|start| text.get(..start)).map(|before| before.matches('\n').count() + 1);
+        UsersError { path: path.to_owned(), line, problem }
+    };
+    let users: Users =
+        toml::from_str(text).map_err(|e| error(e.span().map(|span| span.start), e.message().to_owned()))?;
+    if users.user.len() > MAX_USERS {
+        return Err(error(None, format!("contains more than {MAX_USERS} users")));
+    }
+    let mut names = BTreeSet::new();
+    let mut all = Vec::with_capacity(users.user.len());
+    for user in users.user {
+        let start = user.span().start;
+        let User { name, password_hash, groups, protected } = user.into_inner();
+        check_name("name", &name).map_err(|invalid| error(Some(start), invalid.to_string()))?;
+        if !names.insert(name.clone()) {
+            return Err(error(Some(start), format!("name: {name:?} is used by more than one user")));
+        }
+        if let Err(problem) = password::check_form(&password_hash) {
+            return Err(error(Some(start), format!("password_hash of {name:?}: {problem}")));
+        }
+        all.push(StaticUser { name, password_hash, groups, protected });
+    }
+    Ok(all)
+}
+
+/// If no user is in the group `users.admin_group`: the group with a similar name that the operator may have meant.
+pub fn meant_admin_group<'a>(settings: &Settings, users: &'a [StaticUser]) -> Option<&'a str> {
+    let groups = || users.iter().flat_map(|user| user.groups.iter().map(String::as_str));
+    let is_there = groups().any(|group| group == settings.admin_group);
+    groups().find(|group| !is_there && name::form(group) == name::form(&settings.admin_group))
+}
+
+/// Logs a warning if no group has the name in `users.admin_group`.
+pub fn tell_of_admin_group(state: &View) {
+    let wanted = &state.config.admin_group;
+    let in_file = state.config.users.iter().flat_map(|user| &user.groups);
+    let mut groups = state.all::<Group>("").map(|(name, _)| &**name).chain(in_file.map(String::as_str)).peekable();
+    if !wanted.is_empty() && groups.peek().is_some() && !groups.any(|group| group == wanted) {
+        tracing::warn!(
+            group = wanted,
+            "there are no administrators: the group set in users.admin_group does not exist"
+        );
+    }
+}

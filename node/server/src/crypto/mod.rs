@@ -1,0 +1,8 @@
+//! Production cryptography, password hashing, and the files that contain keys and secrets.
+
+pub mod identity;
+pub mod jws;
+pub mod password;
+pub mod provider;
+pub mod secret_text;
+pub(crate) mod verified;

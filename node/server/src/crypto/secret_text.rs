@@ -1,0 +1,97 @@
+//! Reads secrets that come from editors, pipes and containers. It strips the bytes that those add, and never prints a
+//! secret.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use zeroize::{Zeroize, Zeroizing};
+
+use crate::crypto::password::MAX_PASSWORD_BYTES;
+
+/// Where Docker mounts secrets.
+const MOUNTED: &str = "/run/secrets/";
+/// The directory to which the symlinks of a mounted Kubernetes secret point.
+const VERSIONED: &str = "..data/";
+
+/// Why a file holds no secret that can be used.
+#[derive(Debug, thiserror::Error)]
+pub enum SecretFileError {
+    /// The file cannot be read.
+    #[error("{0}")]
+    Io(#[from] std::io::Error),
+    /// Everybody on this machine may read the secret's file.
+    #[error("has mode {0:03o}, so other users can access the secret: run chmod 600 on it")]
+    Mode(u32),
+    /// The file is too long to be a secret.
+    #[error("is larger than {0} bytes")]
+    Long(u64),
+}
+
+/// The secret in these bytes: without a byte order mark and without trailing line endings. Text in UTF-16, as the `>`
+/// of PowerShell writes it, becomes UTF-8.
+pub fn meant(bytes: &[u8]) -> Zeroizing<Vec<u8>> {
+    let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
+        let mut units: Vec<u16> = bytes.as_chunks().0.iter().map(|pair| unit(*pair)).collect();
+        let text = String::from_utf16(&units).map(String::into_bytes);
+        units.zeroize();
+        text.ok()
+    };
+    let text = match bytes {
+        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
+        _ => None,
+    };
+    let mut text =
+        Zeroizing::new(text.unwrap_or_else(|| bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).to_vec()));
+    while text.last().is_some_and(|byte| b"\r\n".contains(byte)) {
+        text.pop();
+    }
+    text
+}
+
+/// Reads a secret of at most `most` bytes from a file that the user of this process or its group alone may read. A
+/// secret that a container gets from outside may have any mode, since nobody can change the mode inside the container.
+///
+/// # Errors
+/// The file cannot be read, is too long, or can be read by everybody.
+pub fn read(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
+    Ok(meant(&saved(path, most)?))
+}
+
+/// Reads a password by which this node signs in elsewhere.
+///
+/// # Errors
+/// A message: an error of [`read`], or the file contains no text.
+pub fn password(path: &Path) -> Result<Zeroizing<String>, String> {
+    let secret = read(path, MAX_PASSWORD_BYTES as u64).map_err(|flaw| flaw.to_string())?;
+    match std::str::from_utf8(&secret) {
+        Ok("") => Err("is empty".to_owned()),
+        Ok(password) => Ok(Zeroizing::new(password.to_owned())),
+        Err(_) => Err("is not valid UTF-8".to_owned()),
+    }
+}
+
+/// Reads a secret as [`read`] does, but byte for byte as it was saved.
+///
+/// # Errors
+/// The errors of [`read`].
+pub fn saved(path: &Path, most: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
+    let metadata = fs::metadata(path)?;
+    let mode = metadata.permissions().mode() & 0o777;
+    // A pipe has no mode.
+    if metadata.is_file() && mode & 0o007 != 0 && !is_mounted(path, mode) {
+        return Err(SecretFileError::Mode(mode));
+    }
+    if metadata.len() > most {
+        return Err(SecretFileError::Long(most));
+    }
+    Ok(Zeroizing::new(fs::read(path)?))
+}
+
+/// Whether the file is a secret of a container: nobody can write it, or it is where Docker and Kubernetes mount
+/// secrets.
+fn is_mounted(path: &Path, mode: u32) -> bool {
+    let leads_to: Option<PathBuf> = fs::read_link(path).ok();
+    mode & 0o222 == 0 || path.starts_with(MOUNTED) || leads_to.is_some_and(|target| target.starts_with(VERSIONED))
+}

@@ -1,0 +1,198 @@
+//! The LDAP groups of a person: direct groups, the groups that contain those, and the primary group of Active
+//! Directory.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+use ldap3::{SearchEntry, ldap_escape};
+use symbolon_core::state::text::check_name;
+
+use super::server::{LdapSession, ServerKind, bytes, values};
+use crate::config;
+use crate::pki::dn::{self, Dn, folded};
+
+/// The LDAP attributes of a person that are needed to find their groups.
+pub(super) const ATTRIBUTES: &[&str] = &["uid", "objectSid", "primaryGroupID"];
+
+/// The most groups of one person that are read.
+const MAX_GROUPS: usize = 1024;
+/// The deepest nesting of groups in groups that is followed.
+const MAX_STEPS: usize = 16;
+/// The maximum number of groups in the filter of one LDAP search.
+const AT_ONCE: usize = 50;
+/// The rule of Active Directory that finds members through other groups, too (LDAP_MATCHING_RULE_IN_CHAIN).
+const IN_CHAIN: &str = "member:1.2.840.113556.1.4.1941:";
+
+/// The groups in Symbolon that a person gets by their groups in the directory.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Groups {
+    /// Groups of the directory that the configuration maps to other groups, spelled as in the configuration.
+    pub mapped: BTreeSet<String>,
+    /// Groups that keep their own names in Symbolon.
+    pub own: BTreeSet<String>,
+}
+
+/// Finds the groups of a person. It searches only if the configuration gives groups of the directory a meaning.
+pub(super) async fn of(
+    session: &mut LdapSession,
+    settings: &config::DirectorySettings,
+    person: &SearchEntry,
+) -> Result<Groups, String> {
+    if settings.groups.is_empty() && settings.group_branches.is_empty() {
+        return Ok(Groups::default());
+    }
+    let mut found = FoundGroups::default();
+    found.add(values(person, &settings.groups_attribute));
+    for base in bases(settings) {
+        match session.kind {
+            ServerKind::ActiveDirectory => found.add_in_chain(session, &base, person).await?,
+            ServerKind::Ds389 | ServerKind::Usual => found.walk(session, &base, person, settings).await?,
+        }
+    }
+    Ok(found.meaning(settings))
+}
+
+/// The search bases for groups: the configured subtrees, or the parent entries of the configured groups.
+fn bases(settings: &config::DirectorySettings) -> Vec<String> {
+    let named = Some(settings.groups_base.as_str()).filter(|base| !base.is_empty());
+    let parents = settings.groups.iter().filter(|_| named.is_none()).filter_map(|(group, _)| dn::parent(group));
+    let all = named.into_iter().chain(settings.group_branches.iter().map(String::as_str)).chain(parents);
+    let mut bases: Vec<(Dn, &str)> = all.filter_map(|base| Some((Dn::parse(base)?, base))).collect();
+    bases.sort();
+    bases.dedup_by(|one, other| one.0 == other.0);
+    let is_covered = |base: &Dn| bases.iter().any(|(other, _)| other != base && base.is_within(other));
+    bases.iter().filter(|(base, _)| !is_covered(base)).map(|(_, text)| (*text).to_owned()).collect()
+}
+
+/// Groups of a person, each once.
+#[derive(Default)]
+struct FoundGroups {
+    /// Groups with a distinguished name, as the directory writes it.
+    entries: BTreeMap<Dn, String>,
+    /// The names of all groups as text, also those that are no distinguished names.
+    words: BTreeSet<String>,
+}
+
+impl FoundGroups {
+    /// Adds groups by their names. Returns those that are new.
+    fn add<'a>(&mut self, names: impl Iterator<Item = &'a str>) -> Vec<String> {
+        let mut new = Vec::new();
+        for name in names {
+            self.words.insert(folded(name));
+            let Some(dn) = Dn::parse(name) else { continue };
+            if self.entries.insert(dn, name.to_owned()).is_none() {
+                new.push(name.to_owned());
+            }
+        }
+        new
+    }
+
+    async fn add_in_chain(
+        &mut self,
+        session: &mut LdapSession,
+        base: &str,
+        person: &SearchEntry,
+    ) -> Result<(), String> {
+        let mut filter = format!("(|({IN_CHAIN}={})", ldap_escape(person.dn.as_str()));
+        if let Some(sid) = primary_group(person) {
+            write!(filter, "(objectSid={sid})").expect("memory");
+            // The primary group may lie outside of `base`, and still be a member of groups below it.
+            let primary = search(session, domain(&person.dn), &format!("(objectSid={sid})")).await?;
+            for group in &primary {
+                write!(filter, "({IN_CHAIN}={})", ldap_escape(group.as_str())).expect("memory");
+            }
+        }
+        let found = search(session, base, &(filter + ")")).await?;
+        self.add(found.iter().map(String::as_str));
+        Ok(())
+    }
+
+    /// Looks for groups that name the person, then for those that name these groups, and so on.
+    async fn walk(
+        &mut self,
+        session: &mut LdapSession,
+        base: &str,
+        person: &SearchEntry,
+        settings: &config::DirectorySettings,
+    ) -> Result<(), String> {
+        // There `memberOf` names them all.
+        if session.kind == ServerKind::Ds389 && settings.groups_base.is_empty() {
+            return Ok(());
+        }
+        let mut next: Vec<String> = self.entries.values().cloned().chain([person.dn.clone()]).collect();
+        let mut uid = values(person, "uid").next();
+        for _ in 0..MAX_STEPS {
+            let mut found = Vec::new();
+            for some in next.chunks(AT_ONCE) {
+                found.extend(search(session, base, &holders(some, uid.take())).await?);
+            }
+            next = self.add(found.iter().map(String::as_str));
+            if next.is_empty() {
+                return Ok(());
+            }
+            if self.entries.len() > MAX_GROUPS {
+                return Err(too_many());
+            }
+        }
+        Err(format!("groups are nested more than {MAX_STEPS} levels deep"))
+    }
+
+    fn meaning(&self, settings: &config::DirectorySettings) -> Groups {
+        let is_theirs = |group: &str| {
+            Dn::parse(group).is_some_and(|dn| self.entries.contains_key(&dn)) || self.words.contains(&folded(group))
+        };
+        let mapped =
+            settings.groups.iter().map(|(group, _)| group).filter(|group| is_theirs(group)).cloned().collect();
+        let branches: Vec<Dn> = settings.group_branches.iter().filter_map(|branch| Dn::parse(branch)).collect();
+        let below = self.entries.iter().filter(|(dn, _)| branches.iter().any(|branch| dn.is_within(branch)));
+        let own = below.filter_map(|(_, name)| {
+            let group = dn::common_name(name).filter(|group| check_name("group", group).is_ok());
+            if group.is_none() {
+                tracing::warn!(group = name, "ignoring an LDAP group whose name is not a valid group name");
+            }
+            group
+        });
+        Groups { mapped, own: own.collect() }
+    }
+}
+
+/// The names of all groups below `base` that match a filter.
+async fn search(session: &mut LdapSession, base: &str, filter: &str) -> Result<Vec<String>, String> {
+    let found = session.search(base, filter, &["1.1"], MAX_GROUPS).await?.ok_or_else(too_many)?;
+    Ok(found.into_iter().map(|group| group.dn).collect())
+}
+
+fn too_many() -> String {
+    format!("the user is a member of more than {MAX_GROUPS} groups")
+}
+
+/// A filter for the groups that have one of these entries as a member, or a person by their `uid` (RFC 2307).
+fn holders(entries: &[String], uid: Option<&str>) -> String {
+    let mut filter = "(|".to_owned();
+    for entry in entries {
+        let name = ldap_escape(entry.as_str());
+        write!(filter, "(member={name})(uniqueMember={name})").expect("memory");
+    }
+    if let Some(uid) = uid {
+        write!(filter, "(memberUid={})", ldap_escape(uid)).expect("memory");
+    }
+    filter + ")"
+}
+
+/// The part of a name in Active Directory that names the domain.
+fn domain(name: &str) -> &str {
+    let at = name.to_ascii_lowercase().find(",dc=");
+    at.map_or(name, |at| &name[at + 1..])
+}
+
+/// The security identifier of the person's primary group, escaped for a filter: the person's own identifier with another last number. The group
+/// does not list the person as a member, and the person's attributes do not name the group.
+fn primary_group(person: &SearchEntry) -> Option<String> {
+    let group: u32 = values(person, "primaryGroupID").next()?.parse().ok()?;
+    let (domain, _) = bytes(person, "objectSid")?.split_last_chunk::<4>()?;
+    let mut text = String::new();
+    for byte in domain.iter().chain(&group.to_le_bytes()) {
+        write!(text, "\\{byte:02x}").expect("memory");
+    }
+    Some(text)
+}

@@ -1,0 +1,121 @@
+//! Kerberos, by which hosts prove who they are. It uses the library of the system, so it exists only in builds with the
+//! feature `kerberos`.
+//!
+//! The keys of a host are in its keytab. `KRB5_KTNAME` names another keytab for nodes that verify tickets, and
+//! `KRB5_CLIENT_KTNAME` for a node that requests one.
+
+use std::sync::Arc;
+
+use crate::runtime::ports::Kerberos;
+
+/// The Kerberos implementation, if this build includes one.
+pub fn of_this_build() -> Option<Arc<dyn Kerberos>> {
+    #[cfg(feature = "kerberos")]
+    return Some(Arc::new(gss::Gss::default()));
+    #[cfg(not(feature = "kerberos"))]
+    None
+}
+
+#[cfg(feature = "kerberos")]
+mod gss {
+    use std::sync::Arc;
+
+    use libgssapi::context::{ClientCtx, CtxFlags, SecurityContext, ServerCtx};
+    use libgssapi::credential::{Cred, CredUsage};
+    use libgssapi::error::Error;
+    use libgssapi::name::Name;
+    use libgssapi::oid::{GSS_MECH_KRB5, GSS_MECH_SPNEGO, GSS_NT_USER_NAME, OidSet};
+    use sha2::{Digest, Sha256};
+    use tokio::sync::Semaphore;
+
+    use crate::runtime::ports::{Accepted, Kerberos, Pending, Ticket, TicketReply};
+
+    /// The most tickets that are requested or verified at one time. Each blocks a thread.
+    const AT_ONCE: usize = 2;
+    /// The flag of a context whose channel bindings match (`GSS_C_CHANNEL_BOUND_FLAG` of MIT Kerberos 1.19). They bind a ticket to one message.
+    const BOUND: u32 = 2048;
+
+    /// The system's GSSAPI library. Its calls block.
+    pub(super) struct Gss(Arc<Semaphore>);
+
+    impl Default for Gss {
+        fn default() -> Gss {
+            Gss(Arc::new(Semaphore::new(AT_ONCE)))
+        }
+    }
+
+    impl Gss {
+        fn aside<T: Send + 'static>(
+            &self,
+            work: impl FnOnce() -> Result<T, String> + Send + 'static,
+        ) -> Pending<Result<T, String>> {
+            let places = self.0.clone();
+            Box::pin(async move {
+                let _place = places.acquire_owned().await.expect("the semaphore is never closed");
+                tokio::task::spawn_blocking(work).await.map_err(|_| "the GSSAPI call failed".to_owned())?
+            })
+        }
+    }
+
+    impl Kerberos for Gss {
+        fn ask(&self, from: String, to: String, message: Vec<u8>) -> Pending<Result<Ticket, String>> {
+            self.aside(move || ask(&from, &to, &message))
+        }
+
+        fn accept(&self, ticket: Vec<u8>, message: Vec<u8>) -> Pending<Result<Accepted, String>> {
+            self.aside(move || judge(&ticket, &message))
+        }
+    }
+
+    /// The Kerberos credentials of one principal, or of all principals in the keytab.
+    fn keys(name: Option<&Name>, usage: CredUsage) -> Result<Cred, String> {
+        let of = |mechanism| Cred::acquire(name, None, usage, Some(&OidSet::singleton(mechanism)?));
+        // The Kerberos mechanism comes first, because its error says what is missing. The error of SPNEGO, which
+        // browsers use too, gives no detail.
+        of(GSS_MECH_KRB5).and_then(|_| of(GSS_MECH_SPNEGO)).map_err(told)
+    }
+
+    fn ask(from: &str, to: &str, message: &[u8]) -> Result<Ticket, String> {
+        let own = Name::new(format!("HTTP/{from}").as_bytes(), Some(GSS_NT_USER_NAME)).map_err(told)?;
+        let right = |problem| format!("{problem}: set KRB5_CLIENT_KTNAME to a keytab that contains HTTP/{from}");
+        let own = keys(Some(&own), CredUsage::Initiate).map_err(right)?;
+        // As the name of a service, the host could be replaced by its canonical name in DNS, which can be forged.
+        let other = Name::new(format!("HTTP/{to}").as_bytes(), Some(GSS_NT_USER_NAME)).map_err(told)?;
+        let flags = CtxFlags::GSS_C_MUTUAL_FLAG | CtxFlags::GSS_C_INTEG_FLAG;
+        let mut context = ClientCtx::new(Some(own), other, flags, Some(GSS_MECH_SPNEGO));
+        let message = Sha256::digest(message);
+        let token = context.step(None, Some(&message)).map_err(told)?.ok_or("GSSAPI returned no ticket")?;
+        let check = Box::new(move |TicketReply { answer, text, signature }: TicketReply<'_>| {
+            context.step(Some(answer), Some(&message)).map_err(told)?;
+            match context.is_complete() {
+                true => context.verify_mic(text, signature).map_err(told),
+                false => Err("the member's response did not complete mutual authentication".to_owned()),
+            }
+        });
+        Ok(Ticket { token: token.to_vec(), check })
+    }
+
+    fn judge(ticket: &[u8], message: &[u8]) -> Result<Accepted, String> {
+        // Any key of the keytab will do, since a host may have several names.
+        let mut context = ServerCtx::new(Some(keys(None, CredUsage::Accept)?));
+        let answer = context.step(ticket, Some(&Sha256::digest(message))).map_err(told)?;
+        if !context.is_complete() {
+            return Err("the ticket did not complete authentication".to_owned());
+        }
+        // Without channel bindings, an on-path attacker could present the ticket with a message of its own.
+        if context.flags().map_err(told)?.bits() & BOUND == 0 {
+            return Err("the ticket's channel bindings do not match this request".to_owned());
+        }
+        let principal = context.source_name().and_then(|name| name.display_name()).map_err(told)?;
+        let principal =
+            String::from_utf8(principal.to_vec()).map_err(|_| "the principal name is not valid UTF-8".to_owned())?;
+        let answer = answer.map_or_else(Vec::new, |answer| answer.to_vec());
+        let sign = Box::new(move |text: &[u8]| Ok(context.get_mic(text).map_err(told)?.to_vec()));
+        Ok(Accepted { principal, answer, sign })
+    }
+
+    /// The messages of a Kerberos error, on one line.
+    fn told(error: Error) -> String {
+        error.to_string().split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+}

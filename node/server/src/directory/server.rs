@@ -1,0 +1,175 @@
+//! Connections to LDAP servers, always over TLS. What a server sends is bounded in time and in entries.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ldap3::controls::RawControl;
+use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, Scope, SearchEntry, SearchOptions};
+use rustls::ClientConfig;
+use tokio::sync::OnceCell;
+use tokio::task::JoinHandle;
+use zeroize::Zeroizing;
+
+use super::DirectoryError;
+use super::verdict::{BindVerdict, PASSWORD_POLICY, verdict};
+use crate::config;
+use crate::pki::tls;
+use crate::runtime::task;
+
+/// The result code of a search that found more than it was allowed to return (RFC 4511, appendix A).
+const SIZE_LIMIT_EXCEEDED: u32 = 4;
+
+/// The value in `supportedCapabilities` by which a server says that it is Active Directory (MS-ADTS, section 3.1.1.3.4.3.1).
+const ACTIVE_DIRECTORY: &str = "1.2.840.113556.1.4.800";
+
+/// The kinds of servers that differ in what their entries mean.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ServerKind {
+    /// Active Directory, also that of Samba.
+    ActiveDirectory,
+    /// 389 Directory Server and FreeIPA: `memberOf` names all groups, including nested ones.
+    Ds389,
+    Usual,
+}
+
+/// LDAP servers that are replicas of one directory.
+pub(super) struct Servers {
+    urls: Vec<String>,
+    /// The kind of the servers, once one of them has answered.
+    kind: OnceCell<ServerKind>,
+    tls: Arc<ClientConfig>,
+    /// The entry as which this node binds, and its password; both are empty for an anonymous bind.
+    own: (String, Zeroizing<String>),
+    timeout: Duration,
+}
+
+/// A connection to one of the servers.
+pub(super) struct LdapSession {
+    ldap: Ldap,
+    /// The kind of the server at the other end.
+    pub(super) kind: ServerKind,
+    _driving: Driving,
+}
+
+/// The task that reads from an LDAP connection. It ends with the query, even if nobody waits for the answer any more.
+struct Driving(JoinHandle<()>);
+
+impl Drop for Driving {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl Servers {
+    pub(super) fn new(
+        settings: &config::DirectorySettings,
+        password: Zeroizing<String>,
+    ) -> Result<Servers, DirectoryError> {
+        let urls = settings.urls.clone();
+        // Each server gets an equal share of the time, so that one that does not answer leaves time for the others.
+        let timeout = settings.timeout / u32::try_from(urls.len()).unwrap_or(u32::MAX);
+        let tls = tls::for_directory(settings.ca.as_deref())?;
+        Ok(Servers { urls, kind: OnceCell::new(), tls, own: (settings.bind_dn.clone(), password), timeout })
+    }
+
+    /// Asks the servers in turn, until one answers.
+    ///
+    /// # Errors
+    /// A sentence for the log: what was wrong with each server.
+    pub(super) async fn ask<T, A: Future<Output = Result<T, String>>>(
+        &self,
+        question: impl Fn(LdapSession) -> A,
+    ) -> Result<T, String> {
+        let mut problems = Vec::new();
+        for url in &self.urls {
+            let asked = async { question(self.open(url).await?).await };
+            match tokio::time::timeout(self.timeout, asked).await {
+                Ok(Ok(answer)) => return Ok(answer),
+                Ok(Err(problem)) => problems.push(format!("{url}: {problem}")),
+                Err(_) => problems.push(format!("{url}: the request timed out")),
+            }
+        }
+        Err(problems.join("; "))
+    }
+
+    async fn open(&self, url: &str) -> Result<LdapSession, String> {
+        // An address that begins with ldaps:// uses TLS from the start, regardless of the STARTTLS setting.
+        let settings = LdapConnSettings::new().set_config(self.tls.clone()).set_starttls(true);
+        let (connection, ldap) = LdapConnAsync::with_settings(settings, url).await.map_err(|e| e.to_string())?;
+        let _driving = Driving(task::spawn(async move {
+            if let Err(problem) = connection.drive().await {
+                tracing::debug!(%problem, "LDAP connection failed");
+            }
+        }));
+        let mut session = LdapSession { ldap, kind: ServerKind::Usual, _driving };
+        let (name, password) = &self.own;
+        if !name.is_empty() {
+            match session.bind(name, password).await? {
+                BindVerdict::Right => {}
+                other => return Err(format!("cannot bind as directory.bind_dn: {other}")),
+            }
+        }
+        session.kind = *self.kind.get_or_try_init(|| session.find_kind()).await?;
+        Ok(session)
+    }
+}
+
+impl LdapSession {
+    /// Verifies a password by a bind, and asks for the control that reports whether the password has expired.
+    pub(super) async fn bind(&mut self, name: &str, password: &str) -> Result<BindVerdict, String> {
+        // The server would treat an empty name or password as an anonymous bind, and report success (RFC 4513, section
+        // 5.1).
+        if name.is_empty() || password.is_empty() {
+            return Err("cannot bind with an empty DN or password".to_owned());
+        }
+        let policy = RawControl { ctype: PASSWORD_POLICY.to_owned(), crit: false, val: None };
+        let said = self.ldap.with_controls(policy).simple_bind(name, password).await.map_err(|e| e.to_string())?;
+        verdict(&said)
+    }
+
+    /// Finds out the kind of a server by its root entry (RFC 4512, section 5.1). A server that does not name its kind
+    /// is treated as a generic LDAP server.
+    async fn find_kind(&self) -> Result<ServerKind, String> {
+        let wanted = ["supportedCapabilities", "vendorName"];
+        let found = self.ldap.clone().search("", Scope::Base, "(objectClass=*)", wanted).await;
+        let found = found.map_err(|e| e.to_string())?.0.into_iter().next().map(SearchEntry::construct);
+        let says = |attribute: &str, text: &str| {
+            found.iter().flat_map(|entry| values(entry, attribute)).any(|value| value.contains(text))
+        };
+        let is_active_directory = says(wanted[0], ACTIVE_DIRECTORY);
+        let other = if says(wanted[1], "389 Project") { ServerKind::Ds389 } else { ServerKind::Usual };
+        Ok(if is_active_directory { ServerKind::ActiveDirectory } else { other })
+    }
+
+    /// All entries below `base` that match a filter. `None` if there are more than `most`.
+    pub(super) async fn search(
+        &mut self,
+        base: &str,
+        filter: &str,
+        attributes: &[&str],
+        most: usize,
+    ) -> Result<Option<Vec<SearchEntry>>, String> {
+        let limit = i32::try_from(most + 1).unwrap_or(i32::MAX);
+        let options = SearchOptions::new().sizelimit(limit);
+        let search = self.ldap.with_search_options(options).search(base, Scope::Subtree, filter, attributes);
+        let found = search.await.map_err(|e| e.to_string())?;
+        match found.1.rc {
+            0 if found.0.len() <= most => Ok(Some(found.0.into_iter().map(SearchEntry::construct).collect())),
+            0 | SIZE_LIMIT_EXCEEDED => Ok(None),
+            _ => Err(format!("the search under {base:?} failed: {}", found.1)),
+        }
+    }
+}
+
+/// The bytes of an attribute's first value.
+pub(super) fn bytes<'a>(entry: &'a SearchEntry, attribute: &str) -> Option<&'a [u8]> {
+    let binary = entry.bin_attrs.iter().find(|(name, _)| name.eq_ignore_ascii_case(attribute));
+    let binary = binary.and_then(|(_, values)| values.first()).map(Vec::as_slice);
+    binary.or_else(|| values(entry, attribute).next().map(str::as_bytes)).filter(|bytes| !bytes.is_empty())
+}
+
+/// The values of an attribute. Upper and lower case of its name do not matter, since servers may write it in another way than the configuration.
+pub(super) fn values<'a>(entry: &'a SearchEntry, attribute: &str) -> impl Iterator<Item = &'a str> {
+    let named = |(name, _): &(&String, _)| name.eq_ignore_ascii_case(attribute);
+    entry.attrs.iter().find(named).into_iter().flat_map(|(_, values)| values.iter().map(String::as_str))
+}

@@ -1,0 +1,124 @@
+//! Who may use which app: denials, and the explanation of why a person has access or not. The rule of an app is set
+//! with its other fields.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use serde_json::{Value, json};
+use symbolon_core::admin::{SetDenial, Verdict, Why};
+use symbolon_core::ask::Actor;
+use symbolon_core::login::HasEnded;
+use symbolon_core::state::{AppRule, Barred, Group, View};
+
+use super::users::meant;
+use super::{Admin, done};
+use crate::http::middleware::read::{Named, Params, Wait};
+use crate::http::middleware::routing::{Routes, get, put};
+use crate::http::{ApiError, App};
+
+/// Callers wait this long for the directory, and then get an answer from this node's data.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/admin/clients/{id}/access/{user}", get(why))
+        .route("/api/admin/clients/{id}/denied/{user}", put(deny).delete(pardon))
+}
+
+/// The access rule of an app, as JSON fields beside those of its profile. Of rules that were set at the same time, each has to let a person in.
+/// Then `for` has the groups that are enough by themselves, and `for_each_of` has all lists, unless `for` says the same.
+pub(in crate::http) fn rule_of(view: &View, client: &str) -> Value {
+    let rules = view.app_rules(client);
+    let known: Vec<&AppRule> = rules.iter().copied().flatten().collect();
+    let mut lists: BTreeSet<BTreeSet<String>> = known.iter().filter_map(|rule| rule.groups.clone()).collect();
+    // A rule that this build cannot read lets nobody in.
+    lists.extend((known.len() < rules.len()).then(BTreeSet::new));
+    let groups = lists.iter().cloned().reduce(|one, other| &one & &other);
+    let is_contested = groups.as_ref().is_some_and(|groups| !lists.contains(groups));
+    // An unknown group may be misspelt, so the answer names it. This is not an error: the group may be created later,
+    // or on a node whose changes have not arrived yet.
+    let is_unknown = |group: &&String| view.get::<Group>(group).is_none();
+    let unknown: Vec<String> = groups.iter().flatten().filter(is_unknown).cloned().collect();
+    let second_factor = known.iter().find_map(|rule| rule.second_factor);
+    let mut fields = json!(AppRule { groups, second_factor, ..AppRule::default() });
+    if is_contested {
+        fields["for_each_of"] = json!(lists);
+    }
+    if !unknown.is_empty() {
+        fields["undefined_groups"] = json!(unknown);
+    }
+    fields
+}
+
+async fn deny(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named((client, user)): Named<(String, String)>,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    set(&app, admin, client, user, true, wait).await
+}
+
+async fn pardon(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named((client, user)): Named<(String, String)>,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    set(&app, admin, client, user, false, wait).await
+}
+
+async fn set(
+    app: &Arc<App>,
+    admin: Admin,
+    client: String,
+    user: String,
+    denied: bool,
+    wait: Wait,
+) -> Result<Response, ApiError> {
+    let by = admin.0.to_string();
+    done(app, admin, SetDenial { user: meant(app, user), client, denied, by }, &wait.or_soon()).await
+}
+
+async fn why(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named((client, user)): Named<(String, String)>,
+) -> Result<Response, ApiError> {
+    let mut verdict = app.ask(admin.0.clone(), Why { user, client }, None).await?.0?;
+    if verdict.barred != Some(Barred::Disabled) && app.has_ended(admin.0, &verdict.user).await {
+        verdict.barred = Some(Barred::Ended);
+    }
+    Ok(axum::Json(render(&verdict)).into_response())
+}
+
+impl App {
+    /// Whether the directory has locked the account of a user who has their password there. False if it does not answer soon.
+    pub(in crate::http) async fn has_ended(&self, actor: Actor, user: &str) -> bool {
+        let answer = tokio::time::timeout(PATIENCE, self.ask(actor, HasEnded { user: user.to_owned() }, None)).await;
+        matches!(answer, Ok(Ok((true, _))))
+    }
+}
+
+fn render(verdict: &Verdict) -> Value {
+    let Verdict { user, client, barred } = verdict;
+    let mut answer = json!({
+        "username": user,
+        "client_id": client,
+        "may_use": barred.is_none(),
+        "because": verdict.sentence(),
+        "reason": barred.as_ref().map(Barred::name),
+    });
+    match barred {
+        Some(Barred::InNoGroup(groups)) => answer["groups"] = json!(groups),
+        Some(Barred::Denied { by, since }) => {
+            answer["by"] = json!(by);
+            answer["since"] = json!(since.seconds());
+        }
+        Some(_) | None => {}
+    }
+    answer
+}

@@ -1,0 +1,57 @@
+//! Groups of users, and the claims that their members share. Memberships are set with the users.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use serde_json::{Value, json};
+use symbolon_core::admin::{DeleteGroup, EditGroup};
+use symbolon_core::state::Group;
+
+use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
+use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::routing::{Routes, get};
+use crate::http::{ApiError, App};
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/admin/groups", get(list))
+        .route("/api/admin/groups/{name}", get(show).put(edit).patch(edit).delete(delete))
+}
+
+fn render(name: &str, group: &Group) -> Value {
+    merged(json!({ "name": name }), serde_json::to_value(group).unwrap_or_default())
+}
+
+async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>) -> Response {
+    let view = app.handle.view();
+    let groups: Vec<Value> =
+        view.all::<Group>(&page.after).take(page.limit()).map(|(name, group)| render(name, group)).collect();
+    axum::Json(json!({ "groups": groups })).into_response()
+}
+
+async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
+    let view = app.handle.view();
+    let group = view.get::<Group>(&name).ok_or_else(|| not_found("group", &name))?;
+    Ok(axum::Json(render(&name, group)).into_response())
+}
+
+async fn edit(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(name): Named,
+    Params(wait): Params<Wait>,
+    Json(fields): Json<Value>,
+) -> Result<Response, ApiError> {
+    let (group, receipt) = change(&app, admin, EditGroup { name: name.clone(), fields }, &wait).await?;
+    Ok(axum::Json(merged(render(&name, &group), receipt_json(&receipt))).into_response())
+}
+
+async fn delete(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(name): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, DeleteGroup { name }, &wait).await
+}

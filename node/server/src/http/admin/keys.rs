@@ -1,0 +1,106 @@
+//! Signing keys and wrapping keys. Private keys are set here, and never shown.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hyper::StatusCode;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use symbolon_core::admin::{RotateSigningKey, SetWrappingKey, WithdrawSigningKey};
+use symbolon_core::state::{KeyStage, TokenKey, View};
+use zeroize::Zeroizing;
+
+use super::{Admin, change, done, receipt_json};
+use crate::http::middleware::read::{self, Json, Named, Params, Wait};
+use crate::http::middleware::routing::{Routes, delete, get, post};
+use crate::http::{ApiError, App};
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/admin/keys", get(list))
+        .route("/api/admin/keys/rotate", post(rotate))
+        .route("/api/admin/keys/wrapping", get(wrapping).put(set_wrapping))
+        .route("/api/admin/keys/cluster", get(wrapping).put(set_wrapping))
+        .route("/api/admin/keys/{kid}", delete(withdraw))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ClusterKey {
+    #[serde(deserialize_with = "read::secret")]
+    key: Zeroizing<String>,
+}
+
+async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
+    let view = app.handle.view();
+    let keys: Vec<Value> = view.token_keys.values().map(|key| render(&view, key)).collect();
+    axum::Json(json!({ "keys": keys })).into_response()
+}
+
+fn render(view: &View, key: &TokenKey) -> Value {
+    let published = &key.published;
+    let (stage, retires) = match published.stage {
+        _ if view.key_is_withdrawn(&published.kid) => ("withdrawn", None),
+        KeyStage::Upcoming => ("upcoming", None),
+        KeyStage::Active => ("active", None),
+        KeyStage::Retiring(until) => ("retiring", Some(until.seconds())),
+    };
+    json!({
+        "kid": &*published.kid,
+        "alg": published.algorithm().name(),
+        "owner": key.owner.to_string(),
+        "stage": stage,
+        "published": published.published.seconds(),
+        "retires": retires,
+    })
+}
+
+async fn rotate(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
+    let ((), receipt) = change(&app, admin, RotateSigningKey, &wait).await?;
+    Ok((StatusCode::ACCEPTED, axum::Json(receipt_json(&receipt))).into_response())
+}
+
+async fn withdraw(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(kid): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, WithdrawSigningKey { kid }, &wait).await
+}
+
+async fn wrapping(State(app): State<Arc<App>>, _: Admin) -> Response {
+    let view = app.handle.view();
+    let sealing = view.wrapping.sealing().map(|key| key.id);
+    let keys: Vec<Value> = view
+        .wrapping_keys()
+        .map(|(id, meta)| {
+            json!({
+                "id": id.to_string(),
+                "created": meta.created.seconds(),
+                "held": view.wrapping.get(id).is_some(),
+                "sealing": sealing == Some(id),
+            })
+        })
+        .collect();
+    axum::Json(json!({ "keys": keys })).into_response()
+}
+
+async fn set_wrapping(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<Wait>,
+    Json(ClusterKey { key }): Json<ClusterKey>,
+) -> Result<Response, ApiError> {
+    let wrong = || ApiError::new(400, "invalid", "key: must be 32 bytes in base64url without padding");
+    let bytes = Zeroizing::new(URL_SAFE_NO_PAD.decode(key.as_bytes()).map_err(|_| wrong())?);
+    let mut secret = Zeroizing::new([0; 32]);
+    if bytes.len() != secret.len() {
+        return Err(wrong());
+    }
+    secret.copy_from_slice(&bytes);
+    done(&app, admin, SetWrappingKey { key: secret }, &wait).await
+}

@@ -1,0 +1,59 @@
+//! The route with which an administrator tests the mail server.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::Admin;
+use crate::http::middleware::read::Json;
+use crate::http::middleware::routing::{Routes, post};
+use crate::http::pages::mails::{About, Recipient};
+use crate::http::{ApiError, App};
+use crate::mail::message::is_address;
+
+/// A test waits this long for the mail server. The command that asks for it waits a little longer, and mails to people have more time.
+const PATIENCE: Duration = Duration::from_secs(8);
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/admin/mail/test", post(test))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TestMailBody {
+    to: String,
+}
+
+/// Sends a test mail while the caller waits, and returns the mail server's reply.
+async fn test(
+    State(app): State<Arc<App>>,
+    _: Admin,
+    Json(body): Json<TestMailBody>,
+) -> Result<axum::Json<Value>, ApiError> {
+    let to = body.to.trim();
+    if !is_address(to) {
+        return Err(ApiError::new(
+            400,
+            "invalid",
+            format!("to: {to:?} is not a valid email address; use an address such as eva@example.org"),
+        ));
+    }
+    if !app.mailer.is_there() {
+        let why = "no mail server is configured on this node: set mail.server and mail.from";
+        return Err(ApiError::new(404, "no_mail_server", why));
+    }
+    let reader = Recipient { user: String::new(), email: to.to_owned() };
+    let sending = app.mailer.try_once(app.compose(reader, "", &About::Test));
+    let failed = |problem: String| ApiError::new(502, "mail_refused", problem);
+    match tokio::time::timeout(PATIENCE, sending).await {
+        Ok(Ok(answer)) => Ok(axum::Json(json!({ "to": to, "answer": answer }))),
+        Ok(Err(unsent)) => Err(failed(unsent.problem)),
+        Err(_) => {
+            let why = format!("the mail server did not respond within {} s: check mail.server", PATIENCE.as_secs());
+            Err(failed(why))
+        }
+    }
+}

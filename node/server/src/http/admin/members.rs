@@ -1,0 +1,157 @@
+//! The members of the cluster: inviting, listing and leaving, and the signed statements about who is a member.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hyper::StatusCode;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use symbolon_core::admin::{Departure, Found, Invite, Leave, TellRoster};
+use symbolon_core::admission::{self, Standing};
+use symbolon_core::ask::Actor;
+use symbolon_core::config::Config;
+use symbolon_core::crdt::NodeId;
+use symbolon_core::state::{Statement, Word};
+
+use super::{Admin, change, done};
+use crate::http::middleware::read::{Json, Params, Wait};
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::peer::join;
+use crate::http::{ApiError, App};
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/admin/members", get(list))
+        .route("/api/admin/members/found", post(found))
+        .route("/api/admin/members/invite", post(invite))
+        .route("/api/admin/members/leave", post(leave))
+        .route("/api/admin/members/statements", post(tell))
+}
+
+/// The first statement signed by a new cluster key. It makes this node a member.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Founding {
+    statement: String,
+}
+
+/// Gives a node without a cluster key its first one. The holder of this key decides who is a member, so only the operator on the machine may set it.
+/// Their command also writes the key into the node's cluster file.
+async fn found(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Json(Founding { statement }): Json<Founding>,
+) -> Result<Response, ApiError> {
+    if admin.0 != Actor::Operator {
+        let why = "the cluster key can only be created on the node's host: run `symbolon node invite` there";
+        return Err(ApiError::new(403, "not_the_operator", why));
+    }
+    let said = URL_SAFE_NO_PAD.decode(statement).ok().and_then(|bytes| Statement::from_bytes(&bytes));
+    let said =
+        said.ok_or_else(|| ApiError::new(400, "invalid", "statement: must be a signed statement in base64url"))?;
+    let told = vec![said.to_bytes()];
+    let (key, _) = change(&app, admin, Found(said), &Wait::default()).await?;
+    let mut is_first = false;
+    let with_key = |config: &Config| {
+        is_first = config.cluster_key.is_none();
+        let cluster_key = config.cluster_key.clone().or(Some((key, told)));
+        Config { cluster_key, ..config.clone() }
+    };
+    app.handle.reconfigure(with_key).await;
+    match is_first {
+        true => Ok(StatusCode::NO_CONTENT.into_response()),
+        false => Err(ApiError::new(409, "exists", "another command has just created the cluster key: try again")),
+    }
+}
+
+/// Makes an invitation: the string with which a new node is started.
+async fn invite(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
+    // The new node may present its invitation to any member, so wait briefly until the others have received it.
+    let (invitation, _) = change(&app, admin, Invite, &wait.or_soon()).await?;
+    Ok((StatusCode::CREATED, axum::Json(json!({ "invitation": join::written(&app, &invitation) }))).into_response())
+}
+
+async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
+    let view = app.handle.view();
+    let roster = &view.roster;
+    let name =
+        |node: NodeId| view.nodes.get(&node).map_or_else(|| node.to_string(), |record| record.name.to_string());
+    let by = |node: NodeId| {
+        let brought = roster.statements().filter(|said| said.word == Word::In && said.subject() == node);
+        let author = |said: &Statement| match roster.key().and_then(|key| said.author(key)) {
+            Some(author) => name(author),
+            None => "cluster key".to_owned(),
+        };
+        brought.map(author).collect::<BTreeSet<_>>()
+    };
+    let own = view.identity.node;
+    let member = |node: NodeId| {
+        json!({
+            "node_id": node.to_string(),
+            "name": name(node),
+            "address": view.nodes.get(&node).map(|record| &*record.address),
+            "self": node == own,
+            "member": roster.is_member(node),
+            "status": membership_status(admission::standing(&view, node)),
+            "standing": admission::standing(&view, node).name(),
+            "listed": admission::is_listed(&view, node, app.now()),
+            "brought_in_by": by(node),
+            "by_cluster_key": roster.is_by_key(node),
+        })
+    };
+    let put_out = view.nodes.keys().copied().filter(|node| admission::standing(&view, *node) == Standing::PutOut);
+    let expelled: Vec<_> = put_out.map(member).collect();
+    axum::Json(json!({
+        "cluster_key": roster.key().map(|key| URL_SAFE_NO_PAD.encode(key)),
+        "members": roster.members().chain(roster.fallen()).map(member).collect::<Vec<_>>(),
+        "left": roster.left().map(member).collect::<Vec<_>>(),
+        "expelled": expelled,
+        "put_out": expelled,
+    }))
+}
+
+/// The value of the JSON field `status`. The older field `standing` has other names for the last two.
+pub(super) fn membership_status(standing: Standing) -> &'static str {
+    match standing {
+        Standing::Member => "member",
+        Standing::Left => "left",
+        Standing::PutOut => "expelled",
+        Standing::Stranger => "unknown",
+    }
+}
+
+async fn leave(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
+    let (leaving, _) = change(&app, admin, Leave, &wait.or_soon()).await?;
+    let ids = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>();
+    Ok(axum::Json(match &leaving {
+        Departure::Left => json!({ "state": "left" }),
+        Departure::Waits(nodes) => json!({ "state": "waits", "resting_on_it": ids(nodes) }),
+        Departure::NeedsKey(nodes) => json!({ "state": "needs_key", "resting_on_it": ids(nodes) }),
+    })
+    .into_response())
+}
+
+/// Signed membership statements in base64url. The signature authenticates each, so the sender does not matter.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Statements {
+    statements: Vec<String>,
+}
+
+async fn tell(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<Wait>,
+    Json(Statements { statements }): Json<Statements>,
+) -> Result<Response, ApiError> {
+    let read = |text: &String| Statement::from_bytes(&URL_SAFE_NO_PAD.decode(text).ok()?);
+    let statements: Option<Vec<Statement>> = statements.iter().map(read).collect();
+    let statements = statements.ok_or_else(|| {
+        ApiError::new(400, "invalid", "statements: must be a list of signed statements in base64url")
+    })?;
+    done(&app, admin, TellRoster(statements), &wait).await
+}

@@ -1,0 +1,195 @@
+//! The routes of administrators. Each needs the session of an administrator, or a request that the operator of the machine signed; a few also admit
+//! helpers. The answer to a change can say which nodes hold it.
+
+mod access;
+mod clients;
+mod groups;
+pub(super) mod issuer_url;
+mod keys;
+mod mail;
+mod members;
+pub(super) mod node_name;
+mod nodes;
+pub(super) mod operator;
+mod plain;
+mod recovery;
+mod sessions;
+pub(super) mod trail;
+pub(super) mod trails;
+mod users;
+
+pub(super) use access::rule_of;
+pub(super) use nodes::Peer;
+pub(super) use recovery::bootstrap_session;
+pub(super) use users::{MadeLink, link_for};
+
+use std::sync::Arc;
+
+use axum::extract::FromRequestParts;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use hyper::http::request::Parts;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
+use symbolon_core::login::{AccountFault, Session};
+
+use super::{ApiError, App};
+use crate::http::admin::operator::Operator;
+use crate::http::login::session::Signed;
+use crate::http::middleware::read::Wait;
+use crate::http::middleware::routing::Routes;
+
+/// The most entries in one page of a list.
+const MAX_PAGE: usize = 1000;
+const DEFAULT_PAGE: usize = 100;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .merge(clients::routes())
+        .merge(access::routes())
+        .merge(plain::routes())
+        .merge(users::routes())
+        .merge(groups::routes())
+        .merge(keys::routes())
+        .merge(nodes::routes())
+        .merge(recovery::routes())
+        .merge(members::routes())
+        .merge(sessions::routes())
+        .merge(mail::routes())
+}
+
+/// The administrator who asks.
+pub(super) struct Admin(Actor);
+
+impl FromRequestParts<Arc<App>> for Admin {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Admin, ApiError> {
+        if parts.extensions.get::<Operator>().is_some() {
+            return Ok(Admin(Actor::Operator));
+        }
+        let Signed(session) = Signed::from_request_parts(parts, app).await?;
+        let admin = Admin::judged(app, &session, parts.uri.path())?;
+        check_recent(app, &session, parts)?;
+        Ok(admin)
+    }
+}
+
+/// An administrator or a helper. Helpers see users, and make the links with which users set their first or a new
+/// password.
+pub(super) struct Helper(Admin);
+
+impl FromRequestParts<Arc<App>> for Helper {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Helper, ApiError> {
+        if parts.extensions.get::<Operator>().is_none() {
+            let Signed(session) = Signed::from_request_parts(parts, app).await?;
+            if app.handle.view().is_helper(&session.user) {
+                check_recent(app, &session, parts)?;
+                return Ok(Helper(Admin::of(&session)));
+            }
+        }
+        Admin::from_request_parts(parts, app).await.map(Helper)
+    }
+}
+
+/// Refuses a change by the cookie of a browser, unless its sign-in is recent. The console demands that for its most powerful
+/// changes, and these routes must be no way around it.
+fn check_recent(app: &App, session: &Session, request: &Parts) -> Result<(), ApiError> {
+    if request.method.is_safe() || !session.in_browser || session.may_empower(&app.handle.view(), app.now()) {
+        return Ok(());
+    }
+    let (user, path) = (Actor::User(session.user.clone()), request.uri.path().to_owned());
+    app.note_refusal(&user, "administer", path, &AccountFault::SignInAgain.to_string());
+    let how = "a browser session can make changes only within 15 minutes of a full sign-in, including any second \
+         factor: sign in again, or use /api/auth/login";
+    Err(ApiError::new(403, "sign_in_again", how))
+}
+
+impl Admin {
+    /// The user of this session, if they are an administrator now.
+    pub(super) fn judged(app: &App, session: &Session, path: &str) -> Result<Admin, ApiError> {
+        let admin = Admin::of(session);
+        if !app.handle.view().is_admin(&session.user) {
+            app.note_refusal(&admin.0, "administer", path.to_owned(), "not an administrator");
+            return Err(ApiError::new(
+                403,
+                "not_an_admin",
+                "this request requires membership in the administrators' group",
+            ));
+        }
+        Ok(admin)
+    }
+
+    /// The user of this session. The caller has checked what they may do.
+    pub(super) fn of(session: &Session) -> Admin {
+        Admin(Actor::User(session.user.clone()))
+    }
+}
+
+/// The query parameters that select one page of a collection.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Pagination {
+    /// Only entries after this id.
+    #[serde(default)]
+    after: String,
+    /// At most this many entries.
+    limit: Option<usize>,
+}
+
+impl Pagination {
+    fn limit(&self) -> usize {
+        self.limit.unwrap_or(DEFAULT_PAGE).min(MAX_PAGE)
+    }
+}
+
+pub(super) async fn change<Q, T>(app: &App, admin: Admin, question: Q, wait: &Wait) -> Result<(T, Receipt), ApiError>
+where
+    Q: Question<Answer = Result<T, Refusal>>,
+{
+    let (actor, subject) = (admin.0.clone(), question.subject());
+    let (answer, receipt) = app.ask(admin.0, question, wait.concern()).await?;
+    if let Err(refusal) = &answer
+        && Q::is_worth_a_line(&answer)
+    {
+        app.note_refusal(&actor, Q::NAME, subject, &refusal.to_string());
+    }
+    Ok((answer?, receipt))
+}
+
+/// Makes a change whose only result is the receipt of which nodes hold it.
+async fn done<Q>(app: &App, admin: Admin, question: Q, wait: &Wait) -> Result<Response, ApiError>
+where
+    Q: Question<Answer = Result<(), Refusal>>,
+{
+    let ((), receipt) = change(app, admin, question, wait).await?;
+    Ok(receipt_alone(&receipt, wait))
+}
+
+fn receipt_alone(receipt: &Receipt, wait: &Wait) -> Response {
+    match wait.wants_receipt() {
+        true => axum::Json(receipt_json(receipt)).into_response(),
+        false => StatusCode::NO_CONTENT.into_response(),
+    }
+}
+
+fn receipt_json(receipt: &Receipt) -> Value {
+    let Receipt { changed, held_by, peers, concern_met } = receipt;
+    let held_by: Vec<String> = held_by.iter().map(ToString::to_string).collect();
+    json!({ "changed": changed, "held_by": held_by, "peers": peers, "concern_met": concern_met })
+}
+
+/// Adds the fields of the JSON object `more` to `into`.
+fn merged(mut into: Value, more: Value) -> Value {
+    if let (Value::Object(into), Value::Object(more)) = (&mut into, more) {
+        into.extend(more);
+    }
+    into
+}
+
+fn not_found(what: &'static str, name: &str) -> ApiError {
+    Refusal::not_found(what, name).into()
+}

@@ -1,0 +1,141 @@
+//! The routes that list known and pinned nodes, and that pin a node by hand.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use symbolon_core::admin::{PeerInfo, PinPeer, Terms};
+use symbolon_core::admission;
+use symbolon_core::crdt::NodeId;
+use symbolon_core::crypto::{ml_kem_from_spki_der, p256_from_spki_der};
+
+use super::members::membership_status;
+use super::recovery::Introducer;
+use super::{Admin, done};
+use crate::http::admin::issuer_url;
+use crate::http::middleware::read::{Json, Params, Wait};
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::peer::gossip;
+use crate::http::{ApiError, App, ops};
+use crate::pki::certificate::SignedCertificateRequest;
+
+/// The status waits this long for the gossip counters of the replica, and leaves them out if they take longer.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/admin/nodes", get(list))
+        .route("/api/admin/status", get(status))
+        .route("/api/admin/nodes/seed", post(seed))
+}
+
+/// A peer as its `/api/gossip/kem-info` describes it, with the address where it was found. Further fields are ignored.
+#[derive(Deserialize)]
+pub(in crate::http) struct Peer {
+    node_id: String,
+    kem_public_key_der: String,
+    gossip_signing_pub_key_der: String,
+    address: String,
+    /// The cluster name that the peer is configured with. Older nodes do not send it.
+    cluster: Option<String>,
+    issuer: Option<String>,
+    /// The fingerprint in its invitation.
+    inviter: Option<String>,
+    /// The peer's request for a TLS certificate.
+    #[serde(default)]
+    pub(in crate::http) certificate: Option<SignedCertificateRequest>,
+    /// The peer accepts only answers that prove the secret of the replica link.
+    #[serde(default)]
+    pub(in crate::http) requires_secret: bool,
+}
+
+impl Peer {
+    /// Decodes the id and the keys.
+    pub(in crate::http) fn info(self) -> Result<PeerInfo, ApiError> {
+        let wrong = |field: &str, problem: &str| ApiError::new(400, "invalid", format!("{field}: {problem}"));
+        let der = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
+        let node = self.node_id.parse().map_err(|e| ApiError::new(400, "invalid", format!("node_id: {e}")))?;
+        let gossip_key = der(&self.gossip_signing_pub_key_der).and_then(|der| p256_from_spki_der(&der));
+        let gossip_key = gossip_key.ok_or_else(|| {
+            wrong("gossip_signing_pub_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of a P-256 key")
+        })?;
+        let kem_key = der(&self.kem_public_key_der).and_then(|der| ml_kem_from_spki_der(&der));
+        let kem_key = kem_key.ok_or_else(|| {
+            wrong("kem_public_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of an ML-KEM-768 key")
+        })?;
+        let inviter = self.inviter.as_deref().map(|text| der(text).and_then(|bytes| bytes.try_into().ok()));
+        let inviter = inviter
+            .map(|bytes| bytes.ok_or_else(|| wrong("inviter", "must be 16 bytes in base64url")))
+            .transpose()?;
+        let terms = Terms { cluster: self.cluster, issuer: self.issuer, inviter };
+        Ok(PeerInfo { node, gossip_key, kem_key: Box::new(kem_key), address: self.address, terms })
+    }
+}
+
+async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
+    let view = app.handle.view();
+    // The incarnation is sent as a string, because it is too large for the numbers of many JSON parsers.
+    let known = view.nodes.values().map(|record| {
+        json!({
+            "node_id": record.node.to_string(),
+            "name": &*record.name,
+            "address": &*record.address,
+            "incarnation": record.incarnation.0.to_string(),
+            "pinned": view.pinned.contains_key(&record.node),
+            "self": record.node == view.identity.node,
+        })
+    });
+    let only_pinned = view.pinned.values().filter(|peer| !view.nodes.contains_key(&peer.node)).map(
+        |peer| json!({ "node_id": peer.node.to_string(), "address": &*peer.address, "pinned": true, "self": false }),
+    );
+    let nodes: Vec<Value> = known.chain(only_pinned).collect();
+    axum::Json(json!({ "nodes": nodes })).into_response()
+}
+
+/// Reports the status of this node, and its view of the other nodes.
+async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
+    // While the store is down, no replica can report. Operators need the status just then, so do not wait for one.
+    let stats = match app.handle.is_down() {
+        true => None,
+        false => tokio::time::timeout(REPORT_TIMEOUT, app.handle.report()).await.ok().flatten(),
+    };
+    let view = app.handle.view();
+    let (own, issuer_node) = (view.identity.node, issuer_url::sole_node(&view));
+    let ids: BTreeSet<NodeId> = view.nodes.keys().chain(view.pinned.keys()).chain([&own]).copied().collect();
+    let nodes: Vec<Value> = ids
+        .into_iter()
+        .filter(|id| admission::is_listed(&view, *id, app.now()))
+        .map(|id| {
+            let (record, pinned) = (view.nodes.get(&id), view.pinned.get(&id));
+            let address = record.map(|record| &*record.address).or_else(|| pinned.map(|peer| &*peer.address));
+            json!({
+                "node_id": id.to_string(),
+                "name": record.map_or_else(|| id.to_string(), |record| record.name.to_string()),
+                "address": address.unwrap_or(&view.config.address),
+                "self": id == own,
+                "owns_issuer": issuer_node == Some(id),
+                "status": membership_status(admission::standing(&view, id)),
+                "standing": admission::standing(&view, id).name(),
+                "ready": (id == own).then(|| ops::readiness(&app)),
+                "peer": stats.as_ref().and_then(|stats| stats.peers.get(&id)).map(gossip::peer),
+            })
+        })
+        .collect();
+    axum::Json(json!({ "now": app.now().0 as f64 / 1e3, "issuer": view.config.issuer, "nodes": nodes }))
+        .into_response()
+}
+
+async fn seed(
+    State(app): State<Arc<App>>,
+    Introducer(admin): Introducer,
+    Params(wait): Params<Wait>,
+    Json(peer): Json<Peer>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, PinPeer(peer.info()?), &wait).await
+}

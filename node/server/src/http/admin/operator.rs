@@ -1,0 +1,97 @@
+//! The operator at the machine itself, who signs each request with the node's identity file. Everybody else needs a session.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use hyper::HeaderMap;
+use hyper::header::AUTHORIZATION;
+use sha2::{Digest, Sha256};
+use symbolon_core::link::Place;
+use symbolon_core::login::operator::{self, OperatorProof, SCHEME, WINDOW_MS};
+use symbolon_core::time::Wall;
+
+use crate::cluster::peer_http::SECRET_HEADER;
+use crate::http::middleware::read::{self, MAX_JSON_BYTES};
+use crate::http::peer::secret;
+use crate::http::{ApiError, App};
+
+/// The most signed requests in the replay cache. While it is full, the operator has to wait.
+const MAX_PROOFS: usize = 10_000;
+
+/// The error of a node that does not know its own record yet. The request had no effect, so commands repeat it.
+pub const JUST_BEGUN: &str = "this node is still starting: try again in a moment";
+
+/// Marks a request of the operator.
+#[derive(Clone, Copy)]
+pub(in crate::http) struct Operator;
+
+/// The latest signed requests, so that none can be replayed.
+#[derive(Default)]
+pub(in crate::http) struct Proofs(Mutex<BTreeSet<OperatorProof>>);
+
+impl Proofs {
+    /// Records a signed request in the replay cache, and refuses a replay.
+    fn take(&self, proof: OperatorProof, now: Wall) -> Result<(), ApiError> {
+        let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        taken.retain(|proof| proof.signed.0 + 2 * WINDOW_MS > now.0);
+        if taken.len() >= MAX_PROOFS {
+            return Err(
+                ApiError::new(503, "busy", "too many operator requests within one minute: try again later").retry()
+            );
+        }
+        match taken.insert(proof) {
+            true => Ok(()),
+            false => Err(ApiError::new(401, "replayed", "this signed request has already been used")),
+        }
+    }
+}
+
+/// Checks the operator's signature, if the request has one. A request without one goes on as it is.
+pub(in crate::http) async fn admit(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+    let header = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+    match header.filter(|header| header.starts_with(SCHEME)).map(str::to_owned) {
+        None => next.run(request).await,
+        Some(header) => match judge(&app, &header, request).await {
+            Ok(request) => next.run(request).await,
+            Err(error) => error.into_response(),
+        },
+    }
+}
+
+/// Where the secret of the replica link is required, the operator has to prove it too. Otherwise a stolen identity file would be enough to let a node
+/// into the cluster.
+fn prove_secret(app: &App, headers: &HeaderMap, place: Place<'_>, body: &[u8]) -> Result<(), ApiError> {
+    let Some(links) = &app.links else { return Ok(()) };
+    let refused = |why: &str| {
+        let message = format!("{why}: this node requires the link secret, so the command must have access to it too");
+        ApiError::new(401, "not_the_operator", message)
+    };
+    let shown = secret::decoded(headers, SECRET_HEADER);
+    let admitted = links.admit(place, shown.as_deref()).map_err(|status| refused(status.name()))?;
+    match admitted.is_none_or(|admitted| Sha256::digest(body)[..] == admitted.digest()) {
+        true => Ok(()),
+        false => Err(refused("the request body does not match its signed digest")),
+    }
+}
+
+async fn judge(app: &App, header: &str, request: Request) -> Result<Request, ApiError> {
+    let (mut parts, body) = request.into_parts();
+    let bytes = read::body(body, MAX_JSON_BYTES).await?;
+    let view = app.handle.view();
+    let node = view.identity.node;
+    let key = view.nodes.get(&node).and_then(|own| app.crypto.ecdsa.verifying_key(&own.gossip_key));
+    let key = key.ok_or_else(|| ApiError::new(503, "unavailable", JUST_BEGUN).retry())?;
+    let target = parts.uri.path_and_query().map_or("", |target| target.as_str());
+    let signed = operator::Request { node: node.0, method: parts.method.as_str(), target, body: &bytes };
+    let now = app.now();
+    let proof =
+        operator::verify(header, &signed, &*key, now).map_err(|why| ApiError::new(401, "not_the_operator", why))?;
+    prove_secret(app, &parts.headers, Place { to: node.0, path: target }, &bytes)?;
+    app.proofs.take(proof, now)?;
+    parts.extensions.insert(Operator);
+    Ok(Request::from_parts(parts, Body::from(bytes)))
+}

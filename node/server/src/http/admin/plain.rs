@@ -1,0 +1,53 @@
+//! Routes of plain collections. They follow from the table of collections; no collection is named here.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use serde_json::{Value, json};
+use symbolon_core::admin::{PutPlain, RemovePlain};
+use symbolon_core::state::{Kind, PlainKind, View};
+
+use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
+use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::routing::{Routes, get};
+use crate::http::{ApiError, App};
+
+pub(super) fn routes() -> Routes {
+    Kind::plain().fold(Routes::new(), |router, (kind, plain)| {
+        let list = move |State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>| async move {
+            list(&app.handle.view(), kind, plain, &page)
+        };
+        let show = move |State(app): State<Arc<App>>, _: Admin, Named(id): Named| async move {
+            let shown = member(&app.handle.view(), kind, plain, &id);
+            shown.map(axum::Json).ok_or_else(|| not_found(plain.noun, &id))
+        };
+        let put = move |State(app): State<Arc<App>>, admin: Admin, Named(id): Named, wait: Params<Wait>, json: Json<Value>| {
+            put(app, admin, PutPlain { kind, id, fields: json.0 }, wait.0)
+        };
+        let remove = move |State(app): State<Arc<App>>, admin: Admin, Named(id): Named, wait: Params<Wait>| async move {
+            done(&app, admin, RemovePlain { kind, id }, &wait.0).await
+        };
+        router
+            .route(&format!("/api/admin/{}", kind.name), get(list))
+            .route(&format!("/api/admin/{}/{{id}}", kind.name), get(show).put(put).patch(put).delete(remove))
+    })
+}
+
+fn list(view: &View, kind: &Kind, plain: &PlainKind, page: &Pagination) -> Response {
+    let ids = view.ids(kind.collection, &page.after).take(page.limit());
+    let members: Vec<Value> = ids.filter_map(|id| member(view, kind, plain, id)).collect();
+    axum::Json(json!({ kind.name: members })).into_response()
+}
+
+/// An entry of a collection with its id; `None` if it does not exist, or if this build cannot read it.
+fn member(view: &View, kind: &Kind, plain: &PlainKind, id: &str) -> Option<Value> {
+    let fields = (plain.render)(view.value(kind.collection, id)?);
+    fields.is_object().then(|| merged(json!({ "id": id }), fields))
+}
+
+async fn put(app: Arc<App>, admin: Admin, question: PutPlain, wait: Wait) -> Result<Response, ApiError> {
+    let id = json!({ "id": question.id });
+    let (fields, receipt) = change(&app, admin, question, &wait).await?;
+    Ok(axum::Json(merged(merged(id, fields), receipt_json(&receipt))).into_response())
+}

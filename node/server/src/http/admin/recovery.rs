@@ -1,0 +1,52 @@
+//! The route that accepts an unconfirmed database, and the authentication of `cluster bootstrap` on a joining node.
+
+use std::sync::Arc;
+
+use axum::extract::{FromRequestParts, State};
+use axum::response::{IntoResponse, Response};
+use hyper::HeaderMap;
+use hyper::http::request::Parts;
+use serde_json::json;
+use symbolon_core::admin::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};
+use symbolon_core::ask::at_once;
+use symbolon_core::login::{OpenSession, Session};
+use symbolon_core::state::Unconfirmed;
+
+use super::{Admin, change, merged, receipt_json};
+use crate::http::login::session::{SameOrigin, cookie_of};
+use crate::http::middleware::read::{Params, Wait};
+use crate::http::middleware::routing::{Routes, post};
+use crate::http::{ApiError, App};
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/admin/database/accept", post(accept))
+}
+
+async fn accept(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
+    let (Review { administrators, providers }, receipt) = change(&app, admin, AcceptDatabase, &wait).await?;
+    let review = json!({ "administrators": administrators, "providers": providers });
+    Ok(axum::Json(merged(review, receipt_json(&receipt))).into_response())
+}
+
+/// The session of an administrator from the users file, if this node is joining and has not imported that file.
+pub(in crate::http) fn bootstrap_session(app: &App, headers: &HeaderMap) -> Option<Session> {
+    let view = app.handle.view();
+    let cookie = cookie_of(app, headers).filter(|_| view.unconfirmed() == Some(Unconfirmed::Joining))?;
+    let session = at_once(&DuringBootstrap(OpenSession { cookie }), &view, app.clock.now(), &app.crypto)?.ok()?;
+    (!session.in_browser && bootstrap_view(&view).is_admin(&session.user)).then_some(session)
+}
+
+/// A caller who may introduce peers to this node: an administrator, or the owner of a [`bootstrap_session`].
+pub(super) struct Introducer(pub(super) Admin);
+
+impl FromRequestParts<Arc<App>> for Introducer {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Introducer, ApiError> {
+        let Some(session) = bootstrap_session(app, &parts.headers) else {
+            return Admin::from_request_parts(parts, app).await.map(Introducer);
+        };
+        SameOrigin::from_request_parts(parts, app).await?;
+        Ok(Introducer(Admin::of(&session)))
+    }
+}

@@ -1,0 +1,122 @@
+//! The sessions of users, and the apps that have access to their accounts. Administrators list them, and end one, all of a user, or all in the
+//! cluster.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use serde_json::{Value, json};
+use symbolon_core::admin::{EndEverything, EndListedSession, EndSession, EndSessions};
+use symbolon_core::oauth::TakeBack;
+use symbolon_core::state::{ListedApp, ListedSession};
+
+use super::users::meant;
+use super::{Admin, change, done, merged, not_found, receipt_alone, receipt_json};
+use crate::http::login::browsers;
+use crate::http::login::session::session_id;
+use crate::http::middleware::read::{Named, Params, Wait};
+use crate::http::middleware::routing::{Routes, delete, get};
+use crate::http::{ApiError, App};
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/admin/sessions", delete(end_everything))
+        .route("/api/admin/sessions/{sid}", delete(end_one))
+        .route("/api/admin/users/{user}/sessions", get(list).delete(end_all))
+        .route("/api/admin/users/{user}/sessions/{sid}", delete(end_listed))
+        .route("/api/admin/users/{user}/apps/{client}", delete(remove_access))
+}
+
+async fn list(State(app): State<Arc<App>>, _: Admin, Named(user): Named) -> Result<Response, ApiError> {
+    let (user, view, now) = (meant(&app, user), app.handle.view(), app.now());
+    view.user(&user).ok_or_else(|| not_found("user", &user))?;
+    let sessions: Vec<Value> = view.sessions_of(&user, now).iter().map(session_json).collect();
+    let apps: Vec<Value> = view.apps_of(&user, now).iter().map(app_json).collect();
+    Ok(axum::Json(json!({ "sessions": sessions, "apps": apps })).into_response())
+}
+
+fn session_json(session: &ListedSession) -> Value {
+    let (browser, system) = browsers::names(session.browser);
+    json!({
+        "id": session.id(),
+        "browser": browser,
+        "system": system,
+        "address": session.address,
+        "since": session.since.seconds(),
+        "expires": session.expires.seconds(),
+    })
+}
+
+fn app_json(app: &ListedApp) -> Value {
+    let ListedApp { client, name, since, scopes, is_device, stays_connected, .. } = app;
+    json!({
+        "client_id": client,
+        "client_name": name,
+        "since": since.seconds(),
+        "scopes": scopes,
+        "device": is_device,
+        "stays_connected": stays_connected,
+    })
+}
+
+async fn end_everything(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let (administrators, receipt) = change(&app, admin, EndEverything, &wait.or_soon()).await?;
+    let answer = merged(json!({ "administrators": administrators }), receipt_json(&receipt));
+    Ok(axum::Json(answer).into_response())
+}
+
+async fn end_one(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(sid): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let sid = id_in(&sid)?;
+    let response = done(&app, admin, EndSession { sid, expires: None }, &wait).await?;
+    app.tell_apps(sid);
+    Ok(response)
+}
+
+async fn end_listed(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named((user, sid)): Named<(String, String)>,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let sid = id_in(&sid)?;
+    let response = done(&app, admin, EndListedSession { user: meant(&app, user), sid }, &wait.or_soon()).await?;
+    app.tell_apps(sid);
+    Ok(response)
+}
+
+fn id_in(path: &str) -> Result<[u8; 16], ApiError> {
+    session_id(path).ok_or_else(|| ApiError::new(400, "invalid", "a session ID must be 32 hexadecimal digits"))
+}
+
+async fn end_all(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(user): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let user = meant(&app, user);
+    let response = done(&app, admin, EndSessions { user: user.clone() }, &wait.or_soon()).await?;
+    app.tell_all_apps(&user);
+    Ok(response)
+}
+
+async fn remove_access(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named((user, client)): Named<(String, String)>,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let (user, wait) = (meant(&app, user), wait.or_soon());
+    app.handle.view().user(&user).ok_or_else(|| not_found("user", &user))?;
+    let ((), receipt) = app.ask(admin.0, TakeBack { user, client }, wait.concern()).await?;
+    Ok(receipt_alone(&receipt, &wait))
+}

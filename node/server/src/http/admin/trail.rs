@@ -1,0 +1,255 @@
+//! The audit trail as administrators see it, and its lines about events that change no state: log-ins and refusals.
+
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use symbolon_core::ask::{Actor, Question, Receipt, Unavailable};
+use symbolon_core::login::{Session, client_in_trail};
+use symbolon_core::oauth::{Authorization, Authorize};
+use symbolon_core::time::Tick;
+use symbolon_core::wire::audit::AuditEntry;
+
+use super::trails::{self, TrailRequest};
+use crate::http::admin::Admin;
+use crate::http::middleware::limit::{LimitKey, Limiter};
+use crate::http::middleware::read::Params;
+use crate::http::middleware::routing::{Routes, get};
+use crate::http::{ApiError, App};
+use crate::i18n::{Messages, message_record};
+use crate::runtime::ports::Past;
+
+/// Lines about refusals in one burst, and the milliseconds after which there is room for one more.
+const REFUSALS: (u64, u64) = (100, 100);
+/// The burst and refill time for lines about refused authorization requests. These also go to the log: 30 MB a day at
+/// most.
+const REQUESTS: (u64, u64) = (50, 1000);
+/// A client whose ID tokens lack groups gets a line in the log no more often than this.
+const HOUR_MS: u64 = 3_600_000;
+/// The most lines in one answer.
+pub(in crate::http) const MAX_LINES: usize = 1000;
+
+/// The key in an entry's `details` for the message ID and arguments of its refusal.
+pub(in crate::http) const MESSAGE_DETAIL: &str = "message";
+
+/// The error codes of OAuth and its extensions. In the audit trail, a code precedes its description.
+const ERRORS: [&str; 21] = [
+    "access_denied",
+    "expired_token",
+    "invalid_authorization_details",
+    "invalid_client",
+    "invalid_client_metadata",
+    "invalid_dpop_proof",
+    "invalid_grant",
+    "invalid_redirect_uri",
+    "invalid_request",
+    "invalid_request_object",
+    "invalid_scope",
+    "invalid_session",
+    "invalid_target",
+    "invalid_token",
+    "request_uri_not_supported",
+    "slow_down",
+    "temporarily_unavailable",
+    "unauthorized_client",
+    "unsupported_grant_type",
+    "unsupported_response_type",
+    "use_dpop_nonce",
+];
+
+/// Splits the reason for a refusal into its OAuth error code, which may be empty, and its description.
+pub(in crate::http) fn split_error_code(refused: &str) -> (&str, &str) {
+    refused.split_once(": ").filter(|(code, why)| ERRORS.contains(code) && !why.is_empty()).unwrap_or(("", refused))
+}
+
+/// The reason for a refusal as this version words it. An older version may have recorded it.
+pub(in crate::http) fn in_current_wording(refused: &str) -> String {
+    let (_, why) = split_error_code(refused);
+    format!("{}{}", &refused[..refused.len() - why.len()], Messages::default().say(why))
+}
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new().route("/api/admin/audit", get(list))
+}
+
+/// Limits the audit and log lines that any caller can cause.
+pub(in crate::http) struct RefusalLimits {
+    answers: Bucket,
+    requests: Bucket,
+    /// Clients whose ID tokens lack groups.
+    lack_groups: Limiter<String>,
+}
+
+/// Limits one kind of lines.
+#[derive(Default)]
+struct Bucket {
+    /// The lines in one burst, and the milliseconds after which there is room for one more.
+    size: (u64, u64),
+    /// When the bucket would be full again, and how many lines were left out since the last one.
+    state: Mutex<(u64, u64)>,
+}
+
+impl RefusalLimits {
+    pub(in crate::http) fn new(key: LimitKey) -> RefusalLimits {
+        let [answers, requests] = [REFUSALS, REQUESTS].map(|size| Bucket { size, ..Bucket::default() });
+        RefusalLimits { answers, requests, lack_groups: Limiter::new(1, key) }
+    }
+}
+
+impl Bucket {
+    /// Admits a line if the limit allows, and returns how many lines were dropped since the last one.
+    fn admit(&self, now: Tick) -> Option<u64> {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let (burst, refill_ms) = self.size;
+        let next = state.0.max(now.0) + refill_ms;
+        if next > now.0 + burst * refill_ms {
+            state.1 += 1;
+            return None;
+        }
+        state.0 = next;
+        Some(std::mem::take(&mut state.1))
+    }
+}
+
+impl App {
+    /// Writes a line about an action that changes no state.
+    pub(in crate::http) fn note(&self, actor: &Actor, action: &'static str, subject: String) {
+        let line = AuditEntry { actor: actor.to_string(), action: action.into(), subject, ..AuditEntry::default() };
+        self.handle.note(&line, self.now());
+    }
+
+    /// Writes a line about somebody who signed in.
+    pub(in crate::http) fn note_sign_in(&self, actor: &Actor, how: &'static str, session: &Session) {
+        let (actor, subject) = (actor.to_string(), session.user.clone());
+        let session = Some(format!("{:032x}", u128::from_be_bytes(session.sid)));
+        self.handle
+            .note(&AuditEntry { actor, action: how.into(), subject, session, ..AuditEntry::default() }, self.now());
+    }
+
+    /// Logs that the groups of a user did not fit into an ID token for this client. The client finds them at userinfo alone.
+    pub(in crate::http) fn say_that_groups_are_missing(&self, client: &str) {
+        if self.refusals.lack_groups.allows(client.to_owned(), HOUR_MS, self.clock.now().tick) {
+            let advice = "list the groups that the app needs in its token_groups setting";
+            tracing::warn!(
+                client,
+                advice,
+                "the user has too many groups for an ID token; they are available from the userinfo endpoint"
+            );
+        }
+    }
+
+    /// Writes a line about a refusal, unless there were too many.
+    pub(in crate::http) fn note_refusal(&self, actor: &Actor, action: &'static str, subject: String, why: &str) {
+        if let Some(left_out) = self.refusals.answers.admit(self.clock.now().tick) {
+            self.write_refusal(left_out, actor, action, subject, why);
+        }
+    }
+
+    fn write_refusal(&self, left_out: u64, actor: &Actor, action: &'static str, subject: String, why: &str) {
+        if left_out > 0 {
+            let line = AuditEntry {
+                action: "refusals".into(),
+                subject: format!("{left_out} more"),
+                ..AuditEntry::default()
+            };
+            self.handle.note(&line, self.now());
+        }
+        let (actor, refused) = (actor.to_string(), Some(why.to_owned()));
+        let message = message_record(split_error_code(why).1);
+        let details = message.into_iter().map(|message| (MESSAGE_DETAIL.to_owned(), message)).collect();
+        self.handle.note(
+            &AuditEntry { actor, action: action.into(), subject, refused, details, ..AuditEntry::default() },
+            self.now(),
+        );
+    }
+
+    /// Answers an authorization request. One that is refused leaves a line in the log, too: apps show people little of the reason.
+    pub(in crate::http) async fn authorize(
+        &self,
+        address: IpAddr,
+        question: Authorize,
+    ) -> Result<(Authorization, Receipt), Unavailable> {
+        let (actor, client) = (Actor::Anonymous(address.to_string()), question.subject());
+        let answered = self.ask(actor.clone(), question, None).await?;
+        if let Authorization::Barred(turned) = &answered.0 {
+            let person = Actor::User(turned.user.clone());
+            self.note_refusal(&person, Authorize::NAME, client.clone(), turned.why.name());
+        }
+        if let Some(why) = answered.0.refusal()
+            && let Some(left_out) = self.refusals.requests.admit(self.clock.now().tick)
+        {
+            let (sent, client) = (&client, client_in_trail(&self.handle.view(), &client));
+            let why = match why.split_once(": ").filter(|_| client != *sent) {
+                // The details of this refusal repeat the unknown ID.
+                Some((problem, _)) => format!("{problem}: {client:?}"),
+                None => why,
+            };
+            tracing::warn!(client, why, left_out, "rejected an authorization request");
+            self.write_refusal(left_out, &actor, Authorize::NAME, client, &why);
+        }
+        Ok(answered)
+    }
+}
+
+/// Which lines are wanted, the latest first.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Query {
+    /// Only lines before this number.
+    before: Option<i64>,
+    /// Only lines since this time, in seconds since 1970.
+    #[serde(default)]
+    since: i64,
+    /// Only lines of this actor.
+    actor: Option<String>,
+    /// Only lines whose subject holds this text.
+    subject: Option<String>,
+    limit: Option<usize>,
+    /// `all` for the lines of all nodes, each once; or the name or id of one.
+    nodes: Option<String>,
+}
+
+async fn list(State(app): State<Arc<App>>, _: Admin, Params(query): Params<Query>) -> Result<Response, ApiError> {
+    let Query { before, since, actor, subject, limit, nodes } = query;
+    let limit = limit.unwrap_or(MAX_LINES / 10).min(MAX_LINES);
+    let since_ms = since.saturating_mul(1000);
+    let Some(nodes) = nodes else {
+        let past = Past { before, since_ms, actor, subject, limit, ..Past::default() };
+        let lines = app.lines(past).await.map_err(|problem| ApiError::new(503, "unavailable", problem))?;
+        return Ok(axum::Json(json!({ "lines": lines })).into_response());
+    };
+    if before.is_some() {
+        let why =
+            "before: cannot be combined with `nodes`, because each node numbers its audit log entries separately";
+        return Err(ApiError::new(400, "invalid", why));
+    }
+    let wanted = TrailRequest { since_ms, actor, subject, limit, ..TrailRequest::default() };
+    let trails = match nodes.as_str() {
+        "all" => trails::all(&app, wanted).await,
+        name => {
+            let none = || ApiError::new(404, "not_found", format!("node {name:?} does not exist"));
+            trails::one(&app, name, wanted).await.ok_or_else(none)?
+        }
+    };
+    Ok(axum::Json(json!({ "lines": trails.lines, "silent": trails.silent })).into_response())
+}
+
+impl App {
+    /// Lines of this node, the latest first, or why they cannot be read.
+    pub(in crate::http) async fn lines(&self, past: Past) -> Result<Vec<Value>, String> {
+        self.handle.noted().await;
+        let storage = self.storage.clone();
+        let read = self.blocking_pool.compute(move || storage.past(&past)).await.ok_or_else(|| "panic".to_owned());
+        let lines = read.and_then(|lines| lines.map_err(|problem| problem.to_string()));
+        let rendered = |(id, at_ms, line): (i64, i64, Vec<u8>)| {
+            let mut line = serde_json::from_slice(&line).unwrap_or(Value::Null);
+            (line["id"], line["at_ms"]) = (json!(id), json!(at_ms));
+            line
+        };
+        let lines = lines.map_err(|problem| format!("cannot read the audit log: {problem}"))?;
+        Ok(lines.into_iter().map(rendered).collect())
+    }
+}

@@ -1,0 +1,315 @@
+//! Users: their profiles, passwords, status and memberships.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::extract::{FromRequestParts, State};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use hyper::http::request::Parts;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+use symbolon_core::admin::{AddUser, DeleteUser, EditUser, Password, ResetFactors, SetDisabled, SetMembership};
+use symbolon_core::ask::{Actor, Question, Refusal};
+use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink};
+use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::state::name::new_login_name;
+use symbolon_core::state::{Profile, View};
+use symbolon_core::time::Wall;
+use zeroize::Zeroizing;
+
+use super::{Admin, Helper, Pagination, change, done, merged, not_found, receipt_json};
+use crate::crypto::password::{MAX_PASSWORD_BYTES, check_form};
+use crate::http::middleware::error::no_store;
+use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::routing::{Routes, delete, get, post, put};
+use crate::http::{ApiError, App};
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/admin/users", get(list).post(add))
+        .route("/api/admin/users/{name}", get(show).put(edit).patch(edit).delete(remove))
+        .route("/api/admin/users/{name}/disabled", put(disable).delete(enable))
+        .route("/api/admin/users/{name}/factors", delete(reset_factors))
+        .route("/api/admin/users/{name}/groups/{group}", put(join).delete(leave))
+        .route("/api/admin/users/{name}/invitation", post(invite))
+        .route("/api/admin/users/{name}/reset", post(reset))
+}
+
+/// A user as callers send one: the fields of the profile, and others that are not part of it.
+#[derive(Deserialize)]
+struct UserBody {
+    #[serde(default)]
+    groups: BTreeSet<String>,
+    password: Option<Zeroizing<String>>,
+    password_hash: Option<String>,
+    /// The login name.
+    username: Option<String>,
+    #[serde(flatten)]
+    profile: Map<String, Value>,
+}
+
+impl UserBody {
+    fn password(&self) -> Result<Option<Password>, ApiError> {
+        let invalid = |problem: String| Err(ApiError::new(400, "invalid", problem));
+        match (&self.password, &self.password_hash) {
+            (Some(_), Some(_)) => invalid("password: set either password or password_hash, not both".to_owned()),
+            (Some(password), None) if password.is_empty() || password.len() > MAX_PASSWORD_BYTES => {
+                invalid(format!("password: must be 1 to {MAX_PASSWORD_BYTES} bytes long"))
+            }
+            (Some(password), None) => Ok(Some(Password::Plain(password.clone()))),
+            (None, Some(hash)) => match check_form(hash) {
+                Ok(()) => Ok(Some(Password::Hash(hash.clone()))),
+                Err(problem) => invalid(format!("password_hash: {problem}")),
+            },
+            (None, None) => Ok(None),
+        }
+    }
+
+    fn profile(self) -> Value {
+        Value::Object(self.profile)
+    }
+}
+
+/// Everything that administrators see of a user.
+fn render(view: &View, name: &str) -> Option<Value> {
+    let user = view.user(name)?;
+    let groups: Vec<&str> = view.groups_of(name).collect();
+    let own = json!({
+        "username": name,
+        "sub": user.sub.to_string(),
+        "disabled": user.is_disabled,
+        "has_password": view.credential(name).is_some_and(|credential| !credential.is_in_directory()),
+        "has_second_factor": view.has_second_factor(name),
+        "passkeys": view.passkeys(name).len(),
+        "groups": groups,
+    });
+    Some(merged(own, serde_json::to_value(user.profile).unwrap_or_default()))
+}
+
+/// The login name of the user whom a path names, found as at sign-in: by any spelling, or by a verified e-mail address. A name that nobody has stays
+/// as it is.
+pub(super) fn meant(app: &App, typed: String) -> String {
+    app.handle.view().find_user(&typed).map_or(typed, |name| name.to_string())
+}
+
+async fn list(State(app): State<Arc<App>>, _: Helper, Params(page): Params<Pagination>) -> Response {
+    let view = app.handle.view();
+    let names = view.all::<Profile>(&page.after).map(|(name, _)| name);
+    let users: Vec<Value> = names.filter_map(|name| render(&view, name)).take(page.limit()).collect();
+    axum::Json(json!({ "users": users })).into_response()
+}
+
+async fn show(State(app): State<Arc<App>>, _: Helper, Named(name): Named) -> Result<Response, ApiError> {
+    let name = meant(&app, name);
+    let user = render(&app.handle.view(), &name).ok_or_else(|| not_found("user", &name))?;
+    Ok(axum::Json(user).into_response())
+}
+
+async fn add(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<Wait>,
+    Json(body): Json<UserBody>,
+) -> Result<Response, ApiError> {
+    let missing = || ApiError::new(400, "invalid", "username: a username is required");
+    let typed = body.username.clone().ok_or_else(missing)?;
+    let (groups, password) = (body.groups.clone(), body.password()?);
+    let question = AddUser { name: typed.clone(), groups, password, profile: body.profile() };
+    let (sub, receipt) = change(&app, admin, question, &wait).await?;
+    let user = json!({ "username": new_login_name(&typed).unwrap_or(typed), "sub": sub.to_string() });
+    Ok((StatusCode::CREATED, axum::Json(merged(user, receipt_json(&receipt)))).into_response())
+}
+
+async fn edit(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(name): Named,
+    Params(wait): Params<Wait>,
+    Json(body): Json<UserBody>,
+) -> Result<Response, ApiError> {
+    let id = meant(&app, name.clone());
+    if body.username.as_ref().is_some_and(|other| *other != name && *other != id) || !body.groups.is_empty() {
+        let right = "the username cannot be changed; to change group memberships, use \
+             /api/admin/users/{name}/groups/{group}";
+        return Err(ApiError::new(400, "invalid", right));
+    }
+    let question = EditUser { name: id, password: body.password()?, profile: body.profile() };
+    done(&app, admin, question, &wait.or_soon()).await
+}
+
+async fn remove(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(name): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let name = meant(&app, name);
+    take_away(&app, admin, DeleteUser { name: name.clone() }, &name, &wait.or_soon()).await
+}
+
+async fn disable(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(name): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let name = meant(&app, name);
+    take_away(&app, admin, SetDisabled { name: name.clone(), disabled: true }, &name, &wait.or_soon()).await
+}
+
+async fn enable(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(name): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, SetDisabled { name: meant(&app, name), disabled: false }, &wait).await
+}
+
+/// A caller who may reset a user's second factors: an administrator, and never the help desk.
+struct ResetsFactors(Admin);
+
+impl FromRequestParts<Arc<App>> for ResetsFactors {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<ResetsFactors, ApiError> {
+        if mutants::on(Mutant::HelpDeskResetsFactors) {
+            return Helper::from_request_parts(parts, app).await.map(|Helper(admin)| ResetsFactors(admin));
+        }
+        Admin::from_request_parts(parts, app).await.map(ResetsFactors)
+    }
+}
+
+async fn reset_factors(
+    State(app): State<Arc<App>>,
+    ResetsFactors(admin): ResetsFactors,
+    Named(name): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, ResetFactors { name: meant(&app, name) }, &wait.or_soon()).await
+}
+
+/// Whether the person gets their link by mail, too.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ByMail {
+    mail: Option<bool>,
+}
+
+async fn invite(
+    State(app): State<Arc<App>>,
+    Helper(admin): Helper,
+    Named(name): Named,
+    Params(by_mail): Params<ByMail>,
+) -> Result<Response, ApiError> {
+    make_link(&app, admin, &name, LinkPurpose::Invitation, &by_mail).await
+}
+
+async fn reset(
+    State(app): State<Arc<App>>,
+    Helper(admin): Helper,
+    Named(name): Named,
+    Params(by_mail): Params<ByMail>,
+) -> Result<Response, ApiError> {
+    make_link(&app, admin, &name, LinkPurpose::Reset, &by_mail).await
+}
+
+async fn make_link(
+    app: &App,
+    admin: Admin,
+    name: &str,
+    purpose: LinkPurpose,
+    by_mail: &ByMail,
+) -> Result<Response, ApiError> {
+    let user = meant(app, name.to_owned());
+    let MadeLink { address, expires, mailed_to } =
+        link_for(app, admin, &user, purpose, by_mail.mail != Some(false)).await?;
+    let told =
+        json!({ "username": user, "link": address.as_deref(), "expires": expires.seconds(), "mailed_to": mailed_to });
+    let mut response = (StatusCode::CREATED, axum::Json(told)).into_response();
+    no_store(response.headers_mut());
+    Ok(response)
+}
+
+/// A new link, as its maker gets it.
+pub(in crate::http) struct MadeLink {
+    /// `None` if the maker may not see the link.
+    pub(in crate::http) address: Option<Zeroizing<String>>,
+    pub(in crate::http) expires: Wall,
+    pub(in crate::http) mailed_to: Option<String>,
+}
+
+/// Makes a link with which a user sets a password. Whoever sees it can sign in as that user, so helpers see it only if it cannot go by mail.
+/// A new link changes no state, so its line in the audit trail is written here.
+pub(in crate::http) async fn link_for(
+    app: &App,
+    admin: Admin,
+    user: &str,
+    purpose: LinkPurpose,
+    by_mail: bool,
+) -> Result<MadeLink, ApiError> {
+    let actor = admin.0.clone();
+    let question = || MakeLink { user: user.to_owned(), purpose, maker: actor.clone() };
+    let subject = question().subject();
+    let (link, _) = change(app, admin, question(), &Wait::default()).await?;
+    let link = link.ok_or(LoginFault::NotReady)?;
+    let is_helper = matches!(&actor, Actor::User(maker) if !app.handle.view().is_admin(maker));
+    let mailed_to = match app.address_for_links(user) {
+        Some(email) if is_helper => {
+            let sent = app.mail_link_of_helper(question(), &email).await;
+            sent.inspect_err(|error| app.note_refusal(&actor, MakeLink::NAME, subject.clone(), &error.message))?;
+            Some(email)
+        }
+        // An administrator sees the link in any case, and can hand it over if the mail is not sent.
+        Some(email) if by_mail => app.mail_link(question(), &email).await.ok().map(|()| email),
+        Some(_) | None => None,
+    };
+    app.note(&actor, MakeLink::NAME, subject);
+    let address = Some(link.address).filter(|_| !is_helper || mailed_to.is_none());
+    Ok(MadeLink { address, expires: link.expires, mailed_to })
+}
+
+async fn join(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named((user, group)): Named<(String, String)>,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, SetMembership { user: meant(&app, user), group, belongs: true }, &wait).await
+}
+
+async fn leave(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named((user, group)): Named<(String, String)>,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let user = meant(&app, user);
+    let question = SetMembership { user: user.clone(), group, belongs: false };
+    take_away(&app, admin, question, &user, &wait.or_soon()).await
+}
+
+/// Asks for a change that takes something away from a user. The answer warns if they were the last administrator.
+async fn take_away<Q>(app: &App, admin: Admin, question: Q, user: &str, wait: &Wait) -> Result<Response, ApiError>
+where
+    Q: Question<Answer = Result<(), Refusal>>,
+{
+    let administers =
+        |view: &View, name: &str| view.is_admin(name) && view.user(name).is_some_and(|user| !user.is_disabled);
+    let was_admin = administers(&app.handle.view(), user);
+    let ((), receipt) = change(app, admin, question, wait).await?;
+    if !wait.wants_receipt() {
+        return Ok(StatusCode::NO_CONTENT.into_response());
+    }
+    let (mut answer, view) = (receipt_json(&receipt), app.handle.view());
+    // The search reads all users, so it runs only if the changed user was an administrator.
+    if was_admin && !view.all::<Profile>("").any(|(name, _)| administers(&view, name)) {
+        answer["warning"] = json!(format!(
+            "no administrator account remains. Commands on a node's host still work; to create an administrator, run: \
+             symbolon user add NAME --group {}",
+            view.config.admin_group
+        ));
+    }
+    Ok(axum::Json(answer).into_response())
+}

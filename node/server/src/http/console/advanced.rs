@@ -1,0 +1,267 @@
+//! The page for rarely needed settings: the scopes that apps may ask for, and the keys that sign tokens.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{Path, RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use serde_json::json;
+use symbolon_core::admin::{PutPlain, RemovePlain, RotateSigningKey, WithdrawSigningKey};
+use symbolon_core::crypto::JwsAlgorithm;
+use symbolon_core::state::{Client, KeyStage, Kind, Member, Scope, TokenKey, View};
+use symbolon_core::time::Wall;
+
+use super::frame::{Frame, Here};
+use super::{Console, parameter};
+use crate::http::ApiError;
+use crate::http::admin::node_name::name_or_id;
+use crate::http::login::people::{again, render, stop};
+use crate::http::middleware::read::{self, Wait};
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::i18n::Words;
+
+const PAGE: &str = "/ui/advanced";
+/// Scopes on one page.
+const SCOPES: usize = 100;
+/// How many characters of a key id are shown to distinguish it from others.
+const SHORT: usize = 8;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route(PAGE, get(show))
+        .route("/ui/advanced/scopes", post(define))
+        .route("/ui/advanced/scopes/{id}/delete", get(ask_to_delete).post(delete))
+        .route("/ui/advanced/keys/replace", post(replace))
+        .route("/ui/advanced/keys/{kid}/withdraw", get(ask_to_withdraw).post(withdraw))
+}
+
+#[derive(Template)]
+#[template(path = "console/advanced.html")]
+struct AdvancedPage<'a> {
+    frame: Frame,
+    issuer: &'a str,
+    scopes: Vec<Defined<'a>>,
+    next: Option<&'a str>,
+    /// The submitted values of the scope form, and their error.
+    scope: String,
+    description: String,
+    problem: String,
+    keys: Vec<SigningKeyRow>,
+    /// The time range that the chart of key lifetimes covers.
+    from: Wall,
+    to: Wall,
+}
+
+struct Defined<'a> {
+    name: &'a str,
+    description: &'a str,
+    /// The number of apps that may ask for the scope.
+    apps: usize,
+}
+
+struct SigningKeyRow {
+    kid: Arc<str>,
+    node: String,
+    is_own: bool,
+    algorithm: &'static str,
+    stage: Stage,
+    /// When the key stops signing, or stops verifying.
+    until: Option<Wall>,
+    life: Vec<KeyPhase>,
+    /// Where now is.
+    now: String,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Upcoming,
+    Active,
+    Retiring,
+    Withdrawn,
+}
+
+/// One phase of a key's lifetime, in per cent of the chart's width.
+struct KeyPhase {
+    class: &'static str,
+    from: String,
+    width: String,
+}
+
+/// The page that asks for confirmation before an irreversible action.
+#[derive(Template)]
+#[template(path = "console/advanced-confirm.html")]
+struct ConfirmPage {
+    frame: Frame,
+    headline: String,
+    leads: Vec<String>,
+    action: String,
+    button: String,
+}
+
+async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
+    let query = query.unwrap_or_default();
+    let view = console.view();
+    render(&page(&console, &view, &query))
+}
+
+fn page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPage<'a> {
+    let after = parameter(query, "after").unwrap_or_default();
+    let mut apps: BTreeMap<&str, usize> = BTreeMap::new();
+    for scope in view.all::<Client>("").flat_map(|(_, client)| &client.scopes) {
+        *apps.entry(scope).or_default() += 1;
+    }
+    let apps = |name: &str| apps.get(name).copied().unwrap_or_default();
+    let mut scopes: Vec<Defined<'_>> = view
+        .all::<Scope>(&after)
+        .take(SCOPES + 1)
+        .map(|(name, scope)| Defined { name, description: &scope.description, apps: apps(name) })
+        .collect();
+    let has_more = scopes.len() > SCOPES;
+    scopes.truncate(SCOPES);
+    let next = scopes.last().map(|last| last.name).filter(|_| has_more);
+    // The query string may name a scope that somebody wants to change.
+    let scope = parameter(query, "scope").unwrap_or_default();
+    let description = view.get::<Scope>(&scope).map(|known| known.description.clone()).unwrap_or_default();
+    let (now, lifetime) = (console.app.now(), view.config.tokens.key_lifetime);
+    let (from, to) = (now.before(lifetime / 3), now.after(lifetime + lifetime / 10));
+    let mut keys: Vec<SigningKeyRow> =
+        view.token_keys.values().map(|key| render_key(view, key, from, now, to)).collect();
+    keys.sort_by(|one, other| (&one.node, &one.until).cmp(&(&other.node, &other.until)));
+    let frame = console.frame(Here::Advanced, query);
+    let issuer = &view.config.issuer;
+    AdvancedPage { frame, issuer, scopes, next, scope, description, problem: String::new(), keys, from, to }
+}
+
+fn render_key(view: &View, key: &TokenKey, from: Wall, now: Wall, to: Wall) -> SigningKeyRow {
+    let published = &key.published;
+    let ends = published.published.after(view.config.tokens.key_lifetime);
+    let (stage, until) = match published.stage {
+        _ if view.key_is_withdrawn(&published.kid) => (Stage::Withdrawn, None),
+        KeyStage::Upcoming => (Stage::Upcoming, None),
+        KeyStage::Active => (Stage::Active, Some(ends)),
+        KeyStage::Retiring(until) => (Stage::Retiring, Some(until)),
+    };
+    let place =
+        |at: Wall| 100.0 * at.0.clamp(from.0, to.0).saturating_sub(from.0) as f64 / (to.0 - from.0).max(1) as f64;
+    let part = |class, begins: Wall, ends: Wall| KeyPhase {
+        class,
+        from: format!("{:.2}", place(begins)),
+        width: format!("{:.2}", place(ends) - place(begins)),
+    };
+    let life = match stage {
+        Stage::Active => vec![part("signs", published.published, now), part("plan", now, ends.max(now))],
+        Stage::Upcoming => vec![part("plan", now, ends.max(now))],
+        Stage::Retiring => vec![part("tail", published.published, until.unwrap_or(now))],
+        Stage::Withdrawn => Vec::new(),
+    };
+    SigningKeyRow {
+        kid: published.kid.clone(),
+        node: name_or_id(view, key.owner).to_string(),
+        is_own: key.owner == view.identity.node,
+        algorithm: published.algorithm().name(),
+        stage,
+        until,
+        life,
+        now: format!("{:.2}", place(now)),
+    }
+}
+
+impl SigningKeyRow {
+    fn short(&self) -> &str {
+        self.kid.get(..SHORT).unwrap_or(&self.kid)
+    }
+
+    fn is_replaceable(&self) -> bool {
+        self.is_own && self.stage == Stage::Active && self.algorithm == JwsAlgorithm::Es256.name()
+    }
+
+    /// The style and the label of the badge for the key's stage.
+    fn badge<'a>(&self, frame: &'a Frame) -> (&'static str, Words<'a>) {
+        let text = &frame.text.advanced;
+        match self.stage {
+            Stage::Upcoming => ("off", text.upcoming()),
+            Stage::Active => ("ok", text.active()),
+            Stage::Retiring => ("warn", text.retiring()),
+            Stage::Withdrawn => ("bad", text.withdrawn()),
+        }
+    }
+}
+
+/// Creates a scope, or edits an existing one.
+async fn define(console: Console, request: Request) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let field = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
+    let (scope, description) = (field("scope"), field("description"));
+    let fields = json!({ "description": description });
+    let question = PutPlain { kind: scopes()?, id: scope.clone(), fields };
+    Ok(match console.change(question, &Wait::chosen(form.get("wait"))).await {
+        Ok((_, receipt)) => console.done(PAGE, "saved", &receipt),
+        Err(error) => {
+            let view = console.view();
+            again(&AdvancedPage { scope, description, problem: error.message, ..page(&console, &view, "") })
+                .into_response()
+        }
+    })
+}
+
+/// The entry for scopes in the table of collections.
+fn scopes() -> Result<&'static Kind, ApiError> {
+    let found = Kind::plain().find(|(kind, _)| kind.collection == Scope::COLLECTION);
+    found.map(|(kind, _)| kind).ok_or_else(|| ApiError::new(500, "internal", "the scope collection is not available"))
+}
+
+async fn ask_to_delete(console: Console, Path(id): Path<String>) -> Response {
+    if console.view().get::<Scope>(&id).is_none() {
+        return nothing(&console);
+    }
+    let frame = console.frame(Here::Advanced, "");
+    let text = frame.text.clone();
+    let text = &text.advanced;
+    render(&ConfirmPage {
+        headline: text.delete_scope(id.as_str()).to_string(),
+        leads: vec![text.delete_lead().to_string()],
+        action: format!("{PAGE}/scopes/{}/delete", super::line::url_safe(&id)),
+        button: text.delete().to_string(),
+        frame,
+    })
+}
+
+async fn delete(console: Console, Path(id): Path<String>) -> Result<Response, ApiError> {
+    let (_, receipt) = console.change(RemovePlain { kind: scopes()?, id }, &Wait::default()).await?;
+    Ok(console.done(PAGE, "deleted", &receipt))
+}
+
+/// Gives this node a new signing key.
+async fn replace(console: Console) -> Result<Response, ApiError> {
+    let (_, receipt) = console.change(RotateSigningKey, &Wait::default()).await?;
+    Ok(console.done(PAGE, "key-replaced", &receipt))
+}
+
+async fn ask_to_withdraw(console: Console, Path(kid): Path<String>) -> Response {
+    let view = console.view();
+    let Some(key) = view.token_keys.get(kid.as_str()) else { return nothing(&console) };
+    let node = name_or_id(&view, key.owner).to_string();
+    let frame = console.frame(Here::Advanced, "");
+    let text = frame.text.clone();
+    let (is_final, text) = (text.person_questions.final_end(), &text.advanced);
+    render(&ConfirmPage {
+        headline: text.withdraw_key(node.as_str()).to_string(),
+        leads: [text.withdraw_lead(node.as_str()), text.withdraw_why(), is_final].map(|lead| lead.to_string()).into(),
+        action: format!("{PAGE}/keys/{}/withdraw", super::line::url_safe(&kid)),
+        button: text.withdraw_it().to_string(),
+        frame,
+    })
+}
+
+async fn withdraw(console: Console, Path(kid): Path<String>) -> Result<Response, ApiError> {
+    // Wait for the peers, so that a thief of the key finds no node that still trusts it.
+    let (_, receipt) = console.change(WithdrawSigningKey { kid }, &Wait::default().or_soon()).await?;
+    Ok(console.done(PAGE, "key-withdrawn", &receipt))
+}
+
+fn nothing(console: &Console) -> Response {
+    let text = &console.app.text.problem;
+    stop(&console.app, StatusCode::NOT_FOUND, text.no_page(), text.no_page_lead(console.app.site().at(PAGE)))
+}

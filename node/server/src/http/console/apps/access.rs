@@ -1,0 +1,333 @@
+//! Who may use an app: everybody, some groups or nobody, with a second factor or without; and who is kept out of it.
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::Response;
+use serde_json::{Value, json};
+use symbolon_core::admin::{EditClient, SetDenial};
+use symbolon_core::ask::{Actor, Receipt};
+use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::state::{Barred, Client, Group, View};
+
+use super::delete::further;
+use super::new::Problems;
+use super::of_group::closed_roles;
+use super::one;
+use super::settings::none;
+use super::start::segment;
+use super::{Console, Frame, Here};
+use crate::http::ApiError;
+use crate::http::admin::rule_of;
+use crate::http::console::line::url_safe;
+use crate::http::console::parameter;
+use crate::http::console::people::{Meant, meant};
+use crate::http::login::people::{again, go, render};
+use crate::http::middleware::read::{self, FormFields, Named, Wait};
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::i18n::{Texts, Words};
+
+/// The most groups that the browser suggests while somebody types.
+const OFFERED: usize = 200;
+/// The most denied people that the page shows at once.
+const SHOWN: usize = 50;
+/// Maps the fields of an access rule and of a denial to the fields of the form.
+const FIELDS: [(&str, &str); 2] = [("for", "groups"), ("user", "user")];
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/apps/{id}/access", get(show).post(edit))
+        .route("/ui/apps/{id}/use", get(show_app).post(set_use))
+        .route("/ui/apps/{id}/access/denied", post(deny))
+        .route("/ui/apps/{id}/access/allowed", post(allow))
+}
+
+#[derive(Template)]
+#[template(path = "console/app-access.html")]
+struct AccessPage<'a> {
+    frame: Frame,
+    segment: &'a str,
+    name: &'a str,
+    said: AccessSummary,
+    /// Whether the reader may use the app.
+    reader: Result<(), Barred>,
+    /// The groups that grant a role in the app but have no access to it, and the groups that have access.
+    closed_roles: Option<(String, String)>,
+    /// The groups that there are.
+    offered: Vec<&'a str>,
+    denied: Denied<'a>,
+    /// The name that was entered to deny a person access.
+    user: String,
+    problems: Problems,
+}
+
+/// People who are kept out.
+struct Denied<'a> {
+    /// The first of the denied people, sorted by login name.
+    shown: Vec<&'a str>,
+    /// How many follow them.
+    more: usize,
+    /// The search text that filters the denied people by name.
+    typed: String,
+}
+
+impl<'a> Denied<'a> {
+    fn find(view: &'a View, client: &str, typed: String) -> Denied<'a> {
+        let mut all = view.denied_at(client);
+        all.retain(|user| typed.is_empty() || view.answers_to(user, &typed));
+        all.sort_unstable();
+        let more = all.len().saturating_sub(SHOWN);
+        all.truncate(SHOWN);
+        Denied { shown: all, more, typed }
+    }
+
+    /// Whether the list of denied people is longer than one page.
+    fn is_long(&self) -> bool {
+        self.more > 0 || !self.typed.is_empty()
+    }
+}
+
+/// For whom an app is.
+pub(super) struct AccessSummary {
+    /// `all`, `groups` or `nobody`.
+    who: &'static str,
+    /// Groups, one a line.
+    groups: String,
+    needs_second_factor: bool,
+    /// Groups that nobody made yet.
+    unknown: Vec<String>,
+    /// The lists of groups, if several were set at the same time and each has to let a person in.
+    each_of: Vec<Vec<String>>,
+}
+
+impl AccessPage<'_> {
+    /// Whether the reader is in none of the groups that the app is for.
+    fn shuts_out_reader(&self) -> bool {
+        matches!(&self.reader, Err(Barred::InNoGroup(groups)) if !groups.is_empty())
+    }
+
+    /// Where a group is made.
+    fn maker(&self, group: &str) -> String {
+        self.frame.at(&format!("/ui/groups?name={}#new", url_safe(group)))
+    }
+}
+
+impl AccessSummary {
+    pub(super) fn of(view: &View, id: &str) -> AccessSummary {
+        let rule = rule_of(view, id);
+        let groups: Option<Vec<&str>> =
+            rule["for"].as_array().map(|groups| groups.iter().filter_map(Value::as_str).collect());
+        let each_of: Vec<Vec<String>> = serde_json::from_value(rule["for_each_of"].clone()).unwrap_or_default();
+        let who = match &groups {
+            None => "all",
+            Some(groups) if groups.is_empty() && each_of.is_empty() => "nobody",
+            Some(_) => "groups",
+        };
+        let groups = groups.unwrap_or_default().join("\n");
+        let unknown = rule["undefined_groups"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let unknown = unknown.map(str::to_owned).collect();
+        AccessSummary { who, groups, needs_second_factor: !rule["second_factor"].is_null(), unknown, each_of }
+    }
+
+    /// Reads the rule from the form. Entering groups where there were none restricts the app to them, even if
+    /// "everybody" or "nobody" is still selected.
+    fn typed(form: &FormFields, before: &AccessSummary) -> AccessSummary {
+        let groups = form.get("groups").unwrap_or_default().to_owned();
+        let names_first = !names(&groups).is_empty() && before.who != "groups";
+        let chosen = ["all", "nobody"].into_iter().find(|who| form.get("who") == Some(who) && !names_first);
+        let needs_second_factor = form.get("second_factor").is_some();
+        AccessSummary {
+            who: chosen.unwrap_or("groups"),
+            groups,
+            needs_second_factor,
+            unknown: Vec::new(),
+            each_of: Vec::new(),
+        }
+    }
+
+    pub(super) fn is_for_nobody(&self) -> bool {
+        self.who == "nobody"
+    }
+
+    /// The groups that may use the app; `None` if everybody may.
+    pub(super) fn for_groups(&self) -> Option<Vec<&str>> {
+        (self.who != "all").then(|| self.names())
+    }
+
+    /// Describes in a few words who may use the app.
+    pub(super) fn in_words<'a>(&self, text: &'a Texts) -> Words<'a> {
+        match self.who {
+            "all" => text.app_access.everybody_may(),
+            "nobody" => text.app_access.nobody_may(),
+            _ if !self.each_of.is_empty() => {
+                let lists: Vec<String> = self.each_of.iter().map(|list| format!("({})", list.join(", "))).collect();
+                text.app_access.each_may(lists.join(" "))
+            }
+            _ => text.app_access.groups_may(self.names().join(", ")),
+        }
+    }
+
+    fn names(&self) -> Vec<&str> {
+        names(&self.groups)
+    }
+
+    fn rule(&self) -> Value {
+        let groups = match self.who {
+            "all" => Value::Null,
+            "nobody" if mutants::on(Mutant::ConsoleDenyAllAllowsAll) => Value::Null,
+            "nobody" => json!([]),
+            _ => json!(self.names()),
+        };
+        json!({ "for": groups, "second_factor": self.needs_second_factor.then_some("required") })
+    }
+}
+
+/// The groups that had access to an app before it was closed to everybody.
+pub(super) fn former_groups(view: &View, id: &str) -> Vec<String> {
+    match view.app_rules(id).as_slice() {
+        [Some(rule)] => rule.former_groups.iter().flatten().cloned().collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// Splits the input into group names, one per line.
+pub(super) fn names(typed: &str) -> Vec<&str> {
+    typed.lines().map(str::trim).filter(|group| !group.is_empty()).collect()
+}
+
+async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> Response {
+    let view = console.view();
+    let Some(client) = view.get::<Client>(&id) else { return none(&console) };
+    render(&page(&console, &view, (&id, client), &segment(&id), &query.unwrap_or_default()))
+}
+
+fn page<'a>(
+    console: &Console,
+    view: &'a View,
+    (id, client): (&'a str, &'a Client),
+    segment: &'a str,
+    query: &str,
+) -> AccessPage<'a> {
+    AccessPage {
+        frame: console.frame(Here::Apps, query),
+        segment,
+        name: &client.name,
+        said: AccessSummary::of(view, id),
+        reader: view.may_use(&console.session.user, id),
+        closed_roles: closed_roles(view, id, client),
+        offered: view.all::<Group>("").take(OFFERED).map(|(name, _)| &**name).collect(),
+        denied: Denied::find(view, id, parameter(query, "q").unwrap_or_default().trim().to_owned()),
+        user: String::new(),
+        problems: Problems::default(),
+    }
+}
+
+async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let view = console.view();
+    let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
+    let said = AccessSummary::typed(&form, &AccessSummary::of(&view, &id));
+    let (segment, text) = (segment(&id), &console.app.text.app_access);
+    let page = |problems| AccessPage { problems, ..page(&console, &view, (&id, client), &segment, "") };
+    if said.who == "groups" && said.names().is_empty() {
+        let problems = Problems::one("groups", text.no_groups());
+        return Ok(again(&AccessPage { said, ..page(problems) }));
+    }
+    let wait = Wait::chosen(form.get("wait"));
+    Ok(match set_rule(&console, &view, (&id, client), &said.rule(), wait).await {
+        Ok(receipt) => console.done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
+        Err(error) => {
+            let problems = Problems::of_error(&error.message, &FIELDS);
+            again(&AccessPage { said, ..page(problems) })
+        }
+    })
+}
+
+/// Sets the access rule of an app and of its additional clients, so that none of them bypasses the rule.
+async fn set_rule(
+    console: &Console,
+    view: &View,
+    (id, client): (&str, &Client),
+    rule: &Value,
+    wait: Wait,
+) -> Result<Receipt, ApiError> {
+    let mut last = Receipt::default();
+    for id in further(view, id, client).into_iter().chain([id.to_owned()]) {
+        (_, last) = console.change(EditClient { id, profile: rule.clone() }, &wait).await?;
+    }
+    Ok(last)
+}
+
+/// Leads to the app's page, which has the buttons for [`set_use`].
+async fn show_app(console: Console, Named(id): Named) -> Response {
+    go(&console.app.site().at(&format!("/ui/apps/{}", segment(&id))))
+}
+
+/// Disables an app, or enables it again for everybody or for its former groups. The requirement of a second factor is
+/// kept.
+async fn set_use(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let view = console.view();
+    let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
+    let (segment, former) = (segment(&id), former_groups(&view, &id));
+    let (groups, done) = match form.get("for") {
+        Some("all") => (Value::Null, "in-use"),
+        Some("former") if !former.is_empty() => (json!(former), "in-use"),
+        Some("nobody") => (json!([]), "out-of-use"),
+        _ => return Ok(go(&console.app.site().at(&format!("/ui/apps/{segment}/access")))),
+    };
+    Ok(match set_rule(&console, &view, (&id, client), &json!({ "for": groups }), Wait::default()).await {
+        Ok(receipt) => console.done(&format!("/ui/apps/{segment}"), done, &receipt),
+        Err(error) => one::refused(&console, &view, (&id, client), &segment, &error.message),
+    })
+}
+
+async fn deny(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+    set(console, id, request, true).await
+}
+
+async fn allow(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+    set(console, id, request, false).await
+}
+
+/// Keeps a person out of the app, or lets them in again.
+async fn set(console: Console, id: String, request: Request, denied: bool) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let view = console.view();
+    let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
+    let typed = form.get("user").unwrap_or_default().trim();
+    let refused = |segment: &str, problem: &dyn ToString| {
+        let page = page(&console, &view, (&id, client), segment, "");
+        again(&AccessPage { user: typed.to_owned(), problems: Problems::one("user", problem.to_string()), ..page })
+    };
+    let user = match if denied { meant(&console, &view, typed) } else { Meant::One(typed.to_owned()) } {
+        Meant::One(user) => user,
+        Meant::OneOf(users) => {
+            let problem = console.app.text.app_access.several(users.join(", ")).plain();
+            return Ok(refused(&segment(&id), &problem));
+        }
+        Meant::Nobody => return Ok(refused(&segment(&id), &console.app.text.group.unknown(typed).plain())),
+    };
+    let segment = segment(&id);
+    Ok(match set_denial(&console, &user, &id, denied).await {
+        Ok(receipt) => console.done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
+        Err(error) => refused(&segment, &error.message),
+    })
+}
+
+/// Keeps a person out of an app and of its additional clients, or lets them into all of them again.
+pub(in crate::http::console) async fn set_denial(
+    console: &Console,
+    user: &str,
+    id: &str,
+    denied: bool,
+) -> Result<Receipt, ApiError> {
+    let view = console.view();
+    let further = view.get::<Client>(id).map(|client| further(&view, id, client)).unwrap_or_default();
+    let by = Actor::User(console.session.user.clone()).to_string();
+    let mut last = Receipt::default();
+    for client in further.into_iter().chain([id.to_owned()]) {
+        let question = SetDenial { user: user.to_owned(), client, denied, by: by.clone() };
+        ((), last) = console.change(question, &Wait::default()).await?;
+    }
+    Ok(last)
+}

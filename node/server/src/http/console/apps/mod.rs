@@ -1,0 +1,287 @@
+//! The list of all registered apps, searchable by a prefix of their name, id or address.
+
+mod access;
+mod delete;
+mod new;
+mod of_group;
+mod of_person;
+mod one;
+mod people;
+mod secret;
+mod settings;
+mod start;
+mod trial;
+mod trouble;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::RawQuery;
+use axum::response::Response;
+use symbolon_core::state::{Client, View};
+use symbolon_core::time::Wall;
+
+pub(super) use self::access::set_denial;
+use self::start::{place, segment};
+use super::frame::{Frame, Here};
+use super::{Console, parameter};
+use crate::http::account::shown_day;
+use crate::http::login::people::render;
+use crate::http::middleware::routing::{Routes, get};
+use crate::i18n::{Texts, Words};
+use crate::recipes::known;
+use crate::recipes::wanted::of_suffix;
+
+pub(super) use self::of_group::{NamedApp, OfGroup};
+pub(super) use self::of_person::{UsableApps, closed_to};
+pub(in crate::http) use self::people::Uses;
+pub(super) use self::start::{is_loopback, start_of};
+
+/// Apps on one page.
+const PAGE: usize = 50;
+/// The grant type for signing in on a device without a browser (RFC 8628).
+const DEVICE_CODE: &str = "urn:ietf:params:oauth:grant-type:device_code";
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/apps", get(list))
+        .merge(new::routes())
+        .merge(one::routes())
+        .merge(settings::routes())
+        .merge(secret::routes())
+        .merge(delete::routes())
+        .merge(access::routes())
+        .merge(trial::routes())
+}
+
+/// One page of the results of a search.
+pub(super) struct SearchResults<T> {
+    pub(super) shown: Vec<T>,
+    pub(super) total: usize,
+    pub(super) typed: String,
+    /// The number of the page, from 1 on.
+    pub(super) number: usize,
+    size: usize,
+    /// Other query parameters that the page links keep.
+    more: Vec<(&'static str, String)>,
+}
+
+impl<T> SearchResults<T> {
+    pub(super) fn new(all: Vec<T>, typed: String, number: usize, size: usize) -> SearchResults<T> {
+        let total = all.len();
+        let number = number.clamp(1, total.div_ceil(size).max(1));
+        let shown = all.into_iter().skip((number - 1) * size).take(size).collect();
+        SearchResults { shown, total, typed, number, size, more: Vec::new() }
+    }
+
+    pub(super) fn pages(&self) -> usize {
+        self.total.div_ceil(self.size)
+    }
+
+    /// Whether the page shows a search field. A short list of apps needs none.
+    pub(super) fn has_search(&self) -> bool {
+        self.pages() > 1 || !self.typed.is_empty()
+    }
+
+    /// The query string of the previous page.
+    pub(super) fn before(&self) -> Option<String> {
+        (self.number > 1).then(|| self.at(self.number - 1))
+    }
+
+    /// The query of the next page.
+    pub(super) fn next(&self) -> Option<String> {
+        (self.number < self.pages()).then(|| self.at(self.number + 1))
+    }
+
+    fn at(&self, number: usize) -> String {
+        let mut pairs = self.more.clone();
+        pairs.extend([("q", self.typed.clone()), ("page", number.to_string())]);
+        pairs.retain(|(_, value)| !value.is_empty());
+        serde_urlencoded::to_string(pairs).unwrap_or_default()
+    }
+}
+
+/// Whether the name, id or an address of an app begins with what somebody typed. An empty text finds all.
+pub(super) fn is_found(id: &str, client: &Client, typed: &str) -> bool {
+    let typed = typed.trim().to_lowercase();
+    let begins = |text: &str| text.to_lowercase().starts_with(&typed);
+    let mut addresses = client.redirect_uris.iter().chain(&client.client_uri);
+    typed.is_empty()
+        || begins(&client.name)
+        || begins(id)
+        || client.name.split_whitespace().any(begins)
+        || addresses.any(|address| begins(address) || begins(place(address)))
+}
+
+/// The additional clients that recipes registered for apps. Pages show an app as its first client.
+pub(super) fn further_clients(view: &View) -> BTreeSet<String> {
+    let recipe = |client: &Client| known(client.recipe.as_ref()?.get("recipe")?);
+    let of = |(id, client): (&Arc<str>, &Client)| -> Vec<String> {
+        let further = recipe(client).into_iter().flat_map(|recipe| recipe.client.iter().skip(1));
+        further.map(|further| of_suffix(id, &further.suffix).0).collect()
+    };
+    view.all::<Client>("").flat_map(of).collect()
+}
+
+/// The apps at which people sign in, each by its first client.
+fn for_people(view: &View) -> impl Iterator<Item = (&Arc<str>, &Client)> {
+    let further = further_clients(view);
+    view.all::<Client>("")
+        .filter(move |(id, client)| AppKind::of(client) != AppKind::Service && !further.contains(&***id))
+}
+
+/// The kinds of apps that the console distinguishes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum AppKind {
+    Web,
+    /// A browser, mobile or desktop app, which cannot keep a secret.
+    Public,
+    Service,
+    Device,
+}
+
+impl AppKind {
+    const ALL: [AppKind; 4] = [AppKind::Web, AppKind::Public, AppKind::Service, AppKind::Device];
+
+    fn of(client: &Client) -> AppKind {
+        let may = |grant: &str| client.grants.contains(grant);
+        match (may("authorization_code"), may(DEVICE_CODE), client.is_confidential()) {
+            (false, true, _) => AppKind::Device,
+            (false, false, true) => AppKind::Service,
+            (_, _, false) => AppKind::Public,
+            (true, _, true) => AppKind::Web,
+        }
+    }
+
+    /// The name of the kind in URLs and forms.
+    fn name(self) -> &'static str {
+        match self {
+            AppKind::Web => "web",
+            AppKind::Public => "public",
+            AppKind::Service => "service",
+            AppKind::Device => "device",
+        }
+    }
+
+    fn parse(name: &str) -> Option<AppKind> {
+        AppKind::ALL.into_iter().find(|kind| kind.name() == name)
+    }
+
+    fn label(self, text: &Texts) -> Words<'_> {
+        let text = &text.app_kinds;
+        match self {
+            AppKind::Web => text.web(),
+            AppKind::Public => text.public(),
+            AppKind::Service => text.service(),
+            AppKind::Device => text.device(),
+        }
+    }
+
+    fn help(self, text: &Texts) -> Words<'_> {
+        let text = &text.app_kinds;
+        match self {
+            AppKind::Web => text.web_help(),
+            AppKind::Public => text.public_help(),
+            AppKind::Service => text.service_help(),
+            AppKind::Device => text.device_help(),
+        }
+    }
+}
+
+/// Describes the app's client authentication method.
+fn proof<'a>(client: &Client, text: &'a Texts) -> Words<'a> {
+    let text = &text.app_kinds;
+    match client.auth_method.name() {
+        "none" => text.by_nothing(),
+        "private_key_jwt" => text.by_key(),
+        "tls_client_auth" | "self_signed_tls_client_auth" => text.by_certificate(),
+        _ => text.by_secret(),
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/apps.html")]
+struct AppsPage<'a> {
+    frame: Frame,
+    apps: SearchResults<AppRow<'a>>,
+    kind: Option<AppKind>,
+    /// Whether data on who uses the apps is available.
+    has_uses: bool,
+}
+
+struct AppRow<'a> {
+    id: &'a str,
+    name: &'a str,
+    /// The address at which people open the app, or else its id.
+    place: String,
+    kind: AppKind,
+    client: &'a Client,
+    /// How many people use it.
+    people: usize,
+    /// The time of the latest sign-in at the app.
+    latest: Option<Wall>,
+    is_out_of_use: bool,
+}
+
+impl AppRow<'_> {
+    fn segment(&self) -> String {
+        segment(self.id).into_owned()
+    }
+
+    fn proof<'a>(&self, text: &'a Texts) -> Words<'a> {
+        proof(self.client, text)
+    }
+
+    fn connected<'a>(&self, text: &'a Texts) -> Words<'a> {
+        shown_day(text, self.client.created)
+    }
+
+    fn last_sign_in<'a>(&'a self, text: &'a Texts) -> Option<Words<'a>> {
+        self.latest.map(|latest| shown_day(text, latest))
+    }
+}
+
+impl AppsPage<'_> {
+    fn is_chosen(&self, kind: &AppKind) -> bool {
+        self.kind == Some(*kind)
+    }
+}
+
+async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
+    let query = query.unwrap_or_default();
+    let view = console.view();
+    let typed = parameter(&query, "q").unwrap_or_default();
+    let kind = parameter(&query, "kind").and_then(|kind| AppKind::parse(&kind));
+    let number = parameter(&query, "page").and_then(|page| page.parse().ok()).unwrap_or(1);
+    let mut found: Vec<(&Arc<str>, &Client)> = view
+        .all::<Client>("")
+        .filter(|(id, client)| is_found(id, client, &typed) && kind.is_none_or(|kind| kind == AppKind::of(client)))
+        .collect();
+    found.sort_by_cached_key(|(_, client)| client.name.to_lowercase());
+    let mut apps = SearchResults::new(found, typed, number, PAGE);
+    apps.more.extend(kind.map(|kind| ("kind", kind.name().to_owned())));
+    console.app.uses.begun(&console.app).await;
+    let uses = console.app.uses.with(&console.app, &view, |index| {
+        let use_of = |(id, _): &(&Arc<str>, &Client)| (index.count(&[id]), index.latest(&[id]));
+        apps.shown.iter().map(use_of).collect::<Vec<_>>()
+    });
+    let has_uses = uses.is_some();
+    let mut uses = uses.unwrap_or_default().into_iter();
+    let apps = apps.map(|(id, client)| {
+        let (people, latest) = uses.next().unwrap_or_default();
+        let start = start_of(client, &view.config.issuer);
+        let place = start.map_or_else(|| id.to_string(), |start| place(&start).to_owned());
+        let is_out_of_use = access::AccessSummary::of(&view, id).is_for_nobody();
+        AppRow { id, name: &client.name, place, kind: AppKind::of(client), client, people, latest, is_out_of_use }
+    });
+    render(&AppsPage { frame: console.frame(Here::Apps, &query), apps, kind, has_uses })
+}
+
+impl<T> SearchResults<T> {
+    /// Converts the results of this page. Results on other pages are not converted.
+    fn map<U>(self, form: impl FnMut(T) -> U) -> SearchResults<U> {
+        let SearchResults { shown, total, typed, number, size, more } = self;
+        SearchResults { shown: shown.into_iter().map(form).collect(), total, typed, number, size, more }
+    }
+}

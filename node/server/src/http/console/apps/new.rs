@@ -1,0 +1,374 @@
+//! Connects an app: by a recipe, which knows what the app needs, or as one of a few kinds. It registers what `symbolon app add` registers.
+
+use std::collections::BTreeMap;
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::Response;
+use serde_json::{Map, Value, json};
+use symbolon_core::admin::{CreateGiven, Created, EditGroup, Given, new_client};
+use symbolon_core::ask::{Receipt, Refusal};
+use symbolon_core::state::{Client, Group};
+use zeroize::Zeroizing;
+
+use super::access::names;
+use super::settings::{Occasion, SettingsSource, common_values, saved, show};
+use super::{AppKind, Console, Frame, Here};
+use crate::http::ApiError;
+use crate::http::console::parameter;
+use crate::http::console::people::{TYPED, fresh_with};
+use crate::http::login::people::{again, render};
+use crate::http::middleware::read::{self, FormFields, Wait};
+use crate::http::middleware::routing::{Routes, get};
+use crate::i18n::{Texts, Words};
+use crate::recipes::wanted::{WantedApp, leave_out_uncallable, of_suffix, origin, slug, with_defaults};
+use crate::recipes::{Addresses, Recipe, Values, all_known, known};
+
+/// The recipe name in the URL for an app without a recipe.
+const OTHER: &str = "none";
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/apps/new", get(choose).post(connect))
+}
+
+/// The page that lists the apps for which a recipe exists.
+#[derive(Template)]
+#[template(path = "console/app-new.html")]
+struct ChoicePage<'a> {
+    frame: Frame,
+    typed: &'a str,
+    recipes: Vec<(&'a str, Recipe)>,
+}
+
+#[derive(Template)]
+#[template(path = "console/app-connect.html")]
+struct RecipePage<'a> {
+    frame: Frame,
+    recipe: &'a Recipe,
+    /// The name of the recipe.
+    known_as: &'a str,
+    /// What can be chosen besides.
+    asked: Vec<Asked<'a>>,
+    typed: NewAppForm<'a>,
+}
+
+/// A value that can be chosen: the answer to a question of the recipe, or the group of a role.
+struct Asked<'a> {
+    field: String,
+    label: Words<'a>,
+    first: &'a str,
+    help: Words<'a>,
+}
+
+#[derive(Template)]
+#[template(path = "console/app-other.html")]
+struct OtherPage<'a> {
+    frame: Frame,
+    typed: NewAppForm<'a>,
+}
+
+/// The form for a new app, with the submitted values and their errors.
+pub(super) struct NewAppForm<'a> {
+    pub(super) form: &'a FormFields,
+    pub(super) problems: Problems,
+}
+
+/// Error messages by form field. An error that belongs to no field has the empty name.
+#[derive(Default)]
+pub(super) struct Problems(BTreeMap<String, String>);
+
+impl Problems {
+    /// A field with its problem.
+    pub(super) fn one(field: &str, problem: impl ToString) -> Problems {
+        Problems(BTreeMap::from([(field.to_owned(), problem.to_string())]))
+    }
+
+    pub(super) fn of(&self, field: &str) -> &str {
+        self.0.get(field).map_or("", String::as_str)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn add(&mut self, field: impl Into<String>, problem: impl ToString) {
+        self.0.insert(field.into(), problem.to_string());
+    }
+
+    /// Assigns an error to the field that its message names first, if that is one of `fields`.
+    pub(super) fn of_error(message: &str, fields: &[(&str, &str)]) -> Problems {
+        let named = message.split_once(": ").and_then(|(name, problem)| {
+            let name = name.split(['[', '.']).next().unwrap_or(name);
+            let (_, field) = fields.iter().find(|(known, _)| *known == name)?;
+            Some(((*field).to_owned(), problem.to_owned()))
+        });
+        Problems(BTreeMap::from([named.unwrap_or_else(|| (String::new(), message.to_owned()))]))
+    }
+}
+
+impl NewAppForm<'_> {
+    /// Whether the form holds unsaved input from before the administrator signed in again.
+    fn is_unsaved(&self) -> bool {
+        self.problems.is_empty() && !self.form.is_empty()
+    }
+
+    /// The submitted value of a field, or its initial value if none was submitted.
+    fn value<'a>(&'a self, field: &str, first: &'a str) -> &'a str {
+        self.form.get(field).unwrap_or(first)
+    }
+}
+
+/// Shows the recipes, or the form for the one that was chosen. The next page shows a secret, so this requires a fresh
+/// sign-in.
+async fn choose(console: Console, RawQuery(query): RawQuery) -> Response {
+    let query = query.unwrap_or_default();
+    let typed = parameter(&query, "q").unwrap_or_default();
+    let Some(chosen) = parameter(&query, "recipe") else {
+        let frame = console.frame(Here::Apps, &query);
+        return render(&ChoicePage { frame, typed: &typed, recipes: matching(&console.app.text, &typed) });
+    };
+    if let Err(sign_in) = console.must_be_fresh() {
+        return sign_in;
+    }
+    // Restore the input from before the administrator signed in again.
+    let filled =
+        parameter(&query, TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok()).unwrap_or_default();
+    form(&console, &chosen, NewAppForm { form: &filled, problems: Problems::default() })
+}
+
+/// The recipes with a word in their title, name or purpose that starts with `typed`, sorted by title.
+fn matching(text: &Texts, typed: &str) -> Vec<(&'static str, Recipe)> {
+    let typed = typed.trim().to_lowercase();
+    let begins = |text: &str| text.to_lowercase().split(' ').any(|word| word.starts_with(&typed));
+    let is_meant = |name: &str, recipe: &Recipe| {
+        recipe.title.to_lowercase().starts_with(&typed)
+            || begins(name)
+            || begins(&recipe.title)
+            || begins(&recipe.about)
+    };
+    let all = all_known().iter().map(|(name, recipe)| (*name, recipe.in_words_of(text)));
+    let mut found: Vec<_> = all.filter(|(name, recipe)| is_meant(name, recipe)).collect();
+    found.sort_by_cached_key(|(_, recipe)| recipe.title.to_lowercase());
+    found
+}
+
+fn form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Response {
+    let (frame, is_wrong) = (console.frame(Here::Apps, ""), !typed.problems.is_empty());
+    match known(chosen) {
+        Some(recipe) => {
+            let recipe = &recipe.in_words_of(&console.app.text);
+            let asked = asked(&console.app.text, recipe);
+            answer(&RecipePage { frame, recipe, known_as: chosen, asked, typed }, is_wrong)
+        }
+        None => answer(&OtherPage { frame, typed }, is_wrong),
+    }
+}
+
+/// The values that the recipe lets people choose. Group names that are fixed by the app are left out.
+fn asked<'a>(text: &'a Texts, recipe: &'a Recipe) -> Vec<Asked<'a>> {
+    let questions = recipe.ask.iter().map(|(name, ask)| Asked {
+        field: format!("chosen-{name}"),
+        label: Words::of(name),
+        first: ask.default.as_deref().unwrap_or_default(),
+        help: Words::with_code(&ask.about),
+    });
+    let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| Asked {
+        field: format!("chosen-{}", role.name),
+        label: text.new_app.group_of(&role.name),
+        first: &role.group,
+        help: text.new_app.group_help(&role.about),
+    });
+    questions.chain(roles).collect()
+}
+
+fn answer(page: &impl Template, is_wrong: bool) -> Response {
+    if is_wrong { again(page) } else { render(page) }
+}
+
+async fn connect(console: Console, request: Request) -> Result<Response, ApiError> {
+    let body = read::body(request.into_body(), read::MAX_FORM_BYTES).await?;
+    let form_sent = FormFields::parse(&body)?;
+    let chosen = form_sent.get("recipe").filter(|name| known(name).is_some()).unwrap_or(OTHER).to_owned();
+    if let Err(sign_in) = fresh_with(&console, &format!("/ui/apps/new?recipe={chosen}"), &body) {
+        return Ok(sign_in);
+    }
+    let connected = match known(&chosen) {
+        Some(recipe) => by_recipe(&console, &chosen, recipe, &form_sent).await,
+        None => of_kind(&console, &form_sent).await,
+    };
+    Ok(connected.unwrap_or_else(|problems| form(&console, &chosen, NewAppForm { form: &form_sent, problems })))
+}
+
+/// Registers an app as its recipe says, and makes the groups of its roles.
+async fn by_recipe(
+    console: &Console,
+    name: &str,
+    recipe: &'static Recipe,
+    form: &FormFields,
+) -> Result<Response, Problems> {
+    let (addresses, chosen) = (addresses(console, recipe, form)?, choices(console, recipe, form)?);
+    let title = form.get("name").unwrap_or(&recipe.title);
+    let id = if title == recipe.title { name.to_owned() } else { slug(title) };
+    let wanted = WantedApp { recipe, name: name.to_owned(), id, title, addresses, chosen, typed: rule(form) };
+    let mut values = common_values(&console.app, &wanted.addresses);
+    values.extend(wanted.chosen.clone());
+    let profiles = wanted.profiles(&values).map_err(|problem| Problems::of_error(&problem, &[]))?;
+    let ids: Vec<String> = profiles.iter().map(|(suffix, _)| of_suffix(&wanted.id, suffix).0).collect();
+    // A recipe with several clients is registered whole, or not at all.
+    must_be_free(console, &ids)?;
+    let wait = Wait::chosen(form.get("wait"));
+    let (mut notes, mut last) = (Vec::new(), Receipt::default());
+    for (suffix, mut profile) in profiles {
+        if leave_out_uncallable(&mut profile) {
+            notes.push(console.app.text.app_settings.not_told());
+        }
+        let (id, dot) = of_suffix(&wanted.id, &suffix);
+        let (secret, receipt) = register(console, &id, profile, &wait).await?;
+        values.insert(format!("{dot}id"), id);
+        values.extend(secret.map(|secret| (format!("{dot}secret"), secret.to_string())));
+        last = receipt;
+    }
+    for (group, fields) in wanted.groups() {
+        last = make_group(console, group, fields, &wait).await?.unwrap_or(last);
+    }
+    last = make_groups(console, form, &wait).await?.unwrap_or(last);
+    Ok(connected(console, &wanted.id, form, values, &last, notes))
+}
+
+/// Who may use the app, as fields of its profile. Without a group the field is omitted, so that a rule that a deleted app of this id left
+/// stays in force.
+fn rule(form: &FormFields) -> Map<String, Value> {
+    let groups = names(form.get("for").unwrap_or_default());
+    Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
+}
+
+/// Creates the groups with access to the app that do not exist yet. Returns the last receipt.
+async fn make_groups(console: &Console, form: &FormFields, wait: &Wait) -> Result<Option<Receipt>, Problems> {
+    let mut last = None;
+    for group in names(form.get("for").unwrap_or_default()) {
+        if console.view().get::<Group>(group).is_none() {
+            last = make_group(console, group, json!({}), wait).await?.or(last);
+        }
+    }
+    Ok(last)
+}
+
+/// Creates a group, or updates its fields. Returns the receipt if the group is new.
+async fn make_group(console: &Console, group: &str, fields: Value, wait: &Wait) -> Result<Option<Receipt>, Problems> {
+    let is_there = console.view().get::<Group>(group).is_some();
+    let made = console.change(EditGroup { name: group.to_owned(), fields }, wait).await;
+    let (_, receipt) = made.map_err(|error| Problems::of_error(&error.message, &[]))?;
+    Ok((!is_there).then_some(receipt))
+}
+
+/// Registers an app without a recipe, with the usual settings for its kind.
+async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Problems> {
+    let text = &console.app.text.new_app;
+    let kind = form.get("kind").and_then(AppKind::parse).unwrap_or(AppKind::Web);
+    let mut problems = Problems::default();
+    let name = form.get("name").unwrap_or_default();
+    if slug(name).is_empty() {
+        problems.add("name", text.no_name().plain());
+    }
+    let back: Vec<&str> = form.get("redirect_uris").unwrap_or_default().split_whitespace().collect();
+    let comes_back = matches!(kind, AppKind::Web | AppKind::Public);
+    if comes_back && back.is_empty() {
+        problems.add("redirect_uris", text.no_way_back().plain());
+    }
+    if !problems.is_empty() {
+        return Err(problems);
+    }
+    let mut profile = Map::from_iter([("client_name".to_owned(), json!(name))]);
+    if comes_back {
+        profile.insert("redirect_uris".into(), json!(back));
+    }
+    if matches!(kind, AppKind::Public | AppKind::Device) {
+        profile.insert("token_endpoint_auth_method".into(), json!("none"));
+    }
+    match kind {
+        AppKind::Service => drop(profile.insert("grant_types".into(), json!(["client_credentials"]))),
+        AppKind::Device => drop(profile.insert("grant_types".into(), json!([super::DEVICE_CODE, "refresh_token"]))),
+        AppKind::Web | AppKind::Public => {}
+    }
+    profile.extend(rule(form));
+    let (id, wait) = (slug(name), Wait::chosen(form.get("wait")));
+    let mut values = common_values(&console.app, &[]);
+    with_defaults(&mut profile, &values);
+    must_be_free(console, std::slice::from_ref(&id))?;
+    let (secret, receipt) = register(console, &id, profile, &wait).await?;
+    let receipt = make_groups(console, form, &wait).await?.unwrap_or(receipt);
+    values.insert("id".into(), id.clone());
+    values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
+    Ok(connected(console, &id, form, values, &receipt, Vec::new()))
+}
+
+/// The page with the settings of an app that was just registered.
+fn connected<'a>(
+    console: &'a Console,
+    id: &str,
+    form: &FormFields,
+    values: Values,
+    receipt: &Receipt,
+    notes: Vec<Words<'a>>,
+) -> Response {
+    let view = console.view();
+    let Some(client) = view.get::<Client>(id) else { return super::settings::none(console) };
+    let has_inherited_rule = rule(form).is_empty() && !view.app_rules(id).is_empty();
+    let shown = SettingsSource { id, client, values, occasion: Occasion::Connected, notes, has_inherited_rule };
+    show(console, &view, shown, &saved(&view, receipt))
+}
+
+/// Where people open the app.
+fn addresses(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Vec<String>, Problems> {
+    let mut problems = Problems::default();
+    let typed = form.get("address").unwrap_or_default().split_whitespace();
+    let addresses: Result<Vec<String>, String> = typed.map(origin).collect();
+    match addresses {
+        Ok(addresses) if recipe.addresses.takes(addresses.len()) => return Ok(addresses),
+        Ok(_) if recipe.addresses == Addresses::None => return Ok(Vec::new()),
+        Ok(_) => problems.add("address", console.app.text.new_app.no_address(&recipe.title).plain()),
+        Err(problem) => problems.add("address", problem),
+    }
+    Err(problems)
+}
+
+/// Reads the values chosen for a recipe's roles and questions from the form.
+fn choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Values, Problems> {
+    let (mut chosen, mut problems) = (recipe.usual(), Problems::default());
+    let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| &role.name);
+    for name in roles.chain(recipe.ask.keys()) {
+        let typed = form.get(&format!("chosen-{name}")).map(str::trim).filter(|typed| !typed.is_empty());
+        chosen.extend(typed.map(|typed| (name.clone(), typed.to_owned())));
+        if !chosen.contains_key(name) {
+            problems.add(format!("chosen-{name}"), console.app.text.new_app.needed().plain());
+        }
+    }
+    if problems.is_empty() { Ok(chosen) } else { Err(problems) }
+}
+
+fn must_be_free(console: &Console, ids: &[String]) -> Result<(), Problems> {
+    let view = console.view();
+    let Some(taken) = ids.iter().find(|id| view.get::<Client>(id).is_some()) else { return Ok(()) };
+    let mut problems = Problems::default();
+    problems.add("name", console.app.text.new_app.exists(taken).plain());
+    Err(problems)
+}
+
+/// Registers a client in the same way as `POST /api/admin/clients`.
+async fn register(
+    console: &Console,
+    id: &str,
+    mut profile: Map<String, Value>,
+    wait: &Wait,
+) -> Result<(Option<Zeroizing<String>>, Receipt), Problems> {
+    profile.insert("client_id".into(), json!(id));
+    let mut profile = Value::Object(profile);
+    let question = Given::take(&mut profile).and_then(|given| Ok(CreateGiven(new_client(&profile)?, given)));
+    let made = match question.map_err(|wrong| ApiError::from(Refusal::from(wrong))) {
+        Ok(question) => console.change(question, wait).await,
+        Err(error) => Err(error),
+    };
+    let fields = [("client_name", "name"), ("client_id", "name"), ("redirect_uris", "redirect_uris"), ("for", "for")];
+    let (Created { secret, .. }, receipt) = made.map_err(|error| Problems::of_error(&error.message, &fields))?;
+    Ok((secret, receipt))
+}

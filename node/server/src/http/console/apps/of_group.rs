@@ -1,0 +1,95 @@
+//! The apps to which a group gives access, and the roles that its members have in them.
+
+use std::collections::BTreeSet;
+
+use symbolon_core::state::{Client, View};
+
+use super::access::AccessSummary;
+use super::for_people;
+use super::settings::recipe_of;
+use super::start::segment;
+use crate::i18n::{Texts, Words};
+use crate::recipes::Role;
+
+/// The most apps that a group's page lists in each category.
+const NAMED: usize = 50;
+
+/// The apps for people, sorted by how they relate to one group.
+#[derive(Default)]
+pub(in crate::http::console) struct OfGroup<'a> {
+    /// Apps that are for this group, or in which it gives a role.
+    pub(in crate::http::console) own: Few<'a>,
+    /// Apps in which the group grants a role, although only other groups have access.
+    pub(in crate::http::console) closed: Few<'a>,
+    /// All other apps that everybody may use.
+    pub(in crate::http::console) for_all: Few<'a>,
+}
+
+/// The first apps of several.
+#[derive(Default)]
+pub(in crate::http::console) struct Few<'a> {
+    pub(in crate::http::console) shown: Vec<NamedApp<'a>>,
+    /// How many follow them.
+    pub(in crate::http::console) more: usize,
+}
+
+pub(in crate::http::console) struct NamedApp<'a> {
+    pub(in crate::http::console) name: &'a str,
+    pub(in crate::http::console) page: String,
+    /// The roles that the group's members have in the app.
+    pub(in crate::http::console) roles: Vec<Words<'static>>,
+    /// The groups that the app is for; empty if it is for everybody.
+    pub(in crate::http::console) groups: String,
+}
+
+impl<'a> Few<'a> {
+    fn add(&mut self, app: NamedApp<'a>) {
+        match self.shown.len() < NAMED {
+            true => self.shown.push(app),
+            false => self.more += 1,
+        }
+    }
+}
+
+impl<'a> OfGroup<'a> {
+    pub(in crate::http::console) fn find(view: &'a View, text: &Texts, group: &str) -> OfGroup<'a> {
+        let mut found = OfGroup::default();
+        for (id, client) in for_people(view) {
+            let said = AccessSummary::of(view, id);
+            let groups = said.for_groups();
+            let roles = roles_of(client).filter(|(of, _)| *of == group);
+            let app = NamedApp {
+                name: &client.name,
+                page: format!("/ui/apps/{}", segment(id)),
+                roles: roles.map(|(_, role)| Words::with_code(&text.say(&role.about))).collect(),
+                groups: groups.as_ref().map(|groups| groups.join(", ")).unwrap_or_default(),
+            };
+            match groups {
+                Some(groups) if groups.contains(&group) => found.own.add(app),
+                None if !app.roles.is_empty() => found.own.add(app),
+                None => found.for_all.add(app),
+                // A disabled app is not listed here, because its own page says that it is disabled.
+                Some(groups) if !app.roles.is_empty() && !groups.is_empty() => found.closed.add(app),
+                Some(_) => {}
+            }
+        }
+        found
+    }
+}
+
+/// The groups that give people a role in an app, each with the role.
+fn roles_of(client: &Client) -> impl Iterator<Item = (&str, &'static Role)> {
+    let chosen = |role: &Role| client.recipe.as_ref()?.get(&role.name).map(String::as_str);
+    let roles = recipe_of(client).into_iter().flat_map(|recipe| &recipe.role);
+    roles.map(move |role| (chosen(role).unwrap_or(&role.group), role))
+}
+
+/// The groups that grant a role in an app without having access to it, and the groups that have access. `None` if no
+/// role is affected.
+pub(super) fn closed_roles(view: &View, id: &str, client: &Client) -> Option<(String, String)> {
+    let said = AccessSummary::of(view, id);
+    let groups = said.for_groups().filter(|groups| !groups.is_empty())?;
+    let closed: BTreeSet<&str> = roles_of(client).map(|(of, _)| of).filter(|of| !groups.contains(of)).collect();
+    let closed: Vec<&str> = closed.into_iter().collect();
+    (!closed.is_empty()).then(|| (closed.join(", "), groups.join(", ")))
+}

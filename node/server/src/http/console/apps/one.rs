@@ -1,0 +1,271 @@
+//! The page of one app: its details, and the form that edits them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::Response;
+use serde_json::{Map, Value, json};
+use symbolon_core::admin::EditClient;
+use symbolon_core::state::{Client, Scope, View};
+
+use super::new::Problems;
+use super::people::{self, Using};
+use super::settings::none;
+use super::start::{segment, start_of};
+use super::{AppKind, Console, Frame, Here, access, proof};
+use crate::http::ApiError;
+use crate::http::account::shown_day;
+use crate::http::console::parameter;
+use crate::http::login::people::{again, render};
+use crate::http::middleware::read::{self, FormFields, Named, Wait};
+use crate::http::middleware::routing::{Routes, get};
+use crate::i18n::Words;
+
+/// Scopes that every app may ask for.
+const STANDARD: [&str; 7] = ["openid", "profile", "email", "address", "phone", "groups", "offline_access"];
+/// The most custom scopes that the page lists.
+const MAX_SCOPES: usize = 200;
+/// Maps the fields of the client profile to the form fields that change them.
+const FIELDS: [(&str, &str); 6] = [
+    ("client_name", "name"),
+    ("redirect_uris", "redirect_uris"),
+    ("post_logout_redirect_uris", "post_logout_redirect_uris"),
+    ("backchannel_logout_uri", "backchannel_logout_uri"),
+    ("access_token_ttl_s", "ttl"),
+    ("scope", "scope"),
+];
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/apps/{id}", get(show).post(edit))
+        .route("/ui/apps/{id}/people", get(show).post(people::end))
+}
+
+#[derive(Template)]
+#[template(path = "console/app.html")]
+struct AppPage<'a> {
+    frame: Frame,
+    id: &'a str,
+    segment: &'a str,
+    client: &'a Client,
+    kind: AppKind,
+    /// Whether people are redirected back to the app after signing in.
+    has_ways_back: bool,
+    start: Option<String>,
+    issuer: &'a str,
+    default_minutes: String,
+    said: AppForm,
+    /// A short description of who may use the app.
+    access: Words<'a>,
+    /// Whether the app is disabled, and which groups had access before.
+    is_out_of_use: bool,
+    former_groups: String,
+    /// The people who use the app; `None` while the index is being built.
+    using: Option<Using>,
+    /// The custom scopes, their descriptions, and whether the app may ask for them.
+    scopes: Vec<ShownScope>,
+    problems: Problems,
+}
+
+struct ShownScope {
+    name: String,
+    means: String,
+    is_allowed: bool,
+}
+
+/// The values in the form that edits an app.
+struct AppForm {
+    name: String,
+    redirect_uris: String,
+    post_logout_redirect_uris: String,
+    backchannel_logout_uri: String,
+    /// Minutes.
+    ttl: String,
+    scopes: BTreeSet<String>,
+}
+
+impl AppPage<'_> {
+    /// Whether people sign in at the app at all.
+    fn is_for_people(&self) -> bool {
+        self.kind != AppKind::Service
+    }
+
+    /// Whether the app may get refresh tokens for people who sign in.
+    fn keeps_something(&self) -> bool {
+        self.client.grants.contains("refresh_token")
+    }
+
+    fn access_page(&self) -> String {
+        self.frame.at(&format!("/ui/apps/{}/access", self.segment))
+    }
+
+    fn people_page(&self) -> String {
+        self.frame.at(&format!("/ui/apps/{}/people#people", self.segment))
+    }
+
+    fn proof(&self) -> Words<'_> {
+        proof(self.client, &self.frame.text)
+    }
+
+    fn connected(&self) -> Words<'_> {
+        shown_day(&self.frame.text, self.client.created)
+    }
+}
+
+impl AppForm {
+    fn of(client: &Client) -> AppForm {
+        AppForm {
+            name: client.name.clone(),
+            redirect_uris: client.redirect_uris.join("\n"),
+            post_logout_redirect_uris: client.post_logout_redirect_uris.join("\n"),
+            backchannel_logout_uri: client.backchannel_logout_uri.clone().unwrap_or_default(),
+            ttl: client.access_token_ttl_s.map(minutes).unwrap_or_default(),
+            scopes: client.scopes.clone(),
+        }
+    }
+
+    fn typed(form: &FormFields, client: &Client) -> AppForm {
+        let text = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
+        // The app keeps the scopes that the page does not list.
+        let listed: BTreeSet<&str> = form.all("listed").collect();
+        let unlisted = client.scopes.iter().filter(|scope| !listed.contains(scope.as_str())).cloned();
+        AppForm {
+            name: text("name"),
+            redirect_uris: text("redirect_uris"),
+            post_logout_redirect_uris: text("post_logout_redirect_uris"),
+            backchannel_logout_uri: text("backchannel_logout_uri"),
+            ttl: text("ttl").replace(',', "."),
+            scopes: unlisted.chain(form.all("scope").map(str::to_owned)).collect(),
+        }
+    }
+
+    /// The profile fields that differ from `before`. Concurrent edits of other fields are thus preserved.
+    fn changes(&self, before: &AppForm) -> Result<Value, NoNumber> {
+        let lines = |text: &str| json!(text.split_whitespace().collect::<Vec<_>>());
+        let mut changed = Map::new();
+        if self.name != before.name {
+            changed.insert("client_name".into(), json!(self.name));
+        }
+        if lines(&self.redirect_uris) != lines(&before.redirect_uris) {
+            changed.insert("redirect_uris".into(), lines(&self.redirect_uris));
+        }
+        if lines(&self.post_logout_redirect_uris) != lines(&before.post_logout_redirect_uris) {
+            changed.insert("post_logout_redirect_uris".into(), lines(&self.post_logout_redirect_uris));
+        }
+        if self.backchannel_logout_uri != before.backchannel_logout_uri {
+            let address = Some(&self.backchannel_logout_uri).filter(|address| !address.is_empty());
+            changed.insert("backchannel_logout_uri".into(), json!(address));
+        }
+        if self.ttl != before.ttl {
+            changed.insert("access_token_ttl_s".into(), json!(seconds(&self.ttl)?));
+        }
+        if self.scopes != before.scopes {
+            let scopes: Vec<&str> = self.scopes.iter().map(String::as_str).collect();
+            changed.insert("scope".into(), json!(scopes.join(" ")));
+        }
+        Ok(Value::Object(changed))
+    }
+}
+
+/// The input is not a number of minutes.
+struct NoNumber;
+
+/// Seconds as minutes, such as `10` or `0.5`.
+fn minutes(seconds: u32) -> String {
+    (f64::from(seconds) / 60.0).to_string()
+}
+
+/// Parses minutes into whole seconds; `None` for an empty text. The core checks the range.
+fn seconds(minutes: &str) -> Result<Option<u64>, NoNumber> {
+    if minutes.is_empty() {
+        return Ok(None);
+    }
+    let typed = minutes.parse::<f64>().ok();
+    // Adding half a second rounds to the nearest second.
+    let life = typed.and_then(|minutes| Duration::try_from_secs_f64(minutes * 60.0 + 0.5).ok());
+    life.map(|life| Some(life.as_secs())).ok_or(NoNumber)
+}
+
+async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> Response {
+    let view = console.view();
+    let Some(client) = view.get::<Client>(&id) else { return none(&console) };
+    console.app.uses.begun(&console.app).await;
+    render(&page(&console, &view, (&id, client), &segment(&id), &query.unwrap_or_default()))
+}
+
+fn page<'a>(
+    console: &'a Console,
+    view: &'a View,
+    (id, client): (&'a str, &'a Client),
+    segment: &'a str,
+    query: &str,
+) -> AppPage<'a> {
+    let (said, access, frame) =
+        (AppForm::of(client), access::AccessSummary::of(view, id), console.frame(Here::Apps, query));
+    let after = parameter(query, "after").unwrap_or_default();
+    AppPage {
+        using: Using::find(console, view, (id, client), &frame, &after),
+        is_out_of_use: access.is_for_nobody(),
+        former_groups: access::former_groups(view, id).join(", "),
+        frame,
+        id,
+        segment,
+        client,
+        kind: AppKind::of(client),
+        has_ways_back: client.grants.contains("authorization_code"),
+        start: start_of(client, &view.config.issuer),
+        issuer: &view.config.issuer,
+        default_minutes: minutes(u32::try_from(view.config.tokens.access_ttl.as_secs()).unwrap_or(u32::MAX)),
+        access: access.in_words(&console.app.text),
+        scopes: scopes(view, &said),
+        said,
+        problems: Problems::default(),
+    }
+}
+
+/// Renders the page of an app again after a change was refused.
+pub(super) fn refused(
+    console: &Console,
+    view: &View,
+    app: (&str, &Client),
+    segment: &str,
+    problem: &str,
+) -> Response {
+    again(&AppPage { problems: Problems::of_error(problem, &[]), ..page(console, view, app, segment, "") })
+}
+
+/// The custom scopes, and those of the app's scopes that are not defined.
+fn scopes(view: &View, said: &AppForm) -> Vec<ShownScope> {
+    let made = view.all::<Scope>("").take(MAX_SCOPES);
+    let made = made.map(|(name, scope)| (name.to_string(), scope.description.clone()));
+    let mut all: BTreeMap<String, String> = made.collect();
+    for own in said.scopes.iter().filter(|scope| !STANDARD.contains(&scope.as_str())) {
+        all.entry(own.clone()).or_default();
+    }
+    all.into_iter().map(|(name, means)| ShownScope { is_allowed: said.scopes.contains(&name), name, means }).collect()
+}
+
+async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let view = console.view();
+    let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
+    let said = AppForm::typed(&form, client);
+    let changed = match said.changes(&AppForm::of(client)) {
+        Ok(profile) => {
+            let question = EditClient { id: id.clone(), profile };
+            console.change(question, &Wait::chosen(form.get("wait"))).await.map_err(|error| error.message)
+        }
+        Err(NoNumber) => Err(format!("access_token_ttl_s: {}", console.app.text.one_app.wrong_minutes().plain())),
+    };
+    Ok(match changed {
+        Ok((_, receipt)) => console.done(&format!("/ui/apps/{}", segment(&id)), "saved", &receipt),
+        Err(message) => {
+            let segment = segment(&id);
+            let page = page(&console, &view, (&id, client), &segment, "");
+            let (scopes, problems) = (scopes(&view, &said), Problems::of_error(&message, &FIELDS));
+            again(&AppPage { said, scopes, problems, ..page })
+        }
+    })
+}

@@ -1,0 +1,76 @@
+//! Replaces the secret of an app. The new secret is shown with the app's settings, and only in response to a form.
+
+use askama::Template;
+use axum::extract::Request;
+use axum::response::Response;
+use hyper::StatusCode;
+use symbolon_core::admin::{Created, RotateSecret};
+use symbolon_core::state::Client;
+
+use super::settings::{Occasion, SettingsSource, none, saved, show, values_of};
+use super::start::segment;
+use super::{Console, Frame, Here};
+use crate::http::ApiError;
+use crate::http::login::people::{not_now, render, tell};
+use crate::http::middleware::read::{self, Named, Wait};
+use crate::http::middleware::routing::{Routes, get};
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/apps/{id}/secret", get(ask).post(replace))
+}
+
+#[derive(Template)]
+#[template(path = "console/app-secret.html")]
+struct SecretPage<'a> {
+    frame: Frame,
+    app: &'a str,
+    name: &'a str,
+}
+
+async fn ask(console: Console, Named(id): Named) -> Response {
+    let view = console.view();
+    match view.get::<Client>(&id) {
+        Some(client) if client.auth_method.has_secret() => {
+            render(&SecretPage { frame: console.frame(Here::Apps, ""), app: &segment(&id), name: &client.name })
+        }
+        Some(client) => has_none(&console, (&id, client), StatusCode::OK),
+        None => none(&console),
+    }
+}
+
+/// The page for an app without a secret, which says why it has none.
+fn has_none(console: &Console, (id, client): (&str, &Client), status: StatusCode) -> Response {
+    let (site, text) = (console.app.site(), &console.app.text.app_secret);
+    let app = site.at(&format!("/ui/apps/{}", segment(id)));
+    let why = match client.auth_method.name() {
+        "none" => text.none_public(app),
+        "private_key_jwt" => text.none_key(app),
+        _ => text.none_certificate(app),
+    };
+    tell(site, status, (text.none(&client.name), why))
+}
+
+async fn replace(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+    if let Err(sign_in) = console.must_be_fresh() {
+        return Ok(sign_in);
+    }
+    let form = read::form(request.into_body()).await?;
+    let view = console.view();
+    if let Some(client) = view.get::<Client>(&id).filter(|client| !client.auth_method.has_secret()) {
+        return Ok(has_none(&console, (&id, client), StatusCode::BAD_REQUEST));
+    }
+    let made = console.change(RotateSecret { id: id.clone() }, &Wait::chosen(form.get("wait"))).await;
+    let (Created { secret, .. }, receipt) = match made {
+        Ok(made) => made,
+        Err(error) if error.status == 404 => return Ok(none(&console)),
+        Err(error) => return Ok(not_now(&console.app, &error.message)),
+    };
+    let view = console.view();
+    let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
+    let mut values = values_of(&console.app, &id, client);
+    values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
+    let notes = vec![console.app.text.app_secret.former()];
+    let shown =
+        SettingsSource { id: &id, client, values, occasion: Occasion::NewSecret, notes, has_inherited_rule: false };
+    Ok(show(&console, &view, shown, &saved(&view, &receipt)))
+}

@@ -1,0 +1,192 @@
+//! Shows from the audit trail whether a sign-in at an app worked, and if not, why. One button grants the app the
+//! permission that it lacked.
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::Response;
+use serde_json::{Value, json};
+use symbolon_core::admin::EditClient;
+use symbolon_core::ask::Question;
+use symbolon_core::oauth::{Authorize, AuthorizeDevice, IssueToken, PushRequest};
+use symbolon_core::state::Client;
+use symbolon_core::time::Wall;
+
+use super::one;
+use super::settings::{lacks, none};
+use super::start::{segment, start_of};
+use super::trouble::{Cause, Trouble};
+use super::{Console, Frame, Here};
+use crate::http::ApiError;
+use crate::http::admin::trail::in_current_wording;
+use crate::http::admin::trails::{self, TrailRequest};
+use crate::http::console::line::{Refusal, barred_in_words};
+use crate::http::console::parameter;
+use crate::http::console::people::why;
+use crate::http::login::people::{go, render};
+use crate::http::middleware::read::{self, Named, Wait};
+use crate::http::middleware::routing::{Routes, get};
+use crate::i18n::Words;
+
+/// Lines that are looked through.
+const LINES: usize = 100;
+/// If the URL gives no start time, the page covers the last hour.
+const HOUR_MS: u64 = 3_600_000;
+/// The audit actions that make up a sign-in at an app.
+const STEPS: [&str; 4] = [Authorize::NAME, PushRequest::NAME, AuthorizeDevice::NAME, IssueToken::NAME];
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/apps/{id}/trial", get(show).post(mend))
+}
+
+#[derive(Template)]
+#[template(path = "console/app-trial.html")]
+struct TrialPage<'a> {
+    frame: Frame,
+    app: &'a str,
+    name: &'a str,
+    issuer: &'a str,
+    start: Option<String>,
+    since: Wall,
+    since_when: Words<'static>,
+    /// When somebody signed in last.
+    worked: Option<Words<'static>>,
+    failed: Option<FailedTrial<'a>>,
+    /// A later attempt that used an unknown client id.
+    stray: Option<FailedTrial<'a>>,
+    /// The reasons why the app may refuse the administrator who tests it.
+    lacks: Vec<Words<'static>>,
+}
+
+/// The last sign-in attempt, if it failed.
+struct FailedTrial<'a> {
+    at: Words<'static>,
+    trouble: Trouble<'a>,
+    /// The protocol's error for the failure, if there is one.
+    exact: Option<Refusal>,
+    /// Whether the attempt certainly came from this app.
+    is_own: bool,
+}
+
+impl TrialPage<'_> {
+    fn has_failed(&self) -> bool {
+        self.failed.as_ref().is_some_and(|failed| failed.is_own)
+    }
+}
+
+async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> Response {
+    let query = query.unwrap_or_default();
+    let view = console.view();
+    let Some(client) = view.get::<Client>(&id) else { return none(&console) };
+    let asked = parameter(&query, "since").and_then(|since| since.parse().ok()).map(Wall);
+    let since = asked.unwrap_or(Wall(console.app.now().0.saturating_sub(HOUR_MS)));
+    let mut lines = lines(&console, Some(&id), since).await;
+    // The search matches substrings, and one app's id may be part of another's.
+    lines.retain(|line| line["subject"] == id);
+    let worked =
+        lines.iter().find(|line| line["action"] == IssueToken::NAME && line["refused"].is_null()).map(moment);
+    let refused = lines.iter().find(|line| line["refused"].is_string());
+    let refused = refused.filter(|line| worked.is_none_or(|worked| moment(line) > worked));
+    let frame = console.frame(Here::Apps, &query);
+    let failed = match refused {
+        Some(line) => explain(&console, (&id, client), line, &frame).await,
+        None if worked.is_some() => None,
+        None => stranger(&console, (&id, client), since, &frame).await,
+    };
+    let stray = match refused.filter(|_| failed.is_some()) {
+        Some(line) => stranger(&console, (&id, client), Wall(moment(line).0 + 1), &frame).await,
+        None => None,
+    };
+    render(&TrialPage {
+        app: &segment(&id),
+        name: &client.name,
+        issuer: &view.config.issuer,
+        start: start_of(client, &view.config.issuer),
+        since,
+        since_when: frame.time(since),
+        worked: worked.map(|at| frame.time(at)),
+        failed,
+        stray,
+        lacks: lacks(&console, client),
+        frame,
+    })
+}
+
+/// A refusal in plain words. `None` if it would not be refused any more.
+async fn explain<'a>(
+    console: &'a Console,
+    app: (&str, &Client),
+    line: &Value,
+    frame: &Frame,
+) -> Option<FailedTrial<'a>> {
+    let (at, told) = (frame.time(moment(line)), line["refused"].as_str().unwrap_or_default());
+    if let Some(user) = barred(console, line) {
+        let may_now = matches!(why::ask(console, user, app.0).await, Ok(None));
+        return (!may_now).then(|| FailedTrial {
+            at,
+            trouble: Trouble::barred(console, app, user),
+            exact: None,
+            is_own: true,
+        });
+    }
+    let cause = Cause::of(&in_current_wording(told));
+    let exact = Some(Refusal::of(&console.app.text, line));
+    (!cause.is_mended(app.1)).then(|| FailedTrial { at, trouble: cause.explain(console, app), exact, is_own: true })
+}
+
+/// The user of an audit line, if they were refused access to the app.
+fn barred<'a>(console: &Console, line: &'a Value) -> Option<&'a str> {
+    barred_in_words(&console.app.text, line["refused"].as_str()?)?;
+    line["actor"].as_str()?.strip_prefix("user ")
+}
+
+/// An attempt with an unknown client id. It may be from this app, if no request with the right id arrived.
+async fn stranger<'a>(
+    console: &'a Console,
+    app: (&str, &Client),
+    since: Wall,
+    frame: &Frame,
+) -> Option<FailedTrial<'a>> {
+    let (view, lines) = (console.view(), lines(console, None, since).await);
+    let line = lines.iter().find(|line| {
+        let is_known = line["subject"].as_str().is_some_and(|id| view.get::<Client>(id).is_some());
+        line["refused"].is_string() && !is_known
+    })?;
+    let named = line["subject"].as_str().unwrap_or_default();
+    let trouble = Trouble::unknown_id(console, app, named);
+    let exact = Some(Refusal::of(&console.app.text, line));
+    Some(FailedTrial { at: frame.time(moment(line)), trouble, exact, is_own: false })
+}
+
+/// The audit lines of all nodes about sign-ins at this app, or at all apps, the latest first.
+async fn lines(console: &Console, id: Option<&str>, since: Wall) -> Vec<Value> {
+    let since_ms = i64::try_from(since.0).unwrap_or(i64::MAX);
+    let wanted = TrailRequest { since_ms, subject: id.map(str::to_owned), limit: LINES, ..TrailRequest::default() };
+    let mut lines = trails::all(&console.app, wanted).await.lines;
+    lines.retain(|line| line["action"].as_str().is_some_and(|action| STEPS.contains(&action)));
+    lines
+}
+
+fn moment(line: &Value) -> Wall {
+    Wall(line["at_ms"].as_u64().unwrap_or_default())
+}
+
+/// Fixes the cause of an app's last failed sign-in: adds a redirect URI, or allows requests without PKCE.
+async fn mend(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let view = console.view();
+    let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
+    let segment = segment(&id);
+    let page = format!("/ui/apps/{segment}/trial");
+    let profile = match (form.get("address"), form.get("without")) {
+        (Some(address), _) => {
+            let known = client.redirect_uris.iter().map(String::as_str).filter(|known| *known != address);
+            json!({ "redirect_uris": known.chain([address]).collect::<Vec<_>>() })
+        }
+        (None, Some("pkce")) => json!({ "pkce_optional": true }),
+        (None, _) => return Ok(go(&console.app.site().at(&page))),
+    };
+    Ok(match console.change(EditClient { id: id.clone(), profile }, &Wait::default()).await {
+        Ok((_, receipt)) => console.done(&page, "allowed", &receipt),
+        Err(error) => one::refused(&console, &view, (&id, client), &segment, &error.message),
+    })
+}

@@ -1,0 +1,210 @@
+//! The audit log of all nodes, as `symbolon audit` prints it. The filter is in the query string.
+
+use askama::Template;
+use axum::extract::RawQuery;
+use axum::response::Response;
+use hyper::HeaderMap;
+use serde_json::Value;
+
+use super::cluster::time_of_day;
+use super::frame::{Frame, Here};
+use super::line::{AuditRow, Teller};
+use super::people::why::find_app;
+use super::people::{Meant, meant};
+use super::zone::Zone;
+use super::{Console, parameter};
+use crate::http::account::day;
+use crate::http::admin::trail::MAX_LINES;
+use crate::http::admin::trails::{self, TrailRequest, Trails};
+use crate::http::login::people::render;
+use crate::http::middleware::routing::{Routes, get};
+use crate::i18n::Words;
+
+/// The number of lines on a page, unless the query string asks for more.
+const LINES: usize = 100;
+/// The most lines on a page. More would not fit into one node's answer.
+const MOST_LINES: usize = 200;
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/audit", get(list))
+}
+
+#[derive(Template)]
+#[template(path = "console/audit.html")]
+struct AuditPage {
+    frame: Frame,
+    /// The search filter, as it was typed.
+    sought: Sought,
+    days: Vec<Day>,
+    /// Nodes that did not answer.
+    silent: Vec<String>,
+    /// The query of the next page, if there may be one.
+    older: Option<String>,
+    zone: Zone,
+    /// Today's date in the reader's time zone.
+    today: String,
+}
+
+impl AuditPage {
+    fn clock(&self, line: &AuditRow) -> String {
+        time_of_day(self.zone.shown(line.at))
+    }
+}
+
+struct Day {
+    number: u64,
+    title: Words<'static>,
+    lines: Vec<AuditRow>,
+}
+
+/// What somebody looks for.
+#[derive(Clone)]
+pub(super) struct Sought {
+    /// A text that the subject of a line must contain.
+    subject: String,
+    /// The login name of the actor to search for.
+    who: String,
+    /// The first day to include, in the format of a date input: `2026-12-17`.
+    since: String,
+    node: String,
+    limit: usize,
+    pub(super) before: Option<AuditCursor>,
+}
+
+/// A position in the merged audit trails: a timestamp, and how many lines with that timestamp precede the next page.
+/// Line numbers would not work, since each node has its own.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct AuditCursor {
+    pub(super) at_ms: i64,
+    pub(super) seen: usize,
+}
+
+impl AuditCursor {
+    fn parse(text: &str) -> Option<AuditCursor> {
+        let (at_ms, seen) = text.split_once('.')?;
+        Some(AuditCursor { at_ms: at_ms.parse().ok()?, seen: seen.parse::<u16>().ok()?.into() })
+    }
+}
+
+impl Sought {
+    pub(super) fn read(query: &str) -> Sought {
+        let word = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
+        let limit = word("lines").parse().unwrap_or(LINES).clamp(1, MOST_LINES);
+        let before = AuditCursor::parse(&word("before"));
+        Sought { subject: word("q"), who: word("who"), since: word("since"), node: word("node"), limit, before }
+    }
+
+    /// This filter from a cursor on, with the largest page size.
+    pub(super) fn pages_from(self, before: Option<AuditCursor>) -> Sought {
+        Sought { limit: MOST_LINES, before, ..self }
+    }
+
+    /// Fetches the audit lines that match the filter; `None` if the filter names an unknown node.
+    pub(super) async fn find(&self, console: &Console, zone: Zone) -> Option<Trails> {
+        let (app, wanted) = (&console.app, self.wanted(console, zone));
+        match self.node.as_str() {
+            "" => Some(trails::all(app, wanted).await),
+            node => trails::one(app, node, wanted).await,
+        }
+    }
+
+    fn wanted(&self, console: &Console, zone: Zone) -> TrailRequest {
+        let (view, some) = (console.view(), |text: &str| (!text.is_empty()).then(|| text.to_owned()));
+        let user = |typed: &str| match meant(console, &view, typed) {
+            Meant::One(user) => user,
+            Meant::OneOf(_) | Meant::Nobody => typed.to_owned(),
+        };
+        // The trail has apps by their ids, and people by their login names. A group may have the name of an app.
+        let app = find_app(&view, &self.subject).map(|(id, _)| id.to_owned());
+        let subject = app.unwrap_or_else(|| user(&self.subject));
+        // A bare name means a person, or else an app. Other actors are typed as in the log, such as `node n2`.
+        let named = find_app(&view, &self.who).filter(|_| view.find_user(&self.who).is_none());
+        let (actor, proven) = match (self.who.as_str(), named) {
+            ("", _) => (None, None),
+            (who, _) if who == "operator" || who == console.app.text.trail.operator().plain() => {
+                (some("operator"), None)
+            }
+            (_, Some((id, _))) => (Some(format!("client {id}")), some(id)),
+            (who, None) if user(who).contains(' ') && view.user(&user(who)).is_none() => (some(who), None),
+            (who, None) => (Some(format!("user {}", user(who))), Some(user(who))),
+        };
+        TrailRequest {
+            since_ms: zone.beginning_of(&self.since).map_or(0, |day| day.0 as i64),
+            until_ms: self.before.map(|before| before.at_ms),
+            actor,
+            proven,
+            also: some(&self.subject).filter(|typed| *typed != subject),
+            acting: view.user(&subject).map(|_| format!("user {subject}")),
+            subject: some(&subject),
+            limit: self.asked(),
+            ..TrailRequest::default()
+        }
+    }
+
+    /// The number of lines to request. It includes lines of earlier pages that share the cursor's timestamp.
+    fn asked(&self) -> usize {
+        (self.limit + self.before.map_or(0, |before| before.seen)).min(MAX_LINES)
+    }
+
+    /// Drops the lines that earlier pages showed. Returns the cursor of the next page, if this page is full.
+    pub(super) fn turn(&self, lines: &mut Vec<Value>) -> Option<AuditCursor> {
+        let is_full = lines.len() >= self.asked();
+        let last = lines.last().and_then(|line| line["at_ms"].as_i64()).filter(|_| is_full);
+        let of_last = lines.iter().filter(|line| line["at_ms"].as_i64() == last).count();
+        let at = |line: &Value, before: AuditCursor| line["at_ms"].as_i64() == Some(before.at_ms);
+        let seen = self
+            .before
+            .map_or(0, |before| lines.iter().take(before.seen).take_while(|line| at(line, before)).count());
+        lines.drain(..seen);
+        last.map(|at_ms| AuditCursor { at_ms, seen: of_last })
+    }
+
+    /// The query string for this filter, from a cursor on.
+    fn page(&self, before: Option<AuditCursor>) -> String {
+        let before = before.map(|AuditCursor { at_ms, seen }| format!("{at_ms}.{seen}")).unwrap_or_default();
+        let lines = if self.limit == LINES { String::new() } else { self.limit.to_string() };
+        let pairs = [
+            ("q", &self.subject),
+            ("who", &self.who),
+            ("since", &self.since),
+            ("node", &self.node),
+            ("lines", &lines),
+            ("before", &before),
+        ];
+        let pairs: Vec<_> = pairs.into_iter().filter(|(_, value)| !value.is_empty()).collect();
+        serde_urlencoded::to_string(pairs).unwrap_or_default()
+    }
+
+    /// The query string of the first page; `None` on the first page itself.
+    fn latest(&self) -> Option<String> {
+        self.before.map(|_| self.page(None))
+    }
+
+    /// The query string for this filter with another start date.
+    fn since(&self, day: &str) -> String {
+        Sought { since: day.to_owned(), ..self.clone() }.page(None)
+    }
+}
+
+async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
+    let (app, sought) = (&console.app, Sought::read(&query.unwrap_or_default()));
+    let (view, zone) = (console.view(), Zone::of(&headers));
+    let trails = sought.find(&console, zone).await;
+    let (mut told, silent) = trails.map(|trails| (trails.lines, trails.silent)).unwrap_or_default();
+    let older = sought.turn(&mut told).map(|place| sought.page(Some(place)));
+    let frame = console.frame(Here::Audit, "");
+    let teller = Teller { view: &view, text: &app.text, root: &frame.root };
+    let mut days: Vec<Day> = Vec::new();
+    for line in told.iter().map(|line| teller.tell(line)) {
+        let number = zone.day_of(line.at);
+        match days.last_mut() {
+            Some(day) if day.number == number => day.lines.push(line),
+            Some(_) | None => {
+                let title = day(&app.text, zone.shown(line.at)).into_owned();
+                days.push(Day { number, title, lines: vec![line] });
+            }
+        }
+    }
+    let silent = silent.iter().filter_map(|node| node["name"].as_str().map(str::to_owned)).collect();
+    render(&AuditPage { frame, sought, days, silent, older, zone, today: zone.date(app.now()) })
+}

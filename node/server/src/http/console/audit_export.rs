@@ -1,0 +1,169 @@
+//! The audit log as a file: all lines that the page would show, with the same filter, page after page while it is downloaded.
+
+use std::collections::BTreeSet;
+
+use axum::extract::RawQuery;
+use axum::response::{IntoResponse, Response};
+use hyper::HeaderMap;
+use hyper::body::Bytes;
+use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
+use serde_json::{Value, json};
+
+use super::audit::{AuditCursor, Sought};
+use super::cluster::time_of_day;
+use super::line::Teller;
+use super::steps::Steps;
+use super::zone::Zone;
+use super::{Console, parameter};
+use crate::http::middleware::routing::{Routes, get};
+
+/// The byte order mark, which makes spreadsheets read the file as UTF-8.
+const MARK: &str = "\u{feff}";
+/// Spreadsheets treat a cell as a formula if it starts with one of these characters, including the full-width forms.
+const FORMULA: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋', '－', '＠'];
+/// The characters at which spreadsheets may start a new cell or row.
+const SEPARATORS: [char; 5] = [',', ';', '\t', '\r', '\n'];
+
+/// In these languages spreadsheets have commas between cells. In others they have semicolons, since numbers have commas.
+const WITH_COMMA: [&str; 7] = ["en", "he", "hi", "ja", "ko", "th", "zh"];
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/audit/export", get(export))
+}
+
+/// How lines are written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Format {
+    /// CSV for spreadsheets, with the wording of the audit page.
+    Csv,
+    /// One JSON object a line, as `GET /api/admin/audit` has them.
+    JsonLines,
+}
+
+/// The state of an audit export in progress.
+struct Export {
+    console: Console,
+    zone: Zone,
+    format: Format,
+    /// The filter for the next page; `None` after the last page.
+    sought: Option<Sought>,
+    /// Nodes that did not answer.
+    silent: BTreeSet<String>,
+    has_begun: bool,
+}
+
+async fn export(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
+    let (query, zone) = (query.unwrap_or_default(), Zone::of(&headers));
+    let format = match parameter(&query, "format").as_deref() {
+        Some("jsonl") => Format::JsonLines,
+        Some(_) | None => Format::Csv,
+    };
+    let (kind, ending) = match format {
+        Format::Csv => ("text/csv; charset=utf-8", "csv"),
+        Format::JsonLines => ("application/jsonl", "jsonl"),
+    };
+    let name = format!("attachment; filename=\"audit-{}.{ending}\"", zone.date(console.app.now()));
+    let sought = Some(Sought::read(&query).pages_from(None));
+    let export = Export { console, zone, format, sought, silent: BTreeSet::new(), has_begun: false };
+    let headers = [(CONTENT_TYPE, kind), (CONTENT_DISPOSITION, name.as_str()), (CACHE_CONTROL, "no-store")];
+    (headers, export.into_body()).into_response()
+}
+
+impl Steps for Export {
+    /// Writes the lines of the next page.
+    async fn next(mut self) -> Option<(Bytes, Export)> {
+        let sought = self.sought.take()?;
+        let mut text = if self.has_begun { String::new() } else { self.head() };
+        self.has_begun = true;
+        let mut lines = Vec::new();
+        if let Some(trails) = sought.find(&self.console, self.zone).await {
+            lines = trails.lines;
+            self.silent.extend(trails.silent.iter().filter_map(|node| node["name"].as_str().map(str::to_owned)));
+        }
+        let older = sought.turn(&mut lines);
+        lines.iter().for_each(|line| text += &self.row(line));
+        match older {
+            Some(place) => {
+                // If lines with one timestamp fill a whole page, the remaining lines with that timestamp are skipped.
+                let is_stuck = sought.before == Some(place);
+                let before = if is_stuck { AuditCursor { at_ms: place.at_ms - 1, seen: 0 } } else { place };
+                self.sought = Some(sought.pages_from(Some(before)));
+            }
+            None => text += &self.end(),
+        }
+        Some((text.into(), self))
+    }
+}
+
+impl Export {
+    fn head(&self) -> String {
+        let text = &self.console.app.text.trail;
+        let time = format!("{} ({})", text.time().plain(), self.zone.name());
+        let names = [text.who(), text.what(), text.refused(), text.place()].map(|name| name.plain());
+        let fields = ["actor", "action", "subject"].map(str::to_owned);
+        match self.format {
+            Format::Csv => MARK.to_owned() + &self.cells([time].into_iter().chain(names).chain(fields)),
+            Format::JsonLines => String::new(),
+        }
+    }
+
+    fn row(&self, line: &Value) -> String {
+        if self.format == Format::JsonLines {
+            return format!("{line}\n");
+        }
+        let (view, app) = (self.console.view(), &self.console.app);
+        let told = Teller { view: &view, text: &app.text, root: "" }.tell(line);
+        let time = format!("{} {}", self.zone.date(told.at), time_of_day(self.zone.shown(told.at)));
+        let why = told.refused.map(|why| why.words.plain()).unwrap_or_default();
+        let raw = ["actor", "action", "subject"].map(|name| line[name].as_str().unwrap_or_default().to_owned());
+        self.cells([time, told.who, told.what.plain(), why, told.place].into_iter().chain(raw))
+    }
+
+    /// The closing note that lines are missing from the export, if any are.
+    fn end(&self) -> String {
+        let names: Vec<&str> = self.silent.iter().map(String::as_str).collect();
+        match self.format {
+            _ if names.is_empty() => String::new(),
+            Format::Csv => self.cells([self.console.app.text.trail.silent(names.join(", ")).plain()]),
+            Format::JsonLines => format!("{}\n", json!({ "silent": names })),
+        }
+    }
+
+    fn cells(&self, texts: impl IntoIterator<Item = String>) -> String {
+        let cells: Vec<String> = texts.into_iter().map(|text| cell(&text)).collect();
+        let language = &self.console.app.text.language;
+        let has_comma = WITH_COMMA.iter().any(|known| language.split('-').next() == Some(known));
+        cells.join(if has_comma { "," } else { ";" }) + "\r\n"
+    }
+}
+
+/// Encodes a text as one CSV cell (RFC 4180). User input never becomes a formula, even if the spreadsheet expects
+/// another separator: it then ignores the quotes, and starts a new cell inside the text.
+fn cell(text: &str) -> String {
+    let (mut escaped, mut may_start_cell) = (String::new(), true);
+    for char in text.chars() {
+        if may_start_cell && FORMULA.contains(&char) {
+            escaped.push('\'');
+        }
+        escaped.push(char);
+        may_start_cell = SEPARATORS.contains(&char) || may_start_cell && matches!(char, ' ' | '"');
+    }
+    format!("\"{}\"", escaped.replace('"', "\"\""))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn formula_signs_are_escaped_wherever_a_cell_may_start() {
+        for (text, expected) in [
+            ("=1+1", r#""'=1+1""#),
+            ("x;=1+1;", r#""x;'=1+1;""#),
+            ("x, @a", r#""x, '@a""#),
+            ("x;\"-1", r#""x;""'-1""#),
+            ("x\n+1", "\"x\n'+1\""),
+            ("a-b=c@d;e", r#""a-b=c@d;e""#),
+        ] {
+            assert_eq!(super::cell(text), expected);
+        }
+    }
+}

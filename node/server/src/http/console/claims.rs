@@ -1,0 +1,63 @@
+//! Custom claims on the page of a person or a group. Each is edited separately, in the syntax that follows
+//! `claims.NAME=` in a command.
+
+use serde_json::{Value, json};
+use symbolon_core::state::OwnClaims;
+
+use crate::config::claim;
+use crate::http::ApiError;
+use crate::http::middleware::read::FormFields;
+
+/// The claims on a page, and the fields for a new one.
+#[derive(Default)]
+pub(super) struct ClaimList {
+    pub(super) lines: Vec<ClaimRow>,
+    /// The fields for a new claim. They keep refused input that belongs to no existing row.
+    pub(super) new: ClaimRow,
+}
+
+/// A claim as apps receive it.
+#[derive(Default)]
+pub(super) struct ClaimRow {
+    pub(super) name: String,
+    /// The claim's value in the syntax of the input field.
+    pub(super) value: String,
+    /// The group from which the person inherits the claim. The claim is edited on that group's page.
+    pub(super) group: Option<String>,
+    pub(super) problem: String,
+}
+
+impl ClaimList {
+    pub(super) fn of<'a>(all: impl Iterator<Item = OwnClaims<'a>>) -> ClaimList {
+        let lines = all.flat_map(|own| {
+            own.values.keys().map(move |name| ClaimRow {
+                name: name.clone(),
+                value: claim::typed(&own.told(name).unwrap_or_default()),
+                group: own.group.map(str::to_owned),
+                problem: String::new(),
+            })
+        });
+        ClaimList { lines: lines.collect(), new: ClaimRow::default() }
+    }
+
+    /// The list after a refused change: the input is kept, with the error beside it.
+    pub(super) fn refused(mut self, form: &FormFields, error: &ApiError) -> ClaimList {
+        let message = error.message.split_once(": ").filter(|(field, _)| field.starts_with("claim"));
+        let problem = message.map_or(&*error.message, |(_, problem)| problem).to_owned();
+        let (name, value) = typed(form);
+        let own = self.lines.iter_mut().find(|line| line.name == name && line.group.is_none());
+        let line = own.unwrap_or(&mut self.new);
+        *line = ClaimRow { name: name.to_owned(), value: value.to_owned(), group: None, problem };
+        self
+    }
+}
+
+fn typed(form: &FormFields) -> (&str, &str) {
+    (form.get("claim").unwrap_or_default().trim(), form.get("value").unwrap_or_default())
+}
+
+/// The field of a person or a group that the form changes.
+pub(super) fn change(form: &FormFields) -> Value {
+    let (name, value) = typed(form);
+    json!({ "claims": { name: claim::read(value) } })
+}

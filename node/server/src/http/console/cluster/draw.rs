@@ -1,0 +1,397 @@
+//! The parts of the overview: who reaches whom, the last minute of each node, and the cluster in one line. The page and
+//! its event stream use the same template for each part.
+
+use std::f64::consts::TAU;
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use askama::Template;
+use symbolon_core::crdt::Digest;
+use symbolon_core::time::Wall;
+
+use super::SAID;
+use super::history::{Headline, Heard, History, SHOWN_MS, Sample, Span};
+use crate::http::console::held::Held;
+use crate::http::console::line::AuditRow;
+use crate::i18n::{Texts, Words};
+
+/// The most nodes for which a diagram is drawn. The table always lists all nodes.
+const MAX_DRAWN: usize = 12;
+/// How many characters of a node's name fit into the diagram.
+const MAX_NAME: usize = 16;
+/// The centre of the link diagram, and the distance of the nodes from it.
+const MIDDLE: (f64, f64) = (130.0, 112.0);
+const RADIUS: f64 = 78.0;
+
+/// The page context that each part needs: the texts, and the path of the issuer.
+pub(super) struct Around {
+    pub(super) text: Arc<Texts>,
+    pub(super) root: String,
+}
+
+/// A node's replicated state, shown as a colour with a letter.
+#[derive(Clone, Copy)]
+pub(super) struct Shade {
+    place: Option<usize>,
+    /// Whether the node has sent nothing recently.
+    pub(super) is_old: bool,
+}
+
+impl Shade {
+    pub(super) fn letter(self) -> &'static str {
+        self.place.map_or("+", |place| ["A", "B", "C", "D", "E", "F"][place])
+    }
+}
+
+/// Formats the shade as CSS classes.
+impl fmt::Display for Shade {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.place.map_or("g", |place| ["a", "b", "c", "d", "e", "f"][place]))?;
+        f.write_str(if self.is_old { " old" } else { "" })
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/cluster/mesh.html")]
+struct Mesh {
+    label: String,
+    links: Vec<DrawnLink>,
+    nodes: Vec<Dot>,
+}
+
+/// A link from this node to a peer. This node has no data on links between other nodes.
+struct DrawnLink {
+    kind: &'static str,
+    from: (String, String),
+    to: (String, String),
+}
+
+struct Dot {
+    state: Shade,
+    x: String,
+    y: String,
+    letter_y: String,
+    name: String,
+    name_y: String,
+}
+
+#[derive(Template)]
+#[template(path = "console/cluster/trace.html")]
+struct Trace<'a> {
+    around: &'a Around,
+    rows: Vec<NodeRow>,
+}
+
+/// A node in words.
+pub(super) struct NodeRow {
+    pub(super) name: Arc<str>,
+    pub(super) is_self: bool,
+    pub(super) state: Shade,
+    stripes: Vec<Stripe>,
+    /// A text alternative for readers who cannot see the stripes.
+    said: String,
+    pub(super) lag: u64,
+    pub(super) clock: String,
+    pub(super) round_trip: String,
+    pub(super) heard: String,
+}
+
+/// A time in which a node held one state, in per cent of the minute.
+struct Stripe {
+    state: Shade,
+    from: String,
+    to: String,
+    width: String,
+    /// Whether the state originated at the stripe's node, and the stripe is wide enough for its letter.
+    has_letter: bool,
+    is_last: bool,
+}
+
+impl Stripe {
+    fn class(&self) -> String {
+        let colour = Shade { is_old: false, ..self.state };
+        format!("{colour}{}", if self.is_last { " now" } else { "" })
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/cluster/changes.html")]
+struct Changes<'a> {
+    around: &'a Around,
+    changes: Vec<(Held, AuditRow)>,
+    has_peers: bool,
+}
+
+#[derive(Template)]
+#[template(path = "console/cluster/pulse.html")]
+struct Pulse {
+    dots: Vec<Shade>,
+    is_well: bool,
+    says: String,
+}
+
+#[derive(Template)]
+#[template(path = "console/cluster/advice.html")]
+struct Advice<'a> {
+    around: &'a Around,
+    split: Option<Split<'a>>,
+    /// The problems that this node reports, verbatim.
+    flaws: &'a [String],
+}
+
+/// The explanation of a network partition, with advice on where to look first.
+struct Split<'a> {
+    lead: Words<'a>,
+    help: Words<'a>,
+}
+
+/// All the data from which the parts of the overview are rendered.
+pub(super) struct Scene<'a> {
+    pub(super) around: &'a Around,
+    pub(super) history: &'a History,
+    pub(super) sample: &'a Sample,
+    /// Lines about the latest changes.
+    pub(super) changes: Vec<AuditRow>,
+    pub(super) flaws: &'a [String],
+}
+
+impl Scene<'_> {
+    /// Renders all parts, each with the id of its HTML element.
+    pub(super) fn parts(mut self) -> Vec<(&'static str, String)> {
+        let changes = std::mem::take(&mut self.changes);
+        vec![
+            ("truth", self.headline().to_string()),
+            (SAID, self.headline().plain()),
+            ("seen", self.seen().to_string()),
+            ("advice", html(&self.advice())),
+            ("mesh", self.mesh().map(|mesh| html(&mesh)).unwrap_or_default()),
+            ("trace", html(&self.trace())),
+            ("changes", html(&self.latest(changes))),
+            ("pulse", html(&self.pulse())),
+        ]
+    }
+
+    /// The headline that sums up the state of the cluster.
+    pub(super) fn headline(&self) -> Words<'_> {
+        let (text, own) = (&self.around.text.cluster, self.own_name());
+        match &self.history.headline {
+            Headline::Alone => text.alone(own),
+            Headline::Same(2) => text.both_same(),
+            Headline::Same(count) => text.all_same(count),
+            Headline::ReachesNobody => text.reaches_nobody(own),
+            Headline::CutOff(names) => match &names[..] {
+                [name] => text.one_cut_off(name),
+                [one, other] => text.two_cut_off(one, other),
+                names => text.many_cut_off(names.len()),
+            },
+            Headline::Behind(names) => match &names[..] {
+                [name] => text.one_behind(name),
+                names => text.many_behind(names.len()),
+            },
+        }
+    }
+
+    /// A short form of the headline that fits beside the menu.
+    fn pulse(&self) -> Pulse {
+        let (text, headline) = (&self.around.text.cluster, &self.history.headline);
+        let says = match headline {
+            Headline::Alone => text.pulse_alone(),
+            Headline::Same(count) => text.pulse_same(count),
+            Headline::ReachesNobody => text.pulse_nobody(),
+            Headline::CutOff(names) => text.pulse_cut_off(names.len()),
+            Headline::Behind(names) => text.pulse_behind(names.len()),
+        };
+        let has_dots = (2..=MAX_DRAWN).contains(&self.sample.nodes.len());
+        let dots = self.sample.nodes.iter().filter(|_| has_dots).map(|node| self.shade(node)).collect();
+        let is_well = matches!(headline, Headline::Alone | Headline::Same(_)) && self.flaws.is_empty();
+        Pulse { dots, is_well, says: says.to_string() }
+    }
+
+    /// Names the node whose view the page shows, and the time of the sample.
+    pub(super) fn seen(&self) -> Words<'_> {
+        let text = &self.around.text.cluster;
+        text.seen(self.own_name(), clock(&self.around.text, self.sample.now.wall))
+    }
+
+    fn advice(&self) -> Advice<'_> {
+        let text = &self.around.text.cluster;
+        let away: Vec<&str> = self.sample.nodes.iter().filter(|node| node.is_away).map(|node| &*node.name).collect();
+        let help = match self.history.headline {
+            Headline::CutOff(_) => Some(text.split_help()),
+            Headline::ReachesNobody => Some(text.split_help_alone(self.own_name())),
+            Headline::Alone | Headline::Same(_) | Headline::Behind(_) => None,
+        };
+        let nodes = match &away[..] {
+            [names @ .., last] if !names.is_empty() => text.several(names.join(", "), last),
+            one => Words::of(&one.concat()),
+        };
+        let split = help.map(|help| Split { lead: text.split_lead(nodes), help });
+        Advice { around: self.around, split, flaws: self.flaws }
+    }
+
+    fn mesh(&self) -> Option<Mesh> {
+        let nodes = &self.sample.nodes;
+        if !(2..=MAX_DRAWN).contains(&nodes.len()) {
+            return None;
+        }
+        let places: Vec<(f64, f64)> = (0..nodes.len()).map(|at| direction(at, nodes.len())).collect();
+        let at = |place: &(f64, f64)| (short(MIDDLE.0 + RADIUS * place.0), short(MIDDLE.1 + RADIUS * place.1));
+        let own = nodes.iter().position(|node| node.peer.is_none()).unwrap_or_default();
+        let others = nodes.iter().zip(&places).filter(|(node, _)| node.peer.is_some());
+        let link = |(node, place): (&Heard, &(f64, f64))| DrawnLink {
+            kind: if node.is_away { "cut" } else { "ok" },
+            from: at(&places[own]),
+            to: at(place),
+        };
+        let (text, cut) = (&self.around.text.cluster, nodes.iter().filter(|node| node.is_away).count());
+        Some(Mesh {
+            label: text.links(self.own_name(), nodes.len() - 1 - cut, nodes.len() - 1).plain(),
+            links: others.map(link).collect(),
+            nodes: nodes.iter().zip(&places).map(|(node, place)| dot(node, *place, self.shade(node))).collect(),
+        })
+    }
+
+    fn trace(&self) -> Trace<'_> {
+        Trace { around: self.around, rows: self.sample.nodes.iter().map(|node| self.row(node)).collect() }
+    }
+
+    pub(super) fn row(&self, node: &Heard) -> NodeRow {
+        let (text, now) = (&self.around.text, self.sample.now.wall);
+        let last = node.peer.as_ref().and_then(|peer| peer.last_exchange);
+        let said = match last.filter(|_| node.is_away) {
+            Some(last) => text.cluster.silent_since(clock(text, last)),
+            None if node.is_away => text.cluster.never_heard(),
+            None => text.cluster.answers(),
+        };
+        NodeRow {
+            name: node.name.clone(),
+            is_self: node.peer.is_none(),
+            state: self.shade(node),
+            stripes: self.stripes(node),
+            said: said.to_string(),
+            lag: node.peer.as_ref().map_or(0, |peer| peer.lag_ops),
+            clock: node.clock(),
+            round_trip: node.round_trip(text),
+            heard: last.map(|last| ago(text, last, now).to_string()).unwrap_or_default(),
+        }
+    }
+
+    fn stripes(&self, node: &Heard) -> Vec<Stripe> {
+        // The picture moves once a second, so that it is not sent more often.
+        let now = (self.sample.now.tick.0 / 1000 + 1) * 1000;
+        let place = |tick: u64| 100.0 - (now.saturating_sub(tick) as f64 * 100.0 / SHOWN_MS as f64).min(100.0);
+        let spans: Vec<&Span> = self.history.lane(node.id).collect();
+        let ends = spans.iter().skip(1).map(|next| place(next.from.0)).chain([100.0]);
+        let stripe = |(at, (span, to)): (usize, (&&Span, f64))| {
+            let from = place(span.from.0);
+            Stripe {
+                state: self.shade_of(span.state, span.is_away),
+                from: format!("{from:.2}"),
+                to: format!("{to:.2}"),
+                width: format!("{:.2}", to - from),
+                has_letter: span.is_origin && to - from > 4.0,
+                is_last: at + 1 == spans.len(),
+            }
+        };
+        spans.iter().zip(ends).enumerate().map(stripe).collect()
+    }
+
+    fn latest(&self, lines: Vec<AuditRow>) -> Changes<'_> {
+        let nodes = &self.sample.nodes;
+        let held = |written: Wall| {
+            let dots: Vec<bool> = nodes.iter().map(|node| self.history.has(node, written)).collect();
+            let lacking: Vec<&str> =
+                nodes.iter().zip(&dots).filter(|(_, has)| !**has).map(|(node, _)| &*node.name).collect();
+            Held { lacking: lacking.join(", "), dots }
+        };
+        let changes = lines.into_iter().map(|line| (held(line.at), line)).collect();
+        Changes { around: self.around, changes, has_peers: nodes.len() > 1 }
+    }
+
+    fn own_name(&self) -> &str {
+        self.sample.nodes.iter().find(|node| node.peer.is_none()).map_or("", |node| &node.name)
+    }
+
+    fn shade(&self, node: &Heard) -> Shade {
+        self.shade_of(node.state, node.is_away)
+    }
+
+    fn shade_of(&self, state: Option<Digest>, is_old: bool) -> Shade {
+        Shade { place: self.history.letter(state), is_old }
+    }
+}
+
+impl Heard {
+    /// The offset between the peer's clock and this node's clock.
+    pub(super) fn clock(&self) -> String {
+        let offset = self.peer.as_ref().and_then(|peer| peer.clock_offset_ms);
+        let sign = |ms| match ms {
+            ..0 => "−",
+            0 => "",
+            1.. => "+",
+        };
+        offset.map(|ms| format!("{}{} ms", sign(ms), ms.abs())).unwrap_or_default()
+    }
+
+    pub(super) fn round_trip(&self, text: &Texts) -> String {
+        let took = self.peer.as_ref().and_then(|peer| peer.round_trip);
+        took.map(|took| format!("{} ms", text.number(took.as_secs_f64() * 1e3, 1))).unwrap_or_default()
+    }
+}
+
+fn html(part: &impl Template) -> String {
+    part.render().unwrap_or_default().trim().to_owned()
+}
+
+/// The direction from the centre to position `at` of `of` positions on a circle. The first is at the top.
+fn direction(at: usize, of: usize) -> (f64, f64) {
+    let angle = at as f64 * TAU / of as f64 - TAU / 4.0;
+    (angle.cos(), angle.sin())
+}
+
+fn dot(node: &Heard, (right, down): (f64, f64), state: Shade) -> Dot {
+    let (x, y) = (MIDDLE.0 + RADIUS * right, MIDDLE.1 + RADIUS * down);
+    // Above and below a node there is room for its name, beside it there is not.
+    let name_y = if down > 0.01 { y + 26.0 } else { y - 19.0 };
+    let name = shortened(&node.name);
+    let [x, y, letter_y, name_y] = [x, y, y + 4.0, name_y].map(short);
+    Dot { state, x, y, letter_y, name, name_y }
+}
+
+/// Shortens a node name in the middle, because names often differ only at one end.
+fn shortened(name: &str) -> String {
+    let letters: Vec<char> = name.chars().collect();
+    match letters.len() > MAX_NAME {
+        true => {
+            letters[..MAX_NAME / 2].iter().chain(&['…']).chain(&letters[letters.len() - MAX_NAME / 2 + 1..]).collect()
+        }
+        false => name.to_owned(),
+    }
+}
+
+fn short(number: f64) -> String {
+    format!("{number:.1}")
+}
+
+/// The time of a day to the second, in the zone of the reader.
+pub(in crate::http::console) fn clock(text: &Texts, at: Wall) -> Words<'static> {
+    Words::clock(at, &text.cluster.clock(time_of_day(at)))
+}
+
+/// The same in UTC.
+pub(in crate::http::console) fn time_of_day(at: Wall) -> String {
+    let date = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(at.0));
+    date.get(17..25).unwrap_or_default().to_owned()
+}
+
+/// How long ago something was.
+fn ago(text: &Texts, at: Wall, now: Wall) -> Words<'_> {
+    let (text, seconds) = (&text.cluster, now.seconds().saturating_sub(at.seconds()) as usize);
+    match seconds {
+        0 => text.just_now(),
+        1..60 => text.seconds_ago(seconds),
+        60..3600 => text.minutes_ago(seconds / 60),
+        _ => text.hours_ago(seconds / 3600),
+    }
+}

@@ -1,0 +1,197 @@
+//! The pages about nodes: their counters, inviting a node, and how to expel one. No page asks for the cluster key.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{Path, RawQuery};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use symbolon_core::admin::{Invite, open_invitations};
+use symbolon_core::config::INVITATION_TTL;
+use symbolon_core::time::Wall;
+
+use super::clock;
+use super::draw::NodeRow;
+use super::history::Heard;
+use crate::http::admin::issuer_url;
+use crate::http::admin::node_name::name_or_id;
+use crate::http::console::apps::is_loopback;
+use crate::http::console::frame::{Frame, Here};
+use crate::http::console::held::{self, Held};
+use crate::http::console::{Console, parameter};
+use crate::http::login::people::{again, render, stop};
+use crate::http::middleware::read::Wait;
+use crate::http::middleware::routing::{Routes, get};
+use crate::http::peer::join;
+use crate::i18n::{Texts, Words};
+use crate::setup::own_command::Installed;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/nodes", get(list))
+        .route("/ui/nodes/invite", get(ask).post(invite))
+        .route("/ui/nodes/{id}/expel", get(expel))
+}
+
+#[derive(Template)]
+#[template(path = "console/nodes.html")]
+struct NodesPage {
+    frame: Frame,
+    /// The node whose view the page shows, and the time of the sample.
+    seen: String,
+    nodes: Vec<Counted>,
+    /// The only node to which the issuer URL leads.
+    issuer_node: Option<Arc<str>>,
+    /// Who made each invitation that can still be used, and until when.
+    invitations: Vec<(Arc<str>, Words<'static>)>,
+}
+
+/// A node with its gossip counters.
+struct Counted {
+    id: String,
+    address: Arc<str>,
+    row: NodeRow,
+    /// The traffic sent to the node and received from it.
+    traffic: String,
+    refused: u64,
+}
+
+#[derive(Template)]
+#[template(path = "console/node-invite.html")]
+struct InvitePage {
+    frame: Frame,
+    /// Whether this node has a cluster key, without which nobody can be invited.
+    has_key: bool,
+    /// Whether the administrator claimed that this node now has the cluster key.
+    is_told: bool,
+    /// The address of this node, if other machines cannot reach that address.
+    only_here: Option<String>,
+    /// The only node to which the issuer URL leads.
+    issuer_node: Option<Arc<str>>,
+    /// The command that gives this node a cluster key.
+    command: String,
+    /// The expiry of a new invitation, and the commands that use it on the new machine. They are shown only once.
+    made: Option<(Words<'static>, [(Installed, String); 3])>,
+    /// The nodes that hold a new invitation; `None` where there are no other nodes.
+    held: Option<Held>,
+    problem: String,
+}
+
+impl InvitePage {
+    fn label(&self, installed: &Installed) -> Words<'_> {
+        let text = &self.frame.text.nodes;
+        match installed {
+            Installed::Package => text.by_package(),
+            Installed::Compose => text.by_compose(),
+            Installed::Program => text.by_program(),
+        }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/node-expel.html")]
+struct ExpelPage {
+    frame: Frame,
+    name: Arc<str>,
+    /// The command that expels the node: by name, or by id if another node has the same name.
+    command: String,
+    lag: usize,
+}
+
+async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
+    let (app, view) = (&console.app, console.view());
+    let seen = app.watch.scene(app, &app.text, |scene| {
+        let counted = |node: &Heard| {
+            let peer = node.peer.as_ref();
+            Counted {
+                id: node.id.to_string(),
+                address: node.address.clone(),
+                row: scene.row(node),
+                traffic: peer
+                    .map(|peer| [peer.bytes_out, peer.bytes_in].map(|bytes| size(&app.text, bytes)).join(", "))
+                    .unwrap_or_default(),
+                refused: peer.map_or(0, |peer| peer.rejects.values().sum()),
+            }
+        };
+        (scene.seen().to_string(), scene.sample.nodes.iter().map(counted).collect())
+    });
+    let (seen, nodes) = seen.unwrap_or_default();
+    let invitations = open_invitations(&view, app.now()).into_iter();
+    let invitations = invitations.map(|(by, until)| (name_or_id(&view, by), clock(&app.text, until))).collect();
+    let frame = console.frame(Here::Nodes, &query.unwrap_or_default());
+    render(&NodesPage { frame, seen, nodes, issuer_node: issuer_url::single_point_of_failure(&view), invitations })
+}
+
+/// Bytes as people read them.
+fn size(text: &Texts, bytes: u64) -> String {
+    match bytes {
+        0..1_000_000 => format!("{} kB", text.number(bytes as f64 / 1e3, 0)),
+        1_000_000..1_000_000_000 => format!("{} MB", text.number(bytes as f64 / 1e6, 1)),
+        _ => format!("{} GB", text.number(bytes as f64 / 1e9, 1)),
+    }
+}
+
+async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
+    let has_key = console.view().roster.key().is_some();
+    if has_key {
+        console.must_be_fresh()?;
+    }
+    let is_told = query.is_some_and(|query| parameter(&query, "kept").is_some());
+    Ok(render(&InvitePage { is_told, ..invite_page(&console, has_key) }))
+}
+
+fn invite_page(console: &Console, has_key: bool) -> InvitePage {
+    let command = console.app.branding.home.command(&["node", "invite"]);
+    let view = console.view();
+    let address = view.config.address.clone();
+    InvitePage {
+        frame: console.frame(Here::Nodes, ""),
+        has_key,
+        is_told: false,
+        only_here: Some(address).filter(|address| is_loopback(address)),
+        issuer_node: issuer_url::sole_node(&view).map(|node| name_or_id(&view, node)),
+        command,
+        made: None,
+        held: None,
+        problem: String::new(),
+    }
+}
+
+/// Creates an invitation in the same way as `symbolon node invite`.
+async fn invite(console: Console) -> Result<Response, Response> {
+    console.must_be_fresh()?;
+    let page = invite_page(&console, true);
+    Ok(match console.change(Invite, &Wait::default().or_soon()).await {
+        Ok((invitation, receipt)) => {
+            let until: Wall = console.app.now().after(INVITATION_TTL);
+            let invitation = join::written(&console.app, &invitation);
+            let ways = console.app.branding.home.others().map(|installed| (installed, installed.join(&invitation)));
+            let held =
+                page.frame.has_peers.then(|| Held::read(&console.view(), &held::lacking(&console.view(), &receipt)));
+            render(&InvitePage { made: Some((clock(&console.app.text, until), ways)), held, ..page })
+        }
+        Err(error) => again(&InvitePage { problem: error.message, ..page }).into_response(),
+    })
+}
+
+async fn expel(console: Console, Path(id): Path<String>) -> Response {
+    let (app, view) = (&console.app, console.view());
+    let own = view.identity.node;
+    let found = view.nodes.values().find(|record| record.node.to_string() == id && record.node != own);
+    let Some(found) = found else {
+        let text = &app.text.problem;
+        return stop(app, StatusCode::NOT_FOUND, text.no_page(), text.no_page_lead(app.site().at("/ui/nodes")));
+    };
+    let is_alone = view.nodes.values().filter(|record| record.name == found.name).count() == 1;
+    let lag = app.watch.scene(app, &app.text, |scene| {
+        let node = scene.sample.nodes.iter().find(|node| node.id == found.node);
+        node.and_then(|node| node.peer.as_ref()).map_or(0, |peer| peer.lag_ops)
+    });
+    let called = if is_alone { &*found.name } else { &*id };
+    render(&ExpelPage {
+        frame: console.frame(Here::Nodes, ""),
+        command: app.branding.home.command(&["node", "expel", called]),
+        name: name_or_id(&view, found.node),
+        lag: lag.unwrap_or_default() as usize,
+    })
+}

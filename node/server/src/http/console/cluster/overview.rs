@@ -1,0 +1,107 @@
+//! The overview: the cluster's health, the latest changes, and what expires soon. A lone node shows what to do next.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::RawQuery;
+use axum::response::Response;
+use symbolon_core::crypto::JwsAlgorithm;
+use symbolon_core::state::{Client, KeyStage, Member, NodeRecord, Profile, PublishedKey, View};
+use symbolon_core::time::Wall;
+
+use super::{Drawn, latest};
+use crate::http::admin::issuer_url;
+use crate::http::admin::node_name::name_or_id;
+use crate::http::console::Console;
+use crate::http::console::frame::{Frame, Here};
+use crate::http::login::people::render;
+use crate::http::middleware::routing::{Routes, get};
+use crate::http::{App, ops};
+use crate::i18n::{Texts, Words};
+
+/// An expiry that is handled automatically is announced this long before.
+const SOON: Duration = Duration::from_secs(7 * 24 * 3600);
+/// An expiry that needs an operator's action is announced this long before.
+const IN_TIME: Duration = Duration::from_secs(45 * 24 * 3600);
+/// Lines about it.
+const MAX_COMING: usize = 5;
+/// Apps and people are counted only up to this number, so that large installations do not slow the page down.
+const COUNTED: usize = 1000;
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/overview", get(show))
+}
+
+#[derive(Template)]
+#[template(path = "console/overview.html")]
+struct OverviewPage<'a> {
+    frame: Frame,
+    drawn: &'a Drawn,
+    /// The only node to which the issuer URL leads.
+    issuer_node: Option<Arc<str>>,
+    coming: Vec<Coming<'a>>,
+    /// The numbers of apps and people, up to the counting limit.
+    apps: usize,
+    people: usize,
+}
+
+impl OverviewPage<'_> {
+    /// Formats a count of apps or people for display.
+    fn counted(&self, number: &usize) -> String {
+        if *number > COUNTED { format!("{COUNTED}+") } else { number.to_string() }
+    }
+}
+
+/// Something that will happen.
+struct Coming<'a> {
+    at: Wall,
+    what: Words<'a>,
+    /// What to do about the expiry; `None` if it is handled automatically.
+    advice: Option<Words<'a>>,
+}
+
+async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
+    latest::read(&console.app).await;
+    let (view, app) = (console.view(), &console.app);
+    let drawn = app.watch.drawn(app, &app.text);
+    // Only a lone node shows the numbers of apps and people.
+    let most = if view.pinned.is_empty() { COUNTED + 1 } else { 0 };
+    let count = |collection| view.ids(collection, "").take(most).count();
+    render(&OverviewPage {
+        frame: console.frame(Here::Overview, &query.unwrap_or_default()),
+        drawn: &drawn,
+        issuer_node: issuer_url::single_point_of_failure(&view),
+        coming: coming(app, &view, &app.text),
+        apps: count(Client::COLLECTION),
+        people: count(Profile::COLLECTION),
+    })
+}
+
+/// The keys and certificates that expire next, the earliest first.
+fn coming<'a>(app: &App, view: &'a View, text: &'a Texts) -> Vec<Coming<'a>> {
+    let (text, now) = (&text.cluster, app.now());
+    let own = name_or_id(view, view.identity.node);
+    let certificate = ops::served(app).map(|certificate| Coming {
+        at: certificate.ends(),
+        what: text.certificate_ends(own),
+        advice: certificate.authority().is_none().then(|| text.renew_certificate()),
+    });
+    let signing =
+        |node: &'a Arc<NodeRecord>| node.token_keys.iter().find(|key| signs(view, key)).map(|key| (node, key));
+    let keys = view.nodes.values().filter_map(signing).map(|(node, key)| Coming {
+        at: key.published.after(view.config.tokens.key_lifetime),
+        what: text.key_ends(name_or_id(view, node.node)),
+        advice: None,
+    });
+    let is_near = |coming: &Coming<'_>| coming.at < now.after(if coming.advice.is_some() { IN_TIME } else { SOON });
+    let mut coming: Vec<Coming<'_>> = keys.chain(certificate).filter(is_near).collect();
+    coming.sort_by_key(|coming| coming.at);
+    coming.truncate(MAX_COMING);
+    coming
+}
+
+/// Whether access tokens are signed with this key now.
+fn signs(view: &View, key: &PublishedKey) -> bool {
+    key.stage == KeyStage::Active && key.algorithm() == JwsAlgorithm::Es256 && !view.key_is_withdrawn(&key.kid)
+}

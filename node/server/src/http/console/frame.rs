@@ -1,0 +1,153 @@
+//! The frame around each page of the console: the menu, the state of the cluster in one line, and what was just done.
+
+use std::fmt::Display;
+use std::ops::Deref;
+use std::sync::Arc;
+
+use askama::Template;
+use symbolon_core::time::Wall;
+
+use super::held::Held;
+use super::{Reader, parameter};
+use crate::http::account::{shown_day, shown_moment};
+use crate::http::admin::node_name::name_of;
+use crate::http::pages::Site;
+use crate::i18n::{Texts, Words};
+
+/// The entries of the menu.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::http) enum Here {
+    Overview,
+    Apps,
+    People,
+    Groups,
+    Nodes,
+    Audit,
+    Advanced,
+    /// The apps that the reader may use.
+    MyApps,
+}
+
+/// Templates of the console extend `console/layout.html`, and have a field `frame`. Through it they reach what all pages have: `frame.text`, `frame.at("/ui/apps")`.
+pub(in crate::http) struct Frame {
+    site: Site,
+    here: Here,
+    /// The login name of the reader.
+    pub(in crate::http) user: String,
+    /// The name of this node, whose view the page shows.
+    pub(in crate::http) node: Arc<str>,
+    pub(in crate::http) is_admin: bool,
+    /// Whether the reader is a helper rather than an administrator.
+    pub(in crate::http) is_helper: bool,
+    /// Whether there are other nodes.
+    pub(in crate::http) has_peers: bool,
+    pub(in crate::http) done: Option<Done>,
+    /// The cluster in one line, for administrators.
+    pub(in crate::http) pulse: String,
+}
+
+/// What the last action did.
+pub(in crate::http) struct Done {
+    pub(in crate::http) what: Words<'static>,
+    /// The nodes that hold the change; `None` on a lone node.
+    pub(in crate::http) held: Option<Held>,
+}
+
+// Askama copies a layout into each page that extends it. Its large parts are templates of their own, compiled once.
+
+/// The icon, style sheets and script of a page.
+#[derive(Template)]
+#[template(path = "console/assets.html")]
+struct Assets<'a> {
+    frame: &'a Frame,
+}
+
+/// The menu, the state of the cluster, and the name of the reader.
+#[derive(Template)]
+#[template(path = "console/sidebar.html")]
+struct Sidebar<'a> {
+    frame: &'a Frame,
+}
+
+/// The note about the last action, if there was one.
+#[derive(Template)]
+#[template(path = "console/toast.html")]
+struct Toast<'a> {
+    frame: &'a Frame,
+}
+
+impl Deref for Frame {
+    type Target = Site;
+
+    fn deref(&self) -> &Site {
+        &self.site
+    }
+}
+
+impl Frame {
+    pub(super) fn new(reader: &Reader, here: Here, query: &str) -> Frame {
+        let view = reader.view();
+        let what = parameter(query, "done").and_then(|what| done(&reader.app.text, &what));
+        let lacks = parameter(query, "lacks").unwrap_or_default();
+        let held = (!view.pinned.is_empty()).then(|| Held::read(&view, &lacks));
+        let node = name_of(&view, view.identity.node).unwrap_or_default();
+        let pulse = match reader.is_admin() {
+            true => reader.app.watch.drawn(&reader.app, &reader.app.text).part("pulse").to_owned(),
+            false => String::new(),
+        };
+        Frame {
+            pulse,
+            site: reader.app.site(),
+            here,
+            user: reader.session.user.clone(),
+            node,
+            is_admin: reader.is_admin(),
+            is_helper: reader.is_helper(),
+            has_peers: !view.pinned.is_empty(),
+            done: what.map(|what| Done { what: what.into_owned(), held }),
+        }
+    }
+
+    pub(in crate::http) fn assets(&self) -> impl Display {
+        Assets { frame: self }
+    }
+
+    pub(in crate::http) fn sidebar(&self) -> impl Display {
+        Sidebar { frame: self }
+    }
+
+    pub(in crate::http) fn toast(&self) -> impl Display {
+        Toast { frame: self }
+    }
+
+    /// Lets a template test the current menu item by name, such as `frame.is_at("Apps")`.
+    pub(in crate::http) fn is_at(&self, name: &str) -> bool {
+        format!("{:?}", self.here) == name
+    }
+
+    /// A timestamp, which a script converts to the reader's time zone.
+    pub(in crate::http) fn time(&self, at: Wall) -> Words<'static> {
+        shown_moment(&self.text, at)
+    }
+
+    /// The date of a timestamp, which a script converts to the reader's time zone.
+    pub(in crate::http) fn day(&self, at: &Wall) -> Words<'static> {
+        shown_day(&self.text, *at)
+    }
+}
+
+/// Our own confirmation text for the action that the URL names as done.
+fn done<'a>(texts: &'a Texts, what: &str) -> Option<Words<'a>> {
+    let text = &texts.console;
+    Some(match what {
+        "key-replaced" => texts.advanced.key_replaced(),
+        "key-withdrawn" => texts.advanced.key_withdrawn(),
+        "allowed" => texts.app_trouble.allowed(),
+        "saved" => text.saved(),
+        "deleted" => text.deleted(),
+        "ended" => texts.one_app.ended(),
+        "in-use" => texts.one_app.is_back(),
+        "out-of-use" => texts.one_app.is_out(),
+        _ => return None,
+    })
+}

@@ -1,0 +1,220 @@
+//! One group: what it is for, who is in it, and who joins or leaves.
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use serde_json::json;
+use symbolon_core::admin::{DeleteGroup, EditGroup, SetMembership};
+use symbolon_core::state::{Group, OwnClaims, View};
+
+use super::apps::{NamedApp, OfGroup};
+use super::claims::{self, ClaimList};
+use super::frame::{Frame, Here};
+use super::people::{Meant, called, in_address, meant, page_of, question_of};
+use super::question::QuestionPage;
+use super::{Console, parameter};
+use crate::http::ApiError;
+use crate::http::login::people::{again, go, render};
+use crate::http::middleware::read::{self, Named, Wait};
+use crate::http::middleware::routing::{Routes, get};
+
+/// People on one page.
+const PAGE: usize = 50;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/groups/{name}", get(show).post(describe))
+        .route("/ui/groups/{name}/people", get(show).post(change_people))
+        .route("/ui/groups/{name}/claims", get(show).post(change_claim))
+        .route("/ui/groups/{name}/delete", get(ask_to_delete).post(delete))
+}
+
+#[derive(Template)]
+#[template(path = "console/group.html")]
+struct GroupPage<'a> {
+    frame: Frame,
+    name: &'a str,
+    /// The address of this page.
+    base: String,
+    description: &'a str,
+    is_protected: bool,
+    /// Whether the group's members administer the cluster.
+    is_of_administrators: bool,
+    people: Vec<GroupMemberRow<'a>>,
+    is_first: bool,
+    next: Option<String>,
+    /// The apps to which the group gives access, and the roles that it grants.
+    apps: OfGroup<'a>,
+    /// The claims that all members of the group have.
+    claims: ClaimList,
+    /// What was typed to add somebody, why it did not work, and who may be meant.
+    typed: &'a str,
+    problem: String,
+    offered: Vec<GroupMemberRow<'a>>,
+    wrong_description: String,
+}
+
+impl GroupPage<'_> {
+    /// The URL of the page that sets who may use an app.
+    fn access_of(&self, app: &NamedApp<'_>) -> String {
+        self.frame.at(&format!("{}/access", app.page))
+    }
+}
+
+struct GroupMemberRow<'a> {
+    page: String,
+    name: &'a str,
+    login_name: &'a str,
+}
+
+impl<'a> GroupMemberRow<'a> {
+    fn of(view: &'a View, login_name: &'a str) -> GroupMemberRow<'a> {
+        GroupMemberRow { page: page_of(login_name), name: called(view, login_name), login_name }
+    }
+}
+
+fn page_of_group(name: &str) -> String {
+    format!("/ui/groups/{}", in_address(name))
+}
+
+fn no_group(name: &str) -> Response {
+    ApiError::new(404, "not_found", format!("group {name:?} does not exist")).into_response()
+}
+
+async fn show(console: Console, Named(name): Named, RawQuery(query): RawQuery) -> Result<Response, Response> {
+    let view = console.view();
+    Ok(render(&page(&console, &view, &name, &query.unwrap_or_default())?))
+}
+
+fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Result<GroupPage<'a>, Response> {
+    let group = view.get::<Group>(name).ok_or_else(|| no_group(name))?;
+    let (frame, after) = (console.frame(Here::Groups, query), parameter(query, "after").unwrap_or_default());
+    let base = frame.at(&page_of_group(name));
+    let mut people: Vec<&str> =
+        console.app.searches.members(&console.app, view, name, &after).take(PAGE + 1).collect();
+    let has_more = people.len() > PAGE;
+    people.truncate(PAGE);
+    let next = people.last().filter(|_| has_more).map(|last| format!("{base}?after={}", in_address(last)));
+    let own =
+        group.claims.as_ref().map(|values| OwnClaims { group: None, values, types: group.claim_types.as_ref() });
+    Ok(GroupPage {
+        frame,
+        name,
+        base,
+        description: group.description.as_deref().unwrap_or_default(),
+        is_protected: group.protected == Some(true),
+        is_of_administrators: *name == view.config.admin_group,
+        people: people.into_iter().map(|login_name| GroupMemberRow::of(view, login_name)).collect(),
+        is_first: after.is_empty(),
+        next,
+        apps: OfGroup::find(view, &console.app.text, name),
+        claims: ClaimList::of(own.into_iter()),
+        typed: "",
+        problem: String::new(),
+        offered: Vec::new(),
+        wrong_description: String::new(),
+    })
+}
+
+async fn describe(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    if console.view().get::<Group>(&name).is_none() {
+        return Err(no_group(&name));
+    }
+    let question = EditGroup { name: name.clone(), fields: json!({ "description": form.get("description") }) };
+    match console.change(question, &Wait::chosen(form.get("wait"))).await {
+        Ok((_, receipt)) => Ok(console.done(&page_of_group(&name), "saved", &receipt)),
+        Err(error) => {
+            let (view, description) = (console.view(), form.get("description").unwrap_or_default());
+            let page = page(&console, &view, &name, "")?;
+            Ok(again(&GroupPage { description, wrong_description: error.message, ..page }))
+        }
+    }
+}
+
+/// Changes one claim that all members of the group have.
+async fn change_claim(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    // `EditGroup` would create the group if it did not exist.
+    if console.view().get::<Group>(&name).is_none() {
+        return Err(no_group(&name));
+    }
+    let question = EditGroup { name: name.clone(), fields: claims::change(&form) };
+    match console.change(question, &Wait::default()).await {
+        Ok((_, receipt)) => Ok(console.done(&page_of_group(&name), "saved", &receipt)),
+        Err(error) => {
+            let view = console.view();
+            let page = page(&console, &view, &name, "")?;
+            Ok(again(&GroupPage { claims: page.claims.refused(&form, &error), ..page }))
+        }
+    }
+}
+
+/// Adds a person to the group, by display name or sign-in name, or removes one. A change of administrators is confirmed
+/// on a separate page.
+async fn change_people(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let (typed, belongs) = match form.get("remove") {
+        Some(user) => (user, false),
+        None => (form.get("add").unwrap_or_default(), true),
+    };
+    let view = console.view();
+    let user = match if belongs { meant(&console, &view, typed) } else { Meant::One(typed.to_owned()) } {
+        Meant::One(user) => user,
+        Meant::OneOf(users) => {
+            let (page, problem) = (page(&console, &view, &name, "")?, console.app.text.group.which(typed).plain());
+            let offered = users.iter().map(|user| GroupMemberRow::of(&view, user)).collect();
+            return Ok(again(&GroupPage { typed, problem, offered, ..page }));
+        }
+        Meant::Nobody => {
+            let (page, problem) = (page(&console, &view, &name, "")?, console.app.text.group.unknown(typed).plain());
+            return Ok(again(&GroupPage { typed, problem, ..page }));
+        }
+    };
+    let is_there = console.view().user(&user).is_some();
+    if is_there && name == console.view().config.admin_group {
+        return Ok(go(&console.app.site().at(&question_of(&user, belongs))));
+    }
+    if belongs {
+        console.must_be_fresh_to_add_to(&name)?;
+    }
+    let question = SetMembership { user, group: name.clone(), belongs };
+    match console.change(question, &Wait::default()).await {
+        Ok(((), receipt)) => Ok(console.done(&page_of_group(&name), "saved", &receipt)),
+        Err(error) => {
+            let view = console.view();
+            let page = page(&console, &view, &name, "")?;
+            Ok(again(&GroupPage { typed, problem: error.message, ..page }))
+        }
+    }
+}
+
+fn deletion<'a>(console: &'a Console, name: &str, problem: String) -> Result<QuestionPage<'a>, Response> {
+    console.view().get::<Group>(name).ok_or_else(|| no_group(name))?;
+    let (text, site) = (&console.app.text.group, console.app.site());
+    let base = site.at(&page_of_group(name));
+    Ok(QuestionPage {
+        frame: console.frame(Here::Groups, ""),
+        headline: text.delete(name),
+        points: vec![text.delete_lead(), text.delete_people()],
+        last: text.delete_end(),
+        button: text.delete_now(),
+        is_final: true,
+        address: format!("{base}/delete"),
+        back: base,
+        problem,
+    })
+}
+
+async fn ask_to_delete(console: Console, Named(name): Named) -> Result<Response, Response> {
+    Ok(render(&deletion(&console, &name, String::new())?))
+}
+
+async fn delete(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let question = DeleteGroup { name: name.clone() };
+    match console.change(question, &Wait::chosen(form.get("wait")).or_soon()).await {
+        Ok(((), receipt)) => Ok(console.done("/ui/groups", "deleted", &receipt)),
+        Err(error) => Ok(again(&deletion(&console, &name, error.message)?)),
+    }
+}

@@ -1,0 +1,97 @@
+//! The wording of audit lines about apps: the action, and the settings that changed.
+
+use serde_json::Value;
+
+use super::{Deed, Teller};
+use crate::i18n::Words;
+
+/// The prefixes, in audit lines, of the collections that control who may use an app.
+const RULES: &str = "app_rules/";
+const DENIALS: &str = "app_denials/";
+
+impl Teller<'_> {
+    pub(super) fn of_app(&self, deed: &Deed<'_>) -> Option<[Words<'_>; 2]> {
+        let (done, not) = (&self.text.actions, &self.text.refusals);
+        let app = &match app_of(deed) {
+            "" => self.text.trail.some_app(),
+            id => self.thing(&format!("clients/{id}")),
+        };
+        Some(match deed.action {
+            "create_client" | "register" => [done.app_added(app), not.app_added(app)],
+            "edit_client" | "manage_registration" if deed.is_new => [done.app_added(app), not.app_added(app)],
+            "edit_client" | "manage_registration" => [self.edited(deed, app), not.app_changed(app)],
+            "delete_client" => [done.app_deleted(app), not.app_deleted(app)],
+            "rotate_secret" => [done.new_secret(app), not.new_secret(app)],
+            "authorize" if deed.actor.starts_with("user ") => {
+                [done.app_opened(app), not.turned_away(self.person(deed, ""), app)]
+            }
+            "authorize" | "push_request" | "confirm_sign_in" => [done.app_opened(app), not.app_opened(app)],
+            "token" | "userinfo" => match deed.details["user"].as_str() {
+                Some(user) => [done.token_for(app, self.person(deed, user)), not.token_issued(app)],
+                None => [done.token_issued(app), not.token_issued(app)],
+            },
+            "introspect" => [done.token_judged(app), not.token_judged(app)],
+            "revoke" => [done.token_revoked(app), not.token_revoked(app)],
+            "tell_apps" => [done.apps_told(), not.saved(app)],
+            "authorize_device" => [done.device_asked(app), not.device_asked(app)],
+            "answer_device" | "find_device" => [done.device_answered(app), not.device_answered(app)],
+            _ => return None,
+        })
+    }
+
+    /// Describes what an edit changed in an app, if the audit line records it. Older lines only name the app.
+    fn edited(&self, deed: &Deed<'_>, app: &Words<'_>) -> Words<'static> {
+        let (done, details) = (&self.text.actions, deed.details);
+        let was_out = details["was_out_of_use"] == true;
+        let mut told = Vec::new();
+        match (details.get("for"), was_out) {
+            (None, _) => {}
+            (Some(Value::Array(groups)), _) if groups.is_empty() => told.push(done.out_of_use(app)),
+            (Some(Value::Array(groups)), _) => {
+                let groups =
+                    groups.iter().filter_map(Value::as_str).map(|name| self.thing(&format!("groups/{name}")));
+                let groups = Words::joined(groups, ", ");
+                told.push(if was_out { done.back_for(app, groups) } else { done.only_for(app, groups) });
+            }
+            (Some(_), true) => told.push(done.back_for_all(app)),
+            (Some(_), false) => told.push(done.for_all(app)),
+        }
+        match details.get("second_factor") {
+            None => {}
+            Some(Value::Null) => told.push(done.needs_no_second_step(app)),
+            Some(_) => told.push(done.needs_second_step(app)),
+        }
+        if let Some(fields) = details["fields"].as_array() {
+            let fields = fields.iter().filter_map(Value::as_str).map(|field| self.field(field));
+            told.push(done.app_changed_in(app, Words::joined(fields, ", ")));
+        }
+        let is_of_rule = [RULES, DENIALS].iter().any(|of| deed.entry.starts_with(of));
+        match told.is_empty() {
+            true if is_of_rule => done.rule_changed(app).into_owned(),
+            true => done.app_changed(app).into_owned(),
+            false => Words::joined(told, " · "),
+        }
+    }
+
+    /// The label that an app's page uses for a setting.
+    fn field(&self, name: &str) -> Words<'static> {
+        let (page, new) = (&self.text.one_app, &self.text.new_app);
+        let label = match name {
+            "client_name" => new.name(),
+            "redirect_uris" => page.ways_back(),
+            "post_logout_redirect_uris" => page.after_sign_out(),
+            "backchannel_logout_uri" => page.sign_out_call(),
+            "scope" => page.scopes(),
+            "access_token_ttl_s" => page.life(),
+            other => Words::of(other),
+        };
+        label.into_owned()
+    }
+}
+
+/// The id of the app that a line is about; empty if it names none.
+fn app_of<'a>(deed: &Deed<'a>) -> &'a str {
+    let of_denial = || deed.entry.strip_prefix(DENIALS)?.split_once(" in ").map(|(_, id)| id);
+    let of_entry = deed.entry.strip_prefix("clients/").or_else(|| deed.entry.strip_prefix(RULES)).or_else(of_denial);
+    of_entry.unwrap_or(deed.subject)
+}

@@ -1,0 +1,209 @@
+//! The pages at `/ui/`: for administrators the console, for helpers the people, for everybody the apps that they may
+//! use. Each page is a file with its template. A page makes its changes through the same core question as the matching
+//! command.
+
+#![allow(clippy::result_large_err, reason = "the error is the page that a browser gets instead, once for a request")]
+
+mod address;
+mod advanced;
+mod apps;
+mod audit;
+mod audit_export;
+mod claims;
+mod cluster;
+mod frame;
+mod group;
+mod groups;
+mod held;
+mod home;
+mod kept;
+mod line;
+mod my_apps;
+mod people;
+mod question;
+mod steps;
+mod zone;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use arc_swap::Guard;
+use axum::extract::{ConnectInfo, FromRequestParts, MatchedPath};
+use axum::response::{IntoResponse, Response};
+use hyper::http::request::Parts;
+use hyper::{Method, StatusCode};
+use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
+use symbolon_core::login::Session;
+use symbolon_core::state::View;
+
+pub(super) use self::apps::Uses;
+pub(super) use self::cluster::Watch;
+use self::frame::{Frame, Here};
+pub(super) use self::people::Searches;
+use super::App;
+use super::admin::{self, Admin};
+use super::pages::Pages;
+use crate::http::login::people::{go, not_now, sign_in_for, stop};
+use crate::http::login::session::{SameOrigin, open};
+use crate::http::middleware::read::Wait;
+use crate::http::middleware::routing::Routes;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .merge(home::routes())
+        .merge(cluster::routes())
+        .merge(audit::routes())
+        .merge(audit_export::routes())
+        .merge(advanced::routes())
+        .merge(address::routes())
+        .merge(people::routes())
+        .merge(groups::routes())
+        .merge(group::routes())
+        .merge(apps::routes())
+        .merge(my_apps::routes())
+}
+
+/// Somebody with a session, on a page that is not for administrators alone.
+pub(super) struct Reader {
+    pub(super) app: Pages,
+    pub(super) session: Session,
+    /// The page that was asked for.
+    path: String,
+    /// The requested path with its query string, to return to after a sign-in.
+    address: String,
+}
+
+/// An administrator on a page of the console, or a helper on one that is [for helpers](people::is_for_helpers). People
+/// without a session sign in first, and come back.
+pub(super) struct Console(Reader);
+
+impl std::ops::Deref for Console {
+    type Target = Reader;
+
+    fn deref(&self) -> &Reader {
+        &self.0
+    }
+}
+
+impl FromRequestParts<Arc<App>> for Reader {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Reader, Response> {
+        if !matches!(parts.method, Method::GET | Method::HEAD) {
+            SameOrigin::from_request_parts(parts, app).await.map_err(IntoResponse::into_response)?;
+        }
+        let pages = Pages::new(app, &parts.headers, &parts.uri);
+        let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip().to_string());
+        let path = match parts.uri.path() {
+            "/" | "/ui" => "/ui/",
+            path => path,
+        };
+        let path = path.to_owned();
+        let address = parts.uri.query().map_or_else(|| path.clone(), |query| format!("{path}?{query}"));
+        match open(app, &parts.headers, peer.unwrap_or_default()).await {
+            Ok(session) => {
+                if app.handle.view().is_admin(&session.user) {
+                    app.look_at_cluster().await;
+                }
+                Ok(Reader { app: pages, session, path, address })
+            }
+            Err(none) if none.status == 401 => Err(sign_in_for(&pages, &address)),
+            Err(other) => Err(not_now(&pages, &other.message)),
+        }
+    }
+}
+
+impl FromRequestParts<Arc<App>> for Console {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Console, Response> {
+        let reader = Reader::from_request_parts(parts, app).await?;
+        let route = parts.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str);
+        match reader.is_admin() || reader.is_helper() && people::is_for_helpers(&parts.method, route) {
+            true => Ok(Console(reader)),
+            false => Err(reader.refuse()),
+        }
+    }
+}
+
+impl Reader {
+    pub(super) fn view(&self) -> Guard<Arc<View>> {
+        self.app.handle.view()
+    }
+
+    fn is_admin(&self) -> bool {
+        self.view().is_admin(&self.session.user)
+    }
+
+    fn is_helper(&self) -> bool {
+        self.view().is_helper(&self.session.user)
+    }
+
+    /// The page with which the reader begins.
+    fn first_page(&self) -> &'static str {
+        match (self.is_admin(), self.is_helper()) {
+            (true, _) => "/ui/overview",
+            (_, true) => "/ui/people",
+            (false, false) => "/ui/my-apps",
+        }
+    }
+
+    /// Builds the frame that surrounds every console page. `query` names the action that was just done.
+    pub(super) fn frame(&self, here: Here, query: &str) -> Frame {
+        Frame::new(self, here, query)
+    }
+
+    fn refuse(&self) -> Response {
+        let user = Actor::User(self.session.user.clone());
+        self.app.note_refusal(&user, "administer", self.path.clone(), "not an administrator");
+        let (text, first) = (&self.app.text, self.app.site().at("/ui/"));
+        let lead = match self.is_helper() {
+            true => text.helping.not_yours_lead(first),
+            false => text.console.not_yours_lead(first),
+        };
+        stop(&self.app, StatusCode::FORBIDDEN, text.console.not_yours(), lead)
+    }
+}
+
+impl Console {
+    /// Redirects to the sign-in unless the reader signed in recently with all factors. This is required for secrets,
+    /// links for others, email addresses, resetting factors, and new administrators and help desk members.
+    pub(super) fn must_be_fresh(&self) -> Result<(), Response> {
+        match self.session.may_empower(&self.view(), self.app.now()) {
+            true => Ok(()),
+            false => Err(sign_in_for(&self.app, &self.address)),
+        }
+    }
+
+    /// Requires a fresh sign-in before a user is added to a group that grants a role.
+    fn must_be_fresh_to_add_to(&self, group: &str) -> Result<(), Response> {
+        let config = self.view().config.clone();
+        if group == config.admin_group || group == config.helper_group { self.must_be_fresh() } else { Ok(()) }
+    }
+
+    /// Makes a change as the administrators' routes do, for administrators alone, and waits a moment for the nodes in reach. The error's message is
+    /// for the page that asked, in the language of its reader.
+    pub(super) async fn change<Q, T>(&self, question: Q, wait: &Wait) -> Result<(T, Receipt), super::ApiError>
+    where
+        Q: Question<Answer = Result<T, Refusal>>,
+    {
+        let admin = Admin::judged(&self.app, &self.session, &self.path)?;
+        let changed = admin::change(&self.app, admin, question, &wait.or_a_moment()).await;
+        changed.map_err(|mut error| {
+            error.message = self.app.text.say(&error.message).into_owned();
+            error
+        })
+    }
+
+    /// Redirects to a page that confirms a change and lists the nodes that still lack it. `done` is a keyword of
+    /// [`frame`].
+    pub(super) fn done(&self, path: &str, done: &str, receipt: &Receipt) -> Response {
+        let lacks = held::lacking(&self.view(), receipt);
+        go(&format!("{}?done={done}&lacks={lacks}", self.app.site().at(path)))
+    }
+}
+
+fn parameter(query: &str, name: &str) -> Option<String> {
+    let pairs: Vec<(String, String)> = serde_urlencoded::from_str(query).unwrap_or_default();
+    pairs.into_iter().find(|(of, _)| of == name).map(|(_, value)| value)
+}

@@ -1,0 +1,83 @@
+//! The apps that a person may use, each with a link to its start page.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::RawQuery;
+use axum::response::Response;
+use symbolon_core::state::{Barred, Client, View};
+
+use super::apps::{SearchResults, further_clients, is_found, start_of};
+use super::frame::{Frame, Here};
+use super::{Reader, parameter};
+use crate::http::login::people::{letter_of, render, with_logos};
+use crate::http::middleware::routing::{Routes, get};
+use crate::i18n::Words;
+
+/// Apps on one page. Each logo adds its host to a header of the answer.
+const PAGE: usize = 60;
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/my-apps", get(show))
+}
+
+#[derive(Template)]
+#[template(path = "console/my-apps.html")]
+struct MyAppsPage<'a> {
+    frame: Frame,
+    apps: SearchResults<Tile<'a>>,
+    /// The greeting for somebody who has just accepted an invitation.
+    welcome: Option<Words<'a>>,
+}
+
+/// The tile of one app in a person's list.
+struct Tile<'a> {
+    name: &'a str,
+    start: String,
+    logo: Option<&'a str>,
+    letter: String,
+}
+
+async fn show(reader: Reader, RawQuery(query): RawQuery) -> Response {
+    let query = query.unwrap_or_default();
+    let view = reader.view();
+    let typed = parameter(&query, "q").unwrap_or_default();
+    let number = parameter(&query, "page").and_then(|page| page.parse().ok()).unwrap_or(1);
+    let apps = usable(&view, &reader.session.user, &typed);
+    let apps = SearchResults::new(apps, typed, number, PAGE);
+    let logos: Vec<String> = apps.shown.iter().filter_map(|app| app.logo.map(str::to_owned)).collect();
+    let person = view.user(&reader.session.user).map(|user| user.profile);
+    let name = person.and_then(|profile| profile.given_name.as_deref().or(profile.name.as_deref()));
+    let (name, text) = (name.unwrap_or(&reader.session.user), &reader.app.text.my_apps);
+    let welcome = match parameter(&query, "done").as_deref() {
+        Some("password") => Some(text.welcome(name)),
+        Some("passkey") => Some(text.welcome_by_passkey(name)),
+        Some(_) | None => None,
+    };
+    let page = MyAppsPage { frame: reader.frame(Here::MyApps, &query), apps, welcome };
+    with_logos(render(&page), logos.iter().map(String::as_str))
+}
+
+/// The apps that a person may open, by name.
+fn usable<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
+    let further: BTreeSet<String> = further_clients(view);
+    // No administrator vouches for an app that registered itself, so it is not listed.
+    let is_meant = |id: &str, client: &Client| {
+        client.grants.contains("authorization_code")
+            && client.is_self_registered != Some(true)
+            && !further.contains(id)
+    };
+    let all = view.all::<Client>("").filter(|(id, client)| is_meant(id, client) && is_found(id, client, typed));
+    let verdict = view.may_use_each(user);
+    // People who lack a second factor can set one up when they sign in at the app.
+    let may_use = |id: &str| matches!(verdict(id), Ok(()) | Err(Barred::NoSecondFactor));
+    let tile = |(id, client): (&'a Arc<str>, &'a Client)| {
+        let start = start_of(client, &view.config.issuer).filter(|_| may_use(id))?;
+        let (name, logo) = (&*client.name, client.logo_uri.as_deref());
+        Some(Tile { name, start, logo, letter: letter_of(name) })
+    };
+    let mut apps: Vec<Tile<'_>> = all.filter_map(tile).collect();
+    apps.sort_by_cached_key(|app| app.name.to_lowercase());
+    apps
+}

@@ -1,0 +1,57 @@
+//! The page of one person for helpers. It shows no more than `GET /api/admin/users/{name}` returns to them.
+
+use askama::Template;
+use axum::response::Response;
+use symbolon_core::state::User;
+
+use super::super::Console;
+use super::super::frame::{Frame, Here};
+use super::{below, called, is_in_directory, nobody, ways_in, why};
+use crate::http::login::people::render;
+use crate::i18n::Words;
+
+#[derive(Template)]
+#[template(path = "console/people/help.html")]
+struct HelpPage<'a> {
+    frame: Frame,
+    person: User<'a>,
+    name: &'a str,
+    login_name: &'a str,
+    /// The URL prefix of all pages about this person.
+    base: String,
+    /// Whether the person's e-mail address is verified.
+    is_confirmed: bool,
+    /// Whether a link mailed to the person verifies their address.
+    is_mailed: bool,
+    /// The person's sign-in methods; empty if they never signed in.
+    ways_in: Vec<Words<'a>>,
+    /// Why the person cannot sign in although they are not disabled.
+    locked_out: Option<Words<'a>>,
+    groups: Vec<&'a str>,
+    /// Why the reader can make no link for this person.
+    obstacle: Option<Words<'a>>,
+}
+
+pub(super) async fn show(console: &Console, login_name: &str) -> Result<Response, Response> {
+    let (view, text) = (console.view(), &console.app.text.helping);
+    let person = view.user(login_name).ok_or_else(|| nobody(login_name))?;
+    let obstacle = match person.is_disabled {
+        true => Some(text.disabled()),
+        false if !view.may_let_in(&console.session.user, login_name) => Some(text.only_administrators()),
+        false => is_in_directory(&view, login_name).then(|| text.in_directory()),
+    };
+    let frame = console.frame(Here::People, "");
+    Ok(render(&HelpPage {
+        name: called(&view, login_name),
+        login_name,
+        base: frame.at(&below(login_name)),
+        is_confirmed: person.profile.email_verified == Some(true),
+        is_mailed: !is_in_directory(&view, login_name) && console.app.address_for_links(login_name).is_some(),
+        locked_out: why::locked_out(console, &view, login_name).await,
+        ways_in: ways_in(console, &view, login_name),
+        groups: view.groups_of(login_name).collect(),
+        obstacle,
+        person,
+        frame,
+    }))
+}

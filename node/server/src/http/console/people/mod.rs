@@ -1,0 +1,149 @@
+//! The pages that find, invite, edit and disable people. Each destructive action has its own confirmation page.
+
+mod edit;
+mod help;
+mod index;
+mod invite;
+mod link;
+mod list;
+mod meant;
+mod question;
+mod show;
+pub(super) mod why;
+
+use askama::filters::urlencode_strict;
+use axum::response::{IntoResponse, Response};
+use hyper::Method;
+use symbolon_core::config::Upstream;
+use symbolon_core::state::{Credential, View};
+
+use super::{Console, Reader};
+use crate::http::ApiError;
+use crate::http::login::people::sign_in_for;
+use crate::http::middleware::routing::{Routes, get};
+use crate::i18n::Words;
+
+pub(in crate::http) use self::index::Searches;
+pub(super) use self::meant::{Meant, meant};
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/people", get(list::list))
+        .route("/ui/people/new", get(invite::ask).post(invite::invite))
+        .route("/ui/people/{name}", get(show::show))
+        // The trailing slash makes the page of a user called `new` reachable.
+        .route("/ui/people/{name}/", get(show::show))
+        .route("/ui/people/{name}/edit", get(edit::ask).post(edit::save))
+        .route("/ui/people/{name}/groups", get(show::show).post(show::change_groups))
+        .route("/ui/people/{name}/claims", get(show::show).post(show::change_claim))
+        .route("/ui/people/{name}/end", get(show::show).post(show::end_one))
+        .route("/ui/people/{name}/why", get(why::show).post(why::pardon))
+        .route(LINK, get(link::ask).post(link::make))
+        .route("/ui/people/{name}/{act}", get(question::ask).post(question::carry_out))
+}
+
+/// The route that makes an invitation or reset link.
+const LINK: &str = "/ui/people/{name}/link";
+
+/// The pages that helpers see, by their routes.
+const FOR_HELPERS: [&str; 5] =
+    ["/ui/people", "/ui/people/{name}", "/ui/people/{name}/", "/ui/people/{name}/why", LINK];
+
+/// Whether helpers may make this request. The only form that they may submit is the one that makes a link.
+pub(super) fn is_for_helpers(method: &Method, route: &str) -> bool {
+    match *method {
+        Method::GET | Method::HEAD => FOR_HELPERS.contains(&route),
+        Method::POST => route == LINK,
+        _ => false,
+    }
+}
+
+pub(super) fn page_of(name: &str) -> String {
+    let end = if name == "new" { "/" } else { "" };
+    format!("{}{end}", below(name))
+}
+
+/// The URL prefix of all pages about a person.
+fn below(name: &str) -> String {
+    format!("/ui/people/{}", in_address(name))
+}
+
+/// The URL of the page that confirms granting or revoking a person's administrator rights.
+pub(super) fn question_of(name: &str, administers: bool) -> String {
+    format!("{}/{}", below(name), if administers { "administrator" } else { "dismiss" })
+}
+
+/// Encodes a text for the path or the query string of a URL.
+pub(super) fn in_address(text: &str) -> String {
+    let Ok(encoded) = urlencode_strict(text);
+    encoded.to_string()
+}
+
+pub(super) fn called<'a>(view: &'a View, name: &'a str) -> &'a str {
+    view.user(name).and_then(|user| user.profile.name.as_deref()).unwrap_or(name)
+}
+
+fn nobody(name: &str) -> Response {
+    ApiError::new(404, "not_found", format!("user {name:?} does not exist")).into_response()
+}
+
+/// A person's sign-in methods; empty if they never signed in. Only administrators see the names of providers.
+fn ways_in<'a>(reader: &'a Reader, view: &View, name: &str) -> Vec<Words<'a>> {
+    let text = &reader.app.text.people;
+    let password = view.credential(name).map(|credential| match credential.is_in_directory() {
+        true => text.by_directory(),
+        false if view.has_second_factor(name) => text.by_two_steps(),
+        false => text.by_password(),
+    });
+    let passkey = (!view.passkeys(name).is_empty()).then(|| text.by_passkey());
+    let provider = |issuer: &str| {
+        let known = view.config.upstreams.iter().find(|upstream| upstream.issuer == issuer);
+        Words::of(known.map_or(issuer, Upstream::label))
+    };
+    let accounts = view.upstream_identities(name);
+    let accounts: Vec<Words<'a>> = match reader.is_admin() {
+        true => accounts.into_iter().map(|(_, account)| provider(&account.issuer)).collect(),
+        false => accounts.first().map(|_| text.by_provider()).into_iter().collect(),
+    };
+    password.into_iter().chain(passkey).chain(accounts).collect()
+}
+
+/// Whether the directory has the password of a person, so that no link changes it.
+fn is_in_directory(view: &View, name: &str) -> bool {
+    view.credential(name).is_some_and(Credential::is_in_directory)
+}
+
+/// Redirects an administrator to sign in again unless they did so recently. Their form input is preserved.
+pub(super) fn fresh_with(console: &Console, page: &str, form: &[u8]) -> Result<(), Response> {
+    let (typed, and) = (String::from_utf8_lossy(form), if page.contains('?') { '&' } else { '?' });
+    let back = format!("{page}{and}{TYPED}={}", in_address(&typed));
+    console.must_be_fresh().map_err(|_| sign_in_for(&console.app, &back))
+}
+
+/// The query parameter that carries form input across a sign-in.
+pub(super) const TYPED: &str = "typed";
+
+/// What is wrong with a form, and at which field.
+#[derive(Default)]
+struct FormProblem {
+    field: String,
+    text: String,
+}
+
+impl FormProblem {
+    fn new(field: &str, text: String) -> FormProblem {
+        FormProblem { field: field.to_owned(), text }
+    }
+
+    /// Errors begin with the name of the field, if one is to blame.
+    fn of(error: &ApiError, fields: &[&str]) -> FormProblem {
+        match error.message.split_once(": ") {
+            Some((field, text)) if fields.contains(&field) => FormProblem::new(field, text.to_owned()),
+            _ => FormProblem::new("", error.message.clone()),
+        }
+    }
+
+    fn at(&self, field: &str) -> &str {
+        if self.field == field { &self.text } else { "" }
+    }
+}

@@ -1,0 +1,157 @@
+//! The confirmation pages for actions on a person. Each explains the consequences, and whether they can be undone.
+
+use askama::Template;
+use axum::extract::Request;
+use axum::response::{IntoResponse, Response};
+use symbolon_core::admin::{DeleteUser, EndSessions, ResetFactors, SetDisabled, SetMembership};
+use symbolon_core::state::View;
+
+use super::super::Console;
+use super::super::frame::Here;
+use super::super::question::QuestionPage;
+use super::{below, called, nobody, page_of};
+use crate::http::login::people::{again, render};
+use crate::http::middleware::read::{self, Named, Wait};
+use crate::i18n::Words;
+
+/// What an administrator can do to a person by one button.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Act {
+    Disable,
+    Enable,
+    Delete,
+    EndSessions,
+    ResetFactors,
+    MakeAdministrator,
+    /// Removes the person from the administrators' group.
+    Dismiss,
+}
+
+/// The actions, by the last segment of their URL.
+const ACTS: [(&str, Act); 7] = [
+    ("disable", Act::Disable),
+    ("enable", Act::Enable),
+    ("delete", Act::Delete),
+    ("sessions", Act::EndSessions),
+    ("factors", Act::ResetFactors),
+    ("administrator", Act::MakeAdministrator),
+    ("dismiss", Act::Dismiss),
+];
+
+impl Act {
+    fn read(name: &str) -> Option<Act> {
+        ACTS.iter().find(|(known, _)| *known == name).map(|(_, act)| *act)
+    }
+
+    /// Requires a fresh sign-in for actions that grant or restore a role, or weaken how a user signs in.
+    fn judge(self, console: &Console, user: &str) -> Result<(), Response> {
+        let view = console.view();
+        match self {
+            Act::MakeAdministrator | Act::ResetFactors => console.must_be_fresh(),
+            Act::Enable if view.is_admin(user) || view.is_helper(user) => console.must_be_fresh(),
+            Act::Disable | Act::Enable | Act::Delete | Act::EndSessions | Act::Dismiss => Ok(()),
+        }
+    }
+
+    /// The texts of the confirmation: headline, consequences, whether they can be undone, and the button.
+    fn words<'a>(
+        self,
+        console: &'a Console,
+        view: &View,
+        user: &str,
+    ) -> (Words<'a>, Vec<Words<'a>>, Words<'a>, Words<'a>) {
+        let (text, name) = (&console.app.text.person_questions, called(view, user));
+        match self {
+            Act::Disable => {
+                (text.disable(name), vec![text.out(), text.nothing_lost()], text.undone(), text.disable_now())
+            }
+            Act::Enable => (text.enable(name), vec![text.enable_lead()], text.undone(), text.enable_now()),
+            Act::Delete => {
+                let points = vec![text.out(), text.delete_lead(), text.delete_name(user)];
+                (text.delete(name), points, text.final_end(), text.delete_now())
+            }
+            Act::EndSessions => (text.sessions(name), vec![text.out()], text.sessions_end(), text.sessions_now()),
+            Act::ResetFactors => {
+                (text.factors(name), vec![text.factors_lead(), text.out()], text.factors_end(), text.factors_now())
+            }
+            Act::MakeAdministrator => {
+                (text.administrator(name), vec![text.administrator_lead()], text.undone(), text.administrator_now())
+            }
+            Act::Dismiss => (text.dismiss(name), vec![text.dismiss_lead()], text.undone(), text.dismiss_now()),
+        }
+    }
+
+    /// Whether the action would end an administrator's access.
+    fn shuts_out(self) -> bool {
+        matches!(self, Act::Disable | Act::Delete | Act::Dismiss)
+    }
+}
+
+/// Whether nobody but this person administers the cluster.
+fn is_last_administrator(console: &Console, view: &View, name: &str) -> bool {
+    let may = |name: &&str| view.user(name).is_some_and(|user| !user.is_disabled);
+    let all = console.app.searches.members(&console.app, view, &view.config.admin_group, "");
+    view.is_admin(name) && all.filter(may).all(|other| other == name)
+}
+
+fn page(console: &Console, user: &str, act: Act, problem: String) -> Result<impl Template, Response> {
+    let view = console.view();
+    if view.user(user).is_none() {
+        return Err(nobody(user));
+    }
+    let (headline, mut points, last, button) = act.words(console, &view, user);
+    if act.shuts_out() && is_last_administrator(console, &view, user) {
+        points.insert(0, console.app.text.person_questions.last_administrator());
+    }
+    let name = ACTS.iter().find(|(_, known)| *known == act).map_or("", |(name, _)| name);
+    let site = console.app.site();
+    Ok(QuestionPage {
+        frame: console.frame(Here::People, ""),
+        headline,
+        points,
+        last,
+        button,
+        is_final: matches!(act, Act::Delete | Act::EndSessions | Act::ResetFactors),
+        address: site.at(&format!("{}/{name}", below(user))),
+        back: site.at(&page_of(user)),
+        problem,
+    })
+}
+
+pub(super) async fn ask(console: Console, Named((name, act)): Named<(String, String)>) -> Result<Response, Response> {
+    let Some(act) = Act::read(&act) else { return Err(nobody(&name)) };
+    act.judge(&console, &name)?;
+    Ok(render(&page(&console, &name, act, String::new())?))
+}
+
+pub(super) async fn carry_out(
+    console: Console,
+    Named((name, act)): Named<(String, String)>,
+    request: Request,
+) -> Result<Response, Response> {
+    let Some(act) = Act::read(&act) else { return Err(nobody(&name)) };
+    act.judge(&console, &name)?;
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let (wait, user) = (Wait::chosen(form.get("wait")).or_soon(), name.clone());
+    let administers = |belongs| {
+        let group = console.view().config.admin_group.clone();
+        SetMembership { user: name.clone(), group, belongs }
+    };
+    let done = match act {
+        Act::Disable => console.change(SetDisabled { name: user, disabled: true }, &wait).await,
+        Act::Enable => console.change(SetDisabled { name: user, disabled: false }, &wait).await,
+        Act::Delete => console.change(DeleteUser { name: user }, &wait).await,
+        Act::EndSessions => console.change(EndSessions { user }, &wait).await,
+        Act::ResetFactors => console.change(ResetFactors { name: user }, &wait).await,
+        Act::MakeAdministrator => console.change(administers(true), &wait).await,
+        Act::Dismiss => console.change(administers(false), &wait).await,
+    };
+    if act == Act::EndSessions && done.is_ok() {
+        console.app.tell_all_apps(&name);
+    }
+    Ok(match done {
+        Ok(((), receipt)) if act == Act::Delete => console.done("/ui/people", "deleted", &receipt),
+        Ok(((), receipt)) => console.done(&page_of(&name), "saved", &receipt),
+        Err(error) => again(&page(&console, &name, act, error.message)?),
+    })
+}

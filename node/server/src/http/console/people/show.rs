@@ -1,0 +1,180 @@
+//! The page of one person: their profile, their groups, and what an administrator can do for them.
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use symbolon_core::admin::{EditUser, EndListedSession, SetMembership};
+use symbolon_core::ask::Actor;
+use symbolon_core::oauth::TakeBack;
+use symbolon_core::state::{Group, Member, Profile, User, View};
+
+use super::super::Console;
+use super::super::apps::UsableApps;
+use super::super::claims::{self, ClaimList};
+use super::super::frame::{Frame, Here};
+use super::list::PROPOSED_GROUPS;
+use super::{below, called, help, is_in_directory, nobody, page_of, question_of, ways_in, why};
+use crate::http::account::{ShownApp, ShownSession, apps, shown_session};
+use crate::http::login::people::{again, go, not_now, render};
+use crate::http::login::session::session_id;
+use crate::http::middleware::read::{self, Named, Wait, soon};
+use crate::i18n::Words;
+
+#[derive(Template)]
+#[template(path = "console/people/person.html")]
+struct PersonPage<'a> {
+    frame: Frame,
+    person: User<'a>,
+    name: &'a str,
+    login_name: &'a str,
+    /// The URL prefix of all pages about this person.
+    base: String,
+    is_protected: bool,
+    /// Whether the person's e-mail address is verified.
+    is_confirmed: bool,
+    /// Whether a link mailed to the person verifies their address.
+    is_mailed: bool,
+    /// The person's sign-in methods; empty if they never signed in.
+    ways_in: Vec<Words<'a>>,
+    /// Why the person cannot sign in although they are not disabled.
+    locked_out: Option<Words<'a>>,
+    is_in_directory: bool,
+    has_factors: bool,
+    last_sign_in: Option<Words<'a>>,
+    password_changed: Option<Words<'a>>,
+    changed: Option<Words<'a>>,
+    sessions: Vec<ShownSession<'a>>,
+    apps: Vec<ShownApp<'a>>,
+    usable: UsableApps<'a>,
+    /// Ids and names of apps, to ask whether the person may use one.
+    all_apps: Vec<(&'a str, &'a str)>,
+    groups: Vec<&'a str>,
+    other_groups: Vec<&'a str>,
+    claims: ClaimList,
+    /// Why no group was changed.
+    problem: String,
+}
+
+pub(super) async fn show(
+    console: Console,
+    Named(name): Named,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Response> {
+    if !console.is_admin() {
+        return help::show(&console, &name).await;
+    }
+    let view = console.view();
+    let page = page(&console, &view, &name, &query.unwrap_or_default()).await.ok_or_else(|| nobody(&name))?;
+    Ok(render(&page))
+}
+
+async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, query: &str) -> Option<PersonPage<'a>> {
+    let locked_out = why::locked_out(console, view, login_name).await;
+    let (person, text, frame) = (view.user(login_name)?, &*console.app.text, console.frame(Here::People, query));
+    let groups: Vec<&str> = view.groups_of(login_name).collect();
+    let listed = view.sessions_of(login_name, console.app.now());
+    let others = view.all::<Group>("").map(|(name, _)| &**name).filter(|name| !groups.contains(name));
+    Some(PersonPage {
+        person,
+        name: called(view, login_name),
+        login_name,
+        base: frame.at(&below(login_name)),
+        is_protected: person.profile.protected == Some(true),
+        is_confirmed: person.profile.email_verified == Some(true),
+        is_mailed: !is_in_directory(view, login_name) && console.app.address_for_links(login_name).is_some(),
+        locked_out,
+        ways_in: ways_in(console, view, login_name),
+        is_in_directory: is_in_directory(view, login_name),
+        has_factors: view.has_second_factor(login_name) || !view.passkeys(login_name).is_empty(),
+        last_sign_in: view.last_sign_in(login_name).map(|at| frame.time(at)),
+        password_changed: view.credential(login_name).map(|credential| frame.time(credential.changed)),
+        changed: view.written(Profile::COLLECTION, login_name).map(|at| frame.time(at)),
+        sessions: listed.iter().map(|session| shown_session(text, session, &console.session)).collect(),
+        usable: UsableApps::of(view, login_name),
+        all_apps: why::apps(view),
+        apps: apps(text, view, login_name, console.app.now()),
+        other_groups: others.take(PROPOSED_GROUPS).collect(),
+        groups,
+        claims: ClaimList::of(view.own_claims(login_name)),
+        problem: String::new(),
+        frame,
+    })
+}
+
+/// Ends one session, or revokes one app's access.
+pub(super) async fn end_one(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    if let Some(client) = form.get("app") {
+        let (actor, client) = (Actor::User(console.session.user.clone()), client.to_owned());
+        let done = console.app.ask(actor, TakeBack { user: name.clone(), client }, Some(soon())).await;
+        let ((), receipt) = done.map_err(|unavailable| not_now(&console.app, &unavailable.to_string()))?;
+        return Ok(console.done(&page_of(&name), "saved", &receipt));
+    }
+    let Some(sid) = session_id(form.get("session").unwrap_or_default()) else {
+        return Ok(go(&console.app.site().at(&page_of(&name))));
+    };
+    match console.change(EndListedSession { user: name.clone(), sid }, &Wait::default()).await {
+        Ok(((), receipt)) => {
+            console.app.tell_apps(sid);
+            Ok(console.done(&page_of(&name), "saved", &receipt))
+        }
+        // It was over already.
+        Err(error) if error.error == "not_found" => Ok(go(&console.app.site().at(&page_of(&name)))),
+        Err(error) => Err(error.into_response()),
+    }
+}
+
+/// The group whose name matches the input when case is ignored, if there is exactly one.
+fn called_so(view: &View, typed: &str) -> Option<String> {
+    let is_meant = |name: &&str| name.to_lowercase() == typed.to_lowercase();
+    let mut all = view.all::<Group>("").map(|(name, _)| &**name).filter(is_meant);
+    all.next().filter(|only| *only == typed || all.next().is_none()).map(str::to_owned)
+}
+
+/// Adds a person to a group, or removes them. A change of administrators is confirmed on a separate page.
+pub(super) async fn change_groups(
+    console: Console,
+    Named(name): Named,
+    request: Request,
+) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let (group, belongs) = match form.get("leave") {
+        Some(group) => (group, false),
+        None => (form.get("join").unwrap_or_default().trim(), true),
+    };
+    let known = if belongs { called_so(&console.view(), group) } else { None };
+    let group = known.as_deref().unwrap_or(group);
+    if group == console.view().config.admin_group {
+        return Ok(go(&console.app.site().at(&question_of(&name, belongs))));
+    }
+    if belongs {
+        console.must_be_fresh_to_add_to(group)?;
+    }
+    let question = SetMembership { user: name.clone(), group: group.to_owned(), belongs };
+    match console.change(question, &Wait::default()).await {
+        Ok(((), receipt)) => Ok(console.done(&page_of(&name), "saved", &receipt)),
+        Err(error) => {
+            let view = console.view();
+            let page = page(&console, &view, &name, "").await.ok_or_else(|| nobody(&name))?;
+            Ok(again(&PersonPage { problem: error.message, ..page }))
+        }
+    }
+}
+
+/// Changes one claim of the person's own.
+pub(super) async fn change_claim(
+    console: Console,
+    Named(name): Named,
+    request: Request,
+) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let question = EditUser { name: name.clone(), profile: claims::change(&form), password: None };
+    match console.change(question, &Wait::default()).await {
+        Ok(((), receipt)) => Ok(console.done(&page_of(&name), "saved", &receipt)),
+        Err(error) => {
+            let view = console.view();
+            let page = page(&console, &view, &name, "").await.ok_or_else(|| nobody(&name))?;
+            Ok(again(&PersonPage { claims: page.claims.refused(&form, &error), ..page }))
+        }
+    }
+}

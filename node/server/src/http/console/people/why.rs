@@ -1,0 +1,312 @@
+//! Explains whether a person can sign in or use an app: yes or no, the reason in one sentence, and a button that fixes
+//! it. For an app the verdict is that of `symbolon why`, even for directory users who never signed in here. Helpers see
+//! nothing about apps or the directory.
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use symbolon_core::admin::Why;
+use symbolon_core::ask::Actor;
+use symbolon_core::state::{Barred, Client, View};
+
+use super::super::apps::{closed_to, set_denial};
+use super::super::cluster::clock;
+use super::super::frame::{Frame, Here};
+use super::super::line::url_safe;
+use super::super::{Console, parameter};
+use super::{below, called, in_address, is_in_directory, nobody, ways_in};
+use crate::http::ApiError;
+use crate::http::account::shown_moment;
+use crate::http::login::barred::can_use_passkey;
+use crate::http::login::people::{not_now, render};
+use crate::http::middleware::read::{self, Named};
+use crate::i18n::Words;
+
+/// Apps that a field proposes.
+const PROPOSED_APPS: usize = 200;
+/// The most apps that are named as closed to a person.
+const NAMED_APPS: usize = 10;
+/// The most groups that are proposed, each with a button that adds the person.
+const PROPOSED_GROUPS: usize = 5;
+
+#[derive(Template)]
+#[template(path = "console/people/why.html")]
+struct WhyPage<'a> {
+    frame: Frame,
+    name: &'a str,
+    /// The page of the person, if they have an account here.
+    page: Option<String>,
+    headline: Words<'a>,
+    /// The message for an app name that matches no app.
+    unknown_app: Option<Words<'a>>,
+    reasons: Vec<Words<'a>>,
+    mends: Vec<AccessRemedy<'a>>,
+    apps: Vec<(&'a str, &'a str)>,
+}
+
+/// Whether a person has access, the reasons, and the remedies.
+struct AccessVerdict<'a> {
+    headline: Words<'a>,
+    reasons: Vec<Words<'a>>,
+    mends: Vec<AccessRemedy<'a>>,
+}
+
+/// A button that would give the person access.
+struct AccessRemedy<'a> {
+    label: Words<'a>,
+    address: String,
+    /// The form field that the button submits. Without one, the button is a link.
+    field: Option<(&'static str, String)>,
+}
+
+impl<'a> AccessRemedy<'a> {
+    fn page(label: Words<'a>, address: String) -> AccessRemedy<'a> {
+        AccessRemedy { label, address, field: None }
+    }
+}
+
+/// Ids and names of the first apps.
+pub(super) fn apps(view: &View) -> Vec<(&str, &str)> {
+    view.all::<Client>("").take(PROPOSED_APPS).map(|(id, client)| (&**id, client.name.as_str())).collect()
+}
+
+/// Finds an app by its id, or by its name if that is unique.
+pub(in crate::http::console) fn find_app<'a>(view: &'a View, typed: &str) -> Option<(&'a str, &'a str)> {
+    let all = || view.all::<Client>("").map(|(id, client)| (&**id, client.name.as_str()));
+    let mut named = all().filter(|(_, name)| name.eq_ignore_ascii_case(typed));
+    let by_id = all().find(|(id, _)| *id == typed);
+    by_id.or_else(|| named.next().filter(|_| named.next().is_none()))
+}
+
+/// The page that says why somebody cannot get in.
+pub(in crate::http::console) fn page_of(name: &str) -> String {
+    format!("{}/why", below(name))
+}
+
+pub(super) async fn show(
+    console: Console,
+    Named(name): Named,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Response> {
+    let (view, query) = (console.view(), query.unwrap_or_default());
+    // Any name with which the person can sign in is accepted here too.
+    let name = view.find_user(&name).map_or(name, |user| user.to_string());
+    let typed = parameter(&query, "app").map(|typed| typed.trim().to_owned());
+    let typed = typed.filter(|typed| !typed.is_empty() && console.is_admin());
+    let app = typed.as_deref().and_then(|typed| find_app(&view, typed));
+    let is_here = view.user(&name).is_some();
+    let AccessVerdict { headline, reasons, mends } = match is_here {
+        true => of_user(&console, &view, &name, app).await?,
+        false => of_newcomer(&console, &view, &name, app).await?,
+    };
+    let unknown_app = typed.filter(|_| app.is_none()).map(|typed| console.app.text.why.no_app(typed));
+    Ok(render(&WhyPage {
+        frame: console.frame(Here::People, &query),
+        name: called(&view, &name),
+        page: is_here.then(|| super::page_of(&name)),
+        headline,
+        unknown_app,
+        reasons,
+        mends,
+        apps: if console.is_admin() { apps(&view) } else { Vec::new() },
+    }))
+}
+
+/// The verdict on whether an existing user can sign in, or use this app.
+async fn of_user<'a>(
+    console: &'a Console,
+    view: &View,
+    name: &str,
+    app: Option<(&str, &str)>,
+) -> Result<AccessVerdict<'a>, Response> {
+    let (text, shown) = (&console.app.text.why, called(view, name));
+    let (headline, (reason, mends)) = match (against(console, view, name).await, app) {
+        (Some((reason, mut mends)), Some((id, app))) => {
+            let mut reasons = vec![reason];
+            // Also list the app's obstacle, which the person would hit next once they can sign in.
+            if let Some(barred) = ask(console, name, id).await?.filter(|barred| *barred != Barred::Disabled) {
+                let (further, more) = explain(console, view, name, id, barred);
+                reasons.push(further);
+                mends.extend(more);
+            }
+            return Ok(AccessVerdict { headline: text.no_to_app(shown, app), reasons, mends });
+        }
+        (Some(against), None) => (text.no(shown), against),
+        (None, Some((id, app))) => match ask(console, name, id).await? {
+            None => (text.yes_app(shown, app), (text.may_use(), Vec::new())),
+            Some(barred) => (text.no_to_app(shown, app), explain(console, view, name, id, barred)),
+        },
+        (None, None) => match closed_apps(console, view, name) {
+            None => (text.yes(shown), (text.nothing_known(), new_link(console, view, name))),
+            Some(apps) => {
+                let reasons = vec![text.closed_apps(apps), text.else_forgotten()];
+                return Ok(AccessVerdict {
+                    headline: text.yes_but(shown),
+                    reasons,
+                    mends: new_link(console, view, name),
+                });
+            }
+        },
+    };
+    Ok(AccessVerdict { headline, reasons: vec![reason], mends })
+}
+
+/// The first apps that a person may not use, each as a link to the reason. `None` if there is none, and for helpers.
+fn closed_apps(console: &Console, view: &View, name: &str) -> Option<Words<'static>> {
+    let page = console.app.site().at(&page_of(name));
+    let mut closed = closed_to(view, name).filter(|_| console.is_admin());
+    let link = |(id, app)| Words::link(&format!("{page}?app={}", url_safe(id)), app);
+    let mut links: Vec<Words<'_>> = closed.by_ref().take(NAMED_APPS).map(link).collect();
+    links.extend(closed.next().map(|_| Words::of("…")));
+    (!links.is_empty()).then(|| Words::joined(links, ", "))
+}
+
+/// Whether the directory can be asked about somebody of this name, who has no account here.
+pub(super) fn can_ask_directory(console: &Console, view: &View, name: &str) -> bool {
+    let has_apps = view.all::<Client>("").next().is_some();
+    console.is_admin()
+        && view.config.directory.is_some()
+        && has_apps
+        && !name.is_empty()
+        && view.find_user(name).is_none()
+}
+
+/// The verdict for a person who never signed in here and may exist only in the directory.
+async fn of_newcomer<'a>(
+    console: &'a Console,
+    view: &View,
+    name: &str,
+    app: Option<(&str, &str)>,
+) -> Result<AccessVerdict<'a>, Response> {
+    // Any app will do to find out whether the directory has the person.
+    let any = || view.all::<Client>("").next().map(|(id, client)| (&**id, client.name.as_str()));
+    let asked = app.or_else(any).filter(|_| can_ask_directory(console, view, name));
+    let Some((id, _)) = asked else { return Err(nobody(name)) };
+    let text = &console.app.text.why;
+    let explained = |barred| explain(console, view, name, id, barred);
+    let (headline, (reason, mends)) = match (ask(console, name, id).await?, app) {
+        (Some(barred @ (Barred::Unknown | Barred::Ended)), _) => (text.no(name), explained(barred)),
+        (Some(Barred::DirectorySilent), _) => (text.title(name), explained(Barred::DirectorySilent)),
+        (Some(barred), Some((_, app))) => (text.no_to_app(name, app), explained(barred)),
+        (None, Some((_, app))) => (text.yes_app(name, app), (text.newcomer(), Vec::new())),
+        (Some(_) | None, None) => (text.yes(name), (text.newcomer(), Vec::new())),
+    };
+    Ok(AccessVerdict { headline, reasons: vec![reason], mends })
+}
+
+/// Asks what `symbolon why` asks: why somebody may not use an app. `None` if they may.
+pub(in crate::http::console) async fn ask(
+    console: &Console,
+    user: &str,
+    client: &str,
+) -> Result<Option<Barred>, Response> {
+    let actor = Actor::User(console.session.user.clone());
+    let question = Why { user: user.to_owned(), client: client.to_owned() };
+    match console.app.ask(actor, question, None).await {
+        Ok((Ok(verdict), _)) => Ok(verdict.barred),
+        Ok((Err(refusal), _)) => Err(ApiError::from(refusal).into_response()),
+        Err(unavailable) => Err(not_now(&console.app, &unavailable.to_string())),
+    }
+}
+
+/// The button for a new link, unless only somebody else can restore the person's access.
+fn new_link<'a>(console: &'a Console, view: &View, name: &str) -> Vec<AccessRemedy<'a>> {
+    let may = view.may_let_in(&console.session.user, name) && !is_in_directory(view, name);
+    let address = || console.app.site().at(&format!("{}/link", below(name)));
+    may.then(|| AccessRemedy::page(console.app.text.why.new_link(), address())).into_iter().collect()
+}
+
+/// The obstacle that keeps a person out of every app, if this node or the directory has one.
+async fn against<'a>(console: &'a Console, view: &View, name: &str) -> Option<(Words<'a>, Vec<AccessRemedy<'a>>)> {
+    let known = against_here(console, view, name);
+    let is_disabled = view.user(name).is_some_and(|user| user.is_disabled);
+    match !is_disabled && has_ended(console, view, name).await {
+        true => Some((console.app.text.why.ended(), Vec::new())),
+        false => known,
+    }
+}
+
+/// Whether the directory has locked the account of one of its users. The lookup has a short timeout.
+async fn has_ended(console: &Console, view: &View, name: &str) -> bool {
+    let reader = Actor::User(console.session.user.clone());
+    console.is_admin() && is_in_directory(view, name) && console.app.has_ended(reader, name).await
+}
+
+/// One sentence on why a person can no longer sign in; `None` if no reason is found.
+pub(super) async fn locked_out<'a>(console: &'a Console, view: &View, name: &str) -> Option<Words<'a>> {
+    let could = !ways_in(console, view, name).is_empty() && view.user(name).is_some_and(|user| !user.is_disabled);
+    if could { Some(against(console, view, name).await?.0) } else { None }
+}
+
+fn against_here<'a>(console: &'a Console, view: &View, name: &str) -> Option<(Words<'a>, Vec<AccessRemedy<'a>>)> {
+    let text = &console.app.text.why;
+    if view.user(name).is_some_and(|user| user.is_disabled) {
+        if !console.is_admin() {
+            return Some((console.app.text.helping.disabled(), Vec::new()));
+        }
+        let address = console.app.site().at(&format!("{}/enable", below(name)));
+        let enable = AccessRemedy::page(console.app.text.person_questions.enable_now(), address);
+        return Some((text.disabled(), vec![enable]));
+    }
+    if ways_in(console, view, name).is_empty() {
+        return Some((text.no_password(), new_link(console, view, name)));
+    }
+    if view.passwords(name).len() > 1 {
+        return Some((text.two_passwords(), new_link(console, view, name)));
+    }
+    let next = clock(&console.app.text, console.app.next_guess_at(name)?);
+    let link = new_link(console, view, name);
+    Some((if link.is_empty() { text.too_many_guesses(next) } else { text.too_many_or_link(next) }, link))
+}
+
+/// The reason why somebody may not use an app, and what would change that.
+fn explain<'a>(
+    console: &'a Console,
+    view: &View,
+    name: &str,
+    id: &str,
+    barred: Barred,
+) -> (Words<'a>, Vec<AccessRemedy<'a>>) {
+    let (text, site) = (&console.app.text.why, console.app.site());
+    let change_app =
+        || AccessRemedy::page(text.change_app(), site.at(&format!("/ui/apps/{}/access", in_address(id))));
+    match barred {
+        Barred::Unknown => (text.unknown(), Vec::new()),
+        Barred::Disabled => (text.disabled(), Vec::new()),
+        Barred::Ended => (text.ended(), Vec::new()),
+        Barred::DirectorySilent => (text.directory_silent(), Vec::new()),
+        Barred::Denied { by, since } => {
+            let reason = match by.is_empty() {
+                true => text.kept_out(),
+                false => text.kept_out_by(by, shown_moment(&console.app.text, since)),
+            };
+            let (address, field) = (site.at(&page_of(name)), Some(("app", id.to_owned())));
+            (reason, vec![AccessRemedy { label: text.let_in(), address, field }])
+        }
+        Barred::Unreadable => (text.unreadable(), Vec::new()),
+        Barred::InNoGroup(groups) if groups.is_empty() => (text.for_nobody(), vec![change_app()]),
+        Barred::InNoGroup(groups) => {
+            let join = |group: &String| AccessRemedy {
+                label: text.add_to(group),
+                address: site.at(&format!("{}/groups", below(name))),
+                field: Some(("join", group.clone())),
+            };
+            let all: Vec<&str> = groups.iter().map(String::as_str).collect();
+            // A person without an account gets their first groups from the directory, so none are proposed.
+            let proposed = if view.user(name).is_some() { PROPOSED_GROUPS } else { 0 };
+            let mends = groups.iter().take(proposed).map(join).chain([change_app()]).collect();
+            (text.in_no_group(all.join(", ")), mends)
+        }
+        Barred::NoSecondFactor if can_use_passkey(&site, view, name) => (text.passkey_unasked(), Vec::new()),
+        Barred::NoSecondFactor => (text.no_second_step(), Vec::new()),
+    }
+}
+
+/// Lifts the denial that kept a person out of an app.
+pub(super) async fn pardon(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    match set_denial(&console, &name, form.get("app").unwrap_or_default(), false).await {
+        Ok(receipt) => Ok(console.done(&super::page_of(&name), "saved", &receipt)),
+        Err(error) => Err(error.into_response()),
+    }
+}

@@ -1,0 +1,37 @@
+//! The page for somebody who signed in for an app that they may not use.
+
+use askama::Template;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use symbolon_core::oauth::Turned;
+use symbolon_core::state::{Barred, View};
+
+use super::people::{render, with_logo};
+use crate::http::pages::{Pages, Site};
+
+#[derive(Template)]
+#[template(path = "barred.html")]
+struct BarredPage<'a> {
+    site: Site,
+    turned: &'a Turned,
+    /// Whether the person can go on after they set up a second factor.
+    lacks_factor: bool,
+    /// Whether the person has a passkey, which can be their second factor.
+    has_passkey: bool,
+    /// Whether nobody may use the app.
+    is_closed: bool,
+}
+
+/// Whether somebody has a passkey that can be their second factor.
+pub(in crate::http) fn can_use_passkey(site: &Site, view: &View, user: &str) -> bool {
+    site.has_passkeys && !view.passkeys(user).is_empty()
+}
+
+/// Renders the refusal page, which names who can help and links back to the app.
+pub(in crate::http) fn page(app: &Pages, turned: &Turned) -> Response {
+    let (site, lacks_factor) = (app.site(), turned.why == Barred::NoSecondFactor);
+    let has_passkey = can_use_passkey(&site, &app.handle.view(), &turned.user);
+    let is_closed = matches!(&turned.why, Barred::InNoGroup(groups) if groups.is_empty());
+    let page = BarredPage { site, turned, lacks_factor, has_passkey, is_closed };
+    (StatusCode::FORBIDDEN, with_logo(render(&page), Some(&turned.app))).into_response()
+}

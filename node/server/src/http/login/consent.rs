@@ -1,0 +1,130 @@
+//! The page on which a person allows an app what it asks for.
+
+use std::net::SocketAddr;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, RawQuery, Request};
+use axum::response::Response;
+use hyper::HeaderMap;
+use symbolon_core::ask::Actor;
+use symbolon_core::oauth::{Allow, Asking, Authorization, Authorize};
+
+use super::people::{back, go, go_on, in_a_moment, letter_of, not_now, render, with_logo};
+use super::session::{SameOrigin, cookie_of};
+use crate::http::ApiError;
+use crate::http::middleware::read;
+use crate::http::middleware::routing::{Routes, get};
+use crate::http::pages::{Pages, Site};
+use crate::i18n::{Texts, Words};
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new().route("/ui/consent", get(show).post(answer))
+}
+
+#[derive(Template)]
+#[template(path = "consent.html")]
+struct ConsentPage<'a> {
+    site: Site,
+    asking: &'a Asking,
+    letters: [String; 2],
+    asks: Vec<ConsentItem<'a>>,
+}
+
+/// One thing that an app asks for, in words.
+struct ConsentItem<'a> {
+    title: Words<'a>,
+    detail: Words<'a>,
+    is_new: bool,
+}
+
+async fn show(
+    app: Pages,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let query = query.unwrap_or_default();
+    let question = Authorize::new(&query, cookie_of(&app, &headers));
+    match app.authorize(peer.ip(), question).await {
+        Ok((Authorization::Consent(asking), _)) => {
+            let letters = [letter_of(&asking.app.name), letter_of(&asking.user)];
+            let page = ConsentPage { site: app.site(), letters, asks: asks(&app.text, &asking), asking: &asking };
+            with_logo(render(&page), Some(&asking.app))
+        }
+        Ok((Authorization::SignIn { request, .. }, _)) => go(&format!("{}/ui/sign-in?{request}", app.site().root)),
+        Ok((Authorization::NotNow(why), _)) => in_a_moment(&app, why),
+        Ok((other, _)) => back(&app, &other),
+        Err(unavailable) => in_a_moment(&app, &unavailable.to_string()),
+    }
+}
+
+async fn answer(
+    app: Pages,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let request = form.get("request").unwrap_or_default().to_owned();
+    let app = app.for_request(&request);
+    let root = app.site().root;
+    let next = match (form.get("answer"), cookie_of(&app, &headers)) {
+        (Some("allow"), Some(cookie)) => {
+            let question = Allow { request: request.clone(), cookie };
+            match app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await {
+                Ok((next, _)) => next,
+                Err(unavailable) => return Ok(not_now(&app, &unavailable.to_string())),
+            }
+        }
+        (Some("deny"), _) => Some(Authorize::refusal(&request)),
+        _ => None,
+    };
+    // Without a valid answer the request begins again, and leads to this page.
+    let next = format!("{root}/authorize?{}", next.unwrap_or(request));
+    Ok(go_on(&app, app.text.consent.thanks(), next))
+}
+
+/// The title and the detail that describe a scope to people.
+pub(in crate::http) fn words_of<'a>(text: &'a Texts, name: &str, description: &str) -> (Words<'a>, Words<'a>) {
+    let (text, nothing) = (&text.scopes, || Words::of(""));
+    match name {
+        "openid" => (text.openid(), text.openid_detail()),
+        "profile" => (text.profile(), text.profile_detail()),
+        "email" => (text.email(), nothing()),
+        "phone" => (text.phone(), nothing()),
+        "address" => (text.address(), nothing()),
+        "groups" => (text.groups(), nothing()),
+        "offline_access" => (text.offline_access(), text.offline_access_detail()),
+        _ if description.is_empty() => (Words::of(name), nothing()),
+        _ => (Words::of(description), Words::of(name)),
+    }
+}
+
+/// The place of a scope in a list for people: the usual ones first, and `offline_access` at the end.
+pub(in crate::http) fn place_of(name: &str) -> usize {
+    let usual = ["openid", "profile", "email", "phone", "address", "groups"];
+    let others = usual.len();
+    usual.iter().position(|usual| *usual == name).unwrap_or(others + usize::from(name == "offline_access"))
+}
+
+/// What the app asks for, in words.
+fn asks<'a>(text: &'a Texts, asking: &Asking) -> Vec<ConsentItem<'a>> {
+    let mut scopes: Vec<_> = asking.scopes.iter().collect();
+    scopes.sort_by_key(|(name, ..)| place_of(name));
+    let scopes = scopes.into_iter().map(|(name, description, is_new)| {
+        let (title, detail) = words_of(text, name, description);
+        ConsentItem { title, detail, is_new: *is_new }
+    });
+    let claims: Vec<&str> = asking.claims.iter().map(String::as_str).collect();
+    let named = (!claims.is_empty()).then(|| ConsentItem {
+        title: text.scopes.claims(),
+        detail: Words::of(&claims.join(", ")),
+        is_new: false,
+    });
+    let one_by_one = asking.details.iter().map(|(kind, said)| {
+        let (title, detail) = (Words::of(kind), Words::of(said));
+        ConsentItem { title, detail, is_new: false }
+    });
+    one_by_one.chain(scopes).chain(named).collect()
+}

@@ -1,0 +1,132 @@
+//! People who forgot their password ask here for a mail with a link, and get one if they may reset it themselves. The answer is the same for all
+//! names, and is sent before the name is looked up, so nobody learns from it who has an account.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use symbolon_core::ask::{Actor, Question};
+use symbolon_core::login::{ForgotPassword, Forgotten};
+
+use super::people::{after_form, again, go, or_account, render};
+use super::session::{MAX_USERNAME_BYTES, SameOrigin};
+use crate::http::middleware::limit::{LimitKey, Limiter};
+use crate::http::middleware::read;
+use crate::http::middleware::routing::{Routes, get};
+use crate::http::pages::mails::{About, Recipient};
+use crate::http::pages::{Pages, Site};
+use crate::http::{ApiError, App};
+use crate::i18n::Words;
+use crate::net::callers::network;
+use crate::runtime::task;
+
+/// The most reset mails that one person gets in a burst, whichever name or address the requests use.
+const MAILS: u64 = 3;
+/// The time until one more mail is allowed. It is multiplied by the number of nodes, since each counts separately.
+const MAIL_REFILL_MS: u64 = 20 * 60 * 1000;
+/// Requests in one burst from one network address, for any names. They are counted only where the addresses of callers are known.
+const ASKED_FROM_ADDRESS: u64 = 20;
+const ASKED_FROM_ADDRESS_REFILL_MS: u64 = 60 * 1000;
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new().route("/ui/forgot-password", get(show).post(ask))
+}
+
+/// Limits the mails to people who forgot their password.
+pub(in crate::http) struct Reminders {
+    /// The limit per login name. The answer hides that it was reached, which would reveal that two names belong to one
+    /// person.
+    to_user: Limiter<String>,
+    /// The limit per network address. A request counts whether or not the name exists.
+    from_address: Limiter<IpAddr>,
+}
+
+impl Reminders {
+    pub(in crate::http) fn new(key: LimitKey) -> Reminders {
+        Reminders { to_user: Limiter::new(MAILS, key), from_address: Limiter::new(ASKED_FROM_ADDRESS, key) }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "forgot-password.html")]
+struct ForgotPage<'a> {
+    site: Site,
+    request: &'a str,
+    problem: Option<Words<'a>>,
+}
+
+#[derive(Template)]
+#[template(path = "forgot-password-sent.html")]
+struct SentPage<'a> {
+    site: Site,
+    request: &'a str,
+    typed: &'a str,
+}
+
+async fn show(app: Pages, RawQuery(query): RawQuery) -> Response {
+    let query = query.unwrap_or_default();
+    let request = or_account(&query);
+    match app.mailer.is_there() {
+        true => render(&ForgotPage { site: app.site(), request, problem: None }),
+        // The sign-in page says whom to ask.
+        false => go(&format!("{}/ui/sign-in?{request}", app.site().root)),
+    }
+}
+
+async fn ask(
+    app: Pages,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let field = |name: &str| form.get(name).unwrap_or_default();
+    let (query, typed) = (or_account(field("request")), field("username").trim());
+    let app = app.for_request(query);
+    let wrong = |problem| again(&ForgotPage { site: app.site(), request: query, problem: Some(problem) });
+    if typed.is_empty() || typed.len() > MAX_USERNAME_BYTES {
+        return Ok(wrong(app.text.forgot.nobody()));
+    }
+    if !app.mailer.is_there() {
+        return Ok(go(&format!("{}/ui/sign-in?{query}", app.site().root)));
+    }
+    let refill_ms = ASKED_FROM_ADDRESS_REFILL_MS * app.nodes();
+    let Reminders { from_address, .. } = &app.reminders;
+    if app.callers.are_known() && !from_address.allows(network(peer.ip()), refill_ms, app.clock.now().tick) {
+        let why = "too many password reset requests from this IP address";
+        app.note_refusal(&Actor::Anonymous(peer.ip().to_string()), ForgotPassword::NAME, String::new(), why);
+        return Ok((StatusCode::TOO_MANY_REQUESTS, wrong(app.text.forgot.too_many())).into_response());
+    }
+    let page = after_form(&SentPage { site: app.site(), request: query, typed });
+    task::spawn(remind((*app).clone(), peer.ip(), typed.to_owned(), app.accepted.clone()));
+    Ok(page)
+}
+
+/// Sends the mail, if there is one to send. If not, the audit trail says why, but does not repeat a name that nobody has.
+async fn remind(app: Arc<App>, address: IpAddr, typed: String, accepted: String) {
+    let actor = Actor::Anonymous(address.to_string());
+    let known = app.handle.view().find_user(&typed).map(|name| name.to_string()).unwrap_or_default();
+    let refuse = |why: &str| app.note_refusal(&actor, ForgotPassword::NAME, known.clone(), why);
+    let found = match app.ask(actor.clone(), ForgotPassword { typed }, None).await {
+        Ok((found, _)) => found,
+        Err(unavailable) => return refuse(&unavailable.to_string()),
+    };
+    let Some(Forgotten { user, email, link }) = found else {
+        return refuse(match known.is_empty() {
+            true => "no user has this username or verified email address",
+            false => {
+                "password reset by email requires a verified email address and a local password, and is not available \
+                 to administrators"
+            }
+        });
+    };
+    let now = app.clock.now().tick;
+    if !app.reminders.to_user.allows(user.clone(), MAIL_REFILL_MS * app.nodes(), now) {
+        return refuse("too many password reset emails were sent to this user recently");
+    }
+    app.note(&actor, ForgotPassword::NAME, user.clone());
+    app.mailer.post(app.compose(Recipient { user, email }, &accepted, &About::Forgotten((&link).into())));
+}

@@ -1,0 +1,191 @@
+//! The second step of signing in, as people see it: a code, a recovery code, or a passkey. A passkey can also be the first step, and then the only
+//! one.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, RawQuery, Request, State};
+use axum::response::{IntoResponse, Response};
+use hyper::header::{CACHE_CONTROL, HeaderMap, HeaderValue, SET_COOKIE};
+use serde::Deserialize;
+use serde_json::json;
+use symbolon_core::login::webauthn::Answer;
+use symbolon_core::login::{AskForPasskey, Awaited, LoginFault};
+use symbolon_core::state::Client;
+use zeroize::Zeroizing;
+
+use super::people::{again, begin_anew, first_step, go, letter_of, next, not_now, render, signed_in};
+use super::session::SameOrigin;
+use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
+use crate::http::middleware::read::{self, FormFields, Json};
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::pages::{Pages, Site};
+use crate::http::{ApiError, App};
+use crate::i18n::Words;
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/sign-in/second", get(ask_for_code).post(take_code))
+        .route("/ui/sign-in/recovery", get(ask_for_recovery_code))
+        .route("/ui/sign-in/passkey", post(ask_for_passkey))
+        .route("/ui/sign-in/passkey/answer", post(take_passkey))
+}
+
+#[derive(Template)]
+#[template(path = "second-factor.html")]
+struct SecondFactorPage<'a> {
+    site: Site,
+    /// The initials of the app that sent the person, and of the person.
+    letters: Option<[String; 2]>,
+    awaited: Awaited,
+    request: &'a str,
+    /// Whether a recovery code is asked for.
+    recovers: bool,
+    problem: Option<Words<'a>>,
+}
+
+/// Leads to the second step, with the ticket of the first one.
+pub(in crate::http) fn begin(app: &Pages, query: &str, ticket: &str, stays: bool) -> Response {
+    let mut response = go(&format!("{}/ui/sign-in/second?{query}", app.site().root));
+    let cookie = app.set_cookie(&app.own_name(TICKET), ticket, "Strict", TICKET_MAX_AGE_S);
+    response.headers_mut().append(SET_COOKIE, cookie);
+    if stays {
+        response.headers_mut().append(SET_COOKIE, app.stay_cookie(ticket));
+    }
+    response
+}
+
+async fn ask_for_code(
+    app: Pages,
+    peer: ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
+    page(&app, visitor, &query.unwrap_or_default(), false, None).await
+}
+
+async fn ask_for_recovery_code(
+    app: Pages,
+    peer: ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
+    page(&app, visitor, &query.unwrap_or_default(), true, None).await
+}
+
+/// The page for the second step. Without a valid ticket, people are sent back to the first one.
+async fn page(
+    app: &Pages,
+    visitor: Visitor<'_>,
+    query: &str,
+    recovers: bool,
+    problem: Option<Words<'_>>,
+) -> Response {
+    let ticket = visitor.own_cookie(TICKET).unwrap_or_default();
+    match visitor.read_ticket(ticket).await {
+        Ok(Ok(awaited)) => {
+            let letters = sender(app, query).map(|app| [letter_of(&app), letter_of(&awaited.user)]);
+            let page = SecondFactorPage { site: app.site(), letters, awaited, request: query, recovers, problem };
+            if page.problem.is_some() { again(&page) } else { render(&page) }
+        }
+        Ok(Err(LoginFault::NotReady)) => not_now(app, &LoginFault::NotReady.to_string()),
+        Ok(Err(_)) => go(&first_step(app, query)),
+        Err(error) => not_now(app, &error.message),
+    }
+}
+
+/// The name of the app that sent somebody to sign in.
+fn sender(app: &Pages, query: &str) -> Option<String> {
+    let asked = FormFields::parse(query.as_bytes()).ok()?;
+    Some(app.handle.view().get::<Client>(asked.get("client_id")?)?.name.clone())
+}
+
+async fn take_code(
+    app: Pages,
+    peer: ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let field = |name: &str| form.get(name).unwrap_or_default();
+    let (query, recovers) = (field("request"), form.get("recovers").is_some());
+    let app = app.for_request(query);
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
+    let ticket = visitor.own_cookie(TICKET).unwrap_or_default();
+    let text = &app.text.second_step;
+    let wrong = if recovers { text.wrong_recovery_code() } else { text.wrong_code() };
+    Ok(
+        match visitor
+            .staying(visitor.ticked_before())
+            .show_code(ticket, Zeroizing::new(field("code").to_owned()))
+            .await
+        {
+            Ok(Ok(SignInStep::In(session, mut cookies))) => {
+                if form.get("trust").is_some() && !session.is_only_for_link() {
+                    cookies.trust(&app, &session.user).await?;
+                }
+                signed_in(&app, query, session, cookies).await
+            }
+            Ok(Ok(SignInStep::Half(_)) | Err(LoginFault::TooLate)) => begin_anew(&app, peer, query).await,
+            Ok(Err(LoginFault::NotReady)) => not_now(&app, &LoginFault::NotReady.to_string()),
+            Ok(Err(_)) => page(&app, visitor, query, recovers, Some(wrong)).await,
+            Err(error) if error.status == 429 => {
+                page(&app, visitor, query, recovers, Some(app.text.sign_in.too_many())).await
+            }
+            Err(error) => not_now(&app, &error.message),
+        },
+    )
+}
+
+/// Options for `navigator.credentials.get()`. They are bound to the browser by a cookie: the ticket, or one that is made here.
+async fn ask_for_passkey(
+    State(app): State<Arc<App>>,
+    peer: ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
+    let kept = visitor.own_cookie(TICKET).filter(|cookie| !cookie.is_empty());
+    let browser =
+        kept.unwrap_or_else(|| Zeroizing::new(format!("{:032x}", u128::from_ne_bytes(*app.crypto.bytes()))));
+    let question = AskForPasskey { browser: browser.clone() };
+    let options = app.ask(visitor.actor(), question, None).await?.0?;
+    let mut response = axum::Json(options).into_response();
+    let cookie = app.set_cookie(&app.own_name(TICKET), &browser, "Strict", TICKET_MAX_AGE_S);
+    response.headers_mut().append(SET_COOKIE, cookie);
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    Ok(response)
+}
+
+/// The answer of a passkey, and the request for which the person signs in.
+#[derive(Deserialize)]
+struct PasskeyAnswer {
+    request: String,
+    credential: Answer,
+    /// Whether the box to stay signed in is ticked on the page.
+    #[serde(default)]
+    stay: bool,
+}
+
+async fn take_passkey(
+    app: Pages,
+    peer: ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+    Json(PasskeyAnswer { request, credential, stay }): Json<PasskeyAnswer>,
+) -> Result<Response, ApiError> {
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
+    let visitor = visitor.staying(stay || visitor.ticked_before());
+    let SignInStep::In(session, cookies) = visitor.use_passkey(credential).await?? else {
+        return Err(LoginFault::TooLate.into());
+    };
+    let next = next(&app, &request, session).await;
+    let mut response = axum::Json(json!({ "next": next })).into_response();
+    cookies.set(response.headers_mut());
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    Ok(response)
+}

@@ -1,0 +1,146 @@
+//! The API for sessions: log in, log out, and report who is logged in. It reads and sets the session cookie. Passwords
+//! are checked only when the replica orders it.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, FromRequestParts, State};
+use axum::response::{IntoResponse, Response};
+use hyper::header::{CACHE_CONTROL, COOKIE, HeaderValue, SET_COOKIE};
+use hyper::http::request::Parts;
+use hyper::{HeaderMap, Method, StatusCode};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use symbolon_core::admin::EndSession;
+use symbolon_core::ask::Actor;
+use symbolon_core::login::session::cookie_name;
+use symbolon_core::login::{OpenSession, Session};
+use symbolon_core::state::View;
+use zeroize::Zeroizing;
+
+use super::sign_in::{SignInStep, Visitor};
+use crate::crypto::password::MAX_PASSWORD_BYTES;
+pub(in crate::http) use crate::http::middleware::origin::SameOrigin;
+use crate::http::middleware::read::{self, Json};
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::{ApiError, App};
+
+/// The maximum length in bytes of a login name that is looked up.
+pub(in crate::http) const MAX_USERNAME_BYTES: usize = 256;
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/auth/login", post(login))
+        .route("/api/auth/logout", post(logout))
+        .route("/api/auth/session", get(show))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Credentials {
+    username: String,
+    #[serde(deserialize_with = "read::secret")]
+    password: Zeroizing<String>,
+    /// A code of the authenticator app, or a recovery code: for users who have a second factor.
+    code: Option<Zeroizing<String>>,
+}
+
+/// A caller with a session, on a request that no foreign page made.
+pub(in crate::http) struct Signed(pub(in crate::http) Session);
+
+impl FromRequestParts<Arc<App>> for Signed {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Signed, ApiError> {
+        if parts.method != Method::GET {
+            SameOrigin::from_request_parts(parts, app).await?;
+        }
+        let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip().to_string());
+        open(app, &parts.headers, peer.unwrap_or_default()).await.map(Signed)
+    }
+}
+
+/// The session in the cookie.
+pub(in crate::http) async fn open(app: &App, headers: &HeaderMap, peer: String) -> Result<Session, ApiError> {
+    let none = || ApiError::new(401, "no_session", "sign in at /api/auth/login first");
+    let cookie = cookie_of(app, headers).ok_or_else(none)?;
+    let (session, _) = app.ask(Actor::Anonymous(peer), OpenSession { cookie }, None).await?;
+    Ok(session?)
+}
+
+pub(in crate::http) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    let pairs = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok()).flat_map(|all| all.split(';'));
+    pairs.filter_map(|pair| pair.trim().split_once('=')).find(|(of, _)| *of == name).map(|(_, value)| value)
+}
+
+async fn login(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+    Json(Credentials { username, password, code }): Json<Credentials>,
+) -> Result<Response, ApiError> {
+    if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
+        return Err(ApiError::new(400, "invalid", "the username or password is too long"));
+    }
+    let visitor = Visitor::program(&app, peer.ip(), &headers);
+    let entry = match (visitor.log_in(&username, password).await??, code) {
+        (SignInStep::Half(ticket), Some(code)) => visitor.show_code(ticket, code).await??,
+        (entry, _) => entry,
+    };
+    let SignInStep::In(session, cookies) = entry else {
+        let how = "this user has two-factor authentication enabled: send a TOTP code or a recovery code in `code`";
+        return Err(ApiError::new(401, "second_factor_required", how));
+    };
+    let mut response = axum::Json(render(&app.handle.view(), &session)).into_response();
+    cookies.set(response.headers_mut());
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    Ok(response)
+}
+
+async fn logout(State(app): State<Arc<App>>, Signed(session): Signed) -> Result<Response, ApiError> {
+    let question = EndSession { sid: session.sid, expires: Some(session.expires) };
+    app.ask(Actor::User(session.user), question, None).await?.0?;
+    app.tell_apps(session.sid);
+    Ok(with_cookie(&app, StatusCode::NO_CONTENT.into_response(), "", 0))
+}
+
+async fn show(State(app): State<Arc<App>>, Signed(session): Signed) -> Response {
+    let mut response = axum::Json(render(&app.handle.view(), &session)).into_response();
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response
+}
+
+/// A session with the groups that its user has now.
+fn render(view: &View, session: &Session) -> Value {
+    let Session { user, sub, expires, .. } = session;
+    let groups: Vec<&str> = view.groups_of(user).collect();
+    let (admin, helper, expires) = (view.is_admin(user), view.is_helper(user), expires.seconds());
+    json!({
+        "user": user, "sub": sub.to_string(), "groups": groups, "admin": admin, "helper": helper, "expires": expires,
+    })
+}
+
+fn with_cookie(app: &App, mut response: Response, value: &str, max_age_s: u64) -> Response {
+    response.headers_mut().insert(SET_COOKIE, session_cookie(app, value, max_age_s));
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response
+}
+
+/// The header that sets the session cookie, or deletes it. The cookie is `Lax`, because it has to come along when an app at another site sends people
+/// here. So each request that changes something has to be of the same origin.
+pub(in crate::http) fn session_cookie(app: &App, value: &str, max_age_s: u64) -> HeaderValue {
+    app.set_cookie(cookie_name(app.over_tls), value, "Lax", max_age_s)
+}
+
+/// Parses the id of a session, as the audit trail and lists show it.
+pub(in crate::http) fn session_id(text: &str) -> Option<[u8; 16]> {
+    // `from_str_radix` would also take a leading sign.
+    let is_hex = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    u128::from_str_radix(text, 16).ok().filter(|_| is_hex).map(u128::to_be_bytes)
+}
+
+/// The session cookie of a request.
+pub(in crate::http) fn cookie_of(app: &App, headers: &HeaderMap) -> Option<Zeroizing<String>> {
+    app.kept(headers, cookie_name(false))
+}

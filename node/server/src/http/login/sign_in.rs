@@ -1,0 +1,370 @@
+//! Every way to sign in: passwords, second factors, passkeys. Wrong passwords and wrong codes are counted together, and
+//! every method sets the same cookies.
+
+use std::net::IpAddr;
+
+use hyper::HeaderMap;
+use hyper::header::{HeaderValue, SET_COOKIE};
+use symbolon_core::admin::DuringBootstrap;
+use symbolon_core::ask::{Actor, Question, WriteConcern};
+use symbolon_core::login::session::amr;
+use symbolon_core::login::webauthn::Answer;
+use symbolon_core::login::{
+    AddPasskeyByLink, Awaited, FactorProof, KeepInBrowser, LogIn, LogInWithPasskey, LoggedIn, LoginFault, Passed,
+    ReadTicket, Session, ShowSecondFactor, TRUST_TTL_MS, TrustBrowser, UseLink, name_in_trail,
+};
+use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
+use symbolon_core::state::Barred;
+use zeroize::Zeroizing;
+
+use super::guesses::Attempt;
+use super::session::{cookie, session_cookie};
+use crate::http::middleware::read::soon;
+use crate::http::{ApiError, App};
+use crate::telemetry::{self, SignInMethod};
+
+/// The cookie of a browser that signed somebody in before, and how long it stays.
+const BROWSER: &str = "symbolon_browser";
+const BROWSER_MAX_AGE_S: u64 = 365 * 24 * 3600;
+/// The cookie that leads from the first factor to the second, and how long it stays.
+pub(in crate::http) const TICKET: &str = "symbolon_ticket";
+pub(in crate::http) const TICKET_MAX_AGE_S: u64 = 5 * 60;
+/// The cookie that says, beside a ticket, that the person wants to stay signed in.
+const STAYS: &str = "symbolon_stays";
+/// The cookie of a browser that a user trusts.
+const TRUSTED: &str = "symbolon_trusted";
+/// The query of the sign-in page after the first setup, for which that page says that the setup worked. `/ui/`
+/// redirects without its query, so no bookmark of the overview brings the message back.
+pub(in crate::http) const AFTER_SETUP: &str = "to=/ui/?done=setup";
+
+/// A request of somebody who signs in.
+#[derive(Clone, Copy)]
+pub(in crate::http) struct Visitor<'a> {
+    pub(in crate::http) app: &'a App,
+    pub(in crate::http) address: IpAddr,
+    pub(in crate::http) headers: &'a HeaderMap,
+    pub(in crate::http) wants: SessionKind,
+}
+
+/// The kind of session that a sign-in opens.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::http) enum SessionKind {
+    /// A program logs in through the API.
+    Program,
+    /// Somebody signs in on a page.
+    Browser,
+    /// Somebody signs in on a page, and asks to stay signed in.
+    Staying,
+}
+
+impl<'a> Visitor<'a> {
+    pub(in crate::http) fn in_browser(app: &'a App, address: IpAddr, headers: &'a HeaderMap) -> Visitor<'a> {
+        Visitor { app, address, headers, wants: SessionKind::Browser }
+    }
+
+    pub(in crate::http) fn program(app: &'a App, address: IpAddr, headers: &'a HeaderMap) -> Visitor<'a> {
+        Visitor { app, address, headers, wants: SessionKind::Program }
+    }
+
+    /// The same visitor, who stays signed in if they ticked the box: on this page, or before the second step.
+    pub(in crate::http) fn staying(self, is_ticked: bool) -> Visitor<'a> {
+        if is_ticked { Visitor { wants: SessionKind::Staying, ..self } } else { self }
+    }
+
+    /// Whether the box to stay signed in was ticked at the first step of the sign-in that this browser is in.
+    pub(in crate::http) fn ticked_before(self) -> bool {
+        self.own_cookie(STAYS).zip(self.own_cookie(TICKET)).is_some_and(|(mark, ticket)| *mark == stay_mark(&ticket))
+    }
+}
+
+impl App {
+    /// The cookie that takes a ticked box to stay signed in along to the second step.
+    pub(in crate::http) fn stay_cookie(&self, ticket: &str) -> HeaderValue {
+        self.set_cookie(&self.own_name(STAYS), stay_mark(ticket), "Strict", TICKET_MAX_AGE_S)
+    }
+}
+
+/// The end of a ticket. It ties the cookie [`STAYS`] to one sign-in, so that the next person in this browser does not stay.
+fn stay_mark(ticket: &str) -> &str {
+    ticket.get(ticket.len().saturating_sub(16)..).unwrap_or_default()
+}
+
+/// The outcome of one step of a sign-in.
+pub(in crate::http) enum SignInStep {
+    /// They are signed in.
+    In(Session, Cookies),
+    /// The person must still present a second factor, with this ticket.
+    Half(Zeroizing<String>),
+}
+
+/// An answer in a sign-in. The inner error is about the person's credentials. The outer one is about the request: too
+/// many guesses, or a node that cannot answer.
+type SignInResult<T> = Result<Result<T, LoginFault>, ApiError>;
+
+impl Visitor<'_> {
+    /// Checks a password, unless too many were wrong.
+    pub(in crate::http) async fn log_in(
+        self,
+        username: &str,
+        password: Zeroizing<String>,
+    ) -> SignInResult<SignInStep> {
+        // However a name is typed, wrong guesses count for the one user whom it means.
+        let user = self.app.handle.view().meant_user(username);
+        let question = LogIn { username: username.to_owned(), password };
+        let answer = match self.wants {
+            SessionKind::Program => self.guess(&user, DuringBootstrap(question), None).await,
+            SessionKind::Browser | SessionKind::Staying => self.guess(&user, question, None).await,
+        };
+        if let Some(cause) = cause(&answer) {
+            self.app.meters.sign_in(self.app.way_of_password(&user), cause);
+        }
+        Ok(match answer? {
+            Ok(Passed::In(logged_in)) => Ok(self.welcome(logged_in, LogIn::NAME).await?),
+            Ok(Passed::Half(ticket)) => Ok(SignInStep::Half(ticket.0)),
+            Err(fault) => Err(fault),
+        })
+    }
+
+    /// Checks a code that follows a password, unless too many were wrong.
+    pub(in crate::http) async fn show_code(
+        self,
+        ticket: Zeroizing<String>,
+        code: Zeroizing<String>,
+    ) -> SignInResult<SignInStep> {
+        let user = match self.read_ticket(ticket.clone()).await? {
+            Ok(Awaited { user, .. }) => user,
+            Err(fault) => return Ok(Err(fault)),
+        };
+        let proof = FactorProof::Code(code);
+        let kind = proof.kind();
+        // Replicate that the code was used before the person is signed in.
+        let answer = self.guess(&user, ShowSecondFactor { ticket, proof }, Some(soon())).await;
+        self.app.meters.second_factor(kind, cause(&answer).unwrap_or(telemetry::OK));
+        Ok(match answer? {
+            Ok(logged_in) => Ok(self.welcome(logged_in, ShowSecondFactor::NAME).await?),
+            Err(fault) => Err(fault),
+        })
+    }
+
+    /// Signs somebody in without a second factor if their browser is trusted; `None` if it is not.
+    pub(in crate::http) async fn trust(self, ticket: Zeroizing<String>) -> Result<Option<SignInStep>, ApiError> {
+        let Some(shown) = self.own_cookie(TRUSTED) else { return Ok(None) };
+        let proof = FactorProof::TrustedBrowser(shown);
+        let kind = proof.kind();
+        match self.app.ask(self.actor(), ShowSecondFactor { ticket, proof }, None).await?.0 {
+            Ok(logged_in) => {
+                self.app.meters.second_factor(kind, telemetry::OK);
+                self.welcome(logged_in, LogIn::NAME).await.map(Some)
+            }
+            Err(_) => Ok(None),
+        }
+    }
+
+    /// Checks the answer of a passkey, and signs its owner in.
+    pub(in crate::http) async fn use_passkey(self, answer: Answer) -> SignInResult<SignInStep> {
+        let browser = self.own_cookie(TICKET).unwrap_or_default();
+        let question = LogInWithPasskey { browser, answer };
+        let answer = self.app.ask(self.actor(), question, Some(soon())).await.map(|(answer, _)| answer);
+        let answer = answer.map_err(ApiError::from);
+        if let Some(cause) = cause(&answer) {
+            self.app.meters.sign_in(SignInMethod::Passkey, cause);
+        }
+        match answer? {
+            Ok(logged_in) => {
+                if self.app.way_of(&logged_in.session) != SignInMethod::Passkey {
+                    self.app.meters.second_factor("passkey", telemetry::OK);
+                }
+                Ok(Ok(self.welcome(logged_in, LogInWithPasskey::NAME).await?))
+            }
+            Err(fault) => {
+                self.app.note_refusal(&self.actor(), LogInWithPasskey::NAME, String::new(), &fault.to_string());
+                Ok(Err(fault))
+            }
+        }
+    }
+
+    /// Reads the ticket of the first factor: whose it is, and which second factors they have.
+    pub(in crate::http) async fn read_ticket(self, ticket: Zeroizing<String>) -> SignInResult<Awaited> {
+        Ok(self.app.ask(self.actor(), ReadTicket { ticket }, None).await?.0)
+    }
+
+    /// Deletes the ticket of a sign-in that stopped before the second factor. The person who begins anew may be somebody else.
+    pub(in crate::http) async fn forget_ticket(self) -> Option<HeaderValue> {
+        let is_ticket = self.read_ticket(self.own_cookie(TICKET)?).await.is_ok_and(|read| read.is_ok());
+        is_ticket.then(|| self.app.set_cookie(&self.app.own_name(TICKET), "", "Strict", 0))
+    }
+
+    /// The value of a cookie whose name ties it to this host, where this node speaks TLS itself.
+    pub(in crate::http) fn own_cookie(self, name: &str) -> Option<Zeroizing<String>> {
+        self.app.kept(self.headers, name)
+    }
+
+    pub(in crate::http) fn actor(self) -> Actor {
+        Actor::Anonymous(self.address.to_string())
+    }
+
+    /// Checks a password or a code, and counts it if it is wrong.
+    async fn guess<Q, T>(self, user: &str, question: Q, concern: Option<WriteConcern>) -> SignInResult<T>
+    where
+        Q: Question<Answer = Result<T, LoginFault>>,
+        T: Send + 'static,
+    {
+        let app = self.app;
+        let known = self.known_browser(user).await?;
+        let Some(reservation) = app.reserve_guess(user, known, self.address) else {
+            let why = "too many incorrect passwords or codes for this user or from this IP address: wait a few \
+                 minutes, or use another browser in which the user has signed in before";
+            app.note_refusal(&self.actor(), Q::NAME, name_in_trail(&app.handle.view(), user), why);
+            return Err(ApiError::new(429, "too_many_guesses", why));
+        };
+        let (answer, _) = app.ask(self.actor(), Attempt(question, reservation), concern).await?;
+        if let Err(fault) = &answer {
+            let view = app.handle.view();
+            let name = name_in_trail(&view, user);
+            // The caller does not learn that an account is disabled, but administrators see it in the audit trail.
+            let is_disabled =
+                *fault == LoginFault::BadCredentials && view.user(&name).is_some_and(|user| user.is_disabled);
+            let why = if is_disabled { Barred::Disabled.name().to_owned() } else { fault.to_string() };
+            app.note_refusal(&self.actor(), Q::NAME, name, &why);
+        }
+        Ok(answer)
+    }
+
+    /// The cookie of a browser with which this user signed in before.
+    async fn known_browser(self, user: &str) -> Result<Option<String>, ApiError> {
+        let Some(shown) = cookie(self.headers, BROWSER) else { return Ok(None) };
+        let question = IsKnownBrowser { cookie: Zeroizing::new(shown.to_owned()), user: user.to_owned() };
+        let is_known = self.app.ask(self.actor(), question, None).await?.0;
+        Ok(is_known.then(|| shown.to_owned()))
+    }
+
+    /// Ends a sign-in: writes it to the audit trail, lists the session, and makes the cookies.
+    pub(in crate::http) async fn welcome(
+        self,
+        logged_in: LoggedIn,
+        how: &'static str,
+    ) -> Result<SignInStep, ApiError> {
+        let app = self.app;
+        let LoggedIn { cookie, session } = match self.wants {
+            SessionKind::Program => logged_in,
+            kind @ (SessionKind::Browser | SessionKind::Staying) => {
+                let stays = kind == SessionKind::Staying || mutants::on(Mutant::SessionAlwaysPersistent);
+                let question = KeepInBrowser { session: logged_in.session, stays };
+                app.ask(self.actor(), question, None).await?.0?
+            }
+        };
+        let left_s = session.expires.seconds().saturating_sub(app.now().seconds());
+        let mut cookies = Cookies::of_session(app, &cookie, left_s);
+        // After a link and a second factor, the sign-in is complete only when the link is used.
+        if !session.is_only_for_link() {
+            app.note_sign_in(&self.actor(), how, &session);
+            app.list_session(&session, app.place_of(self.address, self.headers));
+            let is_link = [UseLink::NAME, AddPasskeyByLink::NAME].contains(&how);
+            let way = if is_link { SignInMethod::Link } else { app.way_of(&session) };
+            app.meters.sign_in(way, telemetry::OK);
+            // A valid cookie is not replaced, because a new one would reset its count of wrong guesses.
+            if self.known_browser(&session.user).await?.is_none() {
+                cookies.remember_browser(app, &session.user).await?;
+            }
+        }
+        if self.own_cookie(TICKET).is_some() {
+            cookies.0.push(app.set_cookie(&app.own_name(TICKET), "", "Strict", 0));
+        }
+        Ok(SignInStep::In(session, cookies))
+    }
+}
+
+/// Why nobody was signed in, by the name of the error that the API has for it.
+fn cause<T>(answer: &SignInResult<T>) -> Option<&'static str> {
+    match answer {
+        Ok(Ok(_)) => None,
+        Ok(Err(fault)) => Some(ApiError::from(*fault).error),
+        Err(error) => Some(error.error),
+    }
+}
+
+/// The cookies that a browser gets after a sign-in; that of the session comes first.
+pub(in crate::http) struct Cookies(Vec<HeaderValue>);
+
+impl Cookies {
+    pub(in crate::http) fn of_session(app: &App, cookie: &str, max_age_s: u64) -> Cookies {
+        Cookies(vec![session_cookie(app, cookie, max_age_s)])
+    }
+
+    /// Adds the cookie of a known browser, whose wrong guesses are counted separately.
+    pub(in crate::http) async fn remember_browser(&mut self, app: &App, user: &str) -> Result<(), ApiError> {
+        let question = RememberBrowser { user: user.to_owned() };
+        let browser = app.ask(Actor::User(user.to_owned()), question, None).await?.0;
+        self.0.extend(browser.map(|value| app.set_cookie(BROWSER, &value, "Lax", BROWSER_MAX_AGE_S)));
+        Ok(())
+    }
+
+    /// Adds the cookie of a trusted browser, in which no second factor is asked for.
+    pub(in crate::http) async fn trust(&mut self, app: &App, user: &str) -> Result<(), ApiError> {
+        let question = TrustBrowser { user: user.to_owned() };
+        let trusted = app.ask(Actor::User(user.to_owned()), question, None).await?.0;
+        let name = app.own_name(TRUSTED);
+        self.0.extend(trusted.map(|value| app.set_cookie(&name, &value, "Strict", TRUST_TTL_MS / 1000)));
+        Ok(())
+    }
+
+    pub(in crate::http) fn set(self, headers: &mut HeaderMap) {
+        for cookie in self.0 {
+            headers.append(SET_COOKIE, cookie);
+        }
+    }
+}
+
+impl App {
+    /// The first factor of a session.
+    fn way_of(&self, session: &Session) -> SignInMethod {
+        match session.amr.first().map(String::as_str) {
+            Some(amr::UPSTREAM) => SignInMethod::Provider,
+            Some(amr::HARDWARE_KEY | amr::SOFTWARE_KEY) => SignInMethod::Passkey,
+            _ => self.way_of_password(&session.user),
+        }
+    }
+
+    /// Whether this server or the directory checks a user's password. The directory also has people who are unknown
+    /// here.
+    fn way_of_password(&self, user: &str) -> SignInMethod {
+        let view = self.handle.view();
+        let is_ours = view.credential(user).is_some_and(|credential| !credential.is_in_directory());
+        if view.config.directory.is_none() || is_ours { SignInMethod::Password } else { SignInMethod::Directory }
+    }
+
+    /// The name of a cookie. Where this node speaks TLS itself, it has the prefix that ties the cookie to this host.
+    pub(in crate::http) fn own_name(&self, name: &str) -> String {
+        if self.over_tls { host_name(name) } else { name.to_owned() }
+    }
+
+    /// The value of a cookie. A node behind a proxy that ends TLS takes it with and without the prefix, since a node that speaks TLS itself may have
+    /// set it. A node that speaks TLS takes it with the prefix alone: other hosts under the same domain can set a cookie without one.
+    pub(in crate::http) fn kept(&self, headers: &HeaderMap, name: &str) -> Option<Zeroizing<String>> {
+        let own = cookie(headers, &self.own_name(name));
+        let kept = own.or_else(|| if self.over_tls { None } else { cookie(headers, &host_name(name)) });
+        kept.map(|value| Zeroizing::new(value.to_owned()))
+    }
+
+    /// The header that sets a cookie, or deletes it if `max_age_s` is 0.
+    pub(in crate::http) fn set_cookie(
+        &self,
+        name: &str,
+        value: &str,
+        same_site: &str,
+        max_age_s: u64,
+    ) -> HeaderValue {
+        let is_https = self.origin.starts_with("https://") && !mutants::on(Mutant::CookieInsecureBehindProxy);
+        let secure = if self.over_tls || is_https { "; Secure" } else { "" };
+        let text = format!("{name}={value}; HttpOnly; SameSite={same_site}{secure}; Path=/; Max-Age={max_age_s}");
+        let mut cookie = HeaderValue::try_from(&*Zeroizing::new(text)).expect("a sealed cookie is base64url");
+        cookie.set_sensitive(true);
+        cookie
+    }
+}
+
+/// Browsers take a cookie with this prefix from this very host alone, over TLS (RFC 6265bis, section 4.1.3.2).
+fn host_name(name: &str) -> String {
+    format!("__Host-{name}")
+}

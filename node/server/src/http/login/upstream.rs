@@ -1,0 +1,292 @@
+//! Signing in at another OpenID provider: the redirect to it, the callback, and linking its accounts to local users.
+
+use std::net::SocketAddr;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, Path, RawQuery};
+use axum::response::{IntoResponse, Response};
+use hyper::header::{HeaderValue, SET_COOKIE};
+use hyper::{HeaderMap, StatusCode};
+use symbolon_core::ask::{Actor, Question};
+use symbolon_core::login::{
+    LogInFromUpstream, LoggedIn, MAX_ACCOUNTS, Passed, Session, TieUpstream, UpstreamFault, Vouched,
+};
+use symbolon_core::oauth::{ComeBack, Form, LeaveFor, Left, Returned};
+
+use super::people::{go, go_on, not_now, or_account, own_page, page, render, sign_in_for, signed_in};
+use super::session::{Signed, open};
+use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
+use crate::http::middleware::routing::{Routes, get};
+use crate::http::pages::{Pages, Site};
+use crate::http::{ApiError, App};
+use crate::i18n::{Texts, Words};
+use crate::telemetry::SignInMethod;
+
+/// The cookie that binds the callback to the browser that began the sign-in, and its lifetime.
+const JOURNEY: &str = "symbolon_journey";
+const JOURNEY_MAX_AGE_S: u64 = 3600;
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/upstream/{name}", get(leave))
+        .route("/ui/upstream/{name}/back", get(come_back))
+        .route("/ui/upstream/{name}/tie", get(ask_to_tie).post(tie))
+}
+
+/// The page that reports the result from an upstream provider, or asks whether to go on.
+#[derive(Template)]
+#[template(path = "upstream.html")]
+struct UpstreamPage<'a> {
+    site: Site,
+    headline: Words<'a>,
+    lead: Words<'a>,
+    action: Option<String>,
+}
+
+/// Redirects to the provider. The query is that of the request with which the person goes on afterwards.
+async fn leave(
+    app: Pages,
+    Path(upstream): Path<String>,
+    peer: ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+) -> Response {
+    let request = query.unwrap_or_default();
+    let question = LeaveFor { upstream, request: request.clone(), ties: None };
+    match app.ask(actor(peer), question, None).await {
+        Ok((Ok(Left { address, cookie }), _)) => with(go(&address), journey_cookie(&app, &cookie, JOURNEY_MAX_AGE_S)),
+        Ok((Err(fault), _)) => failed(&app, peer, Some(&request), fault).await,
+        Err(unavailable) => not_now(&app, &unavailable.to_string()),
+    }
+}
+
+/// The redirect URI for the provider. The browser may come back to any node.
+async fn come_back(
+    app: Pages,
+    Path(upstream): Path<String>,
+    peer: ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let Ok(answer) = Form::parse(query.unwrap_or_default().as_bytes()) else {
+        return failed(&app, peer, None, UpstreamFault::Damaged).await;
+    };
+    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
+    let question = ComeBack { upstream: upstream.clone(), answer, cookie: visitor.own_cookie(JOURNEY) };
+    let Returned { request, ties, who } = match app.ask(actor(peer), question, None).await {
+        Ok((returned, _)) => returned,
+        Err(unavailable) => return not_now(&app, &unavailable.to_string()),
+    };
+    let request = request.as_deref();
+    let app = app.clone().for_request(request.unwrap_or_default());
+    let response = match who {
+        Ok(who) if ties.is_empty() => sign_in(&app, visitor, peer, request.unwrap_or_default(), who).await,
+        Ok(who) => finish_tie(&app, peer, &headers, &ties, who).await,
+        Err(fault) => {
+            if ties.is_empty() {
+                app.meters.sign_in(SignInMethod::Provider, cause(fault));
+            }
+            app.note_refusal(&actor(peer), ComeBack::NAME, upstream, &fault.to_string());
+            failed(&app, peer, request.filter(|_| ties.is_empty()), fault).await
+        }
+    };
+    // The code is used up in any case, so its cookie is deleted.
+    with(response, journey_cookie(&app, "", 0))
+}
+
+/// Signs in the person for whom the provider vouches.
+async fn sign_in(
+    app: &Pages,
+    visitor: Visitor<'_>,
+    peer: ConnectInfo<SocketAddr>,
+    request: &str,
+    who: Vouched,
+) -> Response {
+    warn_of_untold_groups(app, &who);
+    let (actor, question) = (visitor.actor(), LogInFromUpstream(who));
+    let subject = question.subject();
+    let mut answer = match app.ask(actor.clone(), question, None).await {
+        Ok((answer, _)) => answer,
+        Err(unavailable) => return not_now(app, &unavailable.to_string()),
+    };
+    if let Ok(Passed::In(LoggedIn { session, .. })) = &answer
+        && is_stale_again(app, visitor, request, session).await
+    {
+        answer = Err(UpstreamFault::Unproven);
+    }
+    match answer {
+        Ok(Passed::In(logged_in)) => match visitor.welcome(logged_in, LogInFromUpstream::NAME).await {
+            Ok(SignInStep::In(session, cookies)) => signed_in(app, request, session, cookies).await,
+            Ok(SignInStep::Half(_)) => not_now(app, "the sign-in could not be completed"),
+            Err(error) => not_now(app, &error.message),
+        },
+        // The ticket for the second step is in a `Strict` cookie, which browsers do not send on a redirect that began at another site. So a page of
+        // ours leads on.
+        Ok(Passed::Half(ticket)) => {
+            let next = format!("{}/ui/sign-in/second?{request}", app.site().root);
+            let ticket = app.set_cookie(&app.own_name(TICKET), &ticket.0, "Strict", TICKET_MAX_AGE_S);
+            with(go_on(app, app.text.common.one_moment(), next), ticket)
+        }
+        Err(fault) => {
+            app.meters.sign_in(SignInMethod::Provider, cause(fault));
+            app.note_refusal(&actor, LogInFromUpstream::NAME, subject, &fault.to_string());
+            failed(app, peer, Some(request), fault).await
+        }
+    }
+}
+
+/// Whether a signed-in person was sent to the provider for a fresh sign-in, and the provider cannot prove one. They would be sent there again and
+/// again.
+async fn is_stale_again(app: &Pages, visitor: Visitor<'_>, request: &str, session: &Session) -> bool {
+    let is_fresh = session.may_change(&app.handle.view(), app.now());
+    if is_fresh || own_page(request).is_none() {
+        return false;
+    }
+    let before = open(app, visitor.headers, visitor.address.to_string()).await;
+    before.is_ok_and(|before| before.user == session.user)
+}
+
+/// Warns that a provider left out the groups of a person, whose memberships then stay as they were.
+fn warn_of_untold_groups(app: &App, who: &Vouched) {
+    let config = app.handle.view().config.clone();
+    let provider = config.upstreams.iter().find(|upstream| upstream.name == who.upstream);
+    if provider.is_some_and(|upstream| !upstream.groups.is_empty() && who.has_untold_groups(upstream)) {
+        tracing::warn!(
+            upstream = who.upstream,
+            subject = who.subject,
+            "the upstream provider omitted this user's groups because there are too many, so memberships are \
+             unchanged. Configure the provider to send only the groups assigned to this server"
+        );
+    }
+}
+
+/// Asks a signed-in person whether to link an account at the provider to their user. People who did not sign in just now do so first.
+async fn ask_to_tie(
+    app: Pages,
+    Path(name): Path<String>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+) -> Response {
+    let session = match open(&app, &headers, peer.ip().to_string()).await {
+        Ok(session) if session.may_change(&app.handle.view(), app.now()) => session,
+        Err(error) if error.status == 503 => return not_now(&app, &error.message),
+        Ok(_) | Err(_) => return sign_in_for(&app, &format!("/ui/upstream/{name}/tie")),
+    };
+    let config = app.handle.view().config.clone();
+    let Some(upstream) = config.upstreams.iter().find(|upstream| upstream.name == name) else {
+        return ApiError::new(404, "not_found", "no upstream provider with this name is configured").into_response();
+    };
+    let (site, text) = (app.site(), &app.text.upstreams);
+    let lead = text.confirm_lead(upstream.label(), &session.user);
+    let action = Some(format!("{}/ui/upstream/{name}/tie", site.root));
+    render(&UpstreamPage { site, headline: text.confirm(), lead, action })
+}
+
+/// Accepts the person's confirmation, and redirects to the provider.
+async fn tie(app: Pages, Path(upstream): Path<String>, Signed(session): Signed) -> Response {
+    let actor = Actor::User(session.user.clone());
+    match app.ask(actor, LeaveFor { upstream, request: String::new(), ties: Some(session) }, None).await {
+        Ok((Ok(Left { address, cookie }), _)) => {
+            with(go_on(&app, app.text.common.one_moment(), address), journey_cookie(&app, &cookie, JOURNEY_MAX_AGE_S))
+        }
+        Ok((Err(fault), _)) => cannot(&app, fault),
+        Err(unavailable) => not_now(&app, &unavailable.to_string()),
+    }
+}
+
+/// Links the account to the user who asked for it, if the session in which they did is still open.
+async fn finish_tie(
+    app: &Pages,
+    peer: ConnectInfo<SocketAddr>,
+    headers: &HeaderMap,
+    ties: &[u8],
+    who: Vouched,
+) -> Response {
+    let session = match open(app, headers, peer.ip().to_string()).await {
+        Ok(session) if session.sid == ties => session,
+        Ok(_) => return cannot(app, UpstreamFault::Stale),
+        Err(error) if error.status == 503 => return not_now(app, &error.message),
+        Err(_) => return cannot(app, UpstreamFault::Stale),
+    };
+    match app.ask(Actor::User(session.user.clone()), TieUpstream { who, session }, None).await {
+        Ok((Ok(()), _)) => {
+            let (headline, lead) = (app.text.upstreams.done(), app.text.upstreams.done_lead());
+            render(&UpstreamPage { site: app.site(), headline, lead, action: None })
+        }
+        Ok((Err(fault), _)) => cannot(app, fault),
+        Err(unavailable) => not_now(app, &unavailable.to_string()),
+    }
+}
+
+/// Says why nobody was signed in: on the sign-in page if possible, where people can try another way.
+async fn failed(app: &Pages, peer: ConnectInfo<SocketAddr>, request: Option<&str>, fault: UpstreamFault) -> Response {
+    match request {
+        _ if fault == UpstreamFault::NotReady => not_now(app, &fault.to_string()),
+        Some(request) if fault != UpstreamFault::Damaged => {
+            page(app, peer, or_account(request), "", Some(words_of(&app.text, fault))).await
+        }
+        _ => cannot(app, fault),
+    }
+}
+
+fn cannot(app: &Pages, fault: UpstreamFault) -> Response {
+    let (headline, lead) = (app.text.upstreams.failed(), words_of(&app.text, fault));
+    (StatusCode::BAD_REQUEST, render(&UpstreamPage { site: app.site(), headline, lead, action: None }))
+        .into_response()
+}
+
+/// The metric label for a failed upstream sign-in.
+fn cause(fault: UpstreamFault) -> &'static str {
+    match fault {
+        UpstreamFault::Unknown => "unknown_provider",
+        UpstreamFault::Damaged => "damaged",
+        UpstreamFault::Stale | UpstreamFault::TooLate => "too_late",
+        UpstreamFault::Declined => "declined",
+        UpstreamFault::Unreachable => "provider_silent",
+        UpstreamFault::Untrue(_) => "untrue",
+        UpstreamFault::Stranger => "stranger",
+        UpstreamFault::Disabled => "disabled",
+        UpstreamFault::Gone => "gone",
+        UpstreamFault::MustChange => "password_must_change",
+        UpstreamFault::Ended => "account_ended",
+        UpstreamFault::Unproven => "unproven",
+        UpstreamFault::Taken => "taken",
+        UpstreamFault::TooMany => "too_many",
+        UpstreamFault::NotReady => "unavailable",
+    }
+}
+
+fn words_of(texts: &Texts, fault: UpstreamFault) -> Words<'_> {
+    let text = &texts.upstreams;
+    match fault {
+        UpstreamFault::Unknown => text.unknown(),
+        UpstreamFault::Damaged => text.damaged(),
+        UpstreamFault::Stale => text.stale(),
+        UpstreamFault::Declined => text.declined(),
+        UpstreamFault::Unreachable => text.unreachable(),
+        UpstreamFault::Untrue(reason) => text.untrue(&*texts.say(reason)),
+        UpstreamFault::Stranger => text.stranger(),
+        UpstreamFault::Disabled => text.disabled(),
+        UpstreamFault::Gone => text.gone(),
+        UpstreamFault::MustChange => text.must_change(),
+        UpstreamFault::Ended => text.ended(),
+        UpstreamFault::Unproven => text.unproven(),
+        UpstreamFault::Taken => text.taken(),
+        UpstreamFault::TooLate => text.too_late(),
+        UpstreamFault::TooMany => text.too_many(MAX_ACCOUNTS),
+        UpstreamFault::NotReady => text.not_ready(),
+    }
+}
+
+fn actor(ConnectInfo(peer): ConnectInfo<SocketAddr>) -> Actor {
+    Actor::Anonymous(peer.ip().to_string())
+}
+
+fn with(mut response: Response, cookie: HeaderValue) -> Response {
+    response.headers_mut().append(SET_COOKIE, cookie);
+    response
+}
+
+/// The provider sends the browser here from elsewhere, and the cookie has to come along: so it is `Lax`.
+fn journey_cookie(app: &App, value: &str, max_age_s: u64) -> HeaderValue {
+    app.set_cookie(&app.own_name(JOURNEY), value, "Lax", max_age_s)
+}

@@ -1,0 +1,8 @@
+//! What all routes share: routing, request parsing, errors, rate limits and CSRF protection.
+
+pub(super) mod error;
+pub(super) mod front;
+pub(super) mod limit;
+pub(super) mod origin;
+pub(super) mod read;
+pub(super) mod routing;

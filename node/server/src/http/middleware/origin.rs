@@ -1,0 +1,87 @@
+//! Protection against cross-site request forgery: whether a form comes from a page of this server. Browsers send the origin of the page (`Origin`)
+//! and how it relates to this server (`Sec-Fetch-Site`), and no page can change these headers. Some proxies do, so a refusal says what they have to
+//! change.
+
+use std::sync::Arc;
+
+use axum::extract::FromRequestParts;
+use hyper::HeaderMap;
+use hyper::header::{HOST, HeaderName, ORIGIN};
+use hyper::http::request::Parts;
+
+use super::error::ErrorContent;
+use crate::http::{ApiError, App};
+use crate::net::web_origin::without_usual_port;
+
+/// The name of the refusal.
+pub(in crate::http) const FOREIGN: &str = "foreign_origin";
+const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
+/// Log lines about refused forms in one burst, and the time after which there is room for one more. Anybody can cause such lines.
+pub(in crate::http) const LINES: u64 = 10;
+const LINE_REFILL_MS: u64 = 60_000;
+
+/// The request comes from a page of this server, or from no page at all.
+pub(in crate::http) struct SameOrigin;
+
+impl FromRequestParts<Arc<App>> for SameOrigin {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<SameOrigin, ApiError> {
+        match is_ours(&parts.headers, &app.origin) {
+            true => Ok(SameOrigin),
+            false => Err(foreign(app, &parts.headers)),
+        }
+    }
+}
+
+/// Accepts the origin of the issuer, whatever `Host` says, since many proxies put a name of their own there. Accepts the origin of `Host` as well,
+/// since people may open a node by another address. The origin `null` says nothing, and then `Sec-Fetch-Site` has to be `same-origin`.
+fn is_ours(headers: &HeaderMap, own: &str) -> bool {
+    let sites = headers.get_all(SEC_FETCH_SITE);
+    if !sites.iter().all(|site| site == "same-origin" || site == "none") {
+        return false;
+    }
+    let is_from_here = headers.get(SEC_FETCH_SITE).is_some_and(|site| site == "same-origin");
+    let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    headers.get_all(ORIGIN).iter().all(|origin| match origin.to_str() {
+        Ok("null") => is_from_here,
+        Ok(origin) => origin.eq_ignore_ascii_case(own) || is_at(origin, host),
+        Err(_) => false,
+    })
+}
+
+/// Whether a form comes from a page at which browsers keep no session: cookies are `Secure` where the issuer is https, and this page came over
+/// plain HTTP. Browsers make an exception for their own machine.
+pub(in crate::http) fn keeps_no_session(app: &App, headers: &HeaderMap) -> bool {
+    let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok()).unwrap_or_default();
+    let place = origin.strip_prefix("http://").filter(|_| app.origin.starts_with("https://"));
+    place.is_some_and(|place| !["localhost", "127.", "[::1]"].iter().any(|own| place.starts_with(own)))
+}
+
+fn is_at(origin: &str, host: &str) -> bool {
+    let Some((scheme, place)) = origin.split_once("://") else { return false };
+    !host.is_empty() && without_usual_port(scheme, place).eq_ignore_ascii_case(without_usual_port(scheme, host))
+}
+
+/// The refusal, which also names what a proxy has to change.
+fn foreign(app: &App, headers: &HeaderMap) -> ApiError {
+    let shown = [HOST, ORIGIN, SEC_FETCH_SITE].map(|name| {
+        let values = headers.get_all(&name).iter().map(|value| String::from_utf8_lossy(value.as_bytes()));
+        format!("{name}: {}", values.collect::<Vec<_>>().join(", "))
+    });
+    let (own, received) = (&app.origin, shown.join("; "));
+    let host = own.split_once("://").map_or(own.as_str(), |(_, host)| host);
+    let why = format!(
+        "the request headers indicate that the form was not submitted from {own}. If it was, a reverse proxy is \
+         changing them: it must send `Host: {host}`, forward Origin, and not add a Referrer-Policy. Received: \
+         {received}"
+    );
+    ApiError::new(403, FOREIGN, why)
+}
+
+/// Logs that a form of another origin was refused. A proxy may be the cause, and only its operators can mend it.
+pub(in crate::http) fn note(app: &App, told: &ErrorContent) {
+    if told.error == FOREIGN && app.foreign_forms.allows((), LINE_REFILL_MS, app.clock.now().tick) {
+        tracing::warn!(why = told.message, "rejected a cross-origin form submission");
+    }
+}

@@ -1,0 +1,236 @@
+//! Bodies, content types and query strings, each read once, within bounds and in bounded time.
+
+use std::time::Duration;
+
+use axum::body::{Body, Bytes};
+use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use hyper::HeaderMap;
+use hyper::header::CONTENT_TYPE;
+use hyper::http::request::Parts;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer};
+use symbolon_core::ask::{Holders, WriteConcern};
+use symbolon_core::mutants::{self, Mutant};
+use zeroize::Zeroizing;
+
+use crate::http::ApiError;
+
+/// A body may take this long to arrive.
+const BODY_TIMEOUT: Duration = Duration::from_secs(10);
+/// Bytes of a JSON body.
+pub(in crate::http) const MAX_JSON_BYTES: usize = 64 << 10;
+/// The maximum size in bytes of a form from one of our pages.
+pub(in crate::http) const MAX_FORM_BYTES: usize = 64 << 10;
+/// A write concern waits at most this long.
+const MAX_WAIT: Duration = Duration::from_secs(60);
+/// How long a change that shuts somebody out waits for the peers in reach.
+const SOON: Duration = Duration::from_millis(200);
+/// How long a page waits for reachable peers, so that it can show which nodes hold a change.
+const MOMENT: Duration = Duration::from_secs(1);
+/// The timeout of a write concern that specifies none.
+const DEFAULT_WAIT: Duration = Duration::from_secs(2);
+
+/// A write concern that waits briefly for reachable peers, for changes that must replicate before anybody relies on
+/// them.
+pub(in crate::http) fn soon() -> WriteConcern {
+    WriteConcern { holders: Holders::Reachable, within: SOON }
+}
+
+/// Why a body was not read.
+pub(in crate::http) enum Unread {
+    TooLarge,
+    TooSlow,
+    Broken,
+}
+
+/// The whole body.
+pub(in crate::http) async fn body(body: Body, limit: usize) -> Result<Bytes, Unread> {
+    match tokio::time::timeout(BODY_TIMEOUT, Limited::new(body, limit).collect()).await {
+        Ok(Ok(collected)) => Ok(collected.to_bytes()),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(Unread::TooLarge),
+        Ok(Err(_)) => Err(Unread::Broken),
+        Err(_) => Err(Unread::TooSlow),
+    }
+}
+
+impl Unread {
+    pub(in crate::http) fn status_and_sentence(&self) -> (u16, &'static str) {
+        match self {
+            Unread::TooLarge => (413, "the request body is too large"),
+            Unread::TooSlow => (408, "timed out reading the request body"),
+            Unread::Broken => (400, "the request body is incomplete"),
+        }
+    }
+}
+
+impl From<Unread> for ApiError {
+    fn from(unread: Unread) -> ApiError {
+        let (status, sentence) = unread.status_and_sentence();
+        let name = match unread {
+            Unread::TooLarge => "too_large",
+            Unread::TooSlow => "timeout",
+            Unread::Broken => "invalid",
+        };
+        ApiError::new(status, name, sentence)
+    }
+}
+
+/// Whether the content type, ignoring its parameters, is `wanted`.
+pub(in crate::http) fn is_type(headers: &HeaderMap, wanted: &str) -> bool {
+    let Some(value) = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()) else { return false };
+    value.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case(wanted)
+}
+
+/// The fields of a form on one of our pages. Their values are wiped when dropped.
+#[derive(Default)]
+pub(in crate::http) struct FormFields(Vec<(String, Zeroizing<String>)>);
+
+/// The form of a page. It may hold the whole request of an app, encoded twice.
+pub(in crate::http) async fn form(sent: Body) -> Result<FormFields, ApiError> {
+    FormFields::parse(&body(sent, MAX_FORM_BYTES).await?)
+}
+
+impl FormFields {
+    pub(in crate::http) fn parse(form: &[u8]) -> Result<FormFields, ApiError> {
+        let damaged = |problem| ApiError::new(400, "invalid", format!("the form data is malformed: {problem}"));
+        serde_urlencoded::from_bytes(form).map(FormFields).map_err(damaged)
+    }
+
+    /// All values under one name, such as those of checkboxes.
+    pub(in crate::http) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        self.0.iter().filter(move |(of, value)| of == name && !value.is_empty()).map(|(_, value)| value.as_str())
+    }
+
+    pub(in crate::http) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The value of a field. An empty value counts as absent.
+    pub(in crate::http) fn get(&self, name: &str) -> Option<&str> {
+        self.0.iter().find(|(of, value)| of == name && !value.is_empty()).map(|(_, value)| value.as_str())
+    }
+}
+
+/// A JSON body. If it does not match the type, the error names the field.
+pub(in crate::http) struct Json<T>(pub(in crate::http) T);
+
+impl<T: DeserializeOwned, S: Sync> FromRequest<S> for Json<T> {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, _state: &S) -> Result<Json<T>, ApiError> {
+        let bytes = json_object(request).await?;
+        let invalid = |problem: String| ApiError::new(400, "invalid", problem);
+        let mut text = serde_json::Deserializer::from_slice(&bytes);
+        let value = serde_path_to_error::deserialize(&mut text).map_err(|e| invalid(e.to_string()))?;
+        text.end().map_err(|e| invalid(e.to_string()))?;
+        Ok(Json(value))
+    }
+}
+
+/// Reads a body that is declared as JSON and begins like an object.
+async fn json_object(request: Request) -> Result<Bytes, ApiError> {
+    if !is_type(request.headers(), "application/json") {
+        return Err(ApiError::new(415, "unsupported_media_type", "Content-Type must be application/json"));
+    }
+    let bytes = body(request.into_body(), MAX_JSON_BYTES).await?;
+    // Serde would read an array into a struct, by position.
+    if bytes.trim_ascii_start().first() != Some(&b'{') {
+        return Err(ApiError::new(400, "invalid", "the request body must be a JSON object"));
+    }
+    Ok(bytes)
+}
+
+/// Extracts one or more parameters from the path.
+pub(in crate::http) struct Named<T = String>(pub(in crate::http) T);
+
+impl<T: DeserializeOwned + Send, S: Send + Sync> FromRequestParts<S> for Named<T> {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Named<T>, ApiError> {
+        let Path(name) =
+            Path::from_request_parts(parts, state).await.map_err(|e| ApiError::new(400, "invalid", e.body_text()))?;
+        Ok(Named(name))
+    }
+}
+
+/// Reads a text that is wiped when dropped.
+pub(in crate::http) fn secret<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Zeroizing<String>, D::Error> {
+    String::deserialize(deserializer).map(Zeroizing::new)
+}
+
+/// Parameters of the query string.
+pub(in crate::http) struct Params<T>(pub(in crate::http) T);
+
+impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Params<T> {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Params<T>, ApiError> {
+        let Query(value) =
+            Query::try_from_uri(&parts.uri).map_err(|e| ApiError::new(400, "invalid", e.body_text()))?;
+        Ok(Params(value))
+    }
+}
+
+/// `?wait=k&timeout_ms=t`: how many peers shall hold the change before the answer. `k` is a number, `majority` or `all`.
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct Wait {
+    #[serde(default, deserialize_with = "holders")]
+    wait: Option<Holders>,
+    timeout_ms: Option<u64>,
+}
+
+impl Wait {
+    /// The write concern that a form asks for: nothing, a number, `majority` or `all`. Forms of the console ask for none.
+    pub(in crate::http) fn chosen(choice: Option<&str>) -> Wait {
+        let wait = match choice {
+            Some("all") => Some(Holders::All),
+            Some("majority") => Some(Holders::Majority),
+            other => other.and_then(|count| count.parse().ok()).map(Holders::AtLeast),
+        };
+        Wait { wait, timeout_ms: None }
+    }
+
+    /// Defaults to a short wait for reachable peers, because the next page shows which nodes hold the change.
+    pub(in crate::http) fn or_a_moment(self) -> Wait {
+        match self.wait {
+            None | Some(Holders::Reachable) => {
+                Wait { wait: Some(Holders::Reachable), timeout_ms: Some(MOMENT.as_millis() as u64) }
+            }
+            Some(_) => self,
+        }
+    }
+
+    pub(in crate::http) fn concern(&self) -> Option<WriteConcern> {
+        let within = self.timeout_ms.map_or(DEFAULT_WAIT, Duration::from_millis).min(MAX_WAIT);
+        self.wait.map(|holders| WriteConcern { holders, within })
+    }
+
+    /// Whether the caller asked which nodes hold the change.
+    pub(in crate::http) fn wants_receipt(&self) -> bool {
+        self.wait.is_some_and(|holders| holders != Holders::Reachable)
+    }
+
+    /// For changes that shut somebody out: the answer waits a moment for the peers in reach, unless the caller says otherwise.
+    pub(in crate::http) fn or_soon(self) -> Wait {
+        match self.wait {
+            Some(_) if mutants::on(Mutant::WaitTimeoutIgnored) => {
+                Wait { timeout_ms: Some(SOON.as_millis() as u64), ..self }
+            }
+            Some(_) => self,
+            None => Wait { wait: Some(Holders::Reachable), timeout_ms: Some(SOON.as_millis() as u64) },
+        }
+    }
+}
+
+fn holders<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Holders>, D::Error> {
+    let text = String::deserialize(deserializer)?;
+    match text.as_str() {
+        "all" => Ok(Some(Holders::All)),
+        "majority" => Ok(Some(Holders::Majority)),
+        count => count.parse().map(|count| Some(Holders::AtLeast(count))).map_err(|_| {
+            serde::de::Error::custom(format!("wait must be a number, `majority` or `all`, not {count:?}"))
+        }),
+    }
+}

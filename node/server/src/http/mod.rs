@@ -1,0 +1,395 @@
+//! The HTTP interface: it parses requests, asks the core, and renders the answers. It has no rules of its own. Each family of routes is a file.
+
+mod account;
+mod admin;
+mod console;
+mod login;
+mod middleware;
+mod oauth;
+mod openapi;
+mod ops;
+mod pages;
+mod peer;
+
+use std::net::IpAddr;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::{Duration, UNIX_EPOCH};
+
+use arc_swap::ArcSwap;
+use axum::Router;
+use axum::body::Body;
+use axum::middleware::from_fn_with_state;
+use axum::response::{IntoResponse, Response};
+use hyper::body::Incoming;
+use hyper::header::{DATE, HOST, HeaderValue};
+use hyper::{Request, Version};
+use symbolon_core::ask::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
+use symbolon_core::crypto::{Crypto, SigningKey};
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+use tokio::sync::watch;
+
+use self::account::ways_in;
+use self::admin::{operator, trail};
+use self::login::{forgot, guesses, link, people, second_step, session, upstream};
+use self::middleware::routing::Routes;
+use self::middleware::{error, front, limit, origin};
+use self::oauth::{device, password_login, public, register, signing_queue};
+use self::ops::{authority, setup};
+use self::pages::{branding, mails};
+use self::peer::{gossip, join, kerberos, pod, query, secret, uploads};
+use crate::cluster::link::Links;
+use crate::cluster::members::Members;
+use crate::config::IssuerPlace;
+use crate::mail::Mailer;
+use crate::net::callers::Callers;
+use crate::net::server;
+use crate::net::web_origin::origin_of;
+use crate::pki::certificate::CertificateFiles;
+use crate::pki::tls::ServerTls;
+use crate::runtime::handle::Handle;
+use crate::runtime::ports::{BlockingPool, Clock, Kerberos, Pending, Pods, Ports, Storage};
+use crate::setup::branding::Branding;
+use crate::telemetry::{Meters, Route};
+
+pub use error::ApiError;
+pub use operator::JUST_BEGUN;
+pub use setup::SetupResponder;
+
+/// A request waits this long for the replica, beyond the time that its write concern allows.
+const ASK_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// What every handler sees.
+struct App {
+    handle: Handle,
+    crypto: Crypto,
+    /// The gossip key, which also signs the answer to a node that joins.
+    signer: Arc<dyn SigningKey>,
+    clock: Arc<dyn Clock>,
+    meters: Arc<Meters>,
+    storage: Arc<dyn Storage>,
+    blocking_pool: Arc<dyn BlockingPool>,
+    kerberos: Option<Arc<dyn Kerberos>>,
+    pods: Option<Arc<dyn Pods>>,
+    kem_info: limit::Limiter<IpAddr>,
+    registrations: limit::Limiter<IpAddr>,
+    joining: limit::Limiter<IpAddr>,
+    guesses: Arc<guesses::Guesses>,
+    mailer: Mailer,
+    reminders: forgot::Reminders,
+    /// Limits the links that help desk members have mailed to one user.
+    mailed_links: limit::Limiter<String>,
+    callers: Arc<Callers>,
+    devices: device::Devices,
+    proofs: operator::Proofs,
+    refusals: trail::RefusalLimits,
+    uploads: uploads::Uploads,
+    signing_queue: signing_queue::SigningQueue,
+    counts: ops::Counts,
+    /// The replica links, whose settings decide whether peers have to prove a secret.
+    links: Option<Arc<Links>>,
+    /// The branding of the pages: name, logo, colour and languages.
+    branding: Branding,
+    /// The TLS configuration, with the certificate that callers see; `None` without TLS.
+    tls: Option<Arc<ArcSwap<ServerTls>>>,
+    /// Asks the other members questions.
+    members: Arc<Members>,
+    /// The file or variable from which this node read its issuer.
+    issuer_place: IssuerPlace,
+    /// Signs certificates for other members, if the key of an authority lies beside the certificate of this node.
+    office: Option<CertificateFiles>,
+    /// Whether this node speaks TLS itself. Its cookies then have the prefix `__Host-`, which ties them to this host.
+    over_tls: bool,
+    /// The origin of the issuer, which is that of all our pages.
+    origin: String,
+    /// The live view of the cluster in the console.
+    watch: console::Watch,
+    /// The index for the search for people in the console.
+    searches: console::Searches,
+    /// The index of who uses an app.
+    uses: console::Uses,
+    /// Limits the log lines about forms that other sites sent.
+    foreign_forms: limit::Limiter<()>,
+}
+
+/// The parts of the HTTP interface that the node sets up, beside its ports.
+pub struct Front {
+    /// Counters and histograms.
+    pub meters: Arc<Meters>,
+    /// The branding of the pages.
+    pub branding: Branding,
+    /// The balancers and proxies that report the addresses of callers.
+    pub callers: Arc<Callers>,
+    /// The TLS configuration; `None` without TLS.
+    pub tls: Option<Arc<ArcSwap<ServerTls>>>,
+    /// The files of its certificate.
+    pub office: Option<CertificateFiles>,
+    /// Where its issuer is set.
+    pub issuer_place: IssuerPlace,
+    /// Turns true when the node stops. Event streams end then.
+    pub stop: watch::Receiver<bool>,
+}
+
+/// Answers requests: measures them, catches panics, and calls the router. Cheap to clone.
+#[derive(Clone)]
+pub struct Responder {
+    app: Arc<App>,
+    router: Router,
+}
+
+impl Responder {
+    /// The HTTP interface of a node.
+    pub fn new(
+        handle: Handle,
+        ports: Ports,
+        signer: Arc<dyn SigningKey>,
+        links: Option<Arc<Links>>,
+        members: Arc<Members>,
+        front: Front,
+    ) -> Responder {
+        let Front { meters, branding, callers, tls, office, issuer_place, stop } = front;
+        let config = handle.view().config.clone();
+        let key = limit::LimitKey(*ports.crypto.bytes());
+        let app = Arc::new(App {
+            crypto: ports.crypto,
+            signer,
+            clock: ports.clock,
+            mailer: Mailer::new(ports.mail, meters.clone()),
+            reminders: forgot::Reminders::new(key),
+            mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),
+            meters,
+            storage: ports.storage,
+            blocking_pool: ports.blocking_pool,
+            kerberos: ports.kerberos,
+            pods: ports.pods,
+            kem_info: limit::Limiter::new(gossip::KEM_INFO_BURST, key),
+            registrations: limit::Limiter::new(register::BURST, key),
+            joining: limit::Limiter::new(join::BURST, key),
+            guesses: Arc::new(guesses::Guesses::new(key)),
+            callers,
+            devices: device::Devices::new(key),
+            proofs: operator::Proofs::default(),
+            refusals: trail::RefusalLimits::new(key),
+            uploads: uploads::Uploads::default(),
+            signing_queue: signing_queue::SigningQueue::of_this_machine(),
+            counts: ops::Counts::default(),
+            links,
+            branding,
+            tls,
+            members,
+            issuer_place,
+            office,
+            over_tls: config.address.starts_with("https://"),
+            origin: origin_of(&config.issuer),
+            watch: console::Watch::new(stop),
+            searches: console::Searches::default(),
+            uses: console::Uses::default(),
+            foreign_forms: limit::Limiter::new(origin::LINES, key),
+            handle,
+        });
+        Responder { router: complete(routes(Some(&app)), &app), app }
+    }
+
+    /// A responder for the monitoring port, with only `/livez`, `/readyz` and `/metrics`.
+    pub fn for_health_checks(&self) -> Responder {
+        Responder { app: self.app.clone(), router: complete(ops::routes(), &self.app) }
+    }
+}
+
+impl server::Respond for Responder {
+    fn answer(self: Arc<Self>, mut request: Request<Incoming>) -> Pending<Response<Body>> {
+        Box::pin(async move {
+            front::lead(&self.app, &mut request);
+            let route = Route::of(request.uri().path());
+            let began = self.app.clock.micros();
+            let reader = error::is_for_people(request.headers())
+                .then(|| pages::Pages::new(&self.app, request.headers(), request.uri()));
+            let mut response = match names_one_host(&request) {
+                true => unless_it_panics(server::route(self.router.clone(), request)).await,
+                false => {
+                    ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
+                }
+            };
+            if let Some(told) = response.extensions_mut().remove::<error::ErrorContent>() {
+                origin::note(&self.app, &told);
+                if let Some(reader) = reader {
+                    response = people::instead_of(&response, &told, &reader);
+                }
+            }
+            response.headers_mut().insert(DATE, date(self.app.now()));
+            let micros = self.app.clock.micros().saturating_sub(began);
+            self.app.meters.request(route, response.status().as_u16(), micros);
+            response
+        })
+    }
+}
+
+/// The method and the path pattern of every route that a node serves.
+pub fn route_list() -> Vec<(hyper::Method, String)> {
+    routes(None).into_list()
+}
+
+/// Everything that callers reach.
+fn routes(app: Option<&Arc<App>>) -> Routes {
+    Routes::new()
+        .merge(public::routes(app))
+        .merge(register::routes())
+        .merge(session::routes())
+        .merge(people::routes())
+        .merge(forgot::routes())
+        .merge(upstream::routes())
+        .merge(branding::routes())
+        .merge(authority::routes())
+        .merge(second_step::routes())
+        .merge(account::routes())
+        .merge(link::routes())
+        .merge(ways_in::routes())
+        .merge(password_login::routes())
+        .merge(device::routes())
+        .merge(
+            admin::routes()
+                .merge(trail::routes())
+                .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, operator::admit))),
+        )
+        .merge(gossip::routes())
+        .merge(
+            gossip::frames()
+                .merge(join::routes())
+                .merge(query::routes())
+                .merge(kerberos::routes())
+                .merge(pod::routes())
+                .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, secret::admit))),
+        )
+        .merge(front::routes().merge(console::routes()))
+        .merge(ops::routes())
+        .merge(openapi::routes())
+}
+
+/// Builds the router, with fallbacks for unknown paths and methods.
+fn complete(routes: Routes, app: &Arc<App>) -> Router {
+    routes
+        .into_router()
+        .fallback(|| async { ApiError::new(404, "not_found", "no resource exists at this path") })
+        .method_not_allowed_fallback(|| async {
+            ApiError::new(405, "method_not_allowed", "this method is not allowed for this path: see the Allow header")
+        })
+        .with_state(app.clone())
+}
+
+/// RFC 9110, section 6.6.1: when an answer was made, by the node's own clock.
+fn date(now: Wall) -> HeaderValue {
+    let date = httpdate::HttpDate::from(UNIX_EPOCH + Duration::from_millis(now.0));
+    HeaderValue::try_from(date.to_string()).expect("a date is text")
+}
+
+/// RFC 9112, section 3.2: a request of HTTP/1.1 has one Host header, and no request has two.
+fn names_one_host(request: &Request<Incoming>) -> bool {
+    match request.headers().get_all(HOST).iter().count() {
+        0 => request.version() < Version::HTTP_11,
+        hosts => hosts == 1,
+    }
+}
+
+/// A panic while one request is answered is an error for its caller, and for nobody else.
+async fn unless_it_panics(answer: impl Future<Output = Response<Body>>) -> Response<Body> {
+    let mut answer = std::pin::pin!(answer);
+    std::future::poll_fn(move |context| {
+        match std::panic::catch_unwind(AssertUnwindSafe(|| answer.as_mut().poll(context))) {
+            Ok(poll) => poll,
+            Err(_) => {
+                tracing::error!("a request handler panicked");
+                let answer = ApiError::new(500, "internal", "internal error: see this node's log for details");
+                Poll::Ready(answer.into_response())
+            }
+        }
+    })
+    .await
+}
+
+impl App {
+    fn now(&self) -> Wall {
+        self.clock.now().wall
+    }
+
+    /// The number of nodes. Each counts guesses by itself, so the time after which one more is allowed is multiplied by it.
+    fn nodes(&self) -> u64 {
+        self.handle.view().nodes.len().max(1) as u64
+    }
+
+    /// Asks a question: of the published view, if that is enough; else of the replica.
+    async fn ask<Q: Question>(
+        &self,
+        actor: Actor,
+        question: Q,
+        concern: Option<WriteConcern>,
+    ) -> Result<(Q::Answer, Receipt), Unavailable> {
+        if concern.is_none() {
+            let view = self.handle.view();
+            if let Some(answer) = ask::at_once(&question, &view, self.clock.now(), &self.crypto) {
+                return Ok((answer, Receipt { peers: view.pinned.len(), concern_met: true, ..Receipt::default() }));
+            }
+        }
+        self.ask_replica(actor, question, concern).await
+    }
+
+    /// Asks a question that changes nothing in most cases. A refusal leaves a line in the audit trail.
+    async fn ask_noting<Q, T, E>(&self, actor: Actor, question: Q) -> Result<Result<T, E>, Unavailable>
+    where
+        Q: Question<Answer = Result<T, E>>,
+        E: std::fmt::Display,
+    {
+        self.ask_noting_as(actor, question, |_, subject| subject.to_owned()).await
+    }
+
+    /// Like [`App::ask_noting`]. `redact` converts the question's subject into the form that the audit trail records.
+    async fn ask_noting_as<Q, T, E>(
+        &self,
+        actor: Actor,
+        question: Q,
+        redact: fn(&View, &str) -> String,
+    ) -> Result<Result<T, E>, Unavailable>
+    where
+        Q: Question<Answer = Result<T, E>>,
+        E: std::fmt::Display,
+    {
+        let answer = ask::at_once(&question, &self.handle.view(), self.clock.now(), &self.crypto);
+        let (answer, subject) = match answer {
+            Some(Ok(answer)) => return Ok(Ok(answer)),
+            Some(refusal) => (refusal, question.subject()),
+            None => {
+                let subject = question.subject();
+                (self.ask_replica(actor.clone(), question, None).await?.0, subject)
+            }
+        };
+        if let Err(error) = &answer
+            && Q::is_worth_a_line(&answer)
+        {
+            self.note_refusal(&actor, Q::NAME, redact(&self.handle.view(), &subject), &error.to_string());
+        }
+        Ok(answer)
+    }
+
+    async fn ask_replica<Q: Question>(
+        &self,
+        actor: Actor,
+        question: Q,
+        concern: Option<WriteConcern>,
+    ) -> Result<(Q::Answer, Receipt), Unavailable> {
+        let (answer, receipt) = self.ask_any(actor, Box::new(question), concern).await?;
+        Ok((ask::typed::<Q>(answer), receipt))
+    }
+
+    /// The part of [`App::ask_replica`] that is compiled once for all questions.
+    async fn ask_any(
+        &self,
+        actor: Actor,
+        question: Box<dyn AnyQuestion>,
+        concern: Option<WriteConcern>,
+    ) -> Result<(AnyAnswer, Receipt), Unavailable> {
+        let patience = ASK_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
+        let answer = tokio::time::timeout(patience, self.handle.ask_any(actor, question, concern)).await;
+        answer.unwrap_or_else(|_| Err(Unavailable::Down("timed out waiting for the disk".into())))
+    }
+}

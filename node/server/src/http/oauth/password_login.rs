@@ -1,0 +1,127 @@
+//! `/api/login` and `/api/refresh`: tokens for a user name and a password, for programs that cannot open a browser. Off unless an operator names
+//! the client to which these tokens belong.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, State};
+use axum::response::{IntoResponse, Response};
+use hyper::HeaderMap;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use symbolon_core::ask::Actor;
+use symbolon_core::oauth::{ClaimWish, IssueForLogin, Issued, OAuthError, RenewLogin, TokenReply};
+use zeroize::Zeroizing;
+
+use crate::crypto::password::MAX_PASSWORD_BYTES;
+use crate::http::login::session::{MAX_USERNAME_BYTES, SameOrigin};
+use crate::http::login::sign_in::{SignInStep, Visitor};
+use crate::http::middleware::error::no_store;
+use crate::http::middleware::read::{self, Json};
+use crate::http::middleware::routing::{Routes, post};
+use crate::http::{ApiError, App};
+use crate::telemetry;
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new().route("/api/login", post(login)).route("/api/refresh", post(refresh))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LoginBody {
+    username: String,
+    #[serde(deserialize_with = "read::secret")]
+    password: Zeroizing<String>,
+    #[serde(default)]
+    required_claims: Required,
+    #[serde(default)]
+    filter_claims: Vec<String>,
+}
+
+/// Claims that the user must have: all those of at least one object.
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "expected an object such as {\"role\": \"admin\"}, or an array of such objects")]
+enum Required {
+    All(BTreeMap<String, String>),
+    AllOfOne(Vec<BTreeMap<String, String>>),
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Refresh {
+    refresh: String,
+}
+
+impl Default for Required {
+    fn default() -> Required {
+        Required::AllOfOne(Vec::new())
+    }
+}
+
+async fn login(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+    Json(login): Json<LoginBody>,
+) -> Result<Response, ApiError> {
+    check_on(&app)?;
+    let LoginBody { username, password, required_claims, filter_claims } = login;
+    if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
+        return Err(ApiError::new(400, "invalid", "the username or password is too long"));
+    }
+    let required = match required_claims {
+        Required::All(claims) => vec![claims],
+        Required::AllOfOne(choices) => choices,
+    };
+    let visitor = Visitor::program(&app, peer.ip(), &headers);
+    let SignInStep::In(session, _) = visitor.log_in(&username, password).await?? else {
+        let why = "this user has two-factor authentication enabled, so a password alone is not enough to obtain \
+             a token: sign in with a browser";
+        return Err(ApiError::new(401, "second_factor_required", why));
+    };
+    let (wish, user) = (ClaimWish { required, filter: filter_claims }, session.user.clone());
+    let question = IssueForLogin { session, wish };
+    let issued = app.ask_noting(Actor::User(user.clone()), question).await?;
+    count(&app, &issued);
+    render(issued, json!({ "username": user }))
+}
+
+async fn refresh(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    Json(Refresh { refresh }): Json<Refresh>,
+) -> Result<Response, ApiError> {
+    check_on(&app)?;
+    let actor = Actor::Anonymous(peer.ip().to_string());
+    let issued = app.ask_noting(actor, RenewLogin { renewal: refresh }).await?;
+    count(&app, &issued);
+    render(issued, json!({}))
+}
+
+fn count(app: &App, issued: &Result<Issued, OAuthError>) {
+    app.meters.token_by("password_login", issued.as_ref().err().map_or(telemetry::OK, |error| error.error));
+}
+
+/// Refuses all requests while the operator has not turned this on, so that nobody can try passwords here.
+fn check_on(app: &App) -> Result<(), ApiError> {
+    let why = "obtaining tokens with a password is disabled: set tokens.password_login to enable it";
+    match app.handle.view().config.tokens.password_login.is_empty() {
+        true => Err(ApiError::new(404, "off", why)),
+        false => Ok(()),
+    }
+}
+
+fn render(issued: Result<Issued, OAuthError>, mut body: Value) -> Result<Response, ApiError> {
+    let issued = issued.map_err(|error| match error.status {
+        503 => ApiError::new(503, "unavailable", error.description).retry(),
+        _ if error.error == "invalid_grant" => ApiError::new(401, "refused", error.description),
+        status => ApiError::new(status, "invalid", error.description),
+    })?;
+    let TokenReply { access_token, refresh_token, .. } = issued.sign();
+    (body["token"], body["refresh"]) = (json!(access_token), json!(refresh_token));
+    let mut response = axum::Json(body).into_response();
+    no_store(response.headers_mut());
+    Ok(response)
+}

@@ -1,0 +1,316 @@
+//! The endpoints of clients and resource servers: tokens, introspection, revocation, keys, metadata.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Request, State};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use hyper::HeaderMap;
+use hyper::header::{
+    ACCEPT, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS, AUTHORIZATION,
+    CACHE_CONTROL, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE,
+};
+use hyper::http::Extensions;
+use hyper::{Method, StatusCode};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use symbolon_core::ask::{Actor, Question};
+use symbolon_core::login::client_in_trail;
+use symbolon_core::oauth::{
+    self, BadProof, BearerError, ClientCertificate, Form, Introspect, IntrospectSigned, IssueToken, KeyProof,
+    MAX_FORM_BYTES, OAuthError, Presentation, PushRequest, Revoke, UnsignedJwt, UserInfo, UserInfoReply,
+};
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+
+use super::device;
+use crate::http::App;
+use crate::http::middleware::error::{OAuthFailure, no_store};
+use crate::http::middleware::read::{self, Params};
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::telemetry;
+
+const DPOP: &str = "dpop";
+/// The content type of a signed introspection response (RFC 9701).
+const SIGNED_INTROSPECTION: &str = "application/token-introspection+jwt";
+const FORM: &str = "application/x-www-form-urlencoded";
+
+pub(in crate::http) fn routes(app: Option<&Arc<App>>) -> Routes {
+    Routes::new()
+        .route("/token", post(issue).options(preflight))
+        .route("/revoke", post(revoke).options(preflight))
+        .route("/userinfo", get(userinfo).post(userinfo).options(preflight))
+        .route("/jwks", get(jwks).options(preflight))
+        .route("/.well-known/jwks.json", get(jwks).options(preflight))
+        .route("/api/pkeys", get(pkeys).options(preflight))
+        .route("/.well-known/openid-configuration", get(discovery).options(preflight))
+        .route("/.well-known/oauth-authorization-server", get(discovery).options(preflight))
+        .route("/par", post(push).options(preflight))
+        .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, for_apps)))
+        .route("/introspect", post(introspect))
+}
+
+/// CORS: lets apps in a browser read the answers, whatever the origin of their pages. Cookies have no effect here, so a page learns only what any
+/// program could ask for. All callers get these headers, since a cache may keep the answer for a page.
+///
+/// If the request has a DPoP proof, the answer also brings a nonce for the next one (RFC 9449, section 8.2).
+async fn for_apps(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+    let has_proof = request.headers().contains_key(DPOP);
+    let mut response = next.run(request).await;
+    let headers = response.headers_mut();
+    headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    // A page reads only those headers of an answer that are named here.
+    let readable = HeaderValue::from_static("dpop-nonce, www-authenticate");
+    headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, readable);
+    let nonce = has_proof.then(|| oauth::fresh_nonce(&app.handle.view(), app.clock.now(), &app.crypto)).flatten();
+    if let Some(nonce) = nonce.and_then(|nonce| HeaderValue::try_from(nonce).ok()) {
+        headers.insert("dpop-nonce", nonce);
+    }
+    response
+}
+
+/// Answers the preflight request of a browser (CORS).
+async fn preflight() -> impl IntoResponse {
+    (StatusCode::NO_CONTENT, [(ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, dpop")])
+}
+
+async fn issue(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+    let (mut polled, mut grant) = (None, None);
+    let question = |shown: Presentation| {
+        polled = device::poll(&shown);
+        grant = shown.form.get("grant_type").map(str::to_owned);
+        IssueToken(shown)
+    };
+    match answer(&app, peer, request, question).await {
+        Ok(issued) => {
+            app.meters.token(grant.as_deref(), telemetry::OK);
+            if let Some(client) = issued.lacks_groups() {
+                app.say_that_groups_are_missing(client);
+            }
+            render(&app.signing_queue.sign(issued.is_slow(), || issued.sign()).await)
+        }
+        Err(error) => {
+            let error = app.devices.paced(&app, polled, error);
+            app.meters.token(grant.as_deref(), error.error);
+            fail(&app, error)
+        }
+    }
+}
+
+/// An app pushes an authorization request (RFC 9126).
+async fn push(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+    match answer(&app, peer, request, PushRequest).await {
+        Ok(pushed) => (StatusCode::CREATED, render(&pushed)).into_response(),
+        Err(error) => fail(&app, error),
+    }
+}
+
+async fn introspect(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+    let accepted = request.headers().get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    if accepted.split([',', ';']).any(|kind| kind.trim().eq_ignore_ascii_case(SIGNED_INTROSPECTION)) {
+        return match answer(&app, peer, request, |shown| IntrospectSigned(Introspect::new(shown))).await {
+            Ok(token) => signed(&app, token, SIGNED_INTROSPECTION).await,
+            Err(error) => fail(&app, error),
+        };
+    }
+    match answer(&app, peer, request, Introspect::new).await {
+        Ok(introspection) => render(&introspection),
+        Err(error) => fail(&app, error),
+    }
+}
+
+async fn revoke(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+    match answer(&app, peer, request, Revoke::new).await {
+        Ok(()) => {
+            let mut response = StatusCode::OK.into_response();
+            no_store(response.headers_mut());
+            response
+        }
+        Err(error) => fail(&app, error),
+    }
+}
+
+/// The userinfo endpoint. The app presents its access token in the header or in a form (RFC 6750, section 2).
+async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+    let (head, body) = request.into_parts();
+    let bearer = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let shown = bearer.and_then(|value| value.split_once(' '));
+    let shown = shown.filter(|(scheme, _)| ["bearer", "dpop"].iter().any(|known| scheme.eq_ignore_ascii_case(known)));
+    let is_bound = shown.is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("dpop"));
+    let method = if head.method == Method::POST { "POST" } else { "GET" };
+    let token = match shown {
+        Some((_, token)) => Some(token.to_owned()),
+        None if head.method == Method::POST => {
+            form(&head.headers, body).await.ok().and_then(|form| form.get("access_token").map(str::to_owned))
+        }
+        None => None,
+    };
+    let Some(token) = token else {
+        // A challenge has a parameter at least (RFC 6750, section 3).
+        let realm = oauth::quotable(&app.handle.view().config.issuer);
+        return challenged(StatusCode::UNAUTHORIZED, format!("Bearer realm=\"{realm}\""));
+    };
+    let question = match (is_bound, key_proof(&head.headers)) {
+        (true, Ok(proof)) => UserInfo::by_dpop(token, method, proof),
+        (true, Err(_)) => UserInfo::by_dpop(token, method, None),
+        (false, _) => UserInfo::new(token),
+    };
+    let question = question.with_certificate(certificate(&head.extensions));
+    match app.ask(Actor::Anonymous(peer.0.ip().to_string()), question, None).await {
+        Ok((Ok(UserInfoReply::Plain(claims)), _)) => render(&claims),
+        Ok((Ok(UserInfoReply::Signed(token)), _)) => signed(&app, token, "application/jwt").await,
+        Ok((Err(fault), _)) => {
+            let (status, name) = match fault {
+                BearerError::InvalidToken | BearerError::Unproven => (StatusCode::UNAUTHORIZED, "invalid_token"),
+                BearerError::InsufficientScope => (StatusCode::FORBIDDEN, "insufficient_scope"),
+                BearerError::BadProof(bad) => {
+                    let OAuthError { error, description, .. } = bad.into();
+                    let challenge = format!("DPoP error=\"{error}\", error_description=\"{description}\"");
+                    return challenged(StatusCode::UNAUTHORIZED, challenge);
+                }
+                BearerError::NotYet => return fail(&app, OAuthError::temporarily_unavailable(&fault.to_string())),
+            };
+            // The challenge has the scheme that the app used (RFC 9449, section 7.1).
+            let scheme = if is_bound { "DPoP" } else { "Bearer" };
+            challenged(status, format!("{scheme} error=\"{name}\", error_description=\"{fault}\""))
+        }
+        Err(unavailable) => fail(&app, OAuthError::temporarily_unavailable(&unavailable.to_string())),
+    }
+}
+
+async fn signed(app: &App, token: UnsignedJwt, content_type: &'static str) -> Response {
+    let token = app.signing_queue.sign(token.is_slow(), || token.sign()).await;
+    let mut response = ([(CONTENT_TYPE, content_type)], token).into_response();
+    no_store(response.headers_mut());
+    response
+}
+
+fn challenged(status: StatusCode, challenge: String) -> Response {
+    let mut response = status.into_response();
+    no_store(response.headers_mut());
+    if let Ok(challenge) = HeaderValue::try_from(challenge) {
+        response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
+    }
+    response
+}
+
+async fn jwks(State(app): State<Arc<App>>) -> Response {
+    key_set(&app, "application/jwk-set+json", oauth::jwks)
+}
+
+/// Which keys are wanted: `?local=true` leaves out those of other nodes.
+#[derive(Deserialize)]
+struct KeySelection {
+    #[serde(default)]
+    local: bool,
+}
+
+/// The keys of `/jwks`, with the time after which they should be fetched again.
+async fn pkeys(State(app): State<Arc<App>>, Params(KeySelection { local }): Params<KeySelection>) -> Response {
+    key_set(&app, "application/json", |view, now| oauth::pkeys(view, now, local))
+}
+
+fn key_set(app: &App, content_type: &'static str, keys: impl FnOnce(&View, Wall) -> Value) -> Response {
+    let view = app.handle.view();
+    if !oauth::jwks_is_complete(&view) {
+        return fail(app, OAuthError::temporarily_unavailable("this node does not have all of its signing keys yet"));
+    }
+    cacheable(keys(&view, app.now()).to_string(), &view, content_type)
+}
+
+async fn discovery(State(app): State<Arc<App>>) -> Response {
+    let view = app.handle.view();
+    let mut metadata = oauth::discovery(&view.config);
+    metadata["ui_locales_supported"] = app.branding.languages.tags().collect();
+    cacheable(metadata.to_string(), &view, "application/json")
+}
+
+/// Reads the credentials, the form and the proofs of a client's request, and asks the question that is made of them.
+pub(in crate::http) async fn answer<Q, T>(
+    app: &App,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    request: Request,
+    question: impl FnOnce(Presentation) -> Q,
+) -> Result<T, OAuthError>
+where
+    Q: Question<Answer = Result<T, OAuthError>>,
+{
+    let (head, body) = request.into_parts();
+    let form = form(&head.headers, body).await?;
+    let presentation = Presentation::new(authorization(&head.headers)?, form);
+    let presentation = presentation.with_certificate(certificate(&head.extensions));
+    let question = question(presentation.with_proof(key_proof(&head.headers)?));
+    match app.ask_noting_as(Actor::Anonymous(peer.ip().to_string()), question, client_in_trail).await {
+        Ok(answer) => answer,
+        Err(unavailable) => Err(OAuthError::temporarily_unavailable(&unavailable.to_string())),
+    }
+}
+
+/// The client certificate of the connection, if the caller presented one.
+fn certificate(of_request: &Extensions) -> Option<Arc<ClientCertificate>> {
+    of_request.get().cloned()
+}
+
+/// The DPoP proof of a request (RFC 9449, section 4.3).
+fn key_proof(headers: &HeaderMap) -> Result<Option<KeyProof>, OAuthError> {
+    let mut values = headers.get_all(DPOP).iter();
+    let first = values.next().map(|value| value.to_str().unwrap_or_default());
+    match values.next() {
+        None => Ok(first.map(KeyProof::new)),
+        Some(_) => Err(BadProof::Invalid("the request has more than one DPoP header").into()),
+    }
+}
+
+async fn form(headers: &HeaderMap, body: Body) -> Result<Form, OAuthError> {
+    if !read::is_type(headers, FORM) {
+        return Err(OAuthError {
+            status: 415,
+            ..OAuthError::invalid_request(
+                "Content-Type must be application/x-www-form-urlencoded (RFC 6749, section 3.2)",
+            )
+        });
+    }
+    let bytes = read::body(body, MAX_FORM_BYTES).await.map_err(|unread| {
+        let (status, sentence) = unread.status_and_sentence();
+        OAuthError { status, ..OAuthError::invalid_request(sentence) }
+    })?;
+    Form::parse(&bytes)
+}
+
+fn authorization(headers: &HeaderMap) -> Result<Option<&str>, OAuthError> {
+    let mut values = headers.get_all(AUTHORIZATION).iter();
+    let first = values.next();
+    if values.next().is_some() {
+        return Err(OAuthError::invalid_request("the request has more than one Authorization header"));
+    }
+    first
+        .map(|value| value.to_str())
+        .transpose()
+        .map_err(|_| OAuthError::invalid_client("the Authorization header contains invalid characters"))
+}
+
+pub(in crate::http) fn render(reply: &impl Serialize) -> Response {
+    let body = serde_json::to_vec(reply).expect("replies are made of text and numbers");
+    let mut response = Response::new(Body::from(body));
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    no_store(response.headers_mut());
+    response
+}
+
+pub(in crate::http) fn fail(app: &App, error: OAuthError) -> Response {
+    let realm = app.handle.view().config.issuer.clone();
+    OAuthFailure { error, realm }.into_response()
+}
+
+fn cacheable(body: impl Into<Body>, view: &View, content_type: &'static str) -> Response {
+    let mut response = Response::new(body.into());
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    let age = oauth::jwks_max_age(view).as_secs();
+    if let Ok(value) = HeaderValue::try_from(format!("public, max-age={age}")) {
+        headers.insert(CACHE_CONTROL, value);
+    }
+    response
+}

@@ -1,0 +1,74 @@
+//! The description of the HTTP interface, as OpenAPI 3.1 and as a page. Each route has a line in a table here, beside
+//! those that follow from tables of the core; a test compares them with what the router answers.
+
+mod admin;
+mod apps;
+mod operation;
+mod ops;
+mod page;
+mod shape;
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use serde_json::{Value, json};
+use symbolon_core::login::session::cookie_name;
+
+use super::App;
+use crate::http::middleware::routing::{Routes, get};
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/openapi.json", get(show)).route("/api/docs", get(page::show))
+}
+
+async fn show(State(app): State<Arc<App>>) -> axum::Json<Value> {
+    axum::Json(document(&app))
+}
+
+/// The whole document, with a tag for each kind of caller.
+fn document(app: &App) -> Value {
+    let parts = [
+        (
+            "Apps",
+            "Sign users in and obtain tokens. Most apps use an OpenID Connect library for these operations.",
+            apps::apps(),
+        ),
+        (
+            "Registration",
+            "Dynamic client registration, and sign-in for programs that cannot open a browser.",
+            apps::registration(),
+        ),
+        ("Resource servers", "Validate the tokens that clients present.", apps::resource_servers()),
+        (
+            "Administrators",
+            "Manage the cluster. Sign in first, and send the session cookie with each request.",
+            admin::operations(),
+        ),
+        ("Well-known URIs", "Resources that clients look up at standard locations.", ops::well_known()),
+        ("Monitoring", "Health checks, metrics and statistics for a node.", ops::monitoring()),
+        ("Nodes", "Communication between the nodes of a cluster.", ops::nodes()),
+    ];
+    let config = &app.handle.view().config;
+    let mut document = json!({
+        "openapi": "3.1.0",
+        "info": {
+            "title": "Symbolon",
+            "version": env!("CARGO_PKG_VERSION"),
+            "summary": "Leaderless OAuth 2.0 and OpenID Connect provider",
+        },
+        "servers": [{ "url": config.issuer.trim_end_matches('/') }],
+        "tags": parts.iter().map(|(tag, about, _)| json!({ "name": tag, "description": about })).collect::<Vec<_>>(),
+        "components": {
+            "schemas": shape::named(),
+            "securitySchemes": {
+                "client": { "type": "http", "scheme": "basic", "description": "The client ID and client secret." },
+                "token": { "type": "http", "scheme": "bearer" },
+                "session": { "type": "apiKey", "in": "cookie", "name": cookie_name(app.over_tls) },
+            },
+        },
+    });
+    for (tag, _, operations) in &parts {
+        operations.iter().for_each(|operation| operation.tell(tag, &mut document));
+    }
+    document
+}

@@ -1,0 +1,115 @@
+//! What operators and orchestrators ask: alive, ready, metrics. Alive means that this process answers, and no more.
+
+pub(super) mod authority;
+pub(super) mod setup;
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use hyper::header::CONTENT_TYPE;
+use serde_json::{Value, json};
+use symbolon_core::state::{TABLE, View};
+use symbolon_core::time::Tick;
+
+use super::App;
+use crate::http::middleware::routing::{Routes, get};
+use crate::pki::tls::JudgedCertificate;
+use crate::telemetry::Present;
+
+/// Counting walks the whole view, so a count is cached this long before it is made anew.
+const COUNTS_TTL_MS: u64 = 1000;
+/// The metrics wait this long for the gossip counters of the replica, and leave them out if they take longer.
+const REPORT_PATIENCE: Duration = Duration::from_secs(2);
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/livez", get(|| async { axum::Json(json!({ "alive": true })) }))
+        .route("/readyz", get(ready))
+        .route("/metrics", get(metrics))
+}
+
+async fn ready(State(app): State<Arc<App>>) -> Response {
+    let body = readiness(&app);
+    let status = if body["ready"] == true { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    (status, axum::Json(body)).into_response()
+}
+
+/// Whether this node serves, and if not, why.
+pub(super) fn readiness(app: &App) -> Value {
+    let view = app.handle.view();
+    let told = |(name, detail): &(&'static str, String)| json!({ "name": name, "detail": detail });
+    let reasons: Vec<Value> = app.handle.reasons().iter().map(told).collect();
+    let of_certificate = served(app).map_or_else(Vec::new, |certificate| certificate.flaws(app.now()));
+    let alarms: Vec<Value> = view.readiness.alarms.iter().chain(&of_certificate).map(told).collect();
+    json!({ "ready": reasons.is_empty(), "reasons": reasons, "alarms": alarms, "version": env!("CARGO_PKG_VERSION") })
+}
+
+/// The TLS certificate that this node serves, if it could be checked.
+pub(super) fn served(app: &App) -> Option<JudgedCertificate> {
+    app.tls.as_ref()?.load().certificate.clone()
+}
+
+async fn metrics(State(app): State<Arc<App>>) -> Response {
+    // While the store fails, the replica may not answer for a while. All other metrics are shown all the same.
+    let stats = tokio::time::timeout(REPORT_PATIENCE, app.handle.report()).await.ok().flatten();
+    let (view, is) = (app.handle.view(), readiness(&app));
+    let counts = app.counts.of(&view, app.clock.now().tick);
+    app.meters.members(["users", "clients", "groups"].map(|name| counts[name].as_u64().unwrap_or_default()));
+    if let Some(room) = app.storage.room() {
+        app.meters.room(room);
+    }
+    if let Some(certificate) = served(&app) {
+        app.meters.certificate_ends(certificate.ends());
+    }
+    let mut text = app.meters.render(app.handle.load(), &view, is["ready"] == true, stats.as_deref());
+    text += &present(&view, &is);
+    ([(CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
+}
+
+/// Metrics that carry their information in labels: this node, its peers, why it is not ready, and its alarms.
+fn present(view: &View, is: &Value) -> String {
+    let name = |node| view.nodes.get(node).map_or("", |record| &*record.name);
+    let peers: Vec<(String, &str)> = view.pinned.keys().map(|peer| (peer.to_string(), name(peer))).collect();
+    let own = view.identity.node;
+    let (id, version) = (own.to_string(), env!("CARGO_PKG_VERSION"));
+    let names = |list: &str| is[list].as_array().into_iter().flatten().filter_map(|one| one["name"].as_str());
+    let mut present = Present::default();
+    present.add("symbolon_node_info", [[("node", &*id), ("name", name(&own)), ("version", version)]]);
+    present.add("symbolon_peer_info", peers.iter().map(|(peer, name)| [("peer", &**peer), ("name", name)]));
+    present.add("symbolon_not_ready", names("reasons").map(|reason| [("reason", reason)]));
+    present.add("symbolon_alarm", names("alarms").map(|alarm| [("alarm", alarm)]));
+    present.into_text()
+}
+
+/// Counts per collection, made at most once a second however often they are asked for.
+#[derive(Default)]
+pub(super) struct Counts {
+    last: Mutex<Option<(Tick, Value)>>,
+}
+
+impl Counts {
+    pub(super) fn of(&self, view: &View, now: Tick) -> Value {
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        match &*last {
+            Some((at, counts)) if now.0 < at.0 + COUNTS_TTL_MS => counts.clone(),
+            _ => last.insert((now, count(view))).1.clone(),
+        }
+    }
+}
+
+fn count(view: &View) -> Value {
+    let members = |collection| view.ids(collection, "").count();
+    let mut counts = json!({
+        "signing_keys": view.token_keys.len(),
+        "cluster_nodes": view.nodes.len(),
+        "revoked": view.entries.len(),
+        "cells": view.cells.len(),
+    });
+    for kind in TABLE {
+        counts[kind.name] = json!(members(kind.collection));
+    }
+    counts
+}

@@ -1,0 +1,167 @@
+//! Mails to people, with the texts and the branding of the pages. Names that people typed are escaped, as on a page.
+
+use askama::Template;
+use symbolon_core::login::{Link, LinkPurpose, LoginFault, MakeLink, MakeMailedLink};
+use symbolon_core::state::Profile;
+use symbolon_core::time::Wall;
+
+use crate::http::account::moment;
+use crate::http::pages::Site;
+use crate::http::{ApiError, App};
+use crate::i18n::Words;
+use crate::mail::message::{Message, is_address};
+
+/// The most links that help desk members can have mailed to one user in a burst.
+pub(in crate::http) const LINKS_BURST: u64 = 10;
+/// The time until one more link is allowed. It is multiplied by the number of nodes, since each counts separately.
+const LINK_REFILL_MS: u64 = 5 * 60 * 1000;
+/// Characters of a name that a mail repeats.
+const MAX_NAME_CHARS: usize = 100;
+/// The colour of the button, unless the operator has one: `--accent` in `symbolon.css`, which shows on white and on black.
+const ACCENT: &str = "#0b6a5c";
+
+/// Somebody who gets a mail.
+pub(in crate::http) struct Recipient {
+    /// The login name.
+    pub(in crate::http) user: String,
+    /// The e-mail address.
+    pub(in crate::http) email: String,
+}
+
+pub(in crate::http) enum About<'a> {
+    /// An invitation for somebody who has no password yet.
+    Invitation(WayIn<'a>),
+    /// An administrator lets somebody choose a new password.
+    Reset(WayIn<'a>),
+    /// The person said that they forgot their password.
+    Forgotten(WayIn<'a>),
+    /// A test of the mail server.
+    Test,
+}
+
+/// The link in a mail, and when it expires.
+#[derive(Clone, Copy)]
+pub(in crate::http) struct WayIn<'a> {
+    pub(in crate::http) link: &'a str,
+    pub(in crate::http) until: Wall,
+}
+
+/// The content of a mail. Many mail programs ignore style sheets, so its HTML has inline styles.
+#[derive(Template)]
+#[template(path = "mail.html")]
+struct MailContent<'a> {
+    site: &'a Site,
+    colour: String,
+    subject: Words<'a>,
+    greeting: Words<'a>,
+    lead: Words<'a>,
+    /// The words of the button, and where it leads.
+    button: Option<(Words<'a>, &'a str)>,
+    notes: Vec<Words<'a>>,
+}
+
+impl<'a> From<&'a Link> for WayIn<'a> {
+    fn from(link: &'a Link) -> WayIn<'a> {
+        WayIn { link: &link.address, until: link.expires }
+    }
+}
+
+impl App {
+    /// The address to which a user's links are mailed, if any. There is no mail to administrators, because anybody who
+    /// reads mails on the mail server could become one of them. Nor is there one to an address that a provider calls
+    /// unconfirmed, since it may be somebody else's.
+    pub(in crate::http) fn address_for_links(&self, user: &str) -> Option<String> {
+        let view = self.handle.view();
+        let Profile { email, email_verified, .. } = view.user(user)?.profile;
+        let email = email.as_ref().filter(|email| *email_verified != Some(false) && is_address(email))?;
+        (!view.is_admin(user) && self.mailer.is_there()).then(|| email.clone())
+    }
+
+    /// Mails a separate link, modelled on `like`, to its user at this address. Nobody else sees the mailed link, so
+    /// using it verifies the address.
+    pub(in crate::http) async fn mail_link(&self, like: MakeLink, email: &str) -> Result<(), ApiError> {
+        let (user, purpose) = (like.user.clone(), like.purpose);
+        let (actor, question) = (like.maker.clone(), MakeMailedLink { like, address: email.to_owned() });
+        let link: Link = self.ask(actor, question, None).await?.0?.ok_or(LoginFault::NotReady)?;
+        let about = match purpose {
+            LinkPurpose::Invitation => About::Invitation((&link).into()),
+            LinkPurpose::Reset => About::Reset((&link).into()),
+        };
+        if self.mailer.post(self.compose(Recipient { user, email: email.to_owned() }, "", &about)) {
+            return Ok(());
+        }
+        let why = "this node's mail queue is full, so the link was not sent: try again later";
+        Err(ApiError::new(503, "unavailable", why).retry())
+    }
+
+    /// Like [`App::mail_link`], for a help desk member. The number of mails to one user is limited, so that a mailbox
+    /// that defers them cannot fill the queue.
+    pub(in crate::http) async fn mail_link_of_helper(&self, like: MakeLink, email: &str) -> Result<(), ApiError> {
+        let (user, refill_ms) = (like.user.clone(), LINK_REFILL_MS * self.nodes());
+        if !self.mailed_links.allows(user.clone(), refill_ms, self.clock.now().tick) {
+            let why = "too many links were emailed to this user: wait a few minutes, or ask an administrator";
+            return Err(ApiError::new(429, "too_many_requests", why));
+        }
+        self.mail_link(like, email).await.inspect_err(|_| self.mailed_links.give_back(&user, refill_ms))
+    }
+
+    /// Writes a mail in the language of its reader's profile, or else in one that the requesting browser accepts.
+    pub(in crate::http) fn compose(&self, reader: Recipient, accepted: &str, about: &About<'_>) -> Message {
+        let Recipient { user, email } = reader;
+        let view = self.handle.view();
+        let Profile { name, locale, .. } = view.user(&user).map(|user| user.profile.clone()).unwrap_or_default();
+        let locale = locale.unwrap_or_default().replace('_', "-");
+        let site = Site::new(self, self.branding.languages.choose(&locale, accepted));
+        let name = name.map(|name| short(&name)).filter(|name| !name.is_empty()).unwrap_or_else(|| short(&user));
+        let said = self.say(&site, &name, &short(&user), about);
+        let text = said.plain(&view.config.issuer);
+        let (subject, html) = (said.subject.plain(), said.render().expect("a string takes all text"));
+        let (place, date, id) = (site.name.clone(), self.now(), *self.crypto.bytes::<16>());
+        Message { to: email, place, subject, text, html, date, id }
+    }
+
+    fn say<'a>(&self, site: &'a Site, name: &str, user: &str, about: &About<'a>) -> MailContent<'a> {
+        let (text, place) = (&site.text.mail, &site.name);
+        let until = |way: &WayIn<'_>| text.until(moment(&site.text, way.until));
+        let (subject, lead, way, notes) = match about {
+            About::Invitation(way) => {
+                (text.invited(place), text.invited_lead(place, user), Some(way), vec![until(way), text.unexpected()])
+            }
+            About::Reset(way) => (
+                text.new_password(place),
+                text.reset_lead(user, place),
+                Some(way),
+                vec![until(way), text.unexpected()],
+            ),
+            About::Forgotten(way) => (
+                text.new_password(place),
+                text.forgotten_lead(user, place),
+                Some(way),
+                vec![until(way), text.not_you()],
+            ),
+            About::Test => (text.test(place), text.test_lead(place), None, Vec::new()),
+        };
+        let colour = self.branding.accent.map_or_else(|| ACCENT.to_owned(), |accent| accent.on_white());
+        let greeting = if name.is_empty() { text.greeting_to_anybody() } else { text.greeting(name) };
+        let button = way.map(|way| (text.choose_password(), way.link));
+        MailContent { site, colour, subject, greeting, lead, button, notes }
+    }
+}
+
+impl MailContent<'_> {
+    /// The plain text, for programs that show no HTML, and for people who want none.
+    fn plain(&self, issuer: &str) -> String {
+        let mut paragraphs = vec![self.greeting.plain(), self.lead.plain()];
+        paragraphs.extend(self.button.as_ref().map(|(words, link)| format!("{}:\n{link}", words.plain())));
+        paragraphs.extend(self.notes.iter().map(Words::plain));
+        let Site { name, host, .. } = self.site;
+        paragraphs.push(if name == host { issuer.to_owned() } else { format!("{name}\n{issuer}") });
+        paragraphs.join("\n\n") + "\n"
+    }
+}
+
+/// A name on one line, cut to [`MAX_NAME_CHARS`].
+fn short(name: &str) -> String {
+    let words = name.split(|char: char| char.is_whitespace() || char.is_control()).filter(|word| !word.is_empty());
+    words.collect::<Vec<_>>().join(" ").chars().take(MAX_NAME_CHARS).collect()
+}

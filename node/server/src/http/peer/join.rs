@@ -1,0 +1,158 @@
+//! A node that was invited asks to join.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, State};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hyper::HeaderMap;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use symbolon_core::admin::{self, Invitation, Join, PeerInfo, welcoming};
+use symbolon_core::ask::{Actor, Question};
+use symbolon_core::link::Place;
+
+use super::{gossip, secret};
+use crate::cluster::link::Links;
+use crate::cluster::peer_http::SECRET_HEADER;
+use crate::http::admin::Peer;
+use crate::http::middleware::read::Json;
+use crate::http::middleware::routing::{Routes, post};
+use crate::http::{ApiError, App};
+use crate::net::callers::network;
+use crate::pki::certificate::{CertificateOwner, Issued, SignedCertificateRequest, wishing};
+use crate::pki::tls::bare_host;
+
+/// Requests that an address may make at once, and the milliseconds after which it may make one more.
+pub(in crate::http) const BURST: u64 = 50;
+pub(in crate::http) const REFILL_MS: u64 = 1000;
+
+pub(in crate::http) fn routes() -> Routes {
+    Routes::new().route("/api/gossip/join", post(join))
+}
+
+/// A new node, the public key of its invitation, and two signatures over the node: by that key, and by the node's own.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Joining {
+    node: Peer,
+    invitation: String,
+    by_invitation: String,
+    by_newcomer: String,
+}
+
+async fn join(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+    Json(joining): Json<Joining>,
+) -> Result<axum::Json<Value>, ApiError> {
+    if !app.joining.allows(network(peer.ip()), REFILL_MS, app.clock.now().tick) {
+        return Err(ApiError::new(
+            429,
+            "too_many_requests",
+            "too many requests from this IP address: try again later",
+        )
+        .retry());
+    }
+    check_secret(&app, &joining.node, &headers, "/api/gossip/join")?;
+    let (wish, node) = (joining.node.certificate.clone(), joining.node.info()?);
+    let introduced = node.clone();
+    let question = Join {
+        node,
+        invitation: bytes("invitation", &joining.invitation)?,
+        by_invitation: bytes("by_invitation", &joining.by_invitation)?,
+        by_newcomer: bytes("by_newcomer", &joining.by_newcomer)?,
+    };
+    let (newcomer, subject) = (question.node.node, question.subject());
+    let actor = Actor::Anonymous(peer.ip().to_string());
+    let (answer, _) = app.ask(actor.clone(), question, None).await?;
+    if let Err(refusal) = &answer {
+        app.note_refusal(&actor, Join::NAME, subject.clone(), &refusal.to_string());
+    }
+    answer?;
+    let told = welcome(&app, &introduced, wish.as_ref());
+    let signature = URL_SAFE_NO_PAD.encode(app.signer.sign(&welcoming(newcomer, &told)));
+    Ok(axum::Json(json!({ "welcome": told, "signature": signature })))
+}
+
+/// Refuses a new node that requires the secret of the replica link, if the answer to this request will not prove the
+/// secret. The node would not accept the answer, and the cluster would have a member that never serves.
+pub(in crate::http) fn check_secret(
+    app: &App,
+    newcomer: &Peer,
+    headers: &HeaderMap,
+    path: &str,
+) -> Result<(), ApiError> {
+    if !newcomer.requires_secret || proves_secret(app, headers, path) {
+        return Ok(());
+    }
+    let problem = "link.secret_file: the joining node requires a link secret that this node does not have: use the \
+         same file on both, or set link.mode to \"permissive\" on the new node until all nodes have the \
+         secret";
+    Err(ApiError::new(400, "invalid", problem))
+}
+
+/// Whether a request proves the secret of the replica link, in which case the answer proves it too.
+pub(in crate::http) fn proves_secret(app: &App, headers: &HeaderMap, path: &str) -> bool {
+    let shown = secret::decoded(headers, SECRET_HEADER);
+    let place = Place { to: secret::own_name(app, path), path };
+    let is_proven = |links: &Links| matches!(links.admit(place, shown.as_deref()), Ok(Some(_)));
+    app.links.as_ref().is_some_and(|links| is_proven(links))
+}
+
+/// An invitation as text: the address of this node, and the code that the new node presents to it.
+pub(in crate::http) fn written(app: &App, invitation: &Invitation) -> String {
+    let code = URL_SAFE_NO_PAD.encode([&invitation.fingerprint[..], &invitation.seed[..]].concat());
+    let address = app.handle.view().config.address.clone();
+    format!("{}/{code}", address.strip_prefix("https://").unwrap_or(&address))
+}
+
+/// Signs the certificate that a new node asks for, if this node has an authority. It is for the hosts of the node's address and of the issuer alone.
+fn certificate(app: &App, newcomer: &PeerInfo, wish: &SignedCertificateRequest) -> Option<Issued> {
+    let signature = URL_SAFE_NO_PAD.decode(&wish.signature).ok()?.try_into().ok()?;
+    let key = app.crypto.ecdsa.verifying_key(&newcomer.gossip_key)?;
+    if !key.verify(&wishing(&admin::joining(newcomer), &wish.wanted), &signature) {
+        return None;
+    }
+    let (host, view) = (bare_host(&newcomer.address), app.handle.view());
+    let owner = CertificateOwner { name: &host, address: &newcomer.address, issuer: &view.config.issuer };
+    match app.office.as_ref()?.issue(&wish.wanted, &owner, &[], app.now()) {
+        Ok(issued) => {
+            tracing::info!(node = %newcomer.node, address = newcomer.address, "issued a certificate to the new member");
+            Some(issued)
+        }
+        Err(problem) => {
+            tracing::info!(
+                node = %newcomer.node,
+                problem,
+                "could not issue a certificate to the new member; another member may be able to issue one"
+            );
+            None
+        }
+    }
+}
+
+/// The answer to a new node: the cluster, its members, and perhaps a certificate. It is text, since it will be signed.
+pub(in crate::http) fn welcome(app: &App, introduced: &PeerInfo, wish: Option<&SignedCertificateRequest>) -> String {
+    let newcomer = introduced.node;
+    let view = app.handle.view();
+    let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
+    let members = view.nodes.values().filter(|record| view.roster.is_member(record.node) && record.node != newcomer);
+    json!({
+        "cluster": view.config.cluster,
+        "issuer": view.config.issuer,
+        "cluster_key": view.roster.key().map(|key| encode(key)),
+        "statements": view.roster.statements().map(|said| encode(&said.to_bytes())).collect::<Vec<_>>(),
+        "peers": members.map(|record| gossip::introduction(record)).collect::<Vec<_>>(),
+        "certificate": wish.and_then(|wish| certificate(app, introduced, wish)),
+    })
+    .to_string()
+}
+
+/// Decodes a field of exactly `N` bytes in base64url.
+pub(in crate::http) fn bytes<const N: usize>(name: &str, text: &str) -> Result<[u8; N], ApiError> {
+    let decoded = URL_SAFE_NO_PAD.decode(text).ok().and_then(|bytes| bytes.try_into().ok());
+    decoded.ok_or_else(|| ApiError::new(400, "invalid", format!("{name}: must be {N} bytes in base64url")))
+}

@@ -1,0 +1,33 @@
+//! Sends lines of this node's audit trail to another member, where an administrator asked for them.
+
+use std::sync::Arc;
+
+use symbolon_core::query::{MAX_ANSWER_BYTES, Query};
+
+use crate::http::App;
+use crate::http::admin::trail::MAX_LINES;
+use crate::http::admin::trails::TrailRequest;
+
+/// The name of this kind of question.
+pub(crate) const KIND: &str = "trail";
+
+/// Answers with as many of the latest audit lines as fit.
+pub(super) async fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
+    let mut wanted: TrailRequest =
+        serde_json::from_slice(&query.question).map_err(|e| format!("invalid request: {e}"))?;
+    wanted.limit = wanted.limit.min(MAX_LINES);
+    let lines = app.lines(wanted.into()).await?;
+    let mut answer = vec![b'['];
+    for line in lines {
+        let line = line.to_string();
+        if answer.len() + line.len() + 2 > MAX_ANSWER_BYTES {
+            break;
+        }
+        if answer.len() > 1 {
+            answer.push(b',');
+        }
+        answer.extend_from_slice(line.as_bytes());
+    }
+    answer.push(b']');
+    Ok(answer)
+}

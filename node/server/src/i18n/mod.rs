@@ -1,0 +1,402 @@
+//! The texts of the web pages. English, German and French are in `node/server/texts/`, and operators add files with other
+//! languages. All of it is read and checked when the node starts, so that a page only fills in names.
+//!
+//! A new sentence takes a line in `en.toml` and in each of its translations, its key in the list below, and a place
+//! that uses it, such as `{{ site.text.sign_in.wrong() }}` in a template. A translation that lacks the sentence falls
+//! back to English, and fails a test. The compiler notices a key that is not in the list, one that no page uses, and a
+//! missing argument.
+
+mod catalog;
+mod languages;
+mod messages;
+mod pattern;
+mod read;
+mod sentence;
+
+use std::borrow::Cow;
+use std::sync::{Arc, LazyLock};
+
+pub use self::catalog::{RecognizedMessage, message_record, recognize};
+pub use self::languages::{Languages, MAX_WISHES};
+pub use self::messages::{Messages, messages, to_translate};
+pub use self::read::{MAX_TEXTS_BYTES, TextsError};
+pub(crate) use self::sentence::Words;
+use self::sentence::{Sentence, Value};
+
+/// The file with the English texts, from which translations are made.
+pub const ENGLISH: &str = include_str!("../../texts/en.toml");
+
+/// The built-in languages and their texts. English comes first.
+pub const BUILT_IN: &[(&str, &str)] =
+    &[("en", ENGLISH), ("de", include_str!("../../texts/de.toml")), ("fr", include_str!("../../texts/fr.toml"))];
+
+/// The same, ready for pages.
+static READY: LazyLock<Vec<Arc<Texts>>> = LazyLock::new(|| {
+    let made = |language| Texts::made(language, Messages::built_in(language), built_in(language));
+    BUILT_IN.iter().map(|(language, _)| Arc::new(made(language))).collect()
+});
+
+/// Looks up the built-in sentence for a key in this language or a related one, such as German for `de-CH`. Falls back
+/// to English.
+fn built_in(language: &str) -> impl Fn(&str, &[&str]) -> Sentence {
+    let words = BUILT_IN.iter().find(|(known, _)| languages::are_kin(known, language));
+    let own = words.map(|(_, words)| read::table(words).expect("our words are TOML")).unwrap_or_default();
+    let english = read::table(ENGLISH).expect("en.toml is TOML");
+    move |key, values| {
+        let translated = own.get(key).and_then(|line| Sentence::parse(&line.text, values).ok());
+        translated.unwrap_or_else(|| {
+            let line = english.get(key).unwrap_or_else(|| panic!("en.toml has no {key}"));
+            Sentence::parse(&line.text, values).expect("en.toml is right")
+        })
+    }
+}
+
+impl Texts {
+    /// Translates an English message, such as the reason for a refusal.
+    pub(crate) fn say<'a>(&self, english: &'a str) -> Cow<'a, str> {
+        self.messages.say(english)
+    }
+
+    /// Translates a message from the audit log, by its ID if the entry has one.
+    pub(crate) fn say_recorded<'a>(&self, record: &serde_json::Value, english: &'a str) -> Cow<'a, str> {
+        self.messages.say_recorded(record, english)
+    }
+
+    /// Formats a number with `digits` decimal places.
+    pub(crate) fn number(&self, number: f64, digits: usize) -> String {
+        self.with_point(&format!("{number:.digits$}"))
+    }
+
+    /// Replaces a number's decimal point with the language's separator, which is often a comma.
+    pub(crate) fn with_point(&self, number: &str) -> String {
+        number.replace('.', &self.dates.decimal_point().plain())
+    }
+}
+
+/// Makes a struct for each section of `en.toml`, with a method for each key. The parentheses after a key list its
+/// placeholders: names in braces, in the order in which the method takes them, and `link` for the address behind `<a>`.
+macro_rules! texts {
+    ($($section:ident: $Section:ident { $($key:ident $(($($value:ident),+))?),+ })+) => {
+        /// The texts of all pages in one language.
+        pub(crate) struct Texts {
+            /// The tag of the language (RFC 5646).
+            pub(crate) language: String,
+            messages: Messages,
+            $(pub(crate) $section: $Section,)+
+        }
+
+        $(
+            /// The sentences of a section, in the order of its keys. A field for each would take long to compile.
+            pub(crate) struct $Section(Vec<Sentence>);
+
+            // The block gives each section a `Position` of its own.
+            const _: () = {
+                #[allow(non_camel_case_types, reason = "variants are called like the keys")]
+                enum Position {
+                    $($key,)+
+                }
+
+                #[allow(clippy::new_ret_no_self, clippy::wrong_self_convention, reason = "methods are called like the keys")]
+                impl $Section {
+                    $(pub(crate) fn $key(&self $(, $($value: impl Value),+)?) -> Words<'_> {
+                        self.0[Position::$key as usize].fill(&[$($(&$value),+)?])
+                    })+
+                }
+            };
+        )+
+
+        /// Each key, with the names of its placeholders.
+        const KEYS: &[(&str, &[&str])] = &[
+            $($((concat!(stringify!($section), ".", stringify!($key)), &[$($(stringify!($value)),+)?]),)+)+
+        ];
+
+        impl Texts {
+            fn made(language: &str, messages: Messages, sentence: impl Fn(&str, &[&str]) -> Sentence) -> Texts {
+                let section = |prefix: &str| {
+                    let keys = KEYS.iter().filter(|(key, _)| key.starts_with(prefix));
+                    keys.map(|(key, values)| sentence(key, values)).collect()
+                };
+                Texts {
+                    language: language.to_owned(),
+                    messages,
+                    $($section: $Section(section(concat!(stringify!($section), "."))),)+
+                }
+            }
+        }
+    };
+}
+
+texts! {
+    common: Common {
+        sign_in, sign_out, go_on, not_you, code, use_passkey, no_passkey_used, passkeys_need_scripts, wishes,
+        terms, privacy, one_moment
+    }
+    sign_in: SignIn {
+        for_app(app), for_us, confirm, user_name, password, show_password, hide_password, back_to_app(app), wrong,
+        too_many, too_late, no_directory, done, done_lead(link), forgot, ask(helper), stay, stay_for(count)
+    }
+    forgot: Forgot {
+        title, lead, who, send, back, nobody, too_many, sent, sent_lead(typed), nothing, nothing_lead, ask(helper)
+    }
+    mail: Mail {
+        greeting(name), greeting_to_anybody, invited(place), invited_lead(place, user), new_password(place),
+        reset_lead(user, place), forgotten_lead(user, place), choose_password, until(date), unexpected, not_you,
+        test(place), test_lead(place)
+    }
+    second_step: SecondStep {
+        title, by_app, by_app_lead(user), by_app_help, by_passkey, by_passkey_lead(user), by_recovery,
+        by_recovery_lead(user), recovery_code, recovery_code_help, trust, use_app, use_recovery_code, back,
+        wrong_code, wrong_recovery_code
+    }
+    consent: Consent {
+        title(app), headline(app), account(user), is_new, promise(link), allow, refuse, back_to(place), thanks
+    }
+    scopes: Scopes {
+        openid, openid_detail, profile, profile_detail, email, phone, address, groups,
+        offline_access, offline_access_detail, claims
+    }
+    device: Device {
+        title, lead, code, code_help, confirm, confirm_lead(user), app, asked, now, seconds_ago(count),
+        minutes_ago(count), place, resource, yes, no, connected, connected_lead(app), refused,
+        refused_lead(app), unknown, answered, barred, too_long, too_many
+    }
+    barred: Barred {
+        closed(user, app),
+        title, headline(app), lead(user, app), ask(helper), ask_anybody, second_step(app), second_step_lead(user),
+        second_step_by_passkey(user), again
+    }
+    sign_out: SignOut {
+        headline, lead(user), stay, title_done, done, done_lead, again
+    }
+    back: Back {
+        title, headline(app), lead(app), go_on(app)
+    }
+    setup: Setup {
+        title, headline, lead, address, address_help, address_chosen, name, name_help, password_help(count), again,
+        go, wrong_address, insecure, wrong_name(reason), wrong_password(least, most), differ, failed(reason),
+        over, over_lead, not_yet, not_yet_lead, done, done_lead(link), first_sign_in
+    }
+    problem: Problem {
+        not_now, not_now_lead, broken_link, broken_link_lead, broken_link_of_app(app), for_makers,
+        for_operators, no_page, no_page_lead(link), foreign_form, foreign_form_lead, elsewhere, elsewhere_lead(link, place), failed, failed_lead(link),
+        error, received
+    }
+    account: Account {
+        title, sign_in_first(link), actions, remove(name), too_late, refused(reason), console
+    }
+    sessions: Sessions {
+        title, lead(since, until), end_all, caption, browser, this_browser, browser_on(browser, system),
+        unknown_on(system), unknown, since(date), end(name), ended, already_over
+    }
+    apps: Apps {
+        title, none, caption, app, since(date), removed, device
+    }
+    passkeys: Passkeys {
+        title, lead, passkey, added_on, is_synced, is_bound, add, name, name_help, add_now, added, not_added,
+        removed
+    }
+    password: Password {
+        title, in_directory, changed_on(date), none, change, new_password, new_password_help(count), changed,
+        refused(least, most)
+    }
+    link: Link {
+        welcome(name), welcome_lead(user), reset, reset_lead(user), help(count), save, passkey_instead,
+        missing, missing_lead, damaged, damaged_lead, ended, ended_lead, used, used_lead(link)
+    }
+    ways_in: WaysIn {
+        headline, lead, caption, way, to_account
+    }
+    second_steps: SecondSteps {
+        title, on_by_app, on_by_app_or_passkey, on_by_passkey, code_left, codes_left(count), off, new_codes,
+        other_app, set_up_app, ask_for_passkey, turn_off, app_is_on, is_off
+    }
+    authenticator: Authenticator {
+        title, headline, lead, picture, no_scan, type_this, same_device(link), again, turn_on, cancel, wrong
+    }
+    recovery_codes: RecoveryCodes {
+        title, headline, lead, copy, copied, saved
+    }
+    upstreams: Upstreams {
+        title, lead, account, added_on, removed, too_many(count), add(provider), confirm, confirm_lead(provider, user), done, done_lead, failed, unknown,
+        damaged, stale, declined, unreachable, untrue(reason), stranger, disabled, gone, must_change,
+        ended, unproven, taken, too_late, not_ready
+    }
+    console: Console {
+        skip, menu, overview, apps, people, groups, nodes, audit, advanced, my_apps, on_node(node), saved, deleted,
+        held_by_all(count), held_by(count, total), not_yet(names), everywhere(count), not_everywhere(names), not_yours,
+        not_yours_lead(link)
+    }
+    save_bar: SaveBar {
+        save, unsaved
+    }
+    groups: Groups {
+        title, lead, group, members, new, name, name_help, description, create, none, none_lead, more
+    }
+    group: OneGroup {
+        administrators, people, nobody, add, add_lead, which(typed), unknown(typed), about, end, delete(name), delete_lead, delete_people, delete_end,
+        delete_now, its_apps, no_apps, role(about), for_all, closed_role(app, groups, link)
+    }
+    people: People {
+        title, invite, find, in_group, state, all, active, disabled, show, none, none_lead, everybody, ask_directory(typed), person, groups, more_groups(count),
+        signs_in_with, by_password, by_two_steps, by_passkey, by_directory, by_provider, by_nothing, pages, first, next,
+        last_sign_in, group_called(group, link), signed_in
+    }
+    invite: Invite {
+        title, lead, name, name_help, email, email_help, email_mailed, user_name, user_name_help, no_user_name, groups,
+        make_link, opens(apps), only_here(link)
+    }
+    handed_out: HandedOut {
+        title(name), copy_now, user_name, works, until(date), mailed_to, not_mailed, held_by, done, only_here(link), another,
+        by_mail_alone
+    }
+    person: Person {
+        active, disabled, never_in, edit, new_link, new_password, sessions, no_sessions, apps, no_apps, app, since, end_sessions, groups,
+        no_groups, leave(group), join, add, about(name),
+        user_name, email, unconfirmed, phone, signs_in_with, password_changed, changed, sub, cannot_get_in, see_why, lost, lost_lead,
+        reset_factors, end_access, end_access_lead, is_disabled_lead, enable, disable, delete, locked_out, until_confirmed,
+        confirmed_by_mail, usable, none_usable, after_second_step, ask_for_others
+    }
+    claims: Claims {
+        title, claim, value, value_of(claim), of_group(group), of_all, new_claim, new_value, add, help, meaning
+    }
+    why: Why {
+        title(name), yes(name), no(name), disabled, no_password, two_passwords, too_many_guesses(time), too_many_or_link(time), nothing_known, new_link,
+        app, no_app(app), yes_app(name, app), no_to_app(name, app), may_use, in_no_group(groups), add_to(group), for_nobody,
+        change_app, kept_out, kept_out_by(who, date), let_in, unreadable, no_second_step, passkey_unasked, newcomer, unknown,
+        ended, directory_silent, yes_but(name), closed_apps(apps), else_forgotten
+    }
+    helping: Helping {
+        let_in, why, disabled, in_directory, only_administrators, not_by_you(name), not_by_you_lead(link), not_yours_lead(link)
+    }
+    person_edit: PersonEdit {
+        title(name), name, given_name, family_name, email, confirmed, confirmed_help, phone_number, locale, locale_help
+    }
+    person_questions: PersonQuestions {
+        cancel, last_administrator, out, undone, final_end, make_link, link(name), link_lead, link_end, invite(name),
+        invite_lead, disable(name), nothing_lost, disable_now, enable(name), enable_lead, enable_now, delete(name),
+        delete_lead, delete_name(user), delete_now, sessions(name), sessions_end, sessions_now, factors(name),
+        factors_lead, factors_end, factors_now, administrator(name), administrator_lead, administrator_now,
+        dismiss(name), dismiss_lead, dismiss_now
+    }
+    cluster: Cluster {
+        only_here(address, listen, example), alone(node), both_same, all_same(count), reaches_nobody(node), one_cut_off(node), two_cut_off(node, other),
+        many_cut_off(count), one_behind(node), many_behind(count), pulse_alone, pulse_same(count), pulse_nobody,
+        pulse_cut_off(count), pulse_behind(count), seen(node, time), clock(time), look_again, pause, go_on, lost,
+        links(node, count, total), trace, node, state, minute_ago, now, behind_by, clock_offset, round_trip, heard,
+        this_one, silent_since(time), never_heard, answers, legend, just_now, seconds_ago(count), minutes_ago(count),
+        hours_ago(count), split, split_lead(nodes), split_help, split_help_alone(node), several(names, last), flaws, latest, all_changes, no_changes, time, change, by,
+        held_by, who_where(who, node), coming, when, what, to_do, by_itself, certificate_ends(node), renew_certificate,
+        key_ends(node), next_steps, connect, connect_lead, connected(count), connect_do, invite, invite_lead,
+        invited(count), invite_do, add, add_lead, add_do
+    }
+    nodes: Nodes {
+        title, invite, traffic, refused, expel(node), explain, invitations, made_on, good_until, run_there(time), then,
+        done, what_for, make, no_key(node), no_key_yet, no_key_help, back, expel_title(node), expel_silence, expel_people,
+        expel_lag(count), expel_key, expel_stolen, expel_after, explain_refused, by_package, by_compose, by_program,
+        where_reached, key_is_kept, meaning
+    }
+    advanced: Advanced {
+        lead, keys, keys_lead, no_keys, key, stage, until, upcoming, active, retiring, withdrawn, replace(key), withdraw(key),
+        signs, will_sign, only_verifies, scopes, scopes_lead, scope, people_read, apps, edit(scope), delete_this(scope),
+        more, new_scope, scope_help, people_read_help, define, delete_scope(scope), delete_lead, delete,
+        withdraw_key(node), withdraw_lead(node), withdraw_why, withdraw_it, cancel, key_replaced, key_withdrawn
+    }
+    public_address: PublicAddress {
+        title, lead, differ, needs, tokens, apps(count), passkeys(host), links, providers(names), places, place,
+        in_file(file), in_no_file(file), in_variable(variable), untold, change, change_lead, new, new_help, show, set,
+        set_lead, set_variable(variable), set_by_hand(address), certificate, certificate_lead, restart, restart_lead,
+        tell_apps, tell_apps_lead(link), help_people, help_people_lead(link), how_to, one_node(node), one_node_fix(link),
+        all_nodes(page)
+    }
+    trail: Trail {
+        title, lead(zone), find, who, node, since, show, silent(nodes), none, none_lead, show_all, time, what, place, refused,
+        in_no_group, out_of_use, pages, latest, older, today, export, lines, somebody, unknown(number), some_app, operator
+    }
+    actions: Actions {
+        signed_in(person), signed_out(person), session_ended(person), sessions_ended(person),
+        everything_ended, link_made(person), link_used(person), passkey_by_link(person),
+        password_changed(person), password_forgotten(person), authenticator_added(person), codes_made(person),
+        second_step_ended(person), passkey_added(person), passkey_removed(person), account_added(person),
+        account_removed(person), person_added(person), person_changed(person), disabled(person),
+        enabled(person), person_deleted(person), factors_reset(person), joined(person, group),
+        left(person, group), let_in(person, app), kept_out(person, app), app_allowed(person, app),
+        access_removed(person, app), app_added(app), app_changed(app), app_changed_in(app, fields), rule_changed(app),
+        for_all(app), only_for(app, groups), out_of_use(app), back_for_all(app), back_for(app, groups),
+        needs_second_step(app), needs_no_second_step(app), app_deleted(app), new_secret(app), app_opened(app),
+        token_issued(app), token_for(app, person), token_judged(app), token_revoked(app), device_asked(app),
+        device_answered(app), apps_told, group_added(group), group_changed(group), group_deleted(group),
+        scope_added(scope), scope_changed(scope), scope_deleted(scope), node_invited, node_joined(node),
+        node_left(node), cluster_founded, roster_changed, backup_restored, database_accepted, key_replaced, key_withdrawn,
+        session_key_added, administered(page), more_changes(count), more_refusals(count), saved(thing),
+        removed(thing), person_added_to(person, groups)
+    }
+    refusals: Refusals {
+        signed_in(person), signed_in_by(person, provider), signed_out(person), session_ended(person), everything_ended, link_made(person),
+        link_used(person), password_changed(person), password_forgotten(person), authenticator_added(person),
+        codes_made(person), second_step_ended(person), passkey_added(person), passkey_removed(person),
+        account_added(person), account_removed(person), person_added(person), person_changed(person),
+        person_deleted(person), factors_reset(person), joined(person, group), left(person, group),
+        let_in(person, app), app_allowed(person, app), access_removed(person, app), app_added(app),
+        app_changed(app), app_deleted(app), new_secret(app), app_opened(app), token_issued(app),
+        token_judged(app), token_revoked(app), device_asked(app), device_answered(app), group_changed(group),
+        group_deleted(group), scope_changed(scope), scope_deleted(scope), node_invited, node_joined(node),
+        node_left(node), cluster_founded, roster_changed, key_replaced, key_withdrawn, session_key_added,
+        administered(page), saved(thing), removed(thing), turned_away(person, app)
+    }
+    my_apps: MyApps {
+        lead, find, none, none_lead, welcome(name), welcome_by_passkey(name)
+    }
+    app_kinds: AppKinds {
+        web, web_help, public, public_help, service, service_help, device, device_help, by_secret, by_nothing,
+        by_key, by_certificate
+    }
+    app_list: AppList {
+        lead, connect, find, kind, all_kinds, show, app, proof, created, count(count), none, none_lead,
+        no_such_kind, no_match(typed), no_match_lead, show_all, pages, page(number, count), before, next, people, last_sign_in
+    }
+    new_app: NewApp {
+        title, lead, find, no_recipe(typed), other, other_lead, other_go, connect(app), name, name_help, address,
+        address_help(app), addresses, addresses_help, group_of(role), group_help(about), who_help, what, way_back,
+        way_back_help, go, no_name, no_way_back, no_address(app), needed, exists(id)
+    }
+    app_settings: AppSettings {
+        title(app), connected(app), new_secret(app), lead, again_lead, once, once_lead, no_secret(link), or_as_variables,
+        or_as_compose, or_as_flags, or_as_file,
+        notes, role(group, about), needs(claim), private_authority(link), loopback(issuer, link), own_recipe(command), not_told, rule_kept, try_it, try_lead,
+        open(app), did_it_work, not_you(app, link)
+    }
+    app_trial: AppTrial {
+        title(app), works(app), works_lead(time, app), nobody(app), nobody_lead(time), barred(user, app),
+        lacks(app, claim, link), again, settings
+    }
+    app_trouble: AppTrouble {
+        failed(app), failed_lead(time), stray(time), worked_before(time), exact, secret(app), no_secret(app), key(app),
+        address(app, address), address_own, address_else(app), address_far(place), allow, some_address(app), no_address(app),
+        other_id(named, app, id), no_id(app, id), scope(app, scopes), pkce(app), pkce_or, without_pkce, verifier(app),
+        other_address(app), code(app), flow(app), signed_out(app), not_ready(app), unclear(app), allowed,
+        unheard(app, issuer)
+    }
+    one_app: OneApp {
+        settings, new_secret, not_saved, ways_back, ways_back_help, after_sign_out, after_sign_out_help,
+        sign_out_call, sign_out_call_help, scopes, scopes_help, life, life_help(minutes), minutes, wrong_minutes,
+        about, id, issuer, end, end_lead, delete, gone, gone_lead(link), out_of_use, put_out, is_out, is_back,
+        back_for(groups), back_for_all, people, people_lead(link), nobody, keeps_nothing, counting(link), end_for(name),
+        ended
+    }
+    app_secret: AppSecret {
+        question(app), once, former, go, cancel, none(app), none_public(link), none_key(link), none_certificate(link)
+    }
+    app_access: AppAccess {
+        title(app), who, everybody, in_groups, nobody, groups, groups_help, which, second_factor, second_factor_help,
+        no_groups, no_group(group, link), denied, denied_lead, person, person_help, deny, allow, everybody_may, nobody_may,
+        groups_may(groups), change, several(names), closed_role(roles, groups), not_you(app),
+        each_may(lists), contested
+    }
+    app_delete: AppDelete {
+        question(app), nobody, tokens, for_good, sure(app), differs(app), go
+    }
+    dates: Dates {
+        decimal_point, day(day, month, year), moment(date, time), january, february, march, april, may, june, july, august,
+        september, october, november, december
+    }
+}

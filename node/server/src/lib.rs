@@ -1,0 +1,20 @@
+//! The running Symbolon node: network, disk and clocks around the pure replica of `symbolon-core`. Protocol decisions
+//! are made in the core.
+
+// Only the `symbolon` command, the simulator and the tests use this crate.
+#![allow(missing_docs)]
+
+pub mod cluster;
+pub mod config;
+pub mod crypto;
+pub mod directory;
+pub mod http;
+pub mod i18n;
+pub mod mail;
+pub mod net;
+pub mod pki;
+pub mod recipes;
+pub mod runtime;
+pub mod setup;
+pub mod storage;
+pub mod telemetry;

@@ -1,0 +1,195 @@
+//! A client of the nodes' HTTP API, for commands. It opens one connection per request and keeps no state.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::Bytes;
+use hyper::header::{self, HeaderValue};
+use hyper::{Request, Response};
+use rustls_pki_types::CertificateDer;
+use serde_json::Value;
+use zeroize::Zeroizing;
+
+use crate::net::dial::{BalancerDial, Dialler, Target, TcpDial};
+use crate::pki::tls;
+
+/// The maximum size of a response. The largest is the join response of a cluster with the maximum number of current and
+/// former members.
+const MAX_ANSWER_BYTES: usize = 4 << 20;
+/// Connecting, asking and reading together.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Asks nodes.
+pub struct Client {
+    dialler: Dialler,
+    /// Whether the client can verify by certificates which node answers. If it cannot, it sends nothing to other machines.
+    knows_nodes: bool,
+    /// Whether the client neither sends nor receives secrets, so that any connection will do.
+    is_open: bool,
+}
+
+pub struct NodeResponse {
+    pub status: u16,
+    /// The cookie that the answer set, as it has to be sent back.
+    pub cookie: Option<Zeroizing<String>>,
+    /// The body, `null` if it is no JSON.
+    pub body: Value,
+}
+
+/// The server certificates that a client trusts beside those that its CA signed.
+pub enum Trust<'a> {
+    /// Nobody's.
+    Nobody,
+    /// Trusts any certificate, so the response must authenticate itself.
+    Anybody,
+    /// Trusts the certificate in this file, whichever host presents it.
+    Certificate(&'a Path),
+}
+
+impl Client {
+    /// A client that trusts this certificate, and those that this CA signed.
+    ///
+    /// # Errors
+    /// If a file holds no certificate.
+    pub fn trusting(trust: Trust<'_>, ca: Option<&Path>) -> Result<Client, String> {
+        let (trust, knows_nodes) = match trust {
+            Trust::Nobody => return Client::new(ca),
+            Trust::Anybody => (tls::for_peers(None), true),
+            Trust::Certificate(certificate) => (tls::client_of(certificate, ca), true),
+        };
+        let dialler = Dialler::new(Arc::new(TcpDial), trust.map_err(|e| e.to_string())?);
+        Ok(Client { dialler, knows_nodes, is_open: false })
+    }
+
+    /// A client for public information, such as whether a node serves. It accepts any certificate, and connections without TLS.
+    ///
+    /// # Errors
+    /// The errors of [`Client::trusting`].
+    pub fn of_anybody() -> Result<Client, String> {
+        Ok(Client { is_open: true, ..Client::trusting(Trust::Anybody, None)? })
+    }
+
+    /// Adapts the client to run on the machine of a load balancer, from which nodes expect a PROXY header.
+    pub fn beside_a_balancer(self) -> Client {
+        Client { dialler: self.dialler.through(Arc::new(BalancerDial)), ..self }
+    }
+
+    /// A client that trusts the certificates that this CA signed.
+    ///
+    /// # Errors
+    /// If the file holds no certificate.
+    pub fn new(ca: Option<&Path>) -> Result<Client, String> {
+        let trust = tls::trusting("--ca", ca).map_err(|e| e.to_string())?;
+        Ok(Client { dialler: Dialler::new(Arc::new(TcpDial), trust), knows_nodes: ca.is_some(), is_open: false })
+    }
+
+    /// Checks that the client can tell the node at this origin from an impostor. Nothing is sent.
+    ///
+    /// # Errors
+    /// A message that says what is missing.
+    pub fn check(&self, origin: &str) -> Result<Target, String> {
+        let target = Target::parse(origin)?;
+        match target.is_loopback() || self.is_open || (self.knows_nodes && target.is_secure()) {
+            true => Ok(target),
+            false if target.is_secure() => Err(format!(
+                "{origin} is a remote host: specify its CA certificate with --ca, such as {}",
+                "/etc/ssl/certs/ca-certificates.crt for a publicly trusted certificate"
+            )),
+            false => Err(format!("{origin} is a remote host, so the URL must use https")),
+        }
+    }
+
+    /// Sends a request to the node at this origin.
+    ///
+    /// # Errors
+    /// A message: no origin, a remote node without a CA to verify it with, no connection, or no answer in time.
+    pub async fn ask(
+        &self,
+        origin: &str,
+        endpoint: (&str, &str),
+        cookie: Option<&str>,
+        body: Option<&Value>,
+    ) -> Result<NodeResponse, String> {
+        let right = cookie.map(|cookie| ("cookie", cookie));
+        self.send(origin, endpoint, right.as_slice(), body).await
+    }
+
+    /// Sends a request to the node at this origin with any headers that authenticate the caller.
+    ///
+    /// # Errors
+    /// The errors of [`Client::ask`].
+    pub async fn send(
+        &self,
+        origin: &str,
+        (method, path): (&str, &str),
+        right: &[(&str, &str)],
+        body: Option<&Value>,
+    ) -> Result<NodeResponse, String> {
+        let mut request = Request::builder().method(method).uri(path);
+        for (name, value) in right {
+            request = request.header(*name, *value);
+        }
+        if body.is_some() {
+            request = request.header(header::CONTENT_TYPE, "application/json");
+        }
+        let bytes = body.map_or_else(Bytes::new, |body| body.to_string().into());
+        let response = self.exchange(origin, request.body(Full::new(bytes)).map_err(|e| e.to_string())?).await?;
+        Ok(NodeResponse::of(&response))
+    }
+
+    /// Sends any request to the node at this origin. The request names a path, and the host is put in here.
+    ///
+    /// # Errors
+    /// The errors of [`Client::ask`].
+    pub async fn exchange(&self, origin: &str, mut request: Request<Full<Bytes>>) -> Result<Response<Bytes>, String> {
+        let target = self.check(origin)?;
+        let host = HeaderValue::try_from(&target.authority).map_err(|e| e.to_string())?;
+        request.headers_mut().insert(header::HOST, host);
+        let answer = async {
+            let mut connection = self.dialler.connect(&target).await?;
+            let response =
+                connection.send_request(request).await.map_err(|e| format!("{}: {e}", target.authority))?;
+            let (head, body) = response.into_parts();
+            let body = Limited::new(body, MAX_ANSWER_BYTES).collect().await.map_err(|e| e.to_string())?;
+            Ok(Response::from_parts(head, body.to_bytes()))
+        };
+        let timeout = format!("{origin}: no response within {TIMEOUT:?}");
+        tokio::time::timeout(TIMEOUT, answer).await.map_err(|_| timeout)?
+    }
+}
+
+impl Client {
+    /// The certificates that the node at this origin presents to any caller, leaf first; none over plain HTTP.
+    ///
+    /// # Errors
+    /// A message: no origin, no connection, or no answer in time.
+    pub async fn certificates(&self, origin: &str) -> Result<Vec<CertificateDer<'static>>, String> {
+        let target = Target::parse(origin)?;
+        let anybody = tls::for_peers(None).map_err(|e| e.to_string())?;
+        let shown = tokio::time::timeout(TIMEOUT, self.dialler.certificates(&target, anybody)).await;
+        shown.map_err(|_| format!("{origin}: no response within {TIMEOUT:?}"))?
+    }
+}
+
+impl NodeResponse {
+    pub fn of(response: &Response<Bytes>) -> NodeResponse {
+        let cookie = response.headers().get(header::SET_COOKIE).and_then(|value| value.to_str().ok());
+        let cookie = cookie.and_then(|value| value.split(';').next()).map(|pair| Zeroizing::new(pair.to_owned()));
+        let body = serde_json::from_slice(response.body()).unwrap_or(Value::Null);
+        NodeResponse { status: response.status().as_u16(), cookie, body }
+    }
+
+    /// The answer, if its status is a success.
+    ///
+    /// # Errors
+    /// The message in the answer.
+    pub fn success(self, origin: &str) -> Result<NodeResponse, String> {
+        if (200..300).contains(&self.status) {
+            return Ok(self);
+        }
+        let said = self.body.get("message").and_then(Value::as_str).unwrap_or("no reason given");
+        Err(format!("{origin}: {said} (status {})", self.status))
+    }
+}

@@ -1,0 +1,48 @@
+//! Listening sockets that outlive a server: first the setup page of a new node is served on them, and then the node. They never close in between.
+
+use std::sync::Arc;
+
+use tokio::net::TcpListener;
+
+use crate::config::Settings;
+use crate::net::server::{ListenError, listen};
+
+/// The most connections at one time to the port for health checks (`health.listen`).
+pub const HEALTH_CONNECTIONS: usize = 32;
+
+/// Listening sockets that the next server can take over.
+#[derive(Clone)]
+pub struct Listeners {
+    /// That of http.listen.
+    pub callers: Arc<TcpListener>,
+    /// The socket of health.listen, for health checks and monitoring.
+    pub health: Option<Arc<TcpListener>>,
+}
+
+impl Listeners {
+    /// Opens the sockets. If the service manager opened one, it is used instead of that of http.listen.
+    ///
+    /// # Errors
+    /// An address is in use, or does not belong to this machine.
+    pub async fn open(settings: &Settings) -> Result<Listeners, ListenError> {
+        let callers = match &settings.socket {
+            Some(socket) => adopt(socket).map_err(|source| {
+                let address = settings.listen;
+                ListenError::Other { key: "http.listen", address, source }
+            })?,
+            None => listen("http.listen", settings.listen).await?,
+        };
+        let health = match settings.health_listen {
+            Some(address) => Some(Arc::new(listen("health.listen", address).await?)),
+            None => None,
+        };
+        Ok(Listeners { callers: Arc::new(callers), health })
+    }
+}
+
+/// Listens on a copy of the socket. The socket itself stays open when the listener is closed, so that callers wait for the next process.
+fn adopt(socket: &std::net::TcpListener) -> std::io::Result<TcpListener> {
+    let own = socket.try_clone()?;
+    own.set_nonblocking(true)?;
+    TcpListener::from_std(own)
+}

@@ -1,0 +1,11 @@
+//! Sockets: listeners, the HTTP server loop, connection limits and outgoing requests.
+
+pub mod callers;
+pub mod client;
+pub(crate) mod connection_limits;
+pub mod dial;
+pub mod fetch;
+pub mod listeners;
+pub mod server;
+pub(crate) mod web_origin;
+pub mod write_timeout;

@@ -1,0 +1,194 @@
+//! A certificate authority for the nodes of one cluster: two files in a directory that its operator keeps. It signs the
+//! nodes' server certificates, and nothing else.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData, SignatureAlgorithm, date_time_ymd,
+};
+use symbolon_core::crypto::PublicPoint;
+use symbolon_core::time::Wall;
+use x509_cert::Certificate;
+use x509_cert::der::Decode;
+use x509_cert::ext::pkix::SubjectKeyIdentifier;
+use zeroize::Zeroizing;
+
+use crate::config::Settings;
+use crate::pki::pem;
+
+/// The file name of a CA's certificate in the CA's directory.
+pub const CERTIFICATE: &str = "ca.pem";
+pub const KEY: &str = "ca.key";
+
+/// The subject name of the authorities that this program makes, and so the issuer name in the certificates that they sign.
+pub(crate) const SUBJECT: &str = "CN=Symbolon development CA";
+
+/// Certificates are valid from an hour before they are made, for callers whose clocks are slow.
+const BACKDATED: Duration = Duration::from_secs(3600);
+
+/// An authority with its private key.
+pub struct Authority {
+    /// Its certificate, PEM.
+    pub certificate: String,
+    pair: KeyPair,
+}
+
+/// When a certificate is good.
+#[derive(Clone, Copy, Debug)]
+pub enum Validity {
+    /// The certificate is valid for twenty years, regardless of the clock. For development.
+    Long,
+    /// The certificate is valid between these two times.
+    Between(Wall, Wall),
+}
+
+impl Authority {
+    /// Makes a new authority.
+    ///
+    /// # Errors
+    /// An error of `rcgen`.
+    pub fn generate() -> Result<Authority, rcgen::Error> {
+        let pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+        Ok(Authority { certificate: params()?.self_signed(&pair)?.pem(), pair })
+    }
+
+    /// Reads the authority in a directory.
+    ///
+    /// # Errors
+    /// A message that names the file.
+    pub fn read(directory: &Path) -> Result<Authority, String> {
+        let read = |name: &str| {
+            let path = directory.join(name);
+            fs::read_to_string(&path).map_err(|e| format!("{}: {e}", path.display()))
+        };
+        let key = Zeroizing::new(read(KEY)?);
+        let pair = KeyPair::from_pem(&key).map_err(|e| format!("{}: {e}", directory.join(KEY).display()))?;
+        let certificate = read(CERTIFICATE)?;
+        let signed = parsed(&certificate);
+        let point = signed.as_ref().map(|signed| signed.tbs_certificate().subject_public_key_info());
+        match point.is_none_or(|key| key.subject_public_key.as_bytes() == Some(pair.public_key_raw())) {
+            true => Ok(Authority { certificate, pair }),
+            false => Err(format!(
+                "{}: the key does not match {CERTIFICATE} in the same directory",
+                directory.join(KEY).display()
+            )),
+        }
+    }
+
+    /// The subject key identifier of the authority. The certificates that it signed repeat it as their authority key identifier.
+    pub fn key_id(&self) -> Option<Vec<u8>> {
+        let found = parsed(&self.certificate)?.tbs_certificate().get_extension::<SubjectKeyIdentifier>().ok()?;
+        found.map(|(_, identifier)| identifier.0.as_bytes().to_vec())
+    }
+
+    /// Its private key, PEM.
+    pub fn key(&self) -> Zeroizing<String> {
+        Zeroizing::new(self.pair.serialize_pem())
+    }
+
+    /// Signs a certificate for the node of this name that covers these hosts, and returns it in PEM.
+    ///
+    /// # Errors
+    /// A host is neither a DNS name nor an IP address.
+    pub fn issue(
+        &self,
+        name: &str,
+        hosts: Vec<String>,
+        key: &impl PublicKeyData,
+        validity: Validity,
+    ) -> Result<String, rcgen::Error> {
+        let mut wanted = CertificateParams::new(hosts)?;
+        wanted.distinguished_name = common_name(name);
+        limit(&mut wanted, validity);
+        wanted.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        wanted.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+        wanted.use_authority_key_identifier_extension = true;
+        Ok(wanted.signed_by(key, &Issuer::new(params()?, &self.pair))?.pem())
+    }
+}
+
+/// A fresh key for a certificate.
+///
+/// # Errors
+/// An error of `rcgen`.
+pub fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
+}
+
+/// A public key of another node: a point of P-256.
+pub struct P256(pub PublicPoint);
+
+impl PublicKeyData for P256 {
+    fn der_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
+    fn algorithm(&self) -> &'static SignatureAlgorithm {
+        &PKCS_ECDSA_P256_SHA256
+    }
+}
+
+/// The validity of a certificate that is made now. It begins an hour earlier, for callers whose clocks are slow.
+pub fn from_now(now: Wall, length: Duration) -> Validity {
+    Validity::Between(now.before(BACKDATED), now.after(length))
+}
+
+/// The hosts under which a node with these settings is called: this machine, its own address, and the issuer.
+pub fn hosts(settings: &Settings) -> Vec<String> {
+    let ip = Some(settings.listen.ip()).filter(|ip| !ip.is_unspecified()).map(|ip| ip.to_string());
+    with_local(ip.into_iter().chain(host(&settings.address)).chain(host(&settings.issuer)))
+}
+
+/// The hosts of these origins, and the names of this machine.
+pub fn hosts_of<'a>(origins: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    with_local(origins.into_iter().filter_map(host))
+}
+
+fn with_local(named: impl Iterator<Item = String>) -> Vec<String> {
+    let mut hosts = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];
+    for host in named {
+        if !hosts.contains(&host) {
+            hosts.push(host);
+        }
+    }
+    hosts
+}
+
+/// The first certificate in this PEM.
+fn parsed(text: &str) -> Option<Certificate> {
+    Certificate::from_der(pem::certificates_in(text.as_bytes()).ok()?.first()?).ok()
+}
+
+fn host(origin: &str) -> Option<String> {
+    let uri: hyper::Uri = origin.parse().ok()?;
+    Some(uri.host()?.trim_start_matches('[').trim_end_matches(']').to_owned())
+}
+
+/// The parameters of an authority's own certificate. Only the key differs between authorities, so an authority can be restored from its key alone.
+fn params() -> Result<CertificateParams, rcgen::Error> {
+    let mut params = CertificateParams::new(Vec::new())?;
+    params.distinguished_name = common_name(SUBJECT.trim_start_matches("CN="));
+    limit(&mut params, Validity::Long);
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    Ok(params)
+}
+
+fn common_name(name: &str) -> DistinguishedName {
+    let mut full = DistinguishedName::new();
+    full.push(DnType::CommonName, name);
+    full
+}
+
+fn limit(params: &mut CertificateParams, validity: Validity) {
+    (params.not_before, params.not_after) = match validity {
+        Validity::Long => (date_time_ymd(2025, 1, 1), date_time_ymd(2045, 1, 1)),
+        Validity::Between(begins, ends) => {
+            let date = |time: Wall| date_time_ymd(1970, 1, 1) + Duration::from_secs(time.seconds());
+            (date(begins), date(ends))
+        }
+    };
+}

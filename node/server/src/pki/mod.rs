@@ -1,0 +1,7 @@
+//! TLS, X.509 certificates and the cluster's certificate authority.
+
+pub mod authority;
+pub mod certificate;
+pub mod dn;
+pub(crate) mod pem;
+pub mod tls;

@@ -1,0 +1,226 @@
+//! Recipes: what an app needs of this server, and the app's own settings that go with it, as data. The files are in
+//! `node/server/recipes/`, one for each app; the code is not specific to any app.
+
+mod check;
+pub mod docs;
+mod fill;
+pub mod quote;
+pub mod values;
+pub mod wanted;
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use serde::Deserialize;
+use serde_json::{Map, Value};
+
+use crate::i18n::Texts;
+
+pub use check::{Mistake, read};
+pub use fill::{FilledSetting, Filling, registrations};
+pub use wanted::Values;
+
+/// The recipes of this build, by name.
+const ALL: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes.rs"));
+
+/// How an app is connected.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Recipe {
+    /// What people call the app.
+    pub title: String,
+    /// The purpose of the app, in a few words.
+    pub about: String,
+    /// The guides by the app's makers on which the recipe is based.
+    pub guide: Vec<String>,
+    /// When they were read.
+    pub read: toml::value::Datetime,
+    /// The app version and the date of a sign-in that tested the recipe; empty if it is untested.
+    #[serde(default)]
+    pub tried: String,
+    /// The path in the app that starts a sign-in. Empty if a link cannot start one.
+    #[serde(default)]
+    pub start: String,
+    /// Claims without which the app refuses people.
+    #[serde(default)]
+    pub needs: Vec<String>,
+    /// A note on what happens to the app's existing accounts.
+    #[serde(default)]
+    pub accounts: String,
+    /// How people sign in to the app when this server cannot be reached.
+    #[serde(default)]
+    pub fallback: String,
+    /// The known limitations of the app, and their workarounds.
+    #[serde(default)]
+    pub limits: Vec<String>,
+    /// How many addresses the app has.
+    #[serde(default)]
+    pub addresses: Addresses,
+    /// The recipe's further parameters, which the operator can set.
+    #[serde(default)]
+    pub ask: BTreeMap<String, RecipeParameter>,
+    /// The clients to register: one, or several with id suffixes.
+    pub client: Vec<RecipeClient>,
+    /// The roles that people can have in the app.
+    #[serde(default)]
+    pub role: Vec<Role>,
+    /// The settings to enter in the app.
+    pub setting: Vec<RecipeSetting>,
+}
+
+/// How many addresses an app has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Addresses {
+    /// The app has no address, for example because it is a command-line tool.
+    None,
+    /// People open it at one.
+    #[default]
+    One,
+    /// At least one.
+    Several,
+}
+
+/// A recipe parameter that the operator can set.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecipeParameter {
+    pub about: String,
+    /// The parameter's default. A parameter without a default is required.
+    pub default: Option<String>,
+    /// An example value of the parameter, for commands that are shown to people.
+    #[serde(default)]
+    pub example: Option<String>,
+}
+
+/// A client of the app.
+#[derive(Clone, Debug, Deserialize)]
+pub struct RecipeClient {
+    /// The suffix that is appended to the app's id to form the client id; empty for the first client.
+    #[serde(default)]
+    pub suffix: String,
+    /// Fields of the client's profile. A value that begins with a slash, or is empty, is a path at the app's address.
+    #[serde(flatten)]
+    pub profile: Map<String, Value>,
+}
+
+/// A role that people can have in the app.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Role {
+    /// The role's name in commands, as in `app add grafana URL admin=it`.
+    pub name: String,
+    /// The group whose members have the role, unless another group is chosen.
+    pub group: String,
+    /// What they may do.
+    pub about: String,
+    /// Whether the app recognises the role only by this exact group name.
+    #[serde(default)]
+    pub fixed: bool,
+    /// The claims that the group's members get, for apps that need more than the group's name.
+    #[serde(default)]
+    pub claims: Map<String, Value>,
+}
+
+/// A setting to enter in the app.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecipeSetting {
+    /// Only then it is needed.
+    #[serde(default)]
+    pub when: When,
+    /// The configuration method to which the setting belongs. One method is enough; settings without a method are
+    /// always needed.
+    pub way: Option<String>,
+    /// The file, page or shell in which the setting is entered.
+    #[serde(rename = "where")]
+    pub place: String,
+    #[serde(default)]
+    pub syntax: quote::Syntax,
+    /// The syntax that is nested inside the values of the outer `syntax`.
+    pub inner: Option<quote::Syntax>,
+    /// The text of the setting, with `<<name>>` where a value belongs.
+    #[serde(default)]
+    pub text: String,
+    /// For a settings page of the app: each form field, and the value to enter.
+    #[serde(default)]
+    pub fields: Vec<(String, String)>,
+}
+
+/// When a setting is needed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum When {
+    #[default]
+    Always,
+    /// The setting applies if this server's certificate comes from a CA that apps do not trust by default.
+    PrivateCa,
+}
+
+impl Addresses {
+    /// Whether an app can be connected with `count` addresses.
+    pub fn takes(self, count: usize) -> bool {
+        match self {
+            Addresses::None => count == 0,
+            Addresses::One => count == 1,
+            Addresses::Several => count > 0,
+        }
+    }
+}
+
+impl Recipe {
+    /// The default values of the recipe's parameters and roles.
+    pub fn usual(&self) -> BTreeMap<String, String> {
+        let asked = self.ask.iter().filter_map(|(name, ask)| Some((name.clone(), ask.default.clone()?)));
+        asked.chain(self.role.iter().map(|role| (role.name.clone(), role.group.clone()))).collect()
+    }
+
+    /// A copy of the recipe with its descriptions translated into the language of `text`.
+    pub(crate) fn in_words_of(&self, text: &Texts) -> Recipe {
+        let mut recipe = self.clone();
+        let said = [&mut recipe.about, &mut recipe.accounts, &mut recipe.fallback].into_iter();
+        let said = said.chain(&mut recipe.limits);
+        let said = said.chain(recipe.ask.values_mut().map(|ask| &mut ask.about));
+        let said = said.chain(recipe.role.iter_mut().map(|role| &mut role.about));
+        let said = said.chain(recipe.setting.iter_mut().map(|setting| &mut setting.place));
+        said.for_each(|sentence| *sentence = text.say(sentence).into_owned());
+        recipe
+    }
+
+    /// The recipe's required parameters, as example arguments to append to a command.
+    pub fn required(&self) -> String {
+        let required = self.ask.iter().filter(|(_, ask)| ask.default.is_none());
+        required.map(|(name, ask)| format!(" {name}={}", ask.example.as_deref().unwrap_or("…"))).collect()
+    }
+}
+
+/// The recipes of this build, read once.
+static KNOWN: LazyLock<BTreeMap<&'static str, Recipe>> = LazyLock::new(|| {
+    let read = |text| read(text).expect("a test reads each recipe");
+    ALL.iter().map(|(name, text)| (*name, read(text))).collect()
+});
+
+/// All recipes, by name.
+pub fn all() -> impl Iterator<Item = (&'static str, Recipe)> {
+    KNOWN.iter().map(|(name, recipe)| (*name, recipe.clone()))
+}
+
+pub fn find(name: &str) -> Option<Recipe> {
+    known(name).cloned()
+}
+
+/// Borrows the built-in recipe of this name, which saves copies on pages that use many recipes.
+pub fn known(name: &str) -> Option<&'static Recipe> {
+    KNOWN.get(name)
+}
+
+/// Borrows all built-in recipes, keyed by name.
+pub fn all_known() -> &'static BTreeMap<&'static str, Recipe> {
+    &KNOWN
+}
+
+/// The name of a recipe that is similar to `name`.
+pub fn nearest(name: &str) -> Option<&'static str> {
+    let likeness = ALL.iter().map(|(known, _)| (strsim::jaro_winkler(name, known), *known));
+    likeness.max_by(|(a, _), (b, _)| a.total_cmp(b)).filter(|(alike, _)| *alike >= 0.85).map(|(_, known)| known)
+}

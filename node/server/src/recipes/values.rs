@@ -1,0 +1,97 @@
+//! The values that fill an app's settings: the addresses of this server and of the app, and the app's registration.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::wanted::of_suffix;
+use super::{FilledSetting, Recipe, Values};
+use crate::crypto::provider as crypto;
+
+/// The stand-in for a client secret, which is shown only once.
+pub const NO_SECRET: &str = "THE_SECRET";
+/// The stand-in for a random key that was generated when the app was added.
+pub const NO_RANDOM: &str = "THE_RANDOM_KEY";
+/// A file with more certificates than this is taken to be a bundle of public CAs.
+const FEW: usize = 5;
+
+/// The values that every recipe has. `metadata` is this server's discovery document. `place` is the server's display
+/// name, which defaults to its host.
+pub fn common(metadata: &Value, place: Option<String>, addresses: &[String]) -> Values {
+    let texts = metadata.as_object().into_iter().flatten();
+    let mut values: Values =
+        texts.filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned()))).collect();
+    let issuer = values.get("issuer").cloned().unwrap_or_default();
+    let host = |address: &str| address.split('/').nth(2).unwrap_or(address).to_owned();
+    values.insert("discovery".into(), format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/')));
+    values.insert("issuer_host".into(), host(&issuer));
+    values.insert("random".into(), random());
+    values.insert("place".into(), place.unwrap_or_else(|| host(&issuer)));
+    if let Some(address) = addresses.first() {
+        values.insert("host".into(), host(address));
+        values.insert("address".into(), address.clone());
+    }
+    let algorithms = metadata["id_token_signing_alg_values_supported"].as_array().cloned().unwrap_or_default();
+    if algorithms.contains(&json!("RS256")) {
+        values.insert("RS256".into(), String::new());
+    }
+    values
+}
+
+/// The certificates of a private CA in this file; `None` if the file is a bundle of public CAs.
+pub fn authority_in(path: &Path) -> Option<String> {
+    let text = std::fs::read_to_string(path).ok()?;
+    (1..=FEW).contains(&text.matches("-----BEGIN CERTIFICATE-----").count()).then_some(text)
+}
+
+/// Generates a random key, for apps that need a secret of their own.
+pub fn random() -> String {
+    crypto::production().bytes::<16>().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The values for an app that is already registered. Its secrets were shown only once, so stand-ins replace them.
+pub fn shown_once(recipe: &Recipe, id: &str) -> Values {
+    let mut values = Values::from([("random".to_owned(), NO_RANDOM.to_owned())]);
+    for client in &recipe.client {
+        let (id, dot) = of_suffix(id, &client.suffix);
+        values.insert(format!("{dot}id"), id);
+        values.insert(format!("{dot}secret"), NO_SECRET.to_owned());
+    }
+    values
+}
+
+/// Secrets that the settings leave out, by name. Nobody can show a secret again, so they are shown beside the settings.
+pub fn left_out<'a>(values: &'a Values, all: &[FilledSetting]) -> Vec<(&'a String, &'a String)> {
+    let is_told = |secret: &str| {
+        let in_fields = |filled: &FilledSetting| filled.fields.iter().any(|(_, value)| value.contains(secret));
+        all.iter().any(|filled| filled.text.contains(secret) || in_fields(filled))
+    };
+    values.iter().filter(|(name, secret)| name.ends_with("secret") && !is_told(secret)).collect()
+}
+
+/// Generic settings for an app without a recipe, derived from its registration.
+pub fn general(values: &Values, client: &Value) -> FilledSetting {
+    // A client that only uses client credentials never sends people here to sign in.
+    let is_for_people = client["grant_types"] != json!(["client_credentials"]);
+    let fields = [
+        ("Issuer", "issuer", true),
+        ("Discovery", "discovery", true),
+        ("Client id", "id", true),
+        ("Client secret", "secret", true),
+        ("Authorization", "authorization_endpoint", is_for_people),
+        ("Token", "token_endpoint", true),
+        ("User information", "userinfo_endpoint", is_for_people),
+        ("Signing out", "end_session_endpoint", is_for_people),
+    ];
+    let fields = fields.into_iter().filter(|(.., is_needed)| *is_needed);
+    let fields = fields.filter_map(|(label, name, _)| Some((label.to_owned(), values.get(name)?.clone())));
+    let registered = client["scope"].as_str().filter(|scope| !scope.is_empty());
+    let scopes = registered.or(is_for_people.then_some("openid profile email groups"));
+    let fields = fields.chain(scopes.map(|scopes| ("Scopes".to_owned(), scopes.to_owned()))).collect();
+    FilledSetting {
+        place: "Settings to enter in the app".to_owned(),
+        syntax: Default::default(),
+        text: String::new(),
+        fields,
+    }
+}

@@ -1,0 +1,295 @@
+//! The driver owns the replica: it hands events to it one at a time, and carries out their effects in order. It contains no rules of the protocol;
+//! `telemetry` decides which facts are logged and counted.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use symbolon_core::ask::{Receipt, Unavailable};
+use symbolon_core::config::MAX_FRAME_BYTES;
+use symbolon_core::fault::Reject;
+use symbolon_core::gossip::Stats;
+use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::replica::{
+    CallId, Destination, Effect, Effects, Endpoint, Event, ExchangeId, Fact, Replica, WriteId,
+};
+use tokio::sync::{mpsc, oneshot, watch};
+
+use crate::runtime::handle::{Input, ReplicaAnswer, Shared};
+use crate::runtime::ports::{NetFault, Outgoing, Payload, Ports, Report, Store};
+use crate::runtime::shutdown::stopped;
+use crate::runtime::task;
+
+/// The maximum number of inputs handled in one batch, so that their writes share a transaction.
+const BATCH: usize = 64;
+/// The maximum number of pending disk writes. Beyond this limit the driver accepts no input.
+const MAX_OPEN_WRITES: u64 = 1024;
+/// The most callers and peers that may wait for an answer. Further ones are refused as busy.
+const MAX_OPEN_CALLS: usize = 16_384;
+
+/// The last writes may take this long when the node stops.
+const MAX_CLOSE: Duration = Duration::from_secs(10);
+
+/// Why the driver came to its end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum End {
+    /// It was asked to stop.
+    Stopped,
+    /// The disk failed, so the replica must reboot from the stored data.
+    StoreFailed(String),
+    /// The stored data does not match its digest, so the replica must reboot empty.
+    Unsound,
+    /// A clone of this node is running, so this node must stop.
+    Superseded,
+}
+
+/// Owns a replica, and the channels that connect the replica to the store, to peers and to callers.
+pub struct Driver {
+    replica: Replica,
+    store: Box<dyn Store>,
+    reports: mpsc::UnboundedReceiver<Report>,
+    ports: Ports,
+    shared: Arc<Shared>,
+    done: (mpsc::UnboundedSender<Event>, mpsc::UnboundedReceiver<Event>),
+    open: BTreeMap<CallId, Waiter>,
+    last_call: u64,
+    submitted: WriteId,
+    durable: WriteId,
+    scrub_interval: Duration,
+    end: Option<End>,
+    /// Inputs that came while there was no replica, and that nobody waits for.
+    kept: Vec<Input>,
+    /// Inputs that were queued while no replica was running.
+    missed: usize,
+}
+
+enum Waiter {
+    Peer(oneshot::Sender<Result<Vec<u8>, Reject>>),
+    Caller(oneshot::Sender<ReplicaAnswer>),
+    Report(oneshot::Sender<Box<Stats>>),
+}
+
+impl Driver {
+    /// A driver over a booted replica and its open store.
+    pub fn new(
+        replica: Replica,
+        store: Box<dyn Store>,
+        reports: mpsc::UnboundedReceiver<Report>,
+        ports: Ports,
+        shared: Arc<Shared>,
+        scrub_interval: Duration,
+    ) -> Driver {
+        Driver {
+            replica,
+            store,
+            reports,
+            ports,
+            shared,
+            scrub_interval,
+            done: mpsc::unbounded_channel(),
+            open: BTreeMap::new(),
+            last_call: 0,
+            submitted: WriteId(0),
+            durable: WriteId(0),
+            end: None,
+            kept: Vec::new(),
+            missed: 0,
+        }
+    }
+
+    /// Prepares the driver for running after a restart of the replica. It begins with the `kept` inputs. The first
+    /// `missed` inputs in the queue came before the restart, too, and callers that wait for one of them get an error.
+    pub fn after_fault(self, kept: Vec<Input>, missed: usize) -> Driver {
+        Driver { kept, missed, ..self }
+    }
+
+    /// Runs until the node stops or the replica fails; `first` are the effects of booting. All submitted writes are
+    /// durable when this returns.
+    pub async fn run(
+        mut self,
+        first: Effects,
+        inputs: &mut mpsc::Receiver<Input>,
+        stop: &mut watch::Receiver<bool>,
+    ) -> End {
+        self.carry_out(first);
+        let missed = std::mem::take(&mut self.missed);
+        std::mem::take(&mut self.kept).into_iter().for_each(|input| self.admit(input));
+        self.missed = missed;
+        let mut batch = Vec::with_capacity(BATCH);
+        let mut scrub = tokio::time::interval(self.scrub_interval);
+        scrub.reset();
+        while self.end.is_none() {
+            let (deadline, _) = self.replica.deadline();
+            let wait = Duration::from_millis(deadline.0.saturating_sub(self.ports.clock.now().tick.0));
+            let listens = self.submitted.0.saturating_sub(self.durable.0) < MAX_OPEN_WRITES;
+            tokio::select! {
+                biased;
+                () = stopped(stop) => self.end = Some(End::Stopped),
+                Some(report) = self.reports.recv() => self.report(report),
+                Some(event) = self.done.1.recv() => self.step(event),
+                _ = scrub.tick() => self.store.scrub(self.replica.auditor()),
+                () = tokio::time::sleep(wait) => self.step(Event::Tick),
+                count = inputs.recv_many(&mut batch, BATCH), if listens => match count {
+                    0 => self.end = Some(End::Stopped),
+                    _ => batch.drain(..).for_each(|input| self.admit(input)),
+                },
+            }
+        }
+        self.finish().await
+    }
+
+    async fn finish(mut self) -> End {
+        if tokio::time::timeout(MAX_CLOSE, self.store.close()).await.is_err() {
+            tracing::error!("timed out flushing the last writes to disk; they were not acknowledged as durable");
+        }
+        while let Ok(report) = self.reports.try_recv() {
+            let Report::Written(id) = report else { continue };
+            for effect in self.replica.handle(self.ports.clock.now(), Event::Written(id)) {
+                match effect {
+                    Effect::Answer { call, answer, receipt } => tell(self.open.remove(&call), (answer, receipt)),
+                    Effect::Reply { call, outcome } => reply(self.open.remove(&call), outcome),
+                    _ => {}
+                }
+            }
+        }
+        self.end.unwrap_or(End::Stopped)
+    }
+
+    fn report(&mut self, report: Report) {
+        let event = match report {
+            Report::Written(id) => {
+                self.durable = id;
+                self.shared.set_down(false);
+                Event::Written(id)
+            }
+            Report::Failed(reason) => {
+                self.end = Some(End::StoreFailed(reason.clone()));
+                Event::WriteFailed { reason }
+            }
+            Report::Scrubbed { sound } => Event::Scrubbed { sound },
+        };
+        self.step(event);
+    }
+
+    fn admit(&mut self, input: Input) {
+        let is_missed = self.missed > 0;
+        self.missed = self.missed.saturating_sub(1);
+        if is_missed && input.is_awaited() {
+            return;
+        }
+        let full = self.open.len() >= MAX_OPEN_CALLS;
+        self.last_call += 1;
+        let call = CallId(self.last_call);
+        match input {
+            Input::Ask { answer, .. } if full => {
+                tell(Some(Waiter::Caller(answer)), (Err(Unavailable::Busy), Receipt::default()));
+            }
+            Input::Frame { .. } | Input::Report { .. } if full => {}
+            Input::Ask { actor, question, concern, answer } => {
+                self.open.insert(call, Waiter::Caller(answer));
+                self.step(Event::Ask { call, actor, question, concern });
+            }
+            Input::Report { answer } => {
+                self.open.insert(call, Waiter::Report(answer));
+                self.step(Event::Report { call });
+            }
+            Input::Watched => self.step(Event::Watched),
+            Input::AcceptClock => self.step(Event::AcceptClock),
+            Input::Note(row) => self.store.note(row),
+            Input::Noted { answer } => {
+                let noted = self.store.noted();
+                task::spawn(async move {
+                    noted.await;
+                    answer.send(()).ok();
+                });
+            }
+            Input::Reconfigure(config) => self.step(Event::Reconfigure(config)),
+            Input::Frame { bytes, reply } => {
+                self.open.insert(call, Waiter::Peer(reply));
+                self.step(Event::Frame { call, bytes });
+            }
+        }
+    }
+
+    fn step(&mut self, event: Event) {
+        let effects = self.replica.handle(self.ports.clock.now(), event);
+        self.carry_out(effects);
+    }
+
+    fn carry_out(&mut self, effects: Effects) {
+        for effect in effects {
+            match effect {
+                Effect::Write { id, batch } => {
+                    self.submitted = id;
+                    self.store.commit(id, batch);
+                }
+                // After a failure of the store, nothing of the new incarnation is durable yet, so readers keep the last view of the former one.
+                Effect::Publish(_) if self.shared.is_down() && !mutants::on(Mutant::UndurableViewPublished) => {}
+                Effect::Publish(view) => {
+                    self.ports.observer.published(&view);
+                    self.shared.publish(view);
+                }
+                Effect::Send { exchange, to, endpoint, frame } => self.send(exchange, to, endpoint, frame),
+                Effect::Reply { call, outcome } => reply(self.open.remove(&call), outcome),
+                Effect::Answer { call, answer, receipt } => tell(self.open.remove(&call), (answer, receipt)),
+                Effect::Report { call, stats } => {
+                    if let Some(Waiter::Report(to)) = self.open.remove(&call) {
+                        to.send(stats).ok();
+                    }
+                }
+                Effect::Work { call, work } => {
+                    let (work, done) = (self.ports.blocking_pool.work(work), self.done.0.clone());
+                    task::spawn(async move {
+                        done.send(Event::Worked { call, outcome: work.await }).ok();
+                    });
+                }
+                Effect::Note(fact) => self.note(&fact),
+            }
+        }
+        self.shared.open(self.open.len(), self.submitted.0.saturating_sub(self.durable.0));
+    }
+
+    fn send(&self, exchange: ExchangeId, to: Destination, endpoint: Endpoint, frame: Vec<u8>) {
+        let (path, payload) = match endpoint {
+            Endpoint::Sync => ("/api/gossip/sync", Payload::Body(frame)),
+            Endpoint::WrappingKey => ("/api/gossip/wrapping-key", Payload::Header(frame)),
+        };
+        let view = self.replica.view();
+        let (node, timeout) = (view.identity.node.to_string(), view.config.gossip.round_timeout);
+        let (peer, origin, max_reply_bytes) = (to.node, to.address, MAX_FRAME_BYTES);
+        let request = Outgoing { peer, origin, path, payload, node, proof: None, timeout, max_reply_bytes };
+        let (answer, done) = (self.ports.net.exchange(request), self.done.0.clone());
+        task::spawn(async move {
+            let event = match answer.await {
+                Ok(bytes) => Event::Returned { exchange, bytes },
+                Err(NetFault { status, reason, problem }) => {
+                    tracing::debug!(peer = %to.node, problem, "exchange failed");
+                    Event::Failed { exchange, status, reason }
+                }
+            };
+            done.send(event).ok();
+        });
+    }
+
+    fn note(&mut self, fact: &Fact) {
+        self.shared.facts.note(fact);
+        self.ports.observer.noted(fact);
+        match fact {
+            Fact::Unsound => self.end = Some(End::Unsound),
+            Fact::Superseded { stops: true, .. } => self.end = Some(End::Superseded),
+            _ => {}
+        }
+    }
+}
+
+fn tell(waiter: Option<Waiter>, answered: ReplicaAnswer) {
+    if let Some(Waiter::Caller(to)) = waiter {
+        to.send(answered).ok();
+    }
+}
+
+fn reply(waiter: Option<Waiter>, outcome: Result<Vec<u8>, Reject>) {
+    if let Some(Waiter::Peer(to)) = waiter {
+        to.send(outcome).ok();
+    }
+}

@@ -1,0 +1,625 @@
+//! One running node, from its settings and ports to open sockets, until it stops. The command, tests and simulations all use it.
+
+mod reload;
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use symbolon_core::admin::Review;
+use symbolon_core::config::Config;
+use symbolon_core::replica::{BootError, Doubt, Effects, IdentityKeys, Replica};
+use symbolon_core::state::Roster;
+use tokio::net::TcpListener;
+use tokio::sync::{mpsc, watch};
+use tokio::task::{JoinHandle, JoinSet};
+
+pub use self::reload::Reloader;
+use crate::cluster::cluster_file::ClusterFile;
+use crate::cluster::kubernetes::Interface;
+use crate::cluster::link::{Identity, Links, MAX_HANDSHAKES, Port, TlsSessions};
+use crate::cluster::members::Members;
+use crate::cluster::peer_http::HttpNet;
+use crate::config::{self, IssuerPlace, SecretError, Settings, UsersError, parse_users, tell_of_admin_group};
+use crate::crypto::identity::{self, IdentityError};
+use crate::crypto::provider as crypto;
+use crate::directory::{self, DirectoryError, Ldap};
+use crate::http::{Front, Responder};
+use crate::mail::{self, MailError, Smtp};
+use crate::net::callers::Callers;
+use crate::net::dial::TcpDial;
+use crate::net::fetch::Fetcher;
+use crate::net::listeners::{HEALTH_CONNECTIONS, Listeners};
+use crate::net::server::{Listen, ListenError, Server, affordable, listen};
+use crate::pki::certificate::{self, CertificateFiles};
+use crate::pki::tls::{self, ServerTls, TlsError};
+use crate::runtime::blocking_pool::Threads;
+use crate::runtime::clock::{CryptoEntropy, SystemClock};
+use crate::runtime::driver::{Driver, End};
+use crate::runtime::handle::{Handle, Input, QUEUE, Shared};
+use crate::runtime::ports::{Mail, Net, Pending, Pods, Ports, Report, Store, StoreError, Unwatched};
+use crate::runtime::shutdown::stopped;
+use crate::runtime::task;
+use crate::setup::branding::{Branding, BrandingError};
+use crate::storage::recording::Recording;
+use crate::storage::store::SqliteStorage;
+use crate::telemetry::{Facts, Meters};
+
+/// After a failure of the store, the next boot waits this long.
+const REBOOT_PAUSE: Duration = Duration::from_secs(1);
+/// Samples of histograms are sorted into buckets this often.
+const UPKEEP: Duration = Duration::from_secs(2);
+
+/// Why a node does not start, or ended.
+#[derive(Debug, thiserror::Error)]
+pub enum NodeError {
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    #[error("users.file: {0}")]
+    Users(#[from] UsersError),
+    /// Certificates and keys.
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    /// The secrets of the replica link cannot be used.
+    #[error(transparent)]
+    Secret(#[from] SecretError),
+    /// The logo or the texts of the pages cannot be used.
+    #[error(transparent)]
+    Branding(#[from] BrandingError),
+    #[error(transparent)]
+    Directory(#[from] DirectoryError),
+    #[error(transparent)]
+    Mail(#[from] MailError),
+    #[error(transparent)]
+    Listen(#[from] ListenError),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("cannot start the replica: {0}")]
+    Boot(#[from] BootError),
+    /// A problem with a file that records the node's cluster or its peers.
+    #[error("node.identity_file: {path}: {doubt}", path = path.display())]
+    Belonging {
+        /// Which.
+        path: PathBuf,
+        doubt: Doubt,
+    },
+    /// A file or directory.
+    #[error("{key}: {path}: {source}", path = path.display())]
+    Io {
+        /// The configuration key that names the file.
+        key: &'static str,
+        /// Which.
+        path: PathBuf,
+        /// What the system says.
+        source: std::io::Error,
+    },
+    /// Pods may join, but this node is not a pod itself, so it cannot verify their tokens at the API server.
+    #[error("kubernetes.account: {0}")]
+    NoPod(String),
+    /// Another process has this identity.
+    #[error("another process is running with this node's identity: stop one of them and give it a new identity")]
+    Superseded,
+}
+
+impl NodeError {
+    /// Whether the data on disk is at fault: rows that cannot be read or contradict their digest, or a database with holes.
+    fn is_of_the_data(&self) -> bool {
+        match self {
+            NodeError::Boot(error) => matches!(error, BootError::Unsound | BootError::BadRow { .. }),
+            NodeError::Store(error) => error.is_corrupt(),
+            NodeError::Identity(_) | NodeError::Users(_) | NodeError::Tls(_) | NodeError::Listen(_) => false,
+            NodeError::Secret(_) | NodeError::Branding(_) | NodeError::Directory(_) | NodeError::Mail(_) => false,
+            NodeError::NoPod(_) => false,
+            NodeError::Belonging { .. } | NodeError::Io { .. } | NodeError::Superseded => false,
+        }
+    }
+}
+
+pub struct Node {
+    /// Where it listens.
+    pub address: SocketAddr,
+    /// The way to its replica.
+    pub handle: Handle,
+    tls: Option<Arc<ArcSwap<ServerTls>>>,
+    tls_for_clients: Option<Arc<ArcSwap<ServerTls>>>,
+    net: Arc<dyn Net>,
+    /// The client for queries to the other cluster members.
+    pub members: Arc<Members>,
+    mail: Arc<dyn Mail>,
+    pub links: Option<Arc<Links>>,
+    stop: watch::Sender<bool>,
+    running: JoinHandle<Result<(), NodeError>>,
+    recording: Option<Arc<Recording>>,
+}
+
+/// The parts of a node, after all files were read.
+pub struct Setup {
+    /// Where its listener is bound.
+    pub address: SocketAddr,
+    pub keys: IdentityKeys,
+    /// What the replica is told.
+    pub config: Arc<Config>,
+    /// The server's TLS configuration; `None` for plain HTTP.
+    pub tls: Option<Arc<ServerTls>>,
+    /// The port at which clients may present certificates (`mtls.listen`), if there is one.
+    pub for_clients: Option<(TcpListener, Arc<ServerTls>)>,
+    /// The port for health checks (`health.listen`), if there is one.
+    pub for_health_checks: Option<Arc<TcpListener>>,
+    /// The node's end of the replica link; without one, all frames go over HTTP.
+    pub link: Option<Port>,
+    /// Callers at one time.
+    pub max_connections: usize,
+    /// The way that callers take.
+    pub callers: Callers,
+    /// How often the disk is checked.
+    pub scrub_interval: Duration,
+    pub branding: Branding,
+    /// The node's certificate files, with any CA by which it signs for other members; `None` without TLS.
+    pub office: Option<CertificateFiles>,
+    /// Where its issuer is set.
+    pub issuer_place: IssuerPlace,
+}
+
+pub fn production(settings: &Settings) -> Result<Ports, NodeError> {
+    let crypto = crypto::production();
+    let clock = Arc::new(SystemClock::default());
+    let trust = tls::for_peers(settings.gossip_ca.as_deref())?;
+    let fetcher = Arc::new(Fetcher::new(settings.outgoing_ca.as_deref(), settings.calls_private_addresses)?);
+    let directory = Ldap::of(&settings.directory)?;
+    let pods = match settings.kubernetes_account.as_str() {
+        "" => None,
+        account => Some(Interface::of_this_pod(account).map_err(NodeError::NoPod)?),
+    };
+    Ok(Ports {
+        net: Arc::new(HttpNet::new(Arc::new(TcpDial), trust)),
+        storage: Arc::new(SqliteStorage::new(settings.database(), settings.peers_file(), clock.clone())),
+        clock,
+        entropy: Arc::new(CryptoEntropy(crypto.clone())),
+        blocking_pool: Arc::new(Threads::new(settings.password_hashes, crypto.clone(), fetcher, directory.clone())),
+        directory,
+        mail: Arc::new(Smtp::new(mail::SmtpRelay::of(settings)?)),
+        kerberos: directory::kerberos::of_this_build(),
+        pods: pods.map(|interface| Arc::new(Arc::new(interface)) as Arc<dyn Pods>),
+        observer: Arc::new(Unwatched),
+        crypto,
+    })
+}
+
+impl Node {
+    /// Starts a node on the sockets and files of this machine: when this returns, it listens and its replica is booted.
+    ///
+    /// # Errors
+    /// A file, the listen address or the store cannot be used, or [`Node::start_on`] fails.
+    pub async fn start(settings: &Settings, ports: Ports) -> Result<Node, NodeError> {
+        Node::start_at(None, settings, ports).await
+    }
+
+    /// Starts a node as [`Node::start`] does, but on sockets that are open already, if there are any.
+    ///
+    /// # Errors
+    /// The errors of [`Node::start`].
+    pub async fn start_at(
+        listeners: Option<Listeners>,
+        settings: &Settings,
+        mut ports: Ports,
+    ) -> Result<Node, NodeError> {
+        let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &ports.crypto)?;
+        let cluster = cluster(settings)?;
+        let has_cluster_file = cluster.is_some();
+        let config = replica_config(settings, cluster, &keys, &ports)?;
+        let branding = Branding::read(settings)?;
+        branding.languages.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
+        let tls = match settings.plain {
+            true => None,
+            false => Some(tls::server_of(settings)?),
+        };
+        std::fs::create_dir_all(&settings.data_dir).map_err(|source| NodeError::Io {
+            key: "node.data_dir",
+            path: settings.data_dir.clone(),
+            source,
+        })?;
+        let listeners = match listeners {
+            Some(listeners) => listeners,
+            None => Listeners::open(settings).await?,
+        };
+        let for_clients = for_clients(settings).await?;
+        let link = link(settings, &mut ports, &keys).await?;
+        let max_connections = connections(settings, 1 + usize::from(for_clients.is_some()));
+        let setup = Setup {
+            address: listeners.callers.local_addr().unwrap_or(settings.listen),
+            keys,
+            config: Arc::new(config),
+            tls,
+            for_clients,
+            for_health_checks: listeners.health,
+            link: Some(link),
+            max_connections,
+            callers: settings.callers.clone(),
+            scrub_interval: settings.scrub_interval,
+            branding,
+            office: CertificateFiles::of(settings),
+            issuer_place: settings.issuer_place.clone(),
+        };
+        let directory = ports.directory.clone().filter(|_| !settings.directory.nodes.is_empty());
+        let clock = ports.clock.clone();
+        let recording = Recording::of(settings, &mut ports);
+        let node = Node::start_on(listeners.callers, setup, ports).await.map_err(|problem| match problem {
+            NodeError::Boot(BootError::Belonging(doubt)) => {
+                NodeError::Belonging { path: settings.cluster_file(), doubt }
+            }
+            other => other,
+        })?;
+        if !has_cluster_file {
+            write_cluster_again(settings, &node.handle.view().roster);
+        }
+        if let Some(serving) = node.tls.clone() {
+            task::spawn(certificate::keep_warning(serving, clock, node.stop.subscribe()));
+        }
+        if let Some(directory) = directory {
+            let file = settings.hosts_file();
+            let interval = settings.directory.nodes_interval;
+            task::spawn(directory::keep_asking(
+                directory,
+                node.handle.clone(),
+                file,
+                interval,
+                node.stop.subscribe(),
+            ));
+        }
+        Ok(node.recorded(recording))
+    }
+
+    /// Attaches an event recording to the node. The recording ends when the node stops.
+    fn recorded(self, recording: Option<Arc<Recording>>) -> Node {
+        if let Some(recording) = recording.clone() {
+            task::spawn(recording.keep_measuring(self.handle.clone(), self.stop.subscribe()));
+        }
+        Node { recording, ..self }
+    }
+
+    /// Starts a node behind this listener. It reaches the world outside only through the listener and the ports.
+    ///
+    /// # Errors
+    /// The store cannot be opened, or the replica refuses the stored data.
+    pub async fn start_on(listener: impl Listen, setup: Setup, ports: Ports) -> Result<Node, NodeError> {
+        let Setup { address, keys, config, tls, for_clients, for_health_checks, link, max_connections, .. } = setup;
+        let Setup { callers, scrub_interval, branding, office, issuer_place, .. } = setup;
+        let callers = Arc::new(callers);
+        let meters = Arc::new(Meters::default());
+        let signer = keys.shared_signer();
+        let (identity, keys) = (keys.clone(), Keys(keys.to_bytes()));
+        let incarnation = boot(&ports, &config, &keys).await?;
+        let shared = Arc::new(Shared::new(incarnation.replica.view(), Facts::new(&meters)));
+        let (handle, inputs) = Handle::new(shared.clone());
+        let members = Arc::new(Members::new(handle.clone(), &ports, &identity));
+        let links = link.as_ref().map(|port| port.links.clone());
+        let (tls, net) = (tls.map(|tls| Arc::new(ArcSwap::new(tls))), ports.net.clone());
+        let stop = watch::Sender::new(false);
+        let front = Front {
+            meters: meters.clone(),
+            branding,
+            callers: callers.clone(),
+            tls: tls.clone(),
+            office,
+            issuer_place,
+            stop: stop.subscribe(),
+        };
+        let responder = Responder::new(handle.clone(), ports.clone(), signer, links.clone(), members.clone(), front);
+
+        let mail = ports.mail.clone();
+        let for_clients = for_clients.map(|(listener, tls)| Server {
+            listener: Arc::new(listener),
+            tls: Some(Arc::new(ArcSwap::new(tls))),
+            responder: Arc::new(responder.clone()),
+            max_connections,
+            callers: callers.clone(),
+        });
+        let tls_for_clients = for_clients.as_ref().and_then(|server| server.tls.clone());
+        let for_health_checks = for_health_checks.map(|listener| Server {
+            listener,
+            tls: None,
+            responder: Arc::new(responder.for_health_checks()),
+            max_connections: HEALTH_CONNECTIONS,
+            callers: Arc::default(),
+        });
+        let further = for_clients.into_iter().chain(for_health_checks).collect();
+        let server =
+            Server { listener, tls: tls.clone(), responder: Arc::new(responder.clone()), max_connections, callers };
+        let linking = keep_links(link, &handle, &meters, stop.subscribe());
+        let supervisor = Supervisor { ports, keys, shared, scrub_interval, meters, stop: stop.clone() };
+        let services = Services { server: Box::pin(server.run(stop.subscribe())), further, linking, responder };
+        let running = supervisor.spawn(incarnation, inputs, services);
+        Ok(Node { address, handle, tls, tls_for_clients, net, members, mail, links, stop, running, recording: None })
+    }
+
+    /// Asks the node to stop; [`Node::ended`] resolves once it has stopped.
+    pub fn stop(&self) {
+        self.stop.send_replace(true);
+    }
+
+    /// A switch that stops the node, for code that waits for signals.
+    pub fn stopper(&self) -> watch::Sender<bool> {
+        self.stop.clone()
+    }
+
+    /// Waits for the end of the node: open requests answered, last writes on disk.
+    pub async fn ended(self) -> Result<(), NodeError> {
+        let outcome = self.running.await;
+        if let Some(recording) = self.recording {
+            recording.end().await;
+        }
+        outcome.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
+    }
+}
+
+/// The configuration of the replica. A member that has lost both its database and the copy of its peers is refused.
+fn replica_config(
+    settings: &Settings,
+    cluster: Option<ClusterFile>,
+    keys: &IdentityKeys,
+    ports: &Ports,
+) -> Result<Config, NodeError> {
+    let has_joined = cluster.as_ref().is_some_and(|cluster| cluster.has_joined(keys.node(), &ports.crypto));
+    if has_joined && !settings.database().exists() && !settings.peers_file().exists() {
+        return Err(NodeError::Belonging { path: settings.peers_file(), doubt: Doubt::Alone });
+    }
+    let mut config = settings.replica(users(settings)?, cluster);
+    if let Some(hosts) = &mut config.directory_hosts {
+        let path = settings.hosts_file();
+        *hosts =
+            directory::begin(&path).map_err(|source| NodeError::Io { key: "node.identity_file", path, source })?;
+    }
+    Ok(config)
+}
+
+/// The connection limit for each of `ports` ports, reduced to fit the process's limit on open files.
+fn connections(settings: &Settings, ports: usize) -> usize {
+    let spare_files =
+        settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| HEALTH_CONNECTIONS);
+    affordable(settings.connections * ports, spare_files) / ports
+}
+
+/// The users of the static file.
+pub fn users(settings: &Settings) -> Result<Vec<symbolon_core::config::StaticUser>, NodeError> {
+    let Some(path) = &settings.users_file else { return Ok(Vec::new()) };
+    let text =
+        config::text(path).map_err(|source| NodeError::Io { key: "users.file", path: path.clone(), source })?;
+    Ok(parse_users(path, &text)?)
+}
+
+/// The file that records which cluster the node belongs to, if there is one.
+pub fn cluster(settings: &Settings) -> Result<Option<ClusterFile>, NodeError> {
+    let path = settings.cluster_file();
+    ClusterFile::read(&path).map_err(|source| NodeError::Io { key: "node.identity_file", path, source })
+}
+
+/// Whether a node without a database can get its data back: it has joined a cluster, and the copy of its peers exists.
+pub fn knows_its_peers(settings: &Settings) -> bool {
+    let has_joined = |file: ClusterFile| file.statements.iter().any(|said| said.invitation.is_some());
+    settings.peers_file().exists() && cluster(settings).ok().flatten().is_some_and(has_joined)
+}
+
+/// Writes the cluster file again if it was lost. The replica has found the cluster key on its disk, and finds it there again if the file cannot be
+/// written.
+fn write_cluster_again(settings: &Settings, roster: &Roster) {
+    let Some(file) = ClusterFile::of(roster) else { return };
+    let path = settings.cluster_file();
+    match file.write(&path) {
+        Ok(()) => tracing::info!(
+            path = %path.display(),
+            "the cluster file was missing and has been recreated from local data"
+        ),
+        Err(problem) => tracing::warn!(
+            %problem,
+            path = %path.display(),
+            "the cluster file is missing and cannot be recreated"
+        ),
+    }
+}
+
+/// Opens the port at which clients may present certificates (`mtls.listen`), if the configuration has one.
+async fn for_clients(settings: &Settings) -> Result<Option<(TcpListener, Arc<ServerTls>)>, NodeError> {
+    let Some(address) = settings.mtls_listen else { return Ok(None) };
+    let tls = tls::server_for_clients((&settings.tls_cert, &settings.tls_key), settings.authorities())?;
+    Ok(Some((listen("mtls.listen", address).await?, tls)))
+}
+
+/// This node's end of the replica link. From now on, frames to peers take the links that are open.
+async fn link(settings: &Settings, ports: &mut Ports, keys: &IdentityKeys) -> Result<Port, NodeError> {
+    let links = Links::new(ports.net.clone(), settings.link.secrets()?);
+    let listener = match settings.link.listen {
+        Some(address) => Some(listen("link.listen", address).await?),
+        None => None,
+    };
+    ports.net = links.clone();
+    let sessions = Arc::new(TlsSessions::new(listener, Identity::new(keys.shared_signer())));
+    Ok(Port { sessions, links, crypto: ports.crypto.clone() })
+}
+
+/// Keeps the replica links open until the node stops. It resolves at once if the node has none.
+fn keep_links(link: Option<Port>, handle: &Handle, meters: &Arc<Meters>, stop: watch::Receiver<bool>) -> Pending<()> {
+    match link {
+        Some(port) => Box::pin(port.run(handle.clone(), meters.clone(), stop)),
+        None => Box::pin(std::future::ready(())),
+    }
+}
+
+/// The identity as bytes, since every boot consumes the parsed keys.
+struct Keys(zeroize::Zeroizing<[u8; 128]>);
+
+/// One incarnation of the replica, from boot to end.
+struct Incarnation {
+    replica: Replica,
+    first: Effects,
+    store: Box<dyn Store>,
+    reports: mpsc::UnboundedReceiver<Report>,
+}
+
+/// Boots the replica from what is on disk. Damaged data is moved aside, and the replica then begins empty.
+async fn boot(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incarnation, NodeError> {
+    match begin(ports, config, keys).await {
+        Err(problem) if problem.is_of_the_data() => {
+            let lies = ports.storage.set_aside()?;
+            tracing::error!(
+                %problem,
+                lies,
+                "the database is damaged and was moved aside; starting with an empty database"
+            );
+            begin(ports, config, keys).await
+        }
+        outcome => outcome,
+    }
+}
+
+async fn begin(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incarnation, NodeError> {
+    let (sender, reports) = mpsc::unbounded_channel();
+    let (store, recovered) = ports.storage.open(sender)?;
+    let keys = IdentityKeys::from_bytes(&ports.crypto, keys.0.as_slice()).expect("these bytes came from keys");
+    let (seed, now, is_restored) = (ports.entropy.seed(), ports.clock.now(), recovered.is_restored());
+    match Replica::boot(config.clone(), ports.crypto.clone(), keys, recovered, seed, now) {
+        Ok((replica, first)) => {
+            ports.observer.booted(&replica.view());
+            tell_of_admin_group(&replica.view());
+            if is_restored && replica.view().pinned.is_empty() {
+                let Review { administrators, providers } = Review::of(&replica.view());
+                tracing::warn!(
+                    ?administrators,
+                    ?providers,
+                    "review these administrators and providers: changes made after the backup are lost"
+                );
+            }
+            Ok(Incarnation { replica, first, store, reports })
+        }
+        Err(error) => {
+            store.close().await;
+            Err(error.into())
+        }
+    }
+}
+
+/// The tasks that a node runs beside its driver.
+struct Services {
+    /// Serves `http.listen` until the node stops.
+    server: Pending<()>,
+    /// The servers for clients with certificates and for health checks.
+    further: Vec<Server<Arc<TcpListener>>>,
+    /// Keeps the replica links open until the node stops.
+    linking: Pending<()>,
+    responder: Responder,
+}
+
+/// Keeps a node going: drives its replica, and boots it anew when the disk failed.
+struct Supervisor {
+    ports: Ports,
+    keys: Keys,
+    shared: Arc<Shared>,
+    scrub_interval: Duration,
+    meters: Arc<Meters>,
+    stop: watch::Sender<bool>,
+}
+
+/// Drains the input queue while no replica runs. Inputs that await an answer are dropped, which signals the failure to
+/// their callers. Never returns.
+async fn turn_away(inputs: &mut mpsc::Receiver<Input>, kept: &mut Vec<Input>) {
+    while let Some(input) = inputs.recv().await {
+        if !input.is_awaited() && kept.len() < QUEUE {
+            kept.push(input);
+        }
+    }
+    std::future::pending().await
+}
+
+impl Supervisor {
+    /// Runs the node on a task of its own. This function is not generic, so the driver is compiled only in this crate.
+    fn spawn(
+        self,
+        incarnation: Incarnation,
+        inputs: mpsc::Receiver<Input>,
+        services: Services,
+    ) -> JoinHandle<Result<(), NodeError>> {
+        tokio::spawn(self.run(incarnation, inputs, services))
+    }
+
+    async fn run(
+        self,
+        incarnation: Incarnation,
+        inputs: mpsc::Receiver<Input>,
+        services: Services,
+    ) -> Result<(), NodeError> {
+        let Services { server, further, linking, responder } = services;
+        let meters = self.meters.clone();
+        let stop = self.stop.clone();
+        // The driver outlives the server, so that open requests still get their answers.
+        let (driver_stop, driver_stopped) = watch::channel(false);
+        let notifying = responder.keep_notifying_apps();
+        let further: JoinSet<()> = further.into_iter().map(|server| server.run(stop.subscribe())).collect();
+        let serving = async { drop(tokio::join!(server, further.join_all(), linking)) };
+        let shared = self.shared.clone();
+        let upkeep = async {
+            loop {
+                tokio::time::sleep(UPKEEP).await;
+                meters.upkeep();
+                shared.facts.upkeep(tokio::time::Instant::now());
+            }
+        };
+        let driving = self.drive_incarnations(incarnation, inputs, driver_stopped);
+        tokio::pin!(serving, driving, upkeep, notifying);
+        let ended_early = tokio::select! {
+            biased;
+            outcome = &mut driving => Some(outcome),
+            () = &mut serving => None,
+            () = &mut upkeep => None,
+            () = &mut notifying => None,
+        };
+        stop.send_replace(true);
+        match ended_early {
+            Some(outcome) => {
+                serving.await;
+                outcome
+            }
+            None => {
+                driver_stop.send_replace(true);
+                driving.await
+            }
+        }
+    }
+
+    async fn drive_incarnations(
+        self,
+        mut incarnation: Incarnation,
+        mut inputs: mpsc::Receiver<Input>,
+        mut stop: watch::Receiver<bool>,
+    ) -> Result<(), NodeError> {
+        let (mut kept, mut missed) = (Vec::new(), 0);
+        loop {
+            let Incarnation { replica, first, store, reports } = incarnation;
+            let driver =
+                Driver::new(replica, store, reports, self.ports.clone(), self.shared.clone(), self.scrub_interval);
+            match driver.after_fault(kept, missed).run(first, &mut inputs, &mut stop).await {
+                End::Stopped => return Ok(()),
+                End::Superseded => return Err(NodeError::Superseded),
+                End::Unsound => {
+                    self.ports.storage.set_aside()?;
+                }
+                End::StoreFailed(_) => {}
+            }
+            self.shared.set_down(true);
+            kept = Vec::new();
+            incarnation = loop {
+                tokio::select! {
+                    biased;
+                    () = stopped(&mut stop) => return Ok(()),
+                    () = tokio::time::sleep(REBOOT_PAUSE) => {}
+                    () = turn_away(&mut inputs, &mut kept) => {}
+                }
+                match boot(&self.ports, &self.shared.config(), &self.keys).await {
+                    Ok(incarnation) => break incarnation,
+                    Err(problem) => self.shared.facts.store_failed(&problem.to_string()),
+                }
+            };
+            missed = inputs.len();
+        }
+    }
+}

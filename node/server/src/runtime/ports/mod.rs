@@ -1,0 +1,333 @@
+//! The interfaces between a node and the world outside: network, disk, clock, entropy, slow work, and observers. A simulation replaces them. The
+//! rest of a node is the same code in production and in simulations, and reaches the world only through them.
+
+mod store_error;
+
+use std::collections::BTreeSet;
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustls::ClientConfig;
+use serde::{Deserialize, Serialize};
+use symbolon_core::ask::{Attested, Inquiry, Work, Worked};
+use symbolon_core::crdt::NodeId;
+use symbolon_core::crypto::Crypto;
+use symbolon_core::fault::Reject;
+use symbolon_core::link::Asked;
+use symbolon_core::replica::{Auditor, Fact, Recovered, Row, WriteId};
+use symbolon_core::state::View;
+use symbolon_core::time::Now;
+use tokio::sync::mpsc;
+use zeroize::Zeroizing;
+
+pub use self::store_error::StoreError;
+use crate::mail::message::Message;
+
+/// A boxed future, so that ports are trait objects.
+pub type Pending<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// Everything that a node needs from its environment, real or simulated.
+#[derive(Clone)]
+pub struct Ports {
+    /// Exchanges with peers.
+    pub net: Arc<dyn Net>,
+    pub storage: Arc<dyn Storage>,
+    /// Both clocks.
+    pub clock: Arc<dyn Clock>,
+    /// The source of seeds for random choices that are not secret.
+    pub entropy: Arc<dyn Entropy>,
+    /// Slow work.
+    pub blocking_pool: Arc<dyn BlockingPool>,
+    /// The directory of the organisation, if there is one.
+    pub directory: Option<Arc<dyn Directory>>,
+    /// The mail server of the operator.
+    pub mail: Arc<dyn Mail>,
+    /// The Kerberos implementation, if this build includes one.
+    pub kerberos: Option<Arc<dyn Kerberos>>,
+    /// Verifies the tokens of Kubernetes pods, if pods may join.
+    pub pods: Option<Arc<dyn Pods>>,
+    /// Cryptography, secret randomness included.
+    pub crypto: Crypto,
+    /// The observer of the node, beside log and metrics.
+    pub observer: Arc<dyn Observer>,
+}
+
+/// Opens exchanges with peers.
+pub trait Net: Send + Sync {
+    /// Sends one request. Returns the body of the response if its status is a success.
+    fn exchange(&self, request: Outgoing) -> Pending<Result<Vec<u8>, NetFault>>;
+
+    /// Replaces the certificates by which peers are verified, for new connections. A network without TLS has none.
+    fn trust(&self, _tls: Arc<ClientConfig>) {}
+}
+
+/// One request to a peer.
+#[derive(Clone, Debug)]
+pub struct Outgoing {
+    pub peer: NodeId,
+    /// The origin to dial, such as `https://10.0.0.1:8443`.
+    pub origin: Arc<str>,
+    pub path: &'static str,
+    /// What goes there.
+    pub payload: Payload,
+    /// The sender's id, for `X-Symbolon-Node-Id`.
+    pub node: String,
+    /// Proves the link secret in the header `X-Symbolon-Secret`, and checks that header of the response.
+    pub proof: Option<Asked>,
+    /// The whole exchange may take this long.
+    pub timeout: Duration,
+    /// The reply may have this many bytes.
+    pub max_reply_bytes: usize,
+}
+
+/// How a frame travels.
+#[derive(Clone, Debug)]
+pub enum Payload {
+    /// `POST`, as the body.
+    Body(Vec<u8>),
+    /// The frame is sent in a `GET` request, base64url-encoded in the header `X-Symbolon-Frame`.
+    Header(Vec<u8>),
+}
+
+/// Why an exchange failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NetFault {
+    /// The HTTP status, if the peer gave one.
+    pub status: Option<u16>,
+    /// The reason that the peer named.
+    pub reason: Option<Reject>,
+    /// For people.
+    pub problem: String,
+}
+
+/// The disk, which can be opened again after a fault.
+pub trait Storage: Send + Sync {
+    /// Opens the store and reads everything in it. Reports of this store go to `reports`.
+    fn open(&self, reports: mpsc::UnboundedSender<Report>) -> Result<(Box<dyn Store>, Recovered), StoreError>;
+    /// Moves corrupt data aside, and returns its new location.
+    fn set_aside(&self) -> Result<String, StoreError>;
+    /// Lines of the audit trail, the latest first: number, time in milliseconds, and the line. This call blocks.
+    fn past(&self, past: &Past) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError>;
+    /// The free space on the disk, if it is known.
+    fn room(&self) -> Option<DiskSpace> {
+        None
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DiskSpace {
+    /// What the database takes.
+    pub used_bytes: u64,
+    /// The bytes that this process can still write.
+    pub free_bytes: u64,
+}
+
+/// Audit actions in which an anonymous caller authenticates, other than those that open a session. The audit line names
+/// the caller as its subject.
+pub const BY_SUBJECT: [&str; 6] =
+    ["use_link", "add_passkey_by_link", "token", "push_request", "introspect", "revoke"];
+
+/// Which lines of the audit trail are wanted.
+#[derive(Clone, Debug, Default)]
+pub struct Past {
+    /// Only lines before this number.
+    pub before: Option<i64>,
+    /// Only lines since this time.
+    pub since_ms: i64,
+    /// Only lines up to this time. For a change from another node, the time is when that node wrote the change.
+    pub until_ms: Option<i64>,
+    /// Only lines of this actor.
+    pub actor: Option<String>,
+    /// Only lines whose subject holds this text.
+    pub subject: Option<String>,
+    /// An alternative text that the line's subject may contain instead of `subject`.
+    pub also: Option<String>,
+    /// An actor whose lines count as if their subject held `subject`.
+    pub acting: Option<String>,
+    /// The login name or client id of `actor`. It also matches lines in which an anonymous caller authenticated as that
+    /// actor, such as sign-ins.
+    pub proven: Option<String>,
+    /// Whose changes are wanted.
+    pub authors: Authors,
+    /// At most so many.
+    pub limit: usize,
+}
+
+/// Filters audit lines by the node that wrote the change. A change has a line on every node that received it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Authors {
+    /// Whoever it was.
+    #[default]
+    All,
+    /// Changes that this node wrote, and also its log-ins and refusals.
+    This,
+    /// Changes that other nodes wrote, except the nodes with these ids.
+    Others(Vec<String>),
+}
+
+/// An open store. It never blocks its caller.
+pub trait Store: Send {
+    /// Queues a batch; batches become durable in this order, several in one transaction.
+    fn commit(&self, id: WriteId, batch: Vec<Row>);
+    /// Writes a row that belongs to no batch, some time soon. Nobody waits for it, and it may be lost.
+    fn note(&self, row: Row);
+    /// Resolves once readers find every row that was noted before.
+    fn noted(&self) -> Pending<()> {
+        Box::pin(std::future::ready(()))
+    }
+    /// Starts a background integrity check of the data on disk.
+    fn scrub(&self, auditor: Auditor);
+    /// Finishes what is queued; resolves once it is durable and the files are closed.
+    fn close(self: Box<Self>) -> Pending<()>;
+}
+
+/// A report from an open store to the driver.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Report {
+    /// Every batch up to this one is durable.
+    Written(WriteId),
+    /// A disk write failed, and no later batch becomes durable. Reported once.
+    Failed(String),
+    /// A scrub ended.
+    Scrubbed {
+        /// Whether the file is sound.
+        sound: bool,
+    },
+}
+
+/// Both clocks of the world.
+pub trait Clock: Send + Sync {
+    /// One reading of both.
+    fn now(&self) -> Now;
+    /// A monotonic reading in microseconds, to measure durations.
+    fn micros(&self) -> u64;
+}
+
+/// Where the replica's seed comes from.
+pub trait Entropy: Send + Sync {
+    /// A fresh seed for one boot.
+    fn seed(&self) -> [u8; 32];
+}
+
+/// Does slow work off the replica's task.
+pub trait BlockingPool: Send + Sync {
+    /// Runs a job; `None` if too many are waiting, and this one was not begun.
+    fn work(&self, work: Work) -> Pending<Option<Worked>>;
+
+    /// Starts a job that may block, such as a database query, without waiting for its end.
+    fn run(&self, job: Box<dyn FnOnce() + Send>) {
+        tokio::task::spawn_blocking(job);
+    }
+}
+
+impl dyn BlockingPool {
+    /// Runs a job that may block, and returns its result; `None` if it panicked.
+    pub(crate) async fn compute<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        let (sender, result) = tokio::sync::oneshot::channel();
+        self.run(Box::new(move || drop(sender.send(job()))));
+        result.await.ok()
+    }
+}
+
+pub trait Directory: Send + Sync {
+    /// Asks the directory about a person; `None` if too many questions are waiting, and this one was not asked.
+    fn attest(&self, inquiry: Inquiry) -> Pending<Option<Attested>>;
+
+    /// Host names of the nodes that the directory admits, in lower case, or an error message.
+    fn hosts(&self) -> Pending<Result<BTreeSet<String>, String>>;
+}
+
+/// The mail server through which this node sends email.
+pub trait Mail: Send + Sync {
+    fn is_there(&self) -> bool;
+
+    /// Sends a mail in one attempt. Returns the last reply of the server.
+    fn send(&self, message: Arc<Message>) -> Pending<Result<String, Unsent>>;
+
+    /// Switches to another mail server, or to none, for later mails.
+    fn change(&self, _server: Option<Arc<dyn Relay>>) {}
+}
+
+/// One mail server, with everything needed to connect to it.
+pub trait Relay: Send + Sync {
+    /// Sends a mail in one attempt. Returns the last reply of the server.
+    fn send(self: Arc<Self>, message: Arc<Message>) -> Pending<Result<String, Unsent>>;
+}
+
+/// Why a mail could not be sent.
+#[derive(Debug, thiserror::Error)]
+#[error("{problem}")]
+pub struct Unsent {
+    /// Whether the server would refuse the mail again.
+    pub is_final: bool,
+    /// The error message, including any reply from the mail server.
+    pub problem: String,
+}
+
+/// Tickets of Kerberos, by which hosts prove who they are.
+pub trait Kerberos: Send + Sync {
+    /// Requests a Kerberos ticket that authenticates host `from` to the node on host `to`. The ticket is bound to this
+    /// message.
+    fn ask(&self, from: String, to: String, message: Vec<u8>) -> Pending<Result<Ticket, String>>;
+
+    /// Verifies a ticket that must be bound to this message.
+    fn accept(&self, ticket: Vec<u8>, message: Vec<u8>) -> Pending<Result<Accepted, String>>;
+}
+
+/// Tokens of Kubernetes, by which pods prove who they are.
+pub trait Pods: Send + Sync {
+    /// Returns the name of the pod that owns this token, if the pod may be a node. Otherwise returns an error message.
+    fn whose(&self, token: Zeroizing<String>) -> Pending<Result<String, String>>;
+}
+
+/// A Kerberos ticket for one node, bound to one message.
+pub struct Ticket {
+    pub token: Vec<u8>,
+    /// Judges what came back.
+    pub check: Box<dyn FnOnce(TicketReply<'_>) -> Result<(), String> + Send>,
+}
+
+/// A node's reply to the host that presented a Kerberos ticket.
+#[derive(Clone, Copy)]
+pub struct TicketReply<'a> {
+    /// Proves that the node has the keys of its host.
+    pub answer: &'a [u8],
+    /// What the node says.
+    pub text: &'a [u8],
+    /// The signature of the node over the text.
+    pub signature: &'a [u8],
+}
+
+/// A ticket that is good.
+pub struct Accepted {
+    /// The Kerberos principal of the ticket's owner, such as `HTTP/n3.example.org@EXAMPLE.ORG`.
+    pub principal: String,
+    /// The answer for the ticket's owner, which proves the identity of this node.
+    pub answer: Vec<u8>,
+    /// Signs a text, so that the owner of the ticket can verify that this node sent it.
+    pub sign: SignOnce,
+}
+
+/// Makes one signature.
+pub type SignOnce = Box<dyn FnOnce(&[u8]) -> Result<Vec<u8>, String> + Send>;
+
+/// Observes what a node publishes and reports, in order. It changes nothing.
+pub trait Observer: Send + Sync {
+    /// An incarnation of the replica begins, with this view of the state recovered from disk.
+    fn booted(&self, view: &Arc<View>);
+    /// The replica published a view, and readers see it.
+    fn published(&self, view: &Arc<View>);
+    /// The replica noted something.
+    fn noted(&self, fact: &Fact);
+}
+
+/// Nobody watches.
+pub struct Unwatched;
+
+impl Observer for Unwatched {
+    fn booted(&self, _view: &Arc<View>) {}
+    fn published(&self, _view: &Arc<View>) {}
+    fn noted(&self, _fact: &Fact) {}
+}

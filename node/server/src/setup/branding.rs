@@ -1,0 +1,115 @@
+//! The operator's branding of the pages for people: a name, a logo, a colour and further languages. All of it is checked when the node starts.
+
+use std::io::{Error, ErrorKind, Read};
+use std::path::{Path, PathBuf};
+
+use hyper::body::Bytes;
+
+use crate::config::{Accent, Settings};
+use crate::i18n::{Languages, TextsError};
+use crate::setup::own_command::Deployment;
+
+/// The longest logo, in bytes.
+pub const MAX_LOGO_BYTES: u64 = 64 << 10;
+
+/// The branding of the pages. By default they look like Symbolon.
+#[derive(Clone, Debug, Default)]
+pub struct Branding {
+    /// The display name of this server. If it is empty, pages show the host of the issuer.
+    pub name: String,
+    /// A picture beside the name.
+    pub logo: Option<Logo>,
+    /// The colour of the main button, of marks and of the focus.
+    pub accent: Option<Accent>,
+    /// The words of the pages.
+    pub languages: Languages,
+    /// An address or a short text that tells people where to get help with signing in. If it is empty, pages offer no
+    /// help.
+    pub help: String,
+    /// How this node is deployed, so that admin pages can show commands that work on its machine.
+    pub home: Deployment,
+}
+
+/// A logo, in an image format that every browser supports.
+#[derive(Clone, Debug)]
+pub struct Logo {
+    /// The media type of the logo, detected from its content.
+    pub content_type: &'static str,
+    pub bytes: Bytes,
+}
+
+/// The reason why a file of the branding cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum BrandingError {
+    #[error("pages.logo: {path}: {source}", path = path.display())]
+    Logo { path: PathBuf, source: Error },
+    #[error(transparent)]
+    Texts(#[from] TextsError),
+}
+
+impl Branding {
+    /// Reads the branding of the pages: the logo, and the texts in all languages.
+    pub fn read(settings: &Settings) -> Result<Branding, BrandingError> {
+        let read =
+            |path: &PathBuf| Logo::read(path).map_err(|source| BrandingError::Logo { path: path.clone(), source });
+        let logo = settings.pages_logo.as_ref().map(read).transpose()?;
+        let languages = Languages::read(&settings.pages_texts)?;
+        let (name, help) = (settings.pages_name.clone(), settings.pages_help.clone());
+        Ok(Branding {
+            name,
+            logo,
+            accent: settings.pages_accent,
+            languages,
+            help,
+            home: Deployment::of(&settings.file),
+        })
+    }
+}
+
+impl Logo {
+    /// Reads the file of a logo.
+    ///
+    /// # Errors
+    /// The file cannot be read, is too long, or is of no type that browsers show.
+    pub fn read(path: &Path) -> Result<Logo, Error> {
+        let wrong = |why: String| Error::new(ErrorKind::InvalidData, why);
+        let mut bytes = Vec::new();
+        std::fs::File::open(path)?.take(MAX_LOGO_BYTES + 1).read_to_end(&mut bytes)?;
+        if bytes.len() as u64 > MAX_LOGO_BYTES {
+            return Err(wrong(format!("is larger than {} KiB", MAX_LOGO_BYTES >> 10)));
+        }
+        let content_type =
+            picture(&bytes).ok_or_else(|| wrong("is not a PNG, JPEG, WebP or SVG image".to_owned()))?;
+        Ok(Logo { content_type, bytes: bytes.into() })
+    }
+}
+
+/// Detects the media type of an image from its first bytes. The file name is ignored.
+fn picture(bytes: &[u8]) -> Option<&'static str> {
+    let is_webp = bytes.starts_with(b"RIFF") && bytes.get(8..12) == Some(b"WEBP");
+    match bytes {
+        [0x89, b'P', b'N', b'G', b'\r', b'\n', 0x1a, b'\n', ..] => Some("image/png"),
+        [0xff, 0xd8, 0xff, ..] => Some("image/jpeg"),
+        _ if is_webp => Some("image/webp"),
+        _ => std::str::from_utf8(bytes).is_ok_and(is_svg).then_some("image/svg+xml"),
+    }
+}
+
+/// Whether the text is an SVG image: its first element, after any declarations and comments, is `svg`. The namespace is
+/// required, since browsers render nothing without it.
+fn is_svg(text: &str) -> bool {
+    if !text.contains("http://www.w3.org/2000/svg") {
+        return false;
+    }
+    let mut rest = text.trim_start_matches('\u{feff}').trim_start();
+    loop {
+        let end = match rest {
+            _ if rest.starts_with("<!--") => "-->",
+            _ if rest.starts_with("<?") => "?>",
+            _ if rest.starts_with("<!DOCTYPE") => ">",
+            _ => break rest.strip_prefix("<svg").is_some_and(|rest| rest.starts_with([' ', '\t', '\r', '\n', '>'])),
+        };
+        let Some((_, after)) = rest.split_once(end) else { return false };
+        rest = after.trim_start();
+    }
+}

@@ -1,0 +1,6 @@
+//! What a node needs before it serves: the setup page, the files of a new node, and branding.
+
+pub mod branding;
+pub mod first_start;
+pub mod new_node;
+pub mod own_command;

@@ -1,0 +1,5 @@
+//! Durable data: the SQLite store, backups and recordings.
+
+pub mod backup;
+pub mod recording;
+pub mod store;

@@ -1,0 +1,172 @@
+//! Database backups: a copy is taken while the node runs, and is restored while the node is stopped.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use rusqlite::{Connection, OpenFlags, OptionalExtension};
+use symbolon_core::crdt::NodeId;
+use symbolon_core::replica::{Auditor, Row, Table};
+use symbolon_core::state::Unconfirmed;
+use symbolon_core::time::Wall;
+use symbolon_core::wire::row;
+
+use super::former::{fold, is_former, keep, remove};
+use super::sqlite::{classify, connect, create_private, each_row, lock};
+use super::writer::put;
+use crate::runtime::ports::StoreError;
+
+/// The suffix of a former database after a backup took its place.
+const KEPT: &str = "before-restore";
+
+/// Copies a snapshot of the database into a new file, and verifies the copy. A node may write meanwhile. Returns the
+/// number of peers in the copy.
+///
+/// # Errors
+/// One of the two files cannot be read or written, or no node could boot from the copy.
+pub fn copy(database: &Path, to: &Path, auditor: &Auditor) -> Result<usize, StoreError> {
+    let sqlite = |source| classify(database, source);
+    let connection = connect(database)?;
+    if is_former(&connection).map_err(sqlite)? {
+        return Err(strange(
+            database,
+            "the database was written by an earlier version: start the node once to migrate it, then back it up",
+        ));
+    }
+    let name = to.to_str().ok_or_else(|| strange(to, "the path is not valid UTF-8"))?;
+    remove(to).map_err(|source| StoreError::Io { path: to.to_owned(), source })?;
+    create_private(to)?;
+    // An error here is about the new file, unless the database cannot be read.
+    connection.execute("VACUUM INTO ?1", [name]).map_err(|source| classify(to, source))?;
+    check(to, auditor)
+}
+
+/// Reads a database copy as a booting node would. Returns the number of peers in the copy.
+///
+/// # Errors
+/// The copy cannot be read, or does not match its own digest.
+pub fn check(path: &Path, auditor: &Auditor) -> Result<usize, StoreError> {
+    let sqlite = |source| classify(path, source);
+    let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(sqlite)?;
+    let verdict: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(sqlite)?;
+    let (mut audit, mut outcome, mut peers) = (auditor.clone().begin(), Ok(()), 0);
+    each_row(&connection, |row| {
+        peers += usize::from(row.table == Table::Pinned && !row::is_statement_key(&row.key));
+        if outcome.is_ok() {
+            outcome = audit.take(row);
+        }
+    })
+    .map_err(sqlite)?;
+    outcome.map_err(|problem| strange(path, &problem.to_string()))?;
+    match verdict == "ok" && audit.is_sound() {
+        true => Ok(peers),
+        false => Err(strange(path, "the data does not match its stored digest")),
+    }
+}
+
+/// Returns true if a copy of this node's database is marked as lost, damaged or restored.
+///
+/// # Errors
+/// The copy cannot be read.
+pub fn is_unconfirmed(path: &Path, node: NodeId) -> Result<bool, StoreError> {
+    let sqlite = |source| classify(path, source);
+    let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(sqlite)?;
+    // A restored database gets its mark only at the next boot.
+    let metas = values(&connection, Table::Meta).map_err(sqlite)?;
+    let is_restored = metas.iter().any(|value| row::read_meta(value).is_ok_and(|meta| meta.put_back.is_some()));
+    let records = values(&connection, Table::Records).map_err(sqlite)?;
+    let own = records.iter().filter_map(|value| row::read_record(value).ok()).find(|record| record.node == node);
+    Ok(is_restored || own.and_then(|record| record.unconfirmed).is_some_and(Unconfirmed::blocks_serving))
+}
+
+fn values(connection: &Connection, table: Table) -> rusqlite::Result<Vec<Vec<u8>>> {
+    let mut statement = connection.prepare(&format!("SELECT value FROM {}", table.name()))?;
+    statement.query_map([], |row| row.get(0))?.collect()
+}
+
+fn strange(path: &Path, problem: &str) -> StoreError {
+    StoreError::Io { path: path.to_owned(), source: io::Error::other(problem) }
+}
+
+/// The path of a database that no node has open. Its lock keeps nodes from opening it until this value is dropped.
+pub struct Stopped {
+    path: PathBuf,
+    _lock: File,
+}
+
+impl Stopped {
+    /// Locks the path of a database, in a directory that exists.
+    ///
+    /// # Errors
+    /// A node has the database open.
+    pub fn take(path: &Path) -> Result<Stopped, StoreError> {
+        Ok(Stopped { path: path.to_owned(), _lock: lock(path)? })
+    }
+
+    /// The node that last wrote to the database; `None` if the database is missing or unreadable.
+    pub fn owner(&self) -> Option<NodeId> {
+        let connection = connect(&self.path).ok()?;
+        let values = |table: Table| values(&connection, table);
+        let meta = row::read_meta(values(Table::Meta).ok()?.first()?).ok()?;
+        let mut records = values(Table::Records).ok()?.into_iter().filter_map(|value| row::read_record(&value).ok());
+        records.find(|record| record.incarnation == meta.incarnation).map(|record| record.node)
+    }
+
+    /// Replaces the database by a copy that was made at this time. The swap is atomic, so the path never holds a
+    /// partial database. Returns the new name of the former database.
+    ///
+    /// # Errors
+    /// An error of the file system, or the copy is no database of a node.
+    pub fn put_back(&self, copy: &Path, made: Wall) -> Result<Option<PathBuf>, StoreError> {
+        mark(copy, made)?;
+        let io = |source| StoreError::Io { path: self.path.clone(), source };
+        let kept = match fs::canonicalize(&self.path) {
+            Ok(path) => Some(self.clear(&path).map_err(io)?),
+            Err(e) if e.kind() == io::ErrorKind::NotFound => None,
+            Err(e) => return Err(io(e)),
+        };
+        let path = fs::canonicalize(&self.path).unwrap_or_else(|_| self.path.clone());
+        if kept.is_none() {
+            // SQLite would mistake a leftover write-ahead log for that of the new database.
+            remove(&path).map_err(io)?;
+        }
+        fs::rename(copy, &path).map_err(io)?;
+        let directory = path.parent().unwrap_or(Path::new("/"));
+        File::open(directory).and_then(|directory| directory.sync_all()).map_err(io)?;
+        Ok(kept)
+    }
+
+    /// Keeps the former database under a second name, including the content of its write-ahead log.
+    fn clear(&self, path: &Path) -> io::Result<PathBuf> {
+        let is_folded = connect(path).is_ok_and(|connection| fold(&connection).is_ok());
+        let kept = keep(path, KEPT)?;
+        for end in ["-wal", "-shm"].into_iter().filter(|_| !is_folded) {
+            let with_end = |path: &Path| {
+                PathBuf::from([path.as_os_str(), end.as_ref()].into_iter().collect::<std::ffi::OsString>())
+            };
+            match fs::rename(with_end(path), with_end(&kept)) {
+                Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
+                _ => {}
+            }
+        }
+        Ok(kept)
+    }
+}
+
+/// Stores the backup time in the database copy, so that the next boot can determine the copy's age.
+fn mark(copy: &Path, made: Wall) -> Result<(), StoreError> {
+    let sqlite = |source| classify(copy, source);
+    let connection = Connection::open_with_flags(copy, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(sqlite)?;
+    let table = Table::Meta;
+    let query = format!("SELECT value FROM {} WHERE key = ?1", table.name());
+    let value = connection.query_row(&query, [row::META_KEY], |row| row.get(0)).optional().map_err(sqlite)?;
+    // If the meta row is missing, no node has written to this database yet.
+    if value.is_some() {
+        let marked = Row { table, key: row::META_KEY.to_vec(), value }.put_back(made);
+        let Row { key, value, .. } = marked.map_err(|problem| strange(copy, &problem.to_string()))?;
+        connection.execute(put(table), (key, value)).map_err(sqlite)?;
+    }
+    drop(connection);
+    let synced = File::open(copy).and_then(|file| file.sync_all());
+    synced.map_err(|source| StoreError::Io { path: copy.to_owned(), source })
+}

@@ -1,0 +1,226 @@
+//! Opens the database. It ensures that only one process uses it, that other users cannot access the file, and that
+//! the schema version is supported. It does not check the content.
+
+use std::fs::{self, File, OpenOptions, TryLockError};
+use std::io::ErrorKind;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+
+use rusqlite::{Connection, ErrorCode, OpenFlags};
+use symbolon_core::replica::{Content, Recovered, Row, Table};
+use tokio::sync::mpsc;
+
+use super::trail_index::TrailIndex;
+use super::writer::StoreWriter;
+use super::{former, imports, pins, trail};
+use crate::runtime::ports::{Clock, DiskSpace, Past, Report, Storage, Store, StoreError};
+
+/// The version of the tables, stored in `user_version`.
+const SCHEMA_VERSION: u32 = 1;
+/// The page cache of each connection, in KiB.
+const CACHE_KIB: i32 = 1024;
+
+/// Follows the name of a damaged database that was moved aside, and precedes the time.
+const UNSOUND: &str = ".unsound-";
+
+/// An SQLite database file.
+pub struct SqliteStorage {
+    path: PathBuf,
+    peers: PathBuf,
+    clock: Arc<dyn Clock>,
+    trail_index: Mutex<TrailIndex>,
+}
+
+impl SqliteStorage {
+    /// A database at `path`, created when it is first opened. The file `peers` keeps a copy of the pinned peers, in
+    /// case the database is lost. The import record is stored beside that file.
+    pub fn new(path: PathBuf, peers: PathBuf, clock: Arc<dyn Clock>) -> SqliteStorage {
+        SqliteStorage { path, peers, clock, trail_index: Mutex::default() }
+    }
+
+    /// Returns true if a damaged database was moved aside in this directory.
+    fn has_damaged_copy(&self) -> bool {
+        let Some((directory, name)) = self.path.parent().zip(self.path.file_name()) else { return false };
+        let prefix = format!("{}{UNSOUND}", name.to_string_lossy());
+        let mut files = fs::read_dir(directory).into_iter().flatten().flatten();
+        files.any(|file| file.file_name().to_string_lossy().starts_with(&prefix))
+    }
+
+    fn trail_index(&self) -> MutexGuard<'_, TrailIndex> {
+        self.trail_index.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Storage for SqliteStorage {
+    fn open(&self, reports: mpsc::UnboundedSender<Report>) -> Result<(Box<dyn Store>, Recovered), StoreError> {
+        let lock = lock(&self.path)?;
+        let import_record = imports::read(&imports::beside(&self.peers))?;
+        create_private(&self.path)?;
+        let mut connection = connect(&self.path)?;
+        if former::is_former(&connection).map_err(|source| classify(&self.path, source))? {
+            former::bring_up(&self.path, &self.peers, connection)?;
+            connection = connect(&self.path)?;
+        }
+        prepare(&self.path, &connection)?;
+        // The file may be another one than before.
+        *self.trail_index() = TrailIndex::default();
+        pins::restore(&self.peers, &connection).map_err(|source| match source.downcast::<rusqlite::Error>() {
+            Ok(source) => classify(&self.path, source),
+            Err(source) => StoreError::Io { path: self.peers.clone(), source },
+        })?;
+        let (connection, mut recovered) = load(connection).map_err(|source| classify(&self.path, source))?;
+        import_record.into_iter().for_each(|row| recovered.take(Content::of(row)));
+        if self.has_damaged_copy() {
+            recovered.note_damaged_copy();
+        }
+        let writer = StoreWriter::start(connection, self.path.clone(), self.peers.clone(), lock, reports)
+            .map_err(|source| StoreError::Io { path: self.path.clone(), source })?;
+        Ok((Box::new(writer), recovered))
+    }
+
+    fn set_aside(&self) -> Result<String, StoreError> {
+        let _lock = lock(&self.path)?;
+        let seconds = self.clock.now().wall.seconds();
+        let aside = |suffix: &str| -> PathBuf {
+            let mut name = self.path.clone().into_os_string();
+            name.push(format!("{UNSOUND}{seconds}{suffix}"));
+            name.into()
+        };
+        for suffix in ["-wal", "-shm", ""] {
+            let mut from = self.path.clone().into_os_string();
+            from.push(suffix);
+            let from = PathBuf::from(from);
+            match fs::rename(&from, aside(suffix)) {
+                Ok(()) => {}
+                Err(e) if e.kind() == ErrorKind::NotFound => {}
+                Err(source) => return Err(StoreError::Io { path: from, source }),
+            }
+        }
+        Ok(aside("").display().to_string())
+    }
+
+    fn past(&self, past: &Past) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError> {
+        let mut index = self.trail_index();
+        let connection = connect(&self.path)?;
+        trail::read(&connection, &mut index, past).map_err(|source| classify(&self.path, source))
+    }
+
+    fn room(&self) -> Option<DiskSpace> {
+        let files = ["", "-wal", "-shm"].map(|suffix| {
+            let mut name = self.path.clone().into_os_string();
+            name.push(suffix);
+            fs::metadata(name).map_or(0, |file| file.len())
+        });
+        let disk = rustix::fs::statvfs(self.path.parent()?).ok()?;
+        Some(DiskSpace { used_bytes: files.iter().sum(), free_bytes: disk.f_bavail.saturating_mul(disk.f_frsize) })
+    }
+}
+
+/// Locks the database for this process. The lock is on a separate file, so that a program that only reads the
+/// database cannot take it by accident.
+pub(super) fn lock(path: &Path) -> Result<File, StoreError> {
+    let beside = path.with_extension("lock");
+    let io = |source| StoreError::Io { path: beside.clone(), source };
+    let file = OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(&beside).map_err(io)?;
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => Err(StoreError::Locked(path.to_owned())),
+        Err(TryLockError::Error(source)) => Err(io(source)),
+    }
+}
+
+pub(super) fn create_private(path: &Path) -> Result<(), StoreError> {
+    let io = |source: std::io::Error| match source.kind() {
+        ErrorKind::PermissionDenied if path.exists() => StoreError::ReadOnly(path.to_owned()),
+        _ => StoreError::Io { path: path.to_owned(), source },
+    };
+    let file = OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(path).map_err(io)?;
+    let mode = file.metadata().map_err(io)?.permissions().mode() & 0o777;
+    match mode & 0o077 {
+        0 => Ok(()),
+        _ => Err(StoreError::Mode { path: path.to_owned(), mode }),
+    }
+}
+
+/// Opens a new connection to an existing database.
+pub(super) fn connect(path: &Path) -> Result<Connection, StoreError> {
+    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+    let connection = Connection::open_with_flags(path, flags).map_err(|source| classify(path, source))?;
+    let configure = || -> rusqlite::Result<()> {
+        connection.pragma_update(None, "journal_mode", "WAL")?;
+        connection.pragma_update(None, "synchronous", "FULL")?;
+        connection.pragma_update(None, "cache_size", -CACHE_KIB)?;
+        connection.pragma_update(None, "temp_store", "MEMORY")
+    };
+    configure().map_err(|source| classify(path, source))?;
+    Ok(connection)
+}
+
+pub(super) fn prepare(path: &Path, connection: &Connection) -> Result<(), StoreError> {
+    let sqlite = |source| classify(path, source);
+    let found: u32 = connection.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(sqlite)?;
+    if found > SCHEMA_VERSION {
+        return Err(StoreError::Newer { path: path.to_owned(), found, known: SCHEMA_VERSION });
+    }
+    if found < SCHEMA_VERSION {
+        let mut script = String::from("BEGIN;");
+        for table in Table::ALL {
+            let name = table.name();
+            script +=
+                &format!("CREATE TABLE {name} (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID, STRICT;");
+        }
+        script += &format!("PRAGMA user_version = {SCHEMA_VERSION}; COMMIT;");
+        connection.execute_batch(&script).map_err(sqlite)?;
+    }
+    connection.execute_batch(trail::TABLE).map_err(sqlite)
+}
+
+/// Rows in each batch that the reading thread hands over.
+const ROWS_AT_ONCE: usize = 512;
+/// Batches that may wait between the two threads.
+const MAX_WAITING: usize = 8;
+
+/// Loads everything that the database holds. One thread reads the rows, and this one puts them together.
+fn load(connection: Connection) -> rusqlite::Result<(Connection, Recovered)> {
+    let (sender, batches) = std::sync::mpsc::sync_channel::<Vec<Content>>(MAX_WAITING);
+    thread::scope(|scope| {
+        let reading = scope.spawn(move || {
+            let mut batch = Vec::with_capacity(ROWS_AT_ONCE);
+            let outcome = each_row(&connection, |row| {
+                batch.push(Content::of(row));
+                if batch.len() == ROWS_AT_ONCE {
+                    sender.send(std::mem::replace(&mut batch, Vec::with_capacity(ROWS_AT_ONCE))).ok();
+                }
+            });
+            sender.send(batch).ok();
+            outcome.map(|()| connection)
+        });
+        let recovered = batches.into_iter().flatten().collect();
+        let connection = reading.join().expect("reading a row does not panic")?;
+        Ok((connection, recovered))
+    })
+}
+
+/// Passes every row that a replica needs for booting to `take`.
+pub(super) fn each_row(connection: &Connection, mut take: impl FnMut(Row)) -> rusqlite::Result<()> {
+    for table in Table::ALL {
+        let mut statement = connection.prepare(&format!("SELECT key, value FROM {}", table.name()))?;
+        let mut rows = statement.query([])?;
+        while let Some(row) = rows.next()? {
+            take(Row { table, key: row.get(0)?, value: Some(row.get(1)?) });
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn classify(path: &Path, source: rusqlite::Error) -> StoreError {
+    match source.sqlite_error_code() {
+        Some(ErrorCode::NotADatabase | ErrorCode::DatabaseCorrupt) => {
+            StoreError::Damaged { path: path.to_owned(), source }
+        }
+        Some(ErrorCode::ReadOnly) => StoreError::ReadOnly(path.to_owned()),
+        _ => StoreError::Sqlite { path: path.to_owned(), source },
+    }
+}

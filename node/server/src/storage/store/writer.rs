@@ -1,0 +1,226 @@
+//! The thread that writes to the database. All waiting writes share one transaction, and so one sync. After an error
+//! it writes nothing more.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread;
+
+use rusqlite::Connection;
+use symbolon_core::replica::{Auditor, Row, Table, WriteId};
+use tokio::sync::{mpsc, oneshot};
+
+use super::sqlite::{classify, connect, each_row};
+use super::{imports, pins, trail};
+use crate::runtime::ports::{Pending, Report, Store, StoreError};
+
+/// A transaction with this many rows takes no further batches.
+const MAX_GROUP_ROWS: usize = 4096;
+/// Stack size of the threads that write and check the database, in bytes.
+const STACK_BYTES: usize = 512 << 10;
+
+/// The queue of the writing thread. It has no limit of its own: the driver takes no input while too many writes are
+/// open.
+pub(super) struct StoreWriter {
+    orders: Sender<Order>,
+    path: PathBuf,
+    reports: mpsc::UnboundedSender<Report>,
+}
+
+enum Order {
+    Commit(WriteId, Vec<Row>),
+    Note(Row),
+    /// Sends a message when all earlier orders are written.
+    Tell(oneshot::Sender<()>),
+    Close(oneshot::Sender<()>),
+}
+
+impl StoreWriter {
+    pub(super) fn start(
+        connection: Connection,
+        path: PathBuf,
+        peers: PathBuf,
+        lock: File,
+        reports: mpsc::UnboundedSender<Report>,
+    ) -> std::io::Result<StoreWriter> {
+        let (orders, queue) = channel();
+        let to = reports.clone();
+        thread::Builder::new().name("store".into()).stack_size(STACK_BYTES).spawn(move || {
+            let closing = write(&connection, &peers, &queue, &to);
+            drop(connection);
+            drop(lock);
+            if let Some(closed) = closing {
+                closed.send(()).ok();
+            }
+        })?;
+        Ok(StoreWriter { orders, path, reports })
+    }
+}
+
+impl Store for StoreWriter {
+    fn commit(&self, id: WriteId, batch: Vec<Row>) {
+        // This fails only if the thread has ended, and then the error was already reported.
+        self.orders.send(Order::Commit(id, batch)).ok();
+    }
+
+    fn note(&self, row: Row) {
+        self.orders.send(Order::Note(row)).ok();
+    }
+
+    fn noted(&self) -> Pending<()> {
+        let (written, wait) = oneshot::channel();
+        self.orders.send(Order::Tell(written)).ok();
+        Box::pin(async move { wait.await.unwrap_or_default() })
+    }
+
+    fn scrub(&self, auditor: Auditor) {
+        let (path, reports) = (self.path.clone(), self.reports.clone());
+        let check = move || match check(&path, &auditor) {
+            Ok(sound) => reports.send(Report::Scrubbed { sound }).unwrap_or_default(),
+            Err(problem) => tracing::warn!(%problem, "cannot check the database's integrity"),
+        };
+        if let Err(problem) = thread::Builder::new().name("scrub".into()).stack_size(STACK_BYTES).spawn(check) {
+            tracing::warn!(%problem, "cannot check the database's integrity");
+        }
+    }
+
+    fn close(self: Box<Self>) -> Pending<()> {
+        let (closed, wait) = oneshot::channel();
+        self.orders.send(Order::Close(closed)).ok();
+        Box::pin(async move { wait.await.unwrap_or_default() })
+    }
+}
+
+/// Returns true if the database is intact and its data matches the stored digest.
+fn check(path: &Path, auditor: &Auditor) -> Result<bool, StoreError> {
+    match read_through(path, auditor) {
+        Err(StoreError::Damaged { .. }) => Ok(false),
+        outcome => outcome,
+    }
+}
+
+fn read_through(path: &Path, auditor: &Auditor) -> Result<bool, StoreError> {
+    let sqlite = |source| classify(path, source);
+    let connection = connect(path)?;
+    let verdict: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(sqlite)?;
+    // A single transaction, so that all rows belong to the same state.
+    let moment = connection.unchecked_transaction().map_err(sqlite)?;
+    let (mut audit, mut is_readable) = (auditor.clone().begin(), true);
+    each_row(&moment, |row| is_readable = is_readable && audit.take(row).is_ok()).map_err(sqlite)?;
+    Ok(verdict == "ok" && is_readable && audit.is_sound())
+}
+
+/// Writes groups of batches until the store is closed or the queue has no sender left.
+fn write(
+    connection: &Connection,
+    peers: &Path,
+    queue: &Receiver<Order>,
+    reports: &mpsc::UnboundedSender<Report>,
+) -> Option<oneshot::Sender<()>> {
+    let mut failed = false;
+    while let Ok(first) = queue.recv() {
+        let (mut group, mut notes, mut waiting) = (Vec::new(), Vec::new(), Vec::new());
+        let mut rows = 0;
+        let mut next = Some(first);
+        let mut closing = None;
+        while let Some(order) = next.take() {
+            match order {
+                Order::Commit(id, batch) => {
+                    rows += batch.len();
+                    group.push((id, batch));
+                }
+                Order::Note(row) => {
+                    rows += 1;
+                    notes.push(row);
+                }
+                Order::Tell(written) => waiting.push(written),
+                Order::Close(closed) => {
+                    closing = Some(closed);
+                    break;
+                }
+            }
+            next = if rows < MAX_GROUP_ROWS { queue.try_recv().ok() } else { None };
+        }
+        let last = group.last().map(|(last, _)| *last);
+        if !failed && (last.is_some() || !notes.is_empty()) {
+            match (commit(connection, peers, &group, &notes), last) {
+                (Ok(()), Some(last)) => reports.send(Report::Written(last)).unwrap_or_default(),
+                (Err(problem), Some(_)) => {
+                    failed = true;
+                    reports.send(Report::Failed(problem.to_string())).ok();
+                }
+                (Ok(()), None) => {}
+                (Err(problem), None) => tracing::warn!(%problem, "cannot write to the audit log; entries were lost"),
+            }
+        }
+        for written in waiting {
+            written.send(()).ok();
+        }
+        if closing.is_some() {
+            return closing;
+        }
+    }
+    None
+}
+
+fn commit(
+    connection: &Connection,
+    peers: &Path,
+    group: &[(WriteId, Vec<Row>)],
+    notes: &[Row],
+) -> rusqlite::Result<()> {
+    let transaction = connection.unchecked_transaction()?;
+    let mut import_record = None;
+    for Row { table, key, value } in group.iter().flat_map(|(_, batch)| batch).chain(notes) {
+        if *table == Table::Audit {
+            trail::add(&transaction, key, value.as_deref().unwrap_or_default())?;
+            continue;
+        }
+        if *table == Table::Imports {
+            import_record = value.as_deref();
+            continue;
+        }
+        match value {
+            Some(value) => transaction.prepare_cached(put(*table))?.execute((key, value))?,
+            None => transaction.prepare_cached(delete(*table))?.execute([key])?,
+        };
+    }
+    transaction.commit()?;
+    // The record follows the transaction: after a crash between the two, the next start derives it from the database.
+    if let Some(record) = import_record {
+        imports::write(&imports::beside(peers), record);
+    }
+    let pinned = group.iter().flat_map(|(_, batch)| batch).any(|row| row.table == Table::Pinned);
+    if pinned && let Err(problem) = pins::keep(peers, connection) {
+        tracing::warn!(%problem, path = %peers.display(), "cannot write the pinned peers file");
+    }
+    Ok(())
+}
+
+pub(super) fn put(table: Table) -> &'static str {
+    match table {
+        Table::Cells => "INSERT OR REPLACE INTO cells (key, value) VALUES (?1, ?2)",
+        Table::Marks => "INSERT OR REPLACE INTO marks (key, value) VALUES (?1, ?2)",
+        Table::Records => "INSERT OR REPLACE INTO records (key, value) VALUES (?1, ?2)",
+        Table::Expiring => "INSERT OR REPLACE INTO expiring (key, value) VALUES (?1, ?2)",
+        Table::Pinned => "INSERT OR REPLACE INTO pinned (key, value) VALUES (?1, ?2)",
+        Table::Secrets => "INSERT OR REPLACE INTO secrets (key, value) VALUES (?1, ?2)",
+        Table::Meta => "INSERT OR REPLACE INTO meta (key, value) VALUES (?1, ?2)",
+        Table::Audit => unreachable!("lines of the audit trail are added by `trail`"),
+        Table::Imports => unreachable!("the import record is a file"),
+    }
+}
+
+fn delete(table: Table) -> &'static str {
+    match table {
+        Table::Cells => "DELETE FROM cells WHERE key = ?1",
+        Table::Marks => "DELETE FROM marks WHERE key = ?1",
+        Table::Records => "DELETE FROM records WHERE key = ?1",
+        Table::Expiring => "DELETE FROM expiring WHERE key = ?1",
+        Table::Pinned => "DELETE FROM pinned WHERE key = ?1",
+        Table::Secrets => "DELETE FROM secrets WHERE key = ?1",
+        Table::Meta => "DELETE FROM meta WHERE key = ?1",
+        Table::Audit => unreachable!("lines of the audit trail are removed by `trail`"),
+        Table::Imports => unreachable!("the import record is a file"),
+    }
+}
