@@ -24,6 +24,9 @@ TARGET = $(or $(CARGO_TARGET_DIR),target)
 BINARIES = --workspace --bins --test closed_pipe
 MUTANTS = --workspace --features symbolon-core/mutants,symbolon-sim/mutants
 
+# The suites of `make e2e`. Each is a script in node/e2e.
+SUITES = alerts apps browser clients helm ldap lifecycle openapi packages proxies upgrade
+
 SIM = $(CARGO) run --locked --quiet --release --bin symbolon-sim --
 flag = $(if $(2),--$(1) $(2))
 # What `make sim SEEDS=…` passes on.
@@ -31,7 +34,7 @@ FLEET = $(call flag,world,$(WORLD)) $(call flag,jobs,$(JOBS)) $(call flag,shard,
 
 .PHONY: help
 help: ## list the targets
-	@sed -nE 's/^([a-z]+):[^#]*## (.*)/  make \1|\2/p' $(MAKEFILE_LIST) | while IFS='|' read -r verb what; do printf '%-14s %s\n' "$$verb" "$$what"; done
+	@sed -nE 's/^([a-z0-9]+):[^#]*## (.*)/  make \1|\2/p' $(MAKEFILE_LIST) | while IFS='|' read -r verb what; do printf '%-14s %s\n' "$$verb" "$$what"; done
 
 .PHONY: deps
 deps: ## install the optional test dependencies: Debian packages such as slapd, Python packages and linters
@@ -54,6 +57,12 @@ test: tools ## run every test of the default features
 	    set -x; $(CARGO) test --locked --workspace --lib --bins --tests; \
 	fi
 	$(CARGO) test --locked --workspace --doc
+
+.PHONY: e2e
+e2e: tools ## run an end-to-end suite of node/e2e: make e2e SUITE=browser [ARGS='consent passkey']; without SUITE, list the suites
+	@$(if $(and $(filter 1,$(words $(SUITE))),$(filter $(SUITES),$(SUITE))),,echo 'set SUITE to one of: $(SUITES)' >&2; exit 2)
+	$(CARGO) build --locked $(BINARIES)
+	node/e2e/$(strip $(SUITE)) $(ARGS)
 
 .PHONY: check
 check: lint ## run the lints, and the tests of the features `kerberos` and `mutants`

@@ -1,5 +1,5 @@
 # Alert rules for Prometheus: list this file in rule_files, and scrape all nodes as the job "symbolon".
-# docs/operate/alerts.md has a runbook for each alert. `.ci/alerts` injects faults and checks that the expected alerts fire.
+# docs/operate/alerts.md has a runbook for each alert. `node/e2e/alerts` injects faults and checks that the expected alerts fire.
 groups:
   - name: symbolon
     rules:

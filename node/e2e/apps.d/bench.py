@@ -23,7 +23,7 @@ from typing import Self
 from home import Home, run
 from playwright.sync_api import Page, sync_playwright
 
-RECIPES = Path(__file__).resolve().parent.parent.parent / "node/server/recipes"
+RECIPES = Path(__file__).resolve().parents[3] / "node/server/recipes"
 PASSWORD = "correct horse battery"
 NAME, EMAIL = "Eva Example", "eva@example.org"
 PATIENCE_S = 60

@@ -1,4 +1,4 @@
-// What a browser does around the module session.js of docs/integrate/native-apps.md. `.ci/clients` copies this file beside it, and
+// What a browser does around the module session.js of docs/integrate/native-apps.md. `node/e2e/clients` copies this file beside it, and
 // tells to which address the person came back.
 import { createInterface } from "node:readline";
 

@@ -1,4 +1,4 @@
-// The other server of `.ci/beside`: oidc-provider with one app, and with its data in memory. `.ci/beside` copies this file
+// The other server of `node/e2e/compare-oidc-provider`: oidc-provider with one app, and with its data in memory. `node/e2e/compare-oidc-provider` copies this file
 // beside the package, and hands over the port, the certificate and the app.
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
