@@ -10,7 +10,7 @@ use symbolon_core::ask::{Change, Context, Outcome, Question, Refusal};
 use symbolon_core::config::{Config, Without};
 use symbolon_core::login::LogIn;
 use symbolon_core::oauth::{Authorization, Authorize, Form, IssueToken, Issued, Presentation, TokenReply, challenge};
-use symbolon_core::state::{AppRule, Barred, CellId, RESTRICTIONS, Value};
+use symbolon_core::state::{AppRule, CellId, DenialReason, RESTRICTIONS, Value};
 
 use crate::common::cluster::Cluster;
 
@@ -64,7 +64,7 @@ impl World {
 
     /// The reason why eva may not use the app. Both nodes must agree on it.
     #[track_caller]
-    fn barred(&mut self) -> Option<Barred> {
+    fn barred(&mut self) -> Option<DenialReason> {
         self.cluster.run_ms(1_000);
         let mut ask = |place| {
             let question = Why { user: "eva".into(), client: self.app.clone() };
@@ -77,8 +77,8 @@ impl World {
     }
 }
 
-fn in_no_group(groups: &[&str]) -> Option<Barred> {
-    Some(Barred::InNoGroup(groups.iter().map(|group| (*group).to_owned()).collect()))
+fn in_no_group(groups: &[&str]) -> Option<DenialReason> {
+    Some(DenialReason::InNoGroup(groups.iter().map(|group| (*group).to_owned()).collect()))
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn each_of_two_rules_that_were_set_apart_has_to_let_people_in() {
     world.cluster.ask(1, join).expect("both are there");
     assert_eq!(world.barred(), None, "she is in one group of each list");
     world.set(0, json!({ "for": ["staff"], "second_factor": "required" })).expect("it says for whom");
-    assert_eq!(world.barred(), Some(Barred::NoSecondFactor));
+    assert_eq!(world.barred(), Some(DenialReason::NoSecondFactor));
 }
 
 #[test]
@@ -181,12 +181,12 @@ fn a_mutant_that_gives_a_new_group_the_members_of_a_former_one_is_caught() {
 fn a_denial_wins_over_a_pardon_of_the_other_side() {
     let mut world = World::new();
     world.deny(0, true).expect("all nodes obey");
-    assert!(matches!(world.barred(), Some(Barred::Denied { by, .. }) if by == "user ada"));
+    assert!(matches!(world.barred(), Some(DenialReason::Denied { by, .. }) if by == "user ada"));
     world.apart(|world| {
         world.deny(0, false).expect("she is there");
         world.deny(1, true).expect("all nodes obey");
     });
-    assert!(matches!(world.barred(), Some(Barred::Denied { .. })));
+    assert!(matches!(world.barred(), Some(DenialReason::Denied { .. })));
     world.deny(0, false).expect("she is there");
     assert_eq!(world.barred(), None);
 }
@@ -197,7 +197,7 @@ fn a_denial_means_the_person_and_not_the_next_one_of_that_name() {
     world.deny(0, true).expect("all nodes obey");
     world.cluster.ask(0, DeleteUser { name: "eva".into() }).expect("she is there");
     world.cluster.run_ms(1_000);
-    assert_eq!(world.barred(), Some(Barred::Unknown));
+    assert_eq!(world.barred(), Some(DenialReason::Unknown));
     world.add_eva(&[]);
     assert_eq!(world.barred(), None);
 }
@@ -247,7 +247,7 @@ fn a_rule_that_only_a_newer_build_can_read_lets_nobody_in() {
     for newer in [another_field, another_factor, vec![0xa0], vec![0xff]] {
         let mut world = World::new();
         world.cluster.ask(0, PutNewer(world.app.clone(), Value::from_bytes(&newer)));
-        assert_eq!(world.barred(), Some(Barred::Unreadable), "{newer:02x?}");
+        assert_eq!(world.barred(), Some(DenialReason::Unreadable), "{newer:02x?}");
         world.set(0, json!({ "second_factor": null })).expect_err("nobody knows what that would open");
         world.set(0, json!({ "for": ["staff"] })).expect("it says for whom");
         assert_eq!(world.barred(), None);

@@ -9,7 +9,9 @@ use symbolon_core::config::Upstream;
 use symbolon_core::login::*;
 #[cfg(feature = "mutants")]
 use symbolon_core::mutants::Mutant;
-use symbolon_core::state::{AppRule, Barred, CellId, Credential, Group, Member, Membership, Profile, Sub, status};
+use symbolon_core::state::{
+    AppRule, CellId, Credential, DenialReason, Group, Member, Membership, Profile, Sub, status,
+};
 
 #[cfg(feature = "mutants")]
 use crate::common::noticed::notices;
@@ -301,17 +303,19 @@ fn why_asks_the_directory_about_people_who_never_came() {
     assert_eq!(why(&mut play, "ada"), None, "the directory has her in a group that means this one");
     play.says = ada(&["cooks"]);
     let barred = why(&mut play, "ada").expect("she would be in no such group");
-    assert_eq!(barred, Barred::InNoGroup(["admins".to_owned()].into()));
+    assert_eq!(barred, DenialReason::InNoGroup(["admins".to_owned()].into()));
     let ended = json!({ Vouched::STAYS_OUT: Vouched::HAS_ENDED });
     let ended = Attested::Person { subject: "id of ada".into(), claims: ended.as_object().expect("it is").clone() };
-    for (says, barred) in
-        [(ended, Barred::Ended), (Attested::Nobody, Barred::Unknown), (Attested::Silent, Barred::DirectorySilent)]
-    {
+    for (says, barred) in [
+        (ended, DenialReason::Ended),
+        (Attested::Nobody, DenialReason::Unknown),
+        (Attested::Silent, DenialReason::DirectorySilent),
+    ] {
         play.says = says;
         assert_eq!(why(&mut play, "ada"), Some(barred));
     }
     assert_eq!(play.asked, ["ada"; 6]);
-    assert!(matches!(why(&mut play, "eva"), Some(Barred::InNoGroup(_))));
+    assert!(matches!(why(&mut play, "eva"), Some(DenialReason::InNoGroup(_))));
     assert_eq!(play.asked.len(), 6, "whoever is known here is judged by what is known here");
 }
 

@@ -11,7 +11,7 @@ use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::login::session::{self, MAX_COOKIE_CHARS};
 use symbolon_core::login::{OpenSession, Session, SessionFault};
 use symbolon_core::state::{
-    EntryId, EntryValue, Names, Profile, Sub, Subject, Thing, WrappingKeyId, WrappingKeyMeta, WrappingKeys, status,
+    DataKey, EntryId, EntryValue, Names, Profile, Sub, Subject, WrappingKeyId, WrappingKeyMeta, WrappingKeys, status,
 };
 use symbolon_core::time::Wall;
 
@@ -99,7 +99,7 @@ fn a_key_that_the_cluster_has_is_asked_for_and_another_is_not() {
     let id = WrappingKeyId([1; 16]);
     there.put(&id.to_string(), &WrappingKeyMeta { created: NOW });
     let Outcome::Missing(wanted, Err(_)) = ask(&there, &cookie) else { panic!("not asked for") };
-    assert_eq!(wanted.thing, Thing::WrappingKey(id));
+    assert_eq!(wanted.thing, DataKey::WrappingKey(id));
     assert!(seal(&there).is_none(), "nothing to seal with");
 }
 

@@ -9,7 +9,7 @@ use symbolon_core::config::{
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::node_id;
 use symbolon_core::replica::Table;
-use symbolon_core::state::{NodeRecord, Statement, Word};
+use symbolon_core::state::{NodeRecord, Statement, StatementKind};
 use symbolon_core::wire::message::{Message, RawRecord};
 use symbolon_core::wire::{record, row};
 
@@ -47,13 +47,14 @@ fn a_member_has_so_many_open_invitations() {
 #[test]
 fn so_many_nodes_that_left_are_remembered_and_then_the_key_begins_anew() {
     let mut world = World::of(1);
-    let out: Vec<Statement> = (0..MAX_OUT as u32).map(|number| world.by_key(Word::Out, invented(number))).collect();
+    let out: Vec<Statement> =
+        (0..MAX_OUT as u32).map(|number| world.by_key(StatementKind::Remove, invented(number))).collect();
     tell(&mut world, &out);
     world.cluster.run_ms(10);
     let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.stranger());
     let refused = world.knock(0, newcomer, &invitation).expect_err("no more could leave").to_string();
     assert!(refused.contains("symbolon node renew"), "{refused}");
-    let anew = [Word::In, Word::Anew].map(|word| world.by_key(word, world.id(0)));
+    let anew = [StatementKind::Admit, StatementKind::Reset].map(|word| world.by_key(word, world.id(0)));
     tell(&mut world, &anew);
     world.cluster.run_ms(10);
     let statements = world.cluster.nodes[0].view.roster.statements().count();
@@ -67,7 +68,8 @@ fn so_many_nodes_that_left_are_remembered_and_then_the_key_begins_anew() {
 fn what_a_member_says_takes_no_room_beside_the_identity() {
     let mut world = World::of(2);
     let (key, thief, now) = (world.key.public(), world.cluster.nodes[1].keys.clone(), world.cluster.now(0).wall);
-    let said = (0..500).map(|number| Statement::sign(thief.signer(), &key, (Word::In, invented(number)), None, now));
+    let said = (0..500)
+        .map(|number| Statement::sign(thief.signer(), &key, (StatementKind::Admit, invented(number)), None, now));
     world.cluster.ask(1, Utter(said.collect()));
     world.settle();
     assert!(world.members(0).len() > 500);
@@ -108,7 +110,7 @@ fn invented_nodes_take_no_room_that_members_need() {
     assert_eq!(world.cluster.nodes[0].view.nodes.len(), room);
     let last = ids[room];
     assert!(!world.cluster.nodes[0].view.nodes.contains_key(&last), "it came too late");
-    let member = world.by_key(Word::In, last);
+    let member = world.by_key(StatementKind::Admit, last);
     world.cluster.ask(0, TellRoster(vec![member])).expect("the key signed it");
     show(&mut world, &records[room..]);
     assert!(world.cluster.nodes[0].view.nodes.contains_key(&last), "there is room for a member");
@@ -152,7 +154,7 @@ fn nodes_come_and_go_and_the_roster_stays_small() {
             terms: Default::default(),
         };
         let (said, code) = (joining(&node), invitation.key(&world.cluster.nodes[0].crypto));
-        let leaves = (Word::Out, node.node);
+        let leaves = (StatementKind::Remove, node.node);
         let (by_invitation, by_newcomer) = (code.sign(&said), guest.sign(&said));
         let join = Join { node, invitation: code.public(), by_invitation, by_newcomer };
         world.cluster.ask(round % 2, join).expect("the invitation is good");
@@ -164,7 +166,7 @@ fn nodes_come_and_go_and_the_roster_stays_small() {
     assert_eq!(roster.members().count(), 2);
     assert_eq!(roster.statements().count(), 2 + 2 * 200, "each came and went, and nothing else is remembered");
     assert_eq!(world.cluster.nodes[0].view.pinned.len(), 1, "it speaks with the other member alone");
-    let anew = [(Word::In, 0), (Word::In, 1), (Word::Anew, 0)];
+    let anew = [(StatementKind::Admit, 0), (StatementKind::Admit, 1), (StatementKind::Reset, 0)];
     let anew = anew.map(|(word, place)| world.by_key(word, world.id(place)));
     tell(&mut world, &anew);
     world.settle();

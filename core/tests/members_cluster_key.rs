@@ -6,7 +6,7 @@ use symbolon_core::config::Config;
 use symbolon_core::crypto::PublicPoint;
 use symbolon_core::crypto::soft::{self, SeededRandom};
 use symbolon_core::replica::{BootError, Doubt, Table};
-use symbolon_core::state::{Statement, Word};
+use symbolon_core::state::{Statement, StatementKind};
 use symbolon_core::wire::row;
 
 use crate::members_common::World;
@@ -27,7 +27,7 @@ fn begin_with(
 fn foreign(world: &World, place: usize) -> (PublicPoint, Statement) {
     let key = soft::crypto(Arc::new(SeededRandom::new([98; 32]))).generate_signing_key().1;
     let now = world.cluster.now(place).wall;
-    (key.public(), Statement::sign(&*key, &key.public(), (Word::In, world.id(place)), None, now))
+    (key.public(), Statement::sign(&*key, &key.public(), (StatementKind::Admit, world.id(place)), None, now))
 }
 
 #[test]

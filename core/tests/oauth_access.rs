@@ -4,7 +4,7 @@
 use symbolon_core::ask::Outcome;
 use symbolon_core::oauth::{Authorization, Introspection, IssueToken, Issued, TokenReply};
 use symbolon_core::state::{
-    AppDenial, AppRule, Authenticator, Barred, Client, ClientAuthMethod, ExchangeRule, SecondFactor,
+    AppDenial, AppRule, Authenticator, Client, ClientAuthMethod, DenialReason, ExchangeRule, SecondFactor,
 };
 
 use crate::oauth_fixture::flow::EVA;
@@ -28,7 +28,7 @@ fn whoever_may_not_use_an_app_reads_so_and_goes_back_without_a_code() {
     let mut flow = Flow::new();
     flow.world.put("web", &nobody());
     let Authorization::Barred(turned) = flow.authorize(&flow.query(""), true) else { panic!("she may not use it") };
-    assert_eq!((turned.user.as_str(), &turned.why), ("eva", &Barred::InNoGroup(Default::default())));
+    assert_eq!((turned.user.as_str(), &turned.why), ("eva", &DenialReason::InNoGroup(Default::default())));
     let back = flow.back(&turned.back, true);
     let (error, state) = (("error".to_owned(), "access_denied".to_owned()), ("state".to_owned(), "s 1".to_owned()));
     assert!(back.contains(&error) && back.contains(&state), "{back:?}");
@@ -60,7 +60,7 @@ fn an_app_that_takes_a_second_factor_is_open_to_those_who_have_one() {
     let mut flow = Flow::new();
     flow.world.put("web", &AppRule { second_factor: Some(SecondFactor::Required), ..AppRule::default() });
     let Authorization::Barred(turned) = flow.authorize(&flow.query(""), true) else { panic!("she has none") };
-    assert_eq!(turned.why, Barred::NoSecondFactor);
+    assert_eq!(turned.why, DenialReason::NoSecondFactor);
     assert_eq!(flow.back(&flow.query("&prompt=none"), true)[0].1, "interaction_required");
     flow.world.put("eva", &Authenticator { sub: EVA, secret: [1; 20], added: NOW, resets: None });
     assert!(matches!(flow.authorize(&turned.request, true), Authorization::Back(_)), "she goes on");

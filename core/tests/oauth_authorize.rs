@@ -5,7 +5,7 @@ use symbolon_core::admin::EndSessions;
 use symbolon_core::ask::{Change, Context, Known, Outcome, Question};
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::oauth::{Allow, Asking, Authorization, Authorize, PushRequest, TakeBack, challenge};
-use symbolon_core::state::{Client, Consent, Names, Subject, Thing};
+use symbolon_core::state::{Client, Consent, DataKey, Names, Subject};
 
 use crate::oauth_fixture::flow::{APP, EVA, Flow, VERIFIER, later, present};
 use crate::oauth_fixture::*;
@@ -111,7 +111,7 @@ fn a_person_takes_back_what_an_app_may() {
     }
     // An app may hold tokens without having asked for consent.
     let mut known = Known::default();
-    known.learn_nowhere(flow.world.view.newer(Thing::Consent(Consent::id("eva", "phone"))));
+    known.learn_nowhere(flow.world.view.newer(DataKey::Consent(Consent::id("eva", "phone"))));
     let world = &flow.world;
     let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
     let Outcome::Done { changes, .. } = take_back("eva", "phone").decide(&on) else { panic!("it is an app") };

@@ -8,7 +8,7 @@ use symbolon_core::oauth::{
     Presentation, Revoke, TokenReply, WaitingDevice,
 };
 use symbolon_core::state::{
-    Client, ClientAuthMethod, DeviceRequest, EntryId, EntryKind, EntryValue, Profile, Scope, Sub, Thing, UserCode,
+    Client, ClientAuthMethod, DataKey, DeviceRequest, EntryId, EntryKind, EntryValue, Profile, Scope, Sub, UserCode,
     status,
 };
 use symbolon_core::time::Wall;
@@ -52,7 +52,7 @@ impl Flow {
     }
 
     /// Decides a question, and applies its changes.
-    fn ask<Q: Question>(&mut self, question: &Q) -> Result<Q::Answer, Thing> {
+    fn ask<Q: Question>(&mut self, question: &Q) -> Result<Q::Answer, DataKey> {
         match self.world.decide(question) {
             Outcome::Done { answer, changes } => {
                 for change in changes {
@@ -191,7 +191,7 @@ fn only_clients_that_were_given_the_grant_begin() {
         assert_eq!(flow.begin(who, form).map(|_| ()).expect_err("it may not"), error, "{form}");
     }
     let wrong = AuthorizeDevice { presentation: present(&basic("board", "x"), ""), address: String::new() };
-    assert!(matches!(flow.ask(&wrong), Err(Thing::Client(_))), "peers are asked, then it is refused");
+    assert!(matches!(flow.ask(&wrong), Err(DataKey::Client(_))), "peers are asked, then it is refused");
     assert!(flow.begin("", "client_id=tv&scope=openid+write").is_ok(), "scopes of others are passed over");
 }
 

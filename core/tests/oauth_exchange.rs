@@ -5,7 +5,7 @@ use symbolon_core::ask::Outcome;
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::oauth::{IssueToken, Issued, MAX_TOKEN_BYTES, TokenReply};
 use symbolon_core::state::{
-    Client, ClientAuthMethod, EntryId, EntryValue, ExchangeRule, KnownCutoffs, Names, Scope, Subject, Thing, status,
+    Client, ClientAuthMethod, DataKey, EntryId, EntryValue, ExchangeRule, KnownCutoffs, Names, Scope, Subject, status,
 };
 
 use crate::oauth_fixture::flow::{Flow, later, present};
@@ -50,7 +50,7 @@ impl Chain {
         reply.access_token
     }
 
-    fn ask(&self, who: &str, form: &str) -> Result<TokenReply, (&'static str, Option<Thing>)> {
+    fn ask(&self, who: &str, form: &str) -> Result<TokenReply, (&'static str, Option<DataKey>)> {
         let form = format!("grant_type={EXCHANGE}{form}");
         match self.flow.world.decide(&IssueToken(present(&basic(who, SECRET), &form))) {
             Outcome::Done { answer, changes } => {
@@ -62,7 +62,7 @@ impl Chain {
         }
     }
 
-    fn exchange(&self, who: &str, token: &str, more: &str) -> Result<TokenReply, (&'static str, Option<Thing>)> {
+    fn exchange(&self, who: &str, token: &str, more: &str) -> Result<TokenReply, (&'static str, Option<DataKey>)> {
         self.ask(who, &format!("&subject_token={token}&subject_token_type={ACCESS_TOKEN}{more}"))
     }
 
@@ -232,7 +232,7 @@ fn the_rule_of_an_administrator_is_the_limit() {
     assert_eq!(shop(&chain, "&scope=profile").expect_err("web was not told that"), "invalid_scope");
 
     chain.flow.world.remove::<ExchangeRule>("shop");
-    let asked = Some(Thing::Client("shop".into()));
+    let asked = Some(DataKey::Client("shop".into()));
     assert_eq!(
         chain.exchange("shop", &first, "").map(|_| ()),
         Err(("unauthorized_client", asked)),
@@ -291,12 +291,12 @@ fn a_key_or_a_person_that_is_not_here_yet_is_asked_for() {
     let key = chain.flow.world.view.token_keys.remove(&kid).expect("it was published");
     assert_eq!(
         chain.exchange("shop", &newer, "").map(|_| ()),
-        Err(("invalid_request", Some(Thing::TokenKey(kid.to_string()))))
+        Err(("invalid_request", Some(DataKey::TokenKey(kid.to_string()))))
     );
     chain.flow.world.view.token_keys.insert(kid, key);
     chain.flow.world.remove::<symbolon_core::state::Profile>("eva");
     let missing = chain.exchange("shop", &first, "").map(|_| ());
-    assert_eq!(missing, Err(("invalid_request", Some(Thing::User("eva".into())))));
+    assert_eq!(missing, Err(("invalid_request", Some(DataKey::User("eva".into())))));
 }
 
 fn jti(token: &str) -> [u8; 16] {

@@ -7,7 +7,9 @@ use symbolon_core::config::Config;
 use symbolon_core::crdt::{ExpiringMap, Incarnation, NodeId, ReplicaId};
 use symbolon_core::keys::signing::OwnKey;
 use symbolon_core::oauth::{Flaw, Introspection, Proof, discovery, jwks, jwks_max_age, verify};
-use symbolon_core::state::{Client, ClientAuthMethod, EntryId, EntryValue, KeyStage, Names, Subject, Thing, status};
+use symbolon_core::state::{
+    Client, ClientAuthMethod, DataKey, EntryId, EntryValue, KeyStage, Names, Subject, status,
+};
 use symbolon_core::time::Wall;
 
 use crate::oauth_fixture::*;
@@ -45,7 +47,7 @@ fn only_a_confidential_client_may_introspect() {
     let attempts = [(None, "client_id=spa&"), (None, ""), (Some(basic("app", "wrong")), "")];
     for (authorization, parameters) in attempts {
         let verdict = world.introspect(authorization.as_deref(), &format!("{parameters}token={token}"));
-        let (Verdict::Refused(error) | Verdict::Missing(Thing::Client(_), Err(error))) = verdict else {
+        let (Verdict::Refused(error) | Verdict::Missing(DataKey::Client(_), Err(error))) = verdict else {
             panic!("{verdict:?}")
         };
         assert_eq!((error.error, error.status, error.challenge), ("invalid_client", 401, true));
@@ -53,7 +55,7 @@ fn only_a_confidential_client_may_introspect() {
     let Verdict::Refused(error) = world.introspect(Some(&basic("app", SECRET)), "token=") else { panic!("no token") };
     assert_eq!((error.error, error.status), ("invalid_request", 400));
     let unknown = world.introspect(Some(&basic("who", SECRET)), &format!("token={token}"));
-    assert!(matches!(unknown, Verdict::Missing(Thing::Client(_), Err(_))));
+    assert!(matches!(unknown, Verdict::Missing(DataKey::Client(_), Err(_))));
 }
 
 #[test]
@@ -182,7 +184,7 @@ fn an_unknown_key_is_asked_for_but_not_for_a_token_that_is_no_good_anyway() {
     let token = elsewhere.issued("").access_token;
     let body = |token: &str| format!("client_id=post&client_secret={SECRET}&token={token}");
     let kid = elsewhere.keys[0].published.kid.to_string();
-    let asked = Thing::TokenKey(kid);
+    let asked = DataKey::TokenKey(kid);
     let missing = Verdict::Missing(asked.clone(), Ok(Introspection::Inactive));
     assert_eq!(world.introspect(None, &body(&token)), missing);
     assert_eq!(revoke(&world, &token), Verdict::Missing(asked, Ok(None)));

@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use symbolon_core::keys::{MAX_ACCESS_TTL, thumbprint};
 use symbolon_core::oauth::{OAuthError, TokenReply};
 use symbolon_core::state::{
-    Client, ClientAuthMethod, ClientSecret, FormerSecret, MAX_ACCESS_TTL_S, Readiness, Scope, Thing, status,
+    Client, ClientAuthMethod, ClientSecret, DataKey, FormerSecret, MAX_ACCESS_TTL_S, Readiness, Scope, status,
 };
 use symbolon_core::time::Wall;
 
@@ -22,7 +22,7 @@ fn refusal(verdict: Verdict<TokenReply>) -> OAuthError {
         Verdict::Refused(error) => error,
         Verdict::Done(_) => panic!("a token was issued"),
         // A peer may have a newer version of the client. This error is the answer if none does.
-        Verdict::Missing(Thing::Client(_), Err(error)) if error.error == "invalid_client" => error,
+        Verdict::Missing(DataKey::Client(_), Err(error)) if error.error == "invalid_client" => error,
         Verdict::Missing(wanted, _) => panic!("{wanted:?} is asked for"),
     }
 }
@@ -182,7 +182,7 @@ fn a_former_secret_is_good_until_its_instant() {
 fn an_unknown_client_is_asked_for_and_a_deleted_one_is_refused() {
     let mut world = World::new();
     let verdict = world.token(Some(&basic("elsewhere", SECRET)), GRANT);
-    let Verdict::Missing(Thing::Client(id), Err(error)) = verdict else { panic!("{verdict:?}") };
+    let Verdict::Missing(DataKey::Client(id), Err(error)) = verdict else { panic!("{verdict:?}") };
     assert_eq!((id.as_str(), error.error, error.status), ("elsewhere", "invalid_client", 401));
 
     world.delete_client("app");
@@ -198,9 +198,9 @@ fn an_unknown_client_is_asked_for_and_a_deleted_one_is_refused() {
 fn a_profile_that_came_without_its_secret_is_asked_for() {
     let mut world = World::new();
     world.remove::<ClientSecret>("app");
-    assert!(matches!(world.token(Some(&app()), GRANT), Verdict::Missing(Thing::Client(_), Err(_))));
+    assert!(matches!(world.token(Some(&app()), GRANT), Verdict::Missing(DataKey::Client(_), Err(_))));
     // An empty secret must not match the placeholder hash that stands for no secret.
-    assert!(matches!(world.token(Some(&basic("app", "")), GRANT), Verdict::Missing(Thing::Client(_), Err(_))));
+    assert!(matches!(world.token(Some(&basic("app", "")), GRANT), Verdict::Missing(DataKey::Client(_), Err(_))));
 }
 
 #[test]

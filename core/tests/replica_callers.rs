@@ -6,7 +6,7 @@ use symbolon_core::admin::RotateSigningKey;
 use symbolon_core::ask::{Actor, Change, Context, Holders, Outcome, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_PEERS, PULL_TIMEOUT};
 use symbolon_core::replica::CallId;
-use symbolon_core::state::{CellId, Client, Thing, UserCode};
+use symbolon_core::state::{CellId, Client, DataKey, UserCode};
 
 use crate::common::cluster::{Cluster, Miss, VoidAll, scope, shop};
 use crate::common::stall::first_stall;
@@ -23,10 +23,10 @@ fn receipt(cluster: &mut Cluster, call: CallId) -> Option<Receipt> {
 }
 
 fn miss(cluster: &mut Cluster, place: usize, address: &str, client: &str) -> CallId {
-    miss_any(cluster, place, address, Thing::Client(client.into()))
+    miss_any(cluster, place, address, DataKey::Client(client.into()))
 }
 
-fn miss_any(cluster: &mut Cluster, place: usize, address: &str, thing: Thing) -> CallId {
+fn miss_any(cluster: &mut Cluster, place: usize, address: &str, thing: DataKey) -> CallId {
     let call = cluster.begin_as(place, Actor::Anonymous(address.into()), Miss(thing), None);
     cluster.run_ms(0);
     call
@@ -98,7 +98,7 @@ fn a_node_asks_for_an_entry_that_was_just_made_elsewhere() {
     cluster.run_ms(1_000);
     cluster.split(0, 1, false);
     assert!(!cluster.nodes[1].view.entries.contains(&entry));
-    let call = miss_any(&mut cluster, 1, "10.0.0.1", Thing::Entry(entry));
+    let call = miss_any(&mut cluster, 1, "10.0.0.1", DataKey::Entry(entry));
     assert!(cluster.answers.contains_key(&call), "it is answered within a round trip");
     assert!(cluster.nodes[1].view.entries.contains(&entry), "and the answer was merged before");
 }
@@ -119,7 +119,7 @@ fn a_node_asks_for_a_key_that_its_peer_has_from_somebody_else() {
     let kid = newest(&cluster, 2).expect("it has keys").kid;
     assert_eq!(newest(&cluster, 0).expect("it was told").kid, kid);
     assert!(!cluster.nodes[1].view.token_keys.contains_key(&kid));
-    let call = miss_any(&mut cluster, 1, "10.0.0.1", Thing::TokenKey(kid.to_string()));
+    let call = miss_any(&mut cluster, 1, "10.0.0.1", DataKey::TokenKey(kid.to_string()));
     assert!(cluster.answers.contains_key(&call), "it is answered within a round trip");
     assert!(cluster.nodes[1].view.token_keys.contains_key(&kid), "and the answer was merged before");
 }
@@ -162,9 +162,9 @@ fn nobody_waits_longer_than_the_timeout_and_no_more_than_so_many() {
     let mut cluster = Cluster::of(2);
     cluster.run_ms(3_000);
     cluster.silent.extend([(0, 1), (1, 0)]);
-    let first = cluster.begin(1, Miss(Thing::Client("c".into())), None);
+    let first = cluster.begin(1, Miss(DataKey::Client("c".into())), None);
     for n in 0..MAX_PULLS {
-        cluster.begin(1, Miss(Thing::Client(format!("c{n}"))), None);
+        cluster.begin(1, Miss(DataKey::Client(format!("c{n}"))), None);
     }
     assert_eq!(cluster.answers.len(), 1, "the last one is not waited for");
     cluster.run_ms(PULL_TIMEOUT.as_millis() as u64 - 1);

@@ -9,7 +9,7 @@ use symbolon_core::ask::{Change, Context, Outcome, Question};
 use symbolon_core::config::{Config, Hosts, INVITATION_TTL, MAX_MEMBERS, MAX_STATEMENTS_AT_ONCE};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::{Event, Table};
-use symbolon_core::state::{EntryId, EntryKind, EntryValue, Statement, Word};
+use symbolon_core::state::{EntryId, EntryKind, EntryValue, Statement, StatementKind};
 use symbolon_core::wire::row;
 
 use crate::members_common::{Utter, World, campaign};
@@ -47,7 +47,7 @@ fn an_invitation_brings_in_one_node_within_an_hour() {
 fn a_cluster_has_so_many_members_and_no_more() {
     let mut world = World::of(1);
     let number = |number: usize| NodeId(std::array::from_fn(|at| (number >> (8 * (at % 8))) as u8));
-    let all: Vec<Statement> = (1..MAX_MEMBERS).map(|at| world.by_key(Word::In, number(at))).collect();
+    let all: Vec<Statement> = (1..MAX_MEMBERS).map(|at| world.by_key(StatementKind::Admit, number(at))).collect();
     let too_many = all[..=MAX_STATEMENTS_AT_ONCE].to_vec();
     assert!(world.cluster.ask(0, TellRoster(too_many)).is_err());
     for some in all.chunks(MAX_STATEMENTS_AT_ONCE) {
@@ -111,7 +111,7 @@ fn member_that_lost_its_database_unpins_invitees_without_receiving_their_admissi
     world.cluster.lose_disk(0);
     world.cluster.boot(0).expect("the node boots without its database");
     assert_eq!(world.cluster.nodes[0].view.pinned.len(), 4);
-    let expulsion = world.by_key(Word::Out, world.id(1));
+    let expulsion = world.by_key(StatementKind::Remove, world.id(1));
     world.cluster.ask(0, TellRoster(vec![expulsion])).expect("the key signed it");
     let pinned: Vec<NodeId> = world.cluster.nodes[0].view.pinned.keys().copied().collect();
     assert_eq!(pinned, [world.id(2)], "only the node's own invitee remains");
@@ -128,7 +128,7 @@ fn member_that_lost_its_database_unpins_a_peer_whose_inviter_it_never_pinned() {
     let (key, now) = (world.key.public(), world.cluster.now(0).wall);
     for (author, subject) in [(1, inviter), (inviter, invitee)] {
         let signer = world.cluster.nodes[author].keys.signer();
-        let admission = Statement::sign(signer, &key, (Word::In, world.id(subject)), None, now);
+        let admission = Statement::sign(signer, &key, (StatementKind::Admit, world.id(subject)), None, now);
         world.cluster.ask(0, TellRoster(vec![admission])).expect("a member signed it");
     }
     let seed = world.cluster.seed_of(invitee);
@@ -138,7 +138,7 @@ fn member_that_lost_its_database_unpins_a_peer_whose_inviter_it_never_pinned() {
     world.cluster.boot(0).expect("the node boots without its database");
     let pinned = &world.cluster.nodes[0].view.pinned;
     assert!(pinned.contains_key(&world.id(invitee)) && !pinned.contains_key(&world.id(inviter)));
-    let expulsion = world.by_key(Word::Out, world.id(1));
+    let expulsion = world.by_key(StatementKind::Remove, world.id(1));
     world.cluster.ask(0, TellRoster(vec![expulsion])).expect("the key signed it");
     assert!(world.cluster.nodes[0].view.pinned.is_empty());
 }
@@ -155,9 +155,9 @@ fn what_was_said_long_ago_can_be_ended() {
     world.settle();
     let said = |world: &World| world.cluster.nodes[0].view.roster.statements().count();
     assert_eq!(said(&world), 1 + 2 * 3 + 1, "each came, and most went");
-    let anew = world.by_key(Word::Anew, world.id(0));
+    let anew = world.by_key(StatementKind::Reset, world.id(0));
     world.cluster.run_ms(10);
-    let all = [0, stays].map(|place| world.by_key(Word::In, world.id(place)));
+    let all = [0, stays].map(|place| world.by_key(StatementKind::Admit, world.id(place)));
     world.cluster.ask(0, TellRoster(all.into_iter().chain([anew]).collect())).expect("the key signed it");
     world.settle();
     assert_eq!(said(&world), 3);
@@ -193,7 +193,7 @@ fn an_invitation_made_ahead_ends_with_its_maker() {
         .range(EntryId::new(EntryKind::INVITATION, [0; 16])..=EntryId::new(EntryKind::INVITATION, [0xff; 16]));
     let name = name.map(|(id, _)| id.id).next().expect("all nodes heard of it");
     let later = world.cluster.now(0).wall.after(std::time::Duration::from_secs(60));
-    let forged = Statement::sign(thief.signer(), &key, (Word::Invites, NodeId(name)), None, later);
+    let forged = Statement::sign(thief.signer(), &key, (StatementKind::Invites, NodeId(name)), None, later);
     world.cluster.ask(0, Plant(EntryId::new(EntryKind::INVITATION, name), EntryValue::new(&forged.to_bytes())));
     world.cluster.run_ms(61_000);
     let newcomer = world.stranger();
@@ -235,8 +235,8 @@ fn a_flood_of_statements_moves_nobody_else() {
     let mut world = World::of(3);
     let (key, thief, now) = (world.key.public(), world.cluster.nodes[2].keys.clone(), world.cluster.now(0).wall);
     let invented = |number: u32| NodeId(std::array::from_fn(|at| number.to_be_bytes()[at % 4]));
-    let flood =
-        (0..1500).map(|number| Statement::sign(thief.signer(), &key, (Word::In, invented(number)), None, now));
+    let flood = (0..1500)
+        .map(|number| Statement::sign(thief.signer(), &key, (StatementKind::Admit, invented(number)), None, now));
     world.cluster.ask(2, Utter(flood.collect()));
     world.settle();
     world.settle();
@@ -247,7 +247,7 @@ fn a_flood_of_statements_moves_nobody_else() {
     world.settle();
     assert_eq!(world.members(1), [0, 1].map(|place| world.id(place)).into());
     // An unknown field gives the same statement a different hash, and thus a different id.
-    let statement = world.by_key(Word::In, world.id(0));
+    let statement = world.by_key(StatementKind::Admit, world.id(0));
     let mut bytes = statement.to_bytes();
     bytes[0] += 1;
     bytes.extend([9, 0]);
@@ -390,9 +390,9 @@ fn the_host_of_a_node_that_was_put_out_takes_an_invitation() {
     world.settle();
     let next = successor(&mut world, former);
     is_refused(&mut world, next, "n3", "an administrator must invite");
-    let anew = world.by_key(Word::Anew, world.id(0));
+    let anew = world.by_key(StatementKind::Reset, world.id(0));
     world.cluster.run_ms(10);
-    let all = [0, 1].map(|place| world.by_key(Word::In, world.id(place)));
+    let all = [0, 1].map(|place| world.by_key(StatementKind::Admit, world.id(place)));
     world.cluster.ask(0, TellRoster(all.into_iter().chain([anew]).collect())).expect("the key signed it");
     world.settle();
     assert!(!world.cluster.nodes[0].view.roster.is_out(world.id(former)));

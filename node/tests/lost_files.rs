@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use symbolon_core::replica::IdentityKeys;
-use symbolon_core::state::{PinnedPeer, Statement, Word};
+use symbolon_core::state::{PinnedPeer, Statement, StatementKind};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
 use symbolon_server::cluster::cluster_file::ClusterFile;
@@ -79,8 +79,8 @@ fn as_if_joined(settings: &Settings) -> PinnedPeer {
     let own = identity::load(&settings.identity_file, None, &crypto).expect("init made it").node();
     let (key, member) = (crypto.generate_signing_key().1, IdentityKeys::generate(&crypto));
     let statements = vec![
-        Statement::sign(&*key, &key.public(), (Word::In, member.node()), None, Wall(1)),
-        Statement::sign(member.signer(), &key.public(), (Word::In, own), Some([7; 16]), Wall(1)),
+        Statement::sign(&*key, &key.public(), (StatementKind::Admit, member.node()), None, Wall(1)),
+        Statement::sign(member.signer(), &key.public(), (StatementKind::Admit, own), Some([7; 16]), Wall(1)),
     ];
     std::fs::remove_file(settings.cluster_file()).expect("init made it");
     ClusterFile { key: key.public(), statements }.write(&settings.cluster_file()).expect("our directory");

@@ -10,7 +10,7 @@ use symbolon_core::admin::welcoming;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::{SigningKey, spki_der_ml_kem, spki_der_p256};
 use symbolon_core::replica::IdentityKeys;
-use symbolon_core::state::{Statement, Word};
+use symbolon_core::state::{Statement, StatementKind};
 use symbolon_core::time::Wall;
 use symbolon_server::cluster::join;
 use symbolon_server::config::Settings;
@@ -42,8 +42,8 @@ impl Member {
     fn welcome(&self, newcomer: NodeId) -> String {
         let (key, encode) = (self.cluster_key.public(), |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes));
         let said = [
-            Statement::sign(&*self.cluster_key, &key, (Word::In, self.keys.node()), None, MADE),
-            Statement::sign(self.keys.signer(), &key, (Word::In, newcomer), Some([1; 16]), MADE),
+            Statement::sign(&*self.cluster_key, &key, (StatementKind::Admit, self.keys.node()), None, MADE),
+            Statement::sign(self.keys.signer(), &key, (StatementKind::Admit, newcomer), Some([1; 16]), MADE),
         ];
         let told = json!({
             "cluster": self.settings.cluster_name,

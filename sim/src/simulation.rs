@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 use symbolon_engine::fleet::{STEPS_MISSING_TARGET, STEPS_TOTAL};
 use symbolon_engine::shrink::Bound;
-use symbolon_engine::{Bug, Build, How};
+use symbolon_engine::{Bug, Build, RunMode};
 
 use crate::coverage::Situation;
 use crate::mutants::CATALOGUE;
@@ -134,7 +134,7 @@ impl symbolon_engine::World for Simulation {
         Some(format!("{file}:{line}: {problem}"))
     }
 
-    fn run(&self, plan: &Plan, how: How) -> symbolon_engine::Verdict {
+    fn run(&self, plan: &Plan, how: RunMode) -> symbolon_engine::Verdict {
         let (verdict, steps) = match self.world {
             World::Quick => quick::play(plan, self.planted, how),
             World::Whole => {

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use symbolon_engine::How;
+use symbolon_engine::RunMode;
 use symbolon_engine::history::History;
 use symbolon_engine::report::timeline::{Detail, timeline};
 use symbolon_sim::checks::Failure;
@@ -118,7 +118,7 @@ fn has_turmoil_snapshot(plan: &Plan) -> bool {
 fn partition_and_convergence_scenarios_pass_and_match_their_turmoil_snapshots() {
     let scenarios: Vec<_> = read().filter(|(_, plan)| has_turmoil_snapshot(plan)).collect();
     for (name, plan) in &scenarios {
-        let verdict = whole::play(plan, None, How::Told).verdict;
+        let verdict = whole::play(plan, None, RunMode::WithHistory).verdict;
         assert_eq!(verdict.failure, None, "symbolon-sim replay scenarios/{name}.toml --world turmoil");
         assert_timeline("snapshots/turmoil", name, plan, &verdict.history.expect("it was asked for"));
     }

@@ -4,7 +4,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use symbolon_core::crypto::soft;
-use symbolon_engine::{How, Reseed};
+use symbolon_engine::{Reseed, RunMode};
 use symbolon_sim::plan::{Link, Plan, Verb, What, draw, draw_busy, draw_busy_for, draw_orderly};
 use symbolon_sim::worlds::quick::{self, Planted};
 use symbolon_sim::worlds::whole::{self, Outcome, play, run, run_planted};
@@ -176,7 +176,7 @@ fn drawn_plans_hold() {
 #[test]
 fn other_draws_begin_when_they_are_told_to() {
     let plan = Plan::parse("conversation", CONVERSATION).unwrap_or_else(|error| panic!("{error}"));
-    let reseeded = |at_ms: u64, salt: u64| hex(&play(&plan, None, How::Reseeded(Reseed { at_ms, salt })));
+    let reseeded = |at_ms: u64, salt: u64| hex(&play(&plan, None, RunMode::Reseeded(Reseed { at_ms, salt })));
     assert_eq!(reseeded(u64::MAX, 1), hex(&run(&plan)));
     assert_ne!(reseeded(0, 1), hex(&run(&plan)));
     assert_ne!(reseeded(0, 1), reseeded(0, 2));

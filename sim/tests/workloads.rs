@@ -1,7 +1,7 @@
 //! Tests of generated workloads: steps find their targets, and plans with resolved patterns reproduce their runs.
 
 use symbolon_engine::shrink::{Bound, shrink};
-use symbolon_engine::{Failure, How, Plan as _, World as _};
+use symbolon_engine::{Failure, Plan as _, RunMode, World as _};
 use symbolon_sim::coverage::Situation;
 use symbolon_sim::plan::{Plan, Verb, draw, draw_busy};
 use symbolon_sim::simulation::World;
@@ -34,7 +34,7 @@ fn resolved_plan_has_no_patterns_and_the_same_trace() {
         resolved.resolve_patterns();
         let text = resolved.to_toml();
         assert!(generated.to_toml().contains('*') && !text.contains(['*', '|']), "{text}");
-        let trace = |plan: &Plan| simulation.run(plan, How::Plain).trace;
+        let trace = |plan: &Plan| simulation.run(plan, RunMode::Plain).trace;
         assert_eq!(trace(&parse(&text)), trace(&generated), "{world:?}, seed {seed}");
     }
 }

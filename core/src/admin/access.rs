@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
 use crate::login::{Newcomer, newcomer};
-use crate::state::{AppDenial, AppRule, Barred, Client, Member, Subject, View};
+use crate::state::{AppDenial, AppRule, Client, DenialReason, Member, Subject, View};
 
 /// Fields of an access rule, which requests send among those of the app.
 const FIELDS: [&str; 2] = ["for", "second_factor"];
@@ -40,7 +40,7 @@ pub struct Verdict {
     /// The client id of the app.
     pub client: String,
     /// The first reason why the user may not use the app; `None` if they may.
-    pub barred: Option<Barred>,
+    pub barred: Option<DenialReason>,
 }
 
 /// Takes the fields of the access rule out of the fields of an app.
@@ -163,16 +163,16 @@ impl Decision for Why {
         if on.state.get::<Client>(&client).is_none() {
             return Err(Refusal::not_found("client", client).into());
         }
-        let verdict = |user: &str, may_use: Result<(), Barred>| {
+        let verdict = |user: &str, may_use: Result<(), DenialReason>| {
             Ok((Verdict { user: user.to_owned(), client: client.clone(), barred: may_use.err() }, Vec::new()))
         };
         if let Some(user) = on.state.find_user(&self.user) {
             return verdict(&user, on.state.may_use(&user, &client));
         }
         match newcomer(on, &self.user) {
-            Newcomer::Nobody => verdict(&self.user, Err(Barred::Unknown)),
-            Newcomer::Ended => verdict(&self.user, Err(Barred::Ended)),
-            Newcomer::Silent => verdict(&self.user, Err(Barred::DirectorySilent)),
+            Newcomer::Nobody => verdict(&self.user, Err(DenialReason::Unknown)),
+            Newcomer::Ended => verdict(&self.user, Err(DenialReason::Ended)),
+            Newcomer::Silent => verdict(&self.user, Err(DenialReason::DirectorySilent)),
             Newcomer::In(groups) => verdict(&self.user, on.state.newcomer_may_use(&groups, &client)),
             Newcomer::Ask(work) => Err(Stop::Work(work)),
         }
@@ -185,39 +185,39 @@ impl Verdict {
         let Verdict { user, client, barred } = self;
         let Some(barred) = barred else { return format!("yes: {user} may use {client}") };
         match barred {
-            Barred::Unknown => format!("no: user {user} does not exist"),
-            Barred::Disabled => {
+            DenialReason::Unknown => format!("no: user {user} does not exist"),
+            DenialReason::Disabled => {
                 format!("no: {user} is disabled; to enable the account, run `symbolon user enable {user}`")
             }
-            Barred::Ended => format!("no: the directory account for {user} is locked or has expired"),
-            Barred::DirectorySilent => {
+            DenialReason::Ended => format!("no: the directory account for {user} is locked or has expired"),
+            DenialReason::DirectorySilent => {
                 format!("unknown: {user} has never signed in, and the directory is unreachable; try again later")
             }
-            Barred::Denied { by, .. } => {
+            DenialReason::Denied { by, .. } => {
                 let by = if by.is_empty() { String::new() } else { format!(" by {by}") };
                 format!(
                     "no: {user} was denied access to {client}{by}; to restore access, run `symbolon app allow {client} \
                      {user}`"
                 )
             }
-            Barred::Unreadable => {
+            DenialReason::Unreadable => {
                 format!(
                     "no: the access rule for {client} requires a newer version of Symbolon, so this node denies \
                      all users"
                 )
             }
-            Barred::InNoGroup(groups) if groups.is_empty() => {
+            DenialReason::InNoGroup(groups) if groups.is_empty() => {
                 format!(
                     "no: no group has access to {client}; to grant access, run `symbolon app set {client} \
                      for=GROUP`"
                 )
             }
-            Barred::InNoGroup(groups) => format!(
+            DenialReason::InNoGroup(groups) => format!(
                 "no: {client} is restricted to {}, and {user} is not a member; to add the user, run `symbolon group \
                  add-member GROUP {user}`",
                 groups.iter().cloned().collect::<Vec<_>>().join(", ")
             ),
-            Barred::NoSecondFactor => format!(
+            DenialReason::NoSecondFactor => format!(
                 "no: {client} requires two-factor authentication, and {user} has no second factor; {user} can set one \
                  up when signing in to the app"
             ),

@@ -10,7 +10,7 @@ use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
 use crate::config::{Config, INVITATION_TTL, MAX_INVITATIONS, MAX_MEMBERS, MAX_OUT, MAX_STATEMENTS_AT_ONCE, host_of};
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey, hkdf32};
-use crate::state::{EntryId, EntryKind, EntryValue, Roster, Statement, Thing, View, Word};
+use crate::state::{DataKey, EntryId, EntryKind, EntryValue, Roster, Statement, StatementKind, View};
 use crate::time::Wall;
 
 const SEED_BYTES: usize = 16;
@@ -142,7 +142,7 @@ impl Decision for Found {
         if !on.state.pinned.is_empty() {
             return Err(no_key().into());
         }
-        let is_about_this = said.word == Word::In && said.subject() == on.state.identity.node;
+        let is_about_this = said.word == StatementKind::Admit && said.subject() == on.state.identity.node;
         match is_about_this && said.is_signed(on.crypto, &said.author) {
             true => Ok((said.author, Vec::new())),
             false => wrong("the membership statement does not admit this node, or its signature is invalid"),
@@ -199,7 +199,8 @@ impl Join {
         let Some(key) = roster.key() else { return false };
         let accepted = state.last_acceptance().unwrap_or_default();
         Statement::from_bytes(made.bytes()).is_some_and(|said| {
-            let is_invitation = said.word == Word::Invites && said.subject == name && said.is_signed(on.crypto, key);
+            let is_invitation =
+                said.word == StatementKind::Invites && said.subject == name && said.is_signed(on.crypto, key);
             let is_by_member = said.author(key).is_some_and(|author| roster.is_member(author));
             let is_over = state.has_expired(said.made.after(INVITATION_TTL), now);
             let is_early = said.made > now.after(state.config.gossip.max_clock_drift);
@@ -231,7 +232,7 @@ impl Decision for Join {
             // The invitation may have been made on another node a moment ago.
             let unknown =
                 Refusal::invalid("invitation", "the invitation is unknown or has expired: request a new one");
-            return Err(Stop::Missing(state.newer(Thing::Entry(entry)), unknown));
+            return Err(Stop::Missing(state.newer(DataKey::Entry(entry)), unknown));
         };
         if !Join::is_open(made, name, on) {
             return refuse(
@@ -285,7 +286,7 @@ pub(super) fn admit(on: &Context<'_>, node: &PeerInfo, invitation: [u8; 16], is_
     }
     let ((), changes) = PinPeer(node.clone()).judge(on)?;
     let pinned = changes.into_iter().filter(|change| matches!(change, Change::Pin(_)));
-    let said = (!is_known).then_some(Change::Say(Word::In, node.node, Some(invitation)));
+    let said = (!is_known).then_some(Change::Say(StatementKind::Admit, node.node, Some(invitation)));
     Ok(((), pinned.chain(said).collect()))
 }
 
@@ -308,10 +309,10 @@ impl Decision for Leave {
         let standing = roster.without(own);
         let resting: Vec<NodeId> = roster.members().filter(|node| *node != own && !standing.contains(node)).collect();
         let (answer, changes) = match (resting.is_empty(), standing.is_empty()) {
-            (true, _) => (Departure::Left, vec![Change::Say(Word::Out, own, None)]),
+            (true, _) => (Departure::Left, vec![Change::Say(StatementKind::Remove, own, None)]),
             (false, true) => (Departure::NeedsKey(resting), Vec::new()),
             (false, false) => {
-                let ask = |node: &NodeId| Change::Say(Word::TakeOver, *node, None);
+                let ask = |node: &NodeId| Change::Say(StatementKind::TakeOver, *node, None);
                 let is_asked = |node: &&NodeId| !roster.is_asked_for(own, **node);
                 let changes = resting.iter().filter(is_asked).map(ask).collect();
                 (Departure::Waits(resting), changes)

@@ -7,7 +7,7 @@ use crate::config::{Config, MAX_ADDRESS_BYTES, MAX_PEERS};
 use crate::crdt::NodeId;
 use crate::crypto::keys::node_id;
 use crate::crypto::{KemPublicKey, PublicPoint};
-use crate::state::{PinnedPeer, Word};
+use crate::state::{PinnedPeer, StatementKind};
 
 /// A peer as an operator describes it: the output of `kem-info` for that peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,7 +108,7 @@ impl Decision for PinPeer {
         }
         // A peer that an administrator introduces to a member becomes a member of the whole cluster.
         let vouches = roster.is_member(on.state.identity.node) && !roster.is_member(*node);
-        let vouched = vouches.then_some(Change::Say(Word::In, *node, None));
+        let vouched = vouches.then_some(Change::Say(StatementKind::Admit, *node, None));
         let peer = PinnedPeer::new(*node, *gossip_key, kem_key.clone(), address.trim_end_matches('/'));
         let is_known = on.state.pinned.get(node).is_some_and(|known| **known == peer);
         let pinned = (!is_known).then(|| Change::Pin(Arc::new(peer)));

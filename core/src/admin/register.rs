@@ -16,7 +16,7 @@ use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
 use crate::oauth::{BY_SECRET, FOREIGN_ALGORITHMS, Flaw, OAuthError, Proof, VerifiedToken, pairwise, verify};
 use crate::state::text::check_address;
-use crate::state::{Client, ClientAuthMethod, ClientSecret, SharedSecrets, Sub, Thing, status};
+use crate::state::{Client, ClientAuthMethod, ClientSecret, DataKey, SharedSecrets, Sub, status};
 
 /// The scope of an access token that allows its bearer to register apps.
 pub const REGISTRATION_SCOPE: &str = "register_clients";
@@ -114,7 +114,7 @@ impl Register {
                 let may = claims.cnf.is_none() && scopes.split(' ').any(|scope| scope == REGISTRATION_SCOPE);
                 if may { Ok(()) } else { Err(refused().into()) }
             }
-            Err(Flaw::UnknownKey(kid)) => Err(Stop::Missing(on.state.newer(Thing::TokenKey(kid)), refused())),
+            Err(Flaw::UnknownKey(kid)) => Err(Stop::Missing(on.state.newer(DataKey::TokenKey(kid)), refused())),
             Err(_) => Err(refused().into()),
         }
     }
@@ -189,7 +189,7 @@ impl Decision for ManageRegistration {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Value, OAuthError> {
         let wrong = || invalid_token("the registration access token is not valid for this client");
-        let unknown = || Stop::Missing(on.state.newer(Thing::Client(self.id.clone())), wrong());
+        let unknown = || Stop::Missing(on.state.newer(DataKey::Client(self.id.clone())), wrong());
         let (client, secrets) = (on.state.get::<Client>(&self.id), on.state.get::<ClientSecret>(&self.id));
         let (Some(client), Some(secrets)) = (client, secrets) else { return Err(unknown()) };
         let shown: [u8; 32] = Sha256::digest(self.token.as_bytes()).into();

@@ -4,7 +4,7 @@ use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
 use crate::config::CUTOFF_TTL;
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
-use crate::state::{EntryId, Profile, Subject, Thing};
+use crate::state::{DataKey, EntryId, Profile, Subject};
 use crate::time::Wall;
 
 /// Ends one session.
@@ -79,7 +79,7 @@ impl Decision for EndListedSession {
             None if on.state.entries.contains(&entry) => Ok(((), Vec::new())),
             None => {
                 let id = format!("{:032x}", u128::from_be_bytes(self.sid));
-                Err(Stop::Missing(on.state.newer(Thing::Entry(entry)), Refusal::not_found("session", id)))
+                Err(Stop::Missing(on.state.newer(DataKey::Entry(entry)), Refusal::not_found("session", id)))
             }
         }
     }

@@ -6,7 +6,7 @@ use crate::crdt::NodeId;
 use crate::crypto::keys::node_id;
 use crate::crypto::{VerifyingKey, subject_key_id};
 use crate::fault::Reject;
-use crate::state::{NodeRecord, PinnedPeer, View, Word};
+use crate::state::{NodeRecord, PinnedPeer, StatementKind, View};
 use crate::time::Wall;
 use crate::wire::record;
 
@@ -55,7 +55,7 @@ pub fn standing(view: &View, node: NodeId) -> Standing {
 /// Returns true if lists of nodes should name `node`. A node that left or was expelled is forgotten after a day, or
 /// once another node is at its address.
 pub fn is_listed(view: &View, node: NodeId, now: Wall) -> bool {
-    let said = view.roster.statements().filter(|said| said.word == Word::Out && said.subject() == node);
+    let said = view.roster.statements().filter(|said| said.word == StatementKind::Remove && said.subject() == node);
     let Some(since) = said.map(|said| said.made).min().filter(|_| view.roster.is_out(node)) else { return true };
     let address = view.nodes.get(&node).map_or("", |record| &record.address);
     let is_successor = |record: &&Arc<NodeRecord>| *record.address == *address && !view.roster.is_out(record.node);

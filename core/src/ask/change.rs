@@ -7,8 +7,8 @@ use crate::crdt::NodeId;
 use crate::crypto::Secret32;
 use crate::fault::Invalid;
 use crate::state::{
-    CellId, Collection, Consent, EntryId, EntryValue, GrantId, Member, PinnedPeer, Profile, Statement, Subject,
-    Value, View, Word, status,
+    CellId, Collection, Consent, EntryId, EntryValue, GrantId, Member, PinnedPeer, Profile, Statement, StatementKind,
+    Subject, Value, View, status,
 };
 use crate::time::Wall;
 
@@ -52,7 +52,7 @@ pub enum Change {
     /// Pin this peer, and exchange frames with it from now on.
     Pin(Arc<PinnedPeer>),
     /// Sign a statement about a member of the cluster in this node's name, with the invitation through which the member came.
-    Say(Word, NodeId, Option<[u8; 16]>),
+    Say(StatementKind, NodeId, Option<[u8; 16]>),
     /// Keep a statement that somebody else signed.
     Tell(Arc<Statement>),
     /// Open an invitation: a node that holds the key of this name may join.

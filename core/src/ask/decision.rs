@@ -2,7 +2,7 @@
 
 use super::{Change, Context, Details, Outcome, Question, Refusal, Work};
 use crate::fault::Invalid;
-use crate::state::{View, Wanted};
+use crate::state::{MissingData, View};
 
 /// A value with the changes on which it depends, or what ends the decision early.
 /// The defaults fit a change that an administrator asks for.
@@ -17,7 +17,7 @@ pub enum Stop<E> {
     /// twice.
     Punished(E, Vec<Change>),
     /// A peer may have data that this node lacks. If no peer has it, the request is refused.
-    Missing(Wanted, E),
+    Missing(MissingData, E),
     /// Slow work has to be done first.
     Work(Work),
 }

@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use super::{ArbiterReply, ArbiterRequest, Change};
 use crate::crypto::Crypto;
-use crate::state::{JwsSigner, View, Wanted};
+use crate::state::{JwsSigner, MissingData, View};
 use crate::time::{Now, Wall};
 
 /// Everything that a decision depends on.
@@ -27,7 +27,7 @@ pub struct Context<'a> {
 #[derive(Debug, Default)]
 pub struct Known {
     worked: Vec<Worked>,
-    nowhere: Vec<Wanted>,
+    nowhere: Vec<MissingData>,
     /// When the question was asked, if it could not be decided at once.
     waits_since: Option<Wall>,
 }
@@ -45,7 +45,7 @@ pub enum Outcome<A> {
     },
     /// A peer may have data that this node lacks: the question is decided again once peers were asked. The enclosed
     /// answer is used if no peer has the data.
-    Missing(Wanted, A),
+    Missing(MissingData, A),
     /// Slow work has to be done first; the question is decided again with its result.
     Work(Work),
 }
@@ -223,12 +223,12 @@ impl Known {
     }
 
     /// Records that no peer has the wanted item.
-    pub fn learn_nowhere(&mut self, wanted: Wanted) {
+    pub fn learn_nowhere(&mut self, wanted: MissingData) {
         self.nowhere.push(wanted);
     }
 
     /// Whether peers were asked for the wanted item, and none of them has it.
-    pub fn is_nowhere(&self, wanted: &Wanted) -> bool {
+    pub fn is_nowhere(&self, wanted: &MissingData) -> bool {
         self.nowhere.contains(wanted)
     }
 

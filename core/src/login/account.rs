@@ -396,7 +396,7 @@ impl Decision for AddPasskey {
         let answered = passkey::answered(on, Ceremony::Register, sid, &self.answer);
         let answered = answered.map_err(|stop| stop.map(AccountFault::from))?;
         let party = passkey::party(on)?;
-        let made = party.made(&self.answer).map_err(LoginFault::Passkey)?;
+        let made = party.verify_registration(&self.answer).map_err(LoginFault::Passkey)?;
         if on.state.passkeys(user).len() >= MAX_PASSKEYS {
             return Err(Invalid::new(
                 "passkeys",

@@ -20,7 +20,7 @@ use super::webauthn::Answer;
 use crate::ask::{Actor, Change, Context, Decided, Decision, Outcome, Question, Refusal, Stop};
 use crate::codec;
 use crate::mutants::{self, Mutant};
-use crate::state::{Credential, KnownCutoffs, Names, Profile, Sub, Subject, Thing, View};
+use crate::state::{Credential, DataKey, KnownCutoffs, Names, Profile, Sub, Subject, View};
 use crate::time::Wall;
 
 const LABEL: &[u8] = b"symbolon way in by a link v1";
@@ -282,7 +282,7 @@ impl Letter {
         }
         // The user may have been added, or enabled again, on another node a moment ago.
         if !is_still(view, &letter.user, letter.sub) {
-            return Err(Stop::Missing(view.newer(Thing::User(letter.user)), LinkFault::Void));
+            return Err(Stop::Missing(view.newer(DataKey::User(letter.user)), LinkFault::Void));
         }
         letter.check_mailbox(view)?;
         letter.judge_maker(on)?;
@@ -308,7 +308,7 @@ impl Letter {
                 Err(LinkFault::NotReady.into())
             }
             Maker::Person { user, .. } => {
-                Err(Stop::Missing(on.state.newer(Thing::User(user.clone())), LinkFault::Void))
+                Err(Stop::Missing(on.state.newer(DataKey::User(user.clone())), LinkFault::Void))
             }
         }
     }
@@ -367,7 +367,7 @@ impl MakeLink {
     fn make(&self, on: &Context<'_>, mailed_to: Option<&str>) -> Decided<Option<Link>, Refusal> {
         let (view, name) = (on.state, self.user.as_str());
         let Some(user) = view.user(name) else {
-            return Err(Stop::Missing(view.newer(Thing::User(name.to_owned())), Refusal::not_found("user", name)));
+            return Err(Stop::Missing(view.newer(DataKey::User(name.to_owned())), Refusal::not_found("user", name)));
         };
         let refused = |why: String| Err(Refusal::invalid("link", why).into());
         if user.is_disabled {

@@ -15,7 +15,7 @@ use super::second::{self, Halfway, used};
 use super::session::amr;
 use super::webauthn::{Answer, RelyingParty};
 use crate::ask::{Change, Context, Decided, Decision, Stop};
-use crate::state::{Passkey, Thing};
+use crate::state::{DataKey, Passkey};
 use crate::time::Wall;
 
 /// A challenge may be answered for this long.
@@ -170,11 +170,11 @@ impl LogInWithPasskey {
         }
         let answered = answered(on, Ceremony::SignIn, self.browser.as_bytes(), &self.answer)?;
         let passkey = on.state.passkey(&self.answer.id).ok_or_else(|| {
-            let thing = Thing::Passkey(Passkey::finder(&self.answer.id));
+            let thing = DataKey::Passkey(Passkey::finder(&self.answer.id));
             Stop::Missing(on.state.newer(thing), refused("it is not registered to an active user"))
         })?;
         let Passkey { owner, sub, is_synced, key, .. } = passkey;
-        let shown = party(on)?.shown(on.crypto, &self.answer, key).map_err(refused)?;
+        let shown = party(on)?.verify_assertion(on.crypto, &self.answer, key).map_err(refused)?;
         let handle = &self.answer.response.user_handle;
         if !handle.is_empty() && *handle != sub.0 || on.state.user(owner).is_none_or(|user| user.is_disabled) {
             return Err(refused("it is not registered to an active user").into());

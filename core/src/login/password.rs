@@ -10,7 +10,7 @@ use super::session::{Session, amr};
 use super::upstream::{self, UpstreamFault, Vouched};
 use crate::ask::{Attested, Context, Decided, Decision, Inquiry, Stop, Work};
 use crate::config::Upstream;
-use crate::state::{Credential, Sub, Thing, View};
+use crate::state::{Credential, DataKey, Sub, View};
 
 /// The hash that is checked when there is no such user, so that the attempt takes as long as for a real user: Argon2id
 /// with the parameters of real hashes.
@@ -124,7 +124,7 @@ impl LogIn {
     /// Refuses the log-in, unless another node knows more: the user may have been added there, or their password changed, a moment ago.
     fn fail(&self, on: &Context<'_>, fault: LoginFault) -> Stop<LoginFault> {
         let meant = on.state.meant_user(&self.username);
-        Stop::Missing(on.state.newer(Thing::User(meant.to_string())), fault)
+        Stop::Missing(on.state.newer(DataKey::User(meant.to_string())), fault)
     }
 
     fn judge_by_directory(&self, on: &Context<'_>, directory: &Upstream) -> Decided<Passed, LoginFault> {

@@ -12,7 +12,7 @@ use crate::ask::Context;
 use crate::codec;
 use crate::config::Config;
 use crate::crypto::{Crypto, Secret32, hkdf32};
-use crate::state::{Thing, WrappingKey, WrappingKeyId, WrappingKeys};
+use crate::state::{DataKey, WrappingKey, WrappingKeyId, WrappingKeys};
 
 /// Characters of a hidden value.
 const MAX_CHARS: usize = 8192;
@@ -37,7 +37,7 @@ pub(crate) enum UnsealFault {
     /// No node can decrypt the value: it is not genuine, or its key is gone.
     Void,
     /// A peer may have the key that is missing here.
-    Missing(Thing),
+    Missing(DataKey),
 }
 
 impl Hider {
@@ -82,7 +82,7 @@ pub(crate) fn show(on: &Context<'_>, label: &[u8], hidden: &str) -> Result<Zeroi
     let id = WrappingKeyId(std::array::from_fn(|at| head[1 + at]));
     let Some(key) = on.state.wrapping.get(id) else {
         let is_known = on.state.wrapping_keys().any(|(known, _)| known == id);
-        return Err(if is_known { UnsealFault::Missing(Thing::WrappingKey(id)) } else { UnsealFault::Void });
+        return Err(if is_known { UnsealFault::Missing(DataKey::WrappingKey(id)) } else { UnsealFault::Void });
     };
     let aad = [head, on.state.config.cluster.as_bytes()].concat();
     on.crypto.aead.open(&subkey(key, label), nonce, &aad, content).ok_or(UnsealFault::Void)

@@ -11,7 +11,7 @@ use super::session::{self, amr};
 use super::totp;
 use crate::ask::{Change, Context, Decided, Decision, Outcome, Question, Stop};
 use crate::config::CUTOFF_TTL;
-use crate::state::{EntryId, EntryKind, KnownCutoffs, RecoveryCodes, Sub, Subject, Thing};
+use crate::state::{DataKey, EntryId, EntryKind, KnownCutoffs, RecoveryCodes, Sub, Subject};
 use crate::time::Wall;
 
 /// The second factor has to follow the first one within this time.
@@ -176,7 +176,7 @@ impl Halfway {
         match view.user(user) {
             Some(known) if known.sub == *sub && !known.is_disabled => Ok(halfway),
             Some(_) => Err(LoginFault::TooLate.into()),
-            None => Err(Stop::Missing(view.newer(Thing::User(user.clone())), LoginFault::TooLate)),
+            None => Err(Stop::Missing(view.newer(DataKey::User(user.clone())), LoginFault::TooLate)),
         }
     }
 
@@ -225,7 +225,7 @@ impl Decision for ShowSecondFactor {
         let (changes, ways) = match &self.proof {
             FactorProof::Code(typed) => {
                 // The factor may have been set up on another node a moment ago.
-                let newer = || Stop::Missing(on.state.newer(Thing::User(user.clone())), LoginFault::WrongCode);
+                let newer = || Stop::Missing(on.state.newer(DataKey::User(user.clone())), LoginFault::WrongCode);
                 let used = halfway.spend(on, typed).ok_or_else(newer)?;
                 (vec![used], vec![first.as_str(), amr::CODE, amr::SEVERAL])
             }

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 use crate::ask::{Context, Outcome, Question};
 use crate::codec;
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryId, KnownCutoffs, Sub, Subject, Thing, View, WrappingKeyId};
+use crate::state::{DataKey, EntryId, KnownCutoffs, Sub, Subject, View, WrappingKeyId};
 use crate::time::Wall;
 
 /// The cookie's name over plain HTTP.
@@ -205,7 +205,7 @@ impl OpenSession {
             let why = "the session cookie's wrapping key is unknown or unavailable";
             return match on.state.wrapping_keys().any(|(id, _)| id == sealed.key) {
                 true => {
-                    Outcome::Missing(on.state.newer(Thing::WrappingKey(sealed.key)), Err(SessionFault::Void(why)))
+                    Outcome::Missing(on.state.newer(DataKey::WrappingKey(sealed.key)), Err(SessionFault::Void(why)))
                 }
                 false => void(why),
             };
@@ -220,7 +220,7 @@ impl OpenSession {
         }
         match on.state.user(&session.user) {
             None => Outcome::Missing(
-                on.state.newer(Thing::User(session.user)),
+                on.state.newer(DataKey::User(session.user)),
                 Err(SessionFault::Void("the session's user no longer exists")),
             ),
             Some(user) if user.sub != session.sub => void("the session's username now belongs to another user"),

@@ -15,7 +15,7 @@ use crate::config::Upstream;
 use crate::fault::Invalid;
 use crate::state::name::{form, new_login_name};
 use crate::state::{
-    Collection, Credential, Member, Membership, Origin, Profile, Sub, Thing, UpstreamIdentity, View, status,
+    Collection, Credential, DataKey, Member, Membership, Origin, Profile, Sub, UpstreamIdentity, View, status,
 };
 use crate::time::Wall;
 
@@ -157,8 +157,8 @@ pub(super) fn let_in(
     let (user, sub, mut changes) = match known {
         Some(UpstreamIdentity { user, sub, .. }) => (user.clone(), *sub, Vec::new()),
         // The person may have signed in for the first time on another node a moment ago.
-        None if !on.known.is_nowhere(&on.state.newer(Thing::Identity(id.clone()))) => {
-            return Err(Stop::Missing(on.state.newer(Thing::Identity(id)), UpstreamFault::Stranger));
+        None if !on.known.is_nowhere(&on.state.newer(DataKey::Identity(id.clone()))) => {
+            return Err(Stop::Missing(on.state.newer(DataKey::Identity(id)), UpstreamFault::Stranger));
         }
         None if !upstream.adds_users => return Err(UpstreamFault::Stranger.into()),
         None => match who.become_user(on, upstream, &id) {
@@ -218,8 +218,8 @@ impl Decision for TieUpstream {
         match on.state.upstream_identity(&id) {
             Some(owner) if owner.user == *user => Ok(((), Vec::new())),
             Some(_) => Err(UpstreamFault::Taken.into()),
-            None if !on.known.is_nowhere(&on.state.newer(Thing::Identity(id.clone()))) => {
-                Err(Stop::Missing(on.state.newer(Thing::Identity(id)), UpstreamFault::Taken))
+            None if !on.known.is_nowhere(&on.state.newer(DataKey::Identity(id.clone()))) => {
+                Err(Stop::Missing(on.state.newer(DataKey::Identity(id)), UpstreamFault::Taken))
             }
             None if on.state.upstream_identities(user).len() >= MAX_ACCOUNTS => Err(UpstreamFault::TooMany.into()),
             None => match self.who.belongs_to(on, upstream, &id, user, *sub) {

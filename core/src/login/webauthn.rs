@@ -109,7 +109,7 @@ impl RelyingParty {
     }
 
     /// Reads the answer to [`super::NewPasskey`].
-    pub(super) fn made(&self, answer: &Answer) -> Result<Made, Problem> {
+    pub(super) fn verify_registration(&self, answer: &Answer) -> Result<Made, Problem> {
         self.check_client(answer, "webauthn.create")?;
         let broken = "the attestation object is malformed";
         let data = authenticator_data(&answer.response.attestation_object).ok_or(broken)?;
@@ -133,7 +133,7 @@ impl RelyingParty {
     ///
     /// The signature count is not looked at. Passkeys that are copied between devices have none; and a node may receive
     /// a smaller count after a greater one, so that a clone could not be distinguished from the delay.
-    pub(super) fn shown(
+    pub(super) fn verify_assertion(
         &self,
         crypto: &Crypto,
         answer: &Answer,

@@ -56,7 +56,9 @@ impl Question for RememberBrowser {
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
         let known = on.state.cutoffs(&[Subject::Everybody, Subject::User(&self.user)]).to_text();
         let browser = account_digest(on.state, &self.user).map(|account| KnownBrowser { account, known });
-        Outcome::answer(browser.and_then(|browser| sealed::hide(on, SealedKind::Browser, &codec::bytes_of(&browser))))
+        Outcome::answer(
+            browser.and_then(|browser| sealed::encrypt(on, SealedKind::Browser, &codec::bytes_of(&browser))),
+        )
     }
 }
 
@@ -66,7 +68,7 @@ impl Question for IsKnownBrowser {
     const NAME: &'static str = "is_known_browser";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
-        let shown = sealed::show(on, SealedKind::Browser, &self.cookie).ok();
+        let shown = sealed::decrypt(on, SealedKind::Browser, &self.cookie).ok();
         let browser = shown.and_then(|bytes| codec::value_of::<KnownBrowser>(&bytes).ok());
         Outcome::answer(browser.is_some_and(|KnownBrowser { account, known }| {
             let known = KnownCutoffs::parse(&known).unwrap_or_default();

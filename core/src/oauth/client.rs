@@ -19,7 +19,7 @@ use super::{Form, OAuthError, form};
 use crate::ask::{Context, Stop};
 use crate::config::MAX_ID_BYTES;
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, ClientAuthMethod, ClientSecret, REDEMPTION_BYTES, Thing};
+use crate::state::{Client, ClientAuthMethod, ClientSecret, DataKey, REDEMPTION_BYTES};
 use crate::time::Wall;
 
 /// The most bytes of an `Authorization` header that is accepted.
@@ -135,7 +135,7 @@ pub(super) fn authenticate<'a>(
     };
     match client.filter(proven) {
         Some(client) => Ok(Caller { id, client }),
-        None => Err(Stop::Missing(on.state.newer(Thing::Client(id.into_owned())), wrong())),
+        None => Err(Stop::Missing(on.state.newer(DataKey::Client(id.into_owned())), wrong())),
     }
 }
 

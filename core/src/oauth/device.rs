@@ -19,7 +19,7 @@ use crate::codec;
 use crate::config::MAX_USER_CODES;
 use crate::login::Session;
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, DeviceRequest, EntryId, EntryKind, MAX_ENTRY_BYTES, Scope, Subject, Thing, UserCode};
+use crate::state::{Client, DataKey, DeviceRequest, EntryId, EntryKind, MAX_ENTRY_BYTES, Scope, Subject, UserCode};
 use crate::time::Wall;
 
 /// The device code and the user code expire after this time.
@@ -189,7 +189,7 @@ impl<'a> PendingRequest<'a> {
         let (view, unknown) = (on.state, DeviceFault::Unknown);
         let entry = UserCode::parse(typed).ok_or(unknown)?.entry();
         let (Some(found), Some(expiry)) = (view.device_request(&entry), view.entries.expiry(&entry)) else {
-            return Err(Stop::Missing(view.newer(Thing::Entry(entry)), unknown));
+            return Err(Stop::Missing(view.newer(DataKey::Entry(entry)), unknown));
         };
         let request = match found {
             _ if view.has_expired(expiry, on.now.wall) => return Err(unknown.into()),
@@ -200,7 +200,7 @@ impl<'a> PendingRequest<'a> {
         };
         let asked: DeviceParams = codec::value_of(request).map_err(|_| unknown)?;
         let Some(client) = view.get::<Client>(&asked.client) else {
-            return Err(Stop::Missing(view.newer(Thing::Client(asked.client)), unknown));
+            return Err(Stop::Missing(view.newer(DataKey::Client(asked.client)), unknown));
         };
         Ok(PendingRequest { entry, expiry, request, asked, client })
     }

@@ -107,7 +107,7 @@ fn ends(on: &Context<'_>, jws: &Jws<'_>) -> Result<u64, BadProof> {
         };
     };
     let drift_s = on.state.config.gossip.max_clock_drift.as_secs();
-    let opened = nonce.as_str().and_then(|nonce| sealed::show(on, SealedKind::Nonce, nonce).ok());
+    let opened = nonce.as_str().and_then(|nonce| sealed::decrypt(on, SealedKind::Nonce, nonce).ok());
     let dated = opened.and_then(|bytes| Some(u64::from_be_bytes(bytes.as_slice().try_into().ok()?)));
     match dated.filter(|dated| *dated <= now_s + drift_s && now_s <= dated + NONCE_AGE_S) {
         Some(dated) => Ok(dated + NONCE_AGE_S),
@@ -118,7 +118,7 @@ fn ends(on: &Context<'_>, jws: &Jws<'_>) -> Result<u64, BadProof> {
 /// A nonce for the next DPoP proofs of a client, valid on every node. `None` while there is no key to seal it with.
 pub fn fresh_nonce(state: &View, now: Now, crypto: &Crypto) -> Option<String> {
     let on = Context { state, known: &Known::default(), now, crypto };
-    sealed::hide(&on, SealedKind::Nonce, &now.wall.seconds().to_be_bytes())
+    sealed::encrypt(&on, SealedKind::Nonce, &now.wall.seconds().to_be_bytes())
 }
 
 /// A URL in normal form, for comparison: without query and fragment (RFC 9449, section 4.3), with scheme and host in lower case, and without the

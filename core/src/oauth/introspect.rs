@@ -14,7 +14,7 @@ use super::{
 };
 use crate::ask::{Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, Thing};
+use crate::state::{Client, DataKey};
 
 /// The introspection response. It serialises to the JSON of RFC 7662, section 2.2.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -155,7 +155,7 @@ impl Introspect {
                 Err(Gone::Void) => told(Introspection::Inactive),
             },
             Ok(_) => told(Introspection::Inactive),
-            Err(Flaw::UnknownKey(kid)) => unknown(on.state.newer(Thing::TokenKey(kid))),
+            Err(Flaw::UnknownKey(kid)) => unknown(on.state.newer(DataKey::TokenKey(kid))),
             Err(Flaw::Malformed) => told(of_outside(on, &caller, token)?),
             Err(_) => told(Introspection::Inactive),
         }

@@ -37,8 +37,11 @@ mod upstream;
 mod userinfo;
 mod verify;
 
+#[doc(hidden)]
+pub use authorize::AccessDenied as Turned;
 pub use authorize::{
-    Allow, App, Asking, Authorization, Authorize, ConfirmSignIn, PushRequest, Pushed, TakeBack, Turned, challenge,
+    AccessDenied, Allow, App, Asking, Authorization, Authorize, ConfirmSignIn, PushRequest, Pushed, TakeBack,
+    challenge,
 };
 pub use backchannel_logout::NotifyApps;
 pub use browser::{IsKnownBrowser, RememberBrowser};

@@ -21,7 +21,7 @@ impl Once {
         let show = || {
             let hash = Sha256::new().chain_update(whose).chain_update([0]).chain_update(name).finalize();
             let name = std::array::from_fn(|at| hash[at]);
-            on.state.replay_cache.show(name, until, on.now.wall)
+            on.state.replay_cache.check_and_insert(name, until, on.now.wall)
         };
         match self.0.get_or_init(show) {
             Seen::First => Ok(true),

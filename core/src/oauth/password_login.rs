@@ -17,7 +17,7 @@ use super::token::{Issued, signer};
 use super::{Form, OAuthError};
 use crate::ask::{Change, Context, Decided, Decision, Stop};
 use crate::login::Session;
-use crate::state::{Claims, Client, EntryValue, GrantId, REDEMPTION_BYTES, Subject, TOKEN_CLAIMS, Thing, View};
+use crate::state::{Claims, Client, DataKey, EntryValue, GrantId, REDEMPTION_BYTES, Subject, TOKEN_CLAIMS, View};
 use crate::time::Wall;
 
 /// Renewals after one log-in.
@@ -250,7 +250,7 @@ fn client_id(state: &View) -> Result<&str, OAuthError> {
 fn client<'a>(on: &Context<'a>, id: &str) -> Result<&'a Client, Stop<OAuthError>> {
     let unknown =
         || OAuthError::temporarily_unavailable("the client specified in tokens.password_login does not exist");
-    let missing = || Stop::Missing(on.state.newer(Thing::Client(id.to_owned())), unknown());
+    let missing = || Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), unknown());
     on.state.get::<Client>(id).ok_or_else(missing)
 }
 

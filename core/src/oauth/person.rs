@@ -7,7 +7,7 @@ use super::sealed::{self, SealedKind, UnsealFault};
 use super::{AccessTokenClaims, Audience, jwt};
 use crate::ask::Context;
 use crate::codec;
-use crate::state::{GrantId, KnownCutoffs, Sub, Subject, Thing, View, Wanted};
+use crate::state::{DataKey, GrantId, KnownCutoffs, MissingData, Sub, Subject, View};
 
 /// The person of an access token, in a claim that only nodes can decrypt.
 #[derive(Clone, Debug, Encode, Decode)]
@@ -28,21 +28,21 @@ pub(super) enum Gone {
     /// The person was shut out, or the grant is over.
     Void,
     /// A peer may know better.
-    Missing(Wanted),
+    Missing(MissingData),
 }
 
 /// The person whose token this is; `None` if it belongs to a client alone.
 pub(super) fn person(on: &Context<'_>, claims: &AccessTokenClaims) -> Result<Option<Person>, Gone> {
     let Some(hidden) = &claims.person else { return Ok(None) };
     let view = on.state;
-    let shown = sealed::show(on, SealedKind::Person, hidden).map_err(|flaw| match flaw {
+    let shown = sealed::decrypt(on, SealedKind::Person, hidden).map_err(|flaw| match flaw {
         UnsealFault::Void => Gone::Void,
         UnsealFault::Missing(thing) => Gone::Missing(view.newer(thing)),
     })?;
     let person: Person = codec::value_of(&shown).map_err(|_| Gone::Void)?;
     let name = &*person.name;
     let Some(user) = view.user(name) else {
-        return Err(Gone::Missing(view.newer(Thing::User(name.to_owned()))));
+        return Err(Gone::Missing(view.newer(DataKey::User(name.to_owned()))));
     };
     let known = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
     let client = &*claims.client_id;

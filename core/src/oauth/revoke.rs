@@ -7,7 +7,7 @@ use super::verify::{Flaw, Presented, Proof, verify};
 use super::{OAuthError, Presentation, password_login};
 use crate::ask::{Change, Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{Subject, Thing, Wanted};
+use crate::state::{DataKey, MissingData, Subject};
 
 /// `POST /revoke`, for the client that the token was issued to. Afterwards the token is void on every node, or it never came from this cluster.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ impl Revoke {
         let void = |changes| Ok(Outcome::Done { answer: Ok(()), changes });
         // A token is treated as not from this cluster only if every node reports that it lacks the key. Then no
         // revocation has to be stored.
-        let unknown = |thing| Ok(Outcome::Missing(Wanted { of_all: true, ..on.state.newer(thing) }, Ok(())));
+        let unknown = |thing| Ok(Outcome::Missing(MissingData { of_all: true, ..on.state.newer(thing) }, Ok(())));
         if !token.contains('.') {
             return match refresh_token::revoke(on, &caller, token)? {
                 Err(thing) => unknown(thing),
@@ -54,7 +54,7 @@ impl Revoke {
                 };
                 void(vec![Change::Void { entry: verified.id, expiry: verified.expires, owner: Some(owner) }])
             }
-            Err(Flaw::UnknownKey(kid)) if !mutants::on(Mutant::UnknownKeyRevoked) => unknown(Thing::TokenKey(kid)),
+            Err(Flaw::UnknownKey(kid)) if !mutants::on(Mutant::UnknownKeyRevoked) => unknown(DataKey::TokenKey(kid)),
             Err(_) => void(Vec::new()),
         }
     }

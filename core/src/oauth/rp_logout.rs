@@ -11,7 +11,7 @@ use super::verify::Flaw;
 use super::{Form, pairwise};
 use crate::ask::{Context, Outcome, Question};
 use crate::login::{OpenSession, Session, SessionFault};
-use crate::state::{Client, Thing, Wanted};
+use crate::state::{Client, DataKey, MissingData};
 
 /// A logout request (section 2): what happens to the browser that came with this query.
 pub struct SignOut {
@@ -114,7 +114,7 @@ impl Question for FindLogoutRedirect {
             Some(redirect) => Outcome::answer(Some(redirect)),
             None if form.get("post_logout_redirect_uri").is_none() => Outcome::answer(None),
             // The address may have been registered on another node a moment ago.
-            None => Outcome::Missing(on.state.newer(Thing::Client(id.to_owned())), None),
+            None => Outcome::Missing(on.state.newer(DataKey::Client(id.to_owned())), None),
         }
     }
 }
@@ -129,18 +129,18 @@ impl LogoutRedirect {
 }
 
 /// The ID token in `id_token_hint`, if this cluster signed it and the request fits it. It counts even when it has expired.
-fn hint<'a>(on: &Context<'a>, form: &Form) -> Result<Option<Hint<'a>>, Wanted> {
+fn hint<'a>(on: &Context<'a>, form: &Form) -> Result<Option<Hint<'a>>, MissingData> {
     let Some(token) = form.get("id_token_hint") else { return Ok(None) };
     let claims = match on.state.verify_jws("JWT", token, on.now.wall) {
         Ok(claims) => claims,
-        Err(Flaw::UnknownKey(kid)) => return Err(on.state.newer(Thing::TokenKey(kid))),
+        Err(Flaw::UnknownKey(kid)) => return Err(on.state.newer(DataKey::TokenKey(kid))),
         Err(_) => return Ok(None),
     };
     let Some(id) = claims.get("aud").and_then(Value::as_str).map(str::to_owned) else { return Ok(None) };
     if form.get("client_id").is_some_and(|other| other != id) {
         return Ok(None);
     }
-    let newer = || on.state.newer(Thing::Client(id.clone()));
+    let newer = || on.state.newer(DataKey::Client(id.clone()));
     let client = on.state.get::<Client>(&id).ok_or_else(newer)?;
     let redirect = match form.get("post_logout_redirect_uri") {
         None => None,

@@ -14,7 +14,7 @@ use crate::crypto::JwsAlgorithm;
 use crate::login::sealed as hidden;
 use crate::login::sealed::Hider;
 pub(super) use crate::login::sealed::UnsealFault;
-use crate::state::{Signer, Thing, TokenKey};
+use crate::state::{DataKey, Signer, TokenKey};
 
 /// What a sealed value is for. A value of one purpose never opens for another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -141,7 +141,7 @@ impl UnsealCache {
         let Signed { kid, content, .. } = self.show(on, purpose, sealed)?;
         let view = on.state;
         let key =
-            view.token_keys.get(kid.as_str()).ok_or_else(|| UnsealFault::Missing(Thing::TokenKey(kid.clone())))?;
+            view.token_keys.get(kid.as_str()).ok_or_else(|| UnsealFault::Missing(DataKey::TokenKey(kid.clone())))?;
         let is_over = view.key_is_withdrawn(kid) || is_retired(view, key.published.stage, on.now.wall);
         if is_over || !self.is_signed(on, purpose, key) {
             return Err(UnsealFault::Void);
@@ -166,7 +166,7 @@ impl UnsealCache {
         match key {
             _ if view.key_is_withdrawn(kid) => Err(UnsealFault::Void),
             _ if is_over && vouches(&value) => Ok(value),
-            None => Err(UnsealFault::Missing(Thing::TokenKey(kid.clone()))),
+            None => Err(UnsealFault::Missing(DataKey::TokenKey(kid.clone()))),
             Some(key) if !is_over && self.is_signed(on, purpose, key) => Ok(value),
             Some(_) => Err(UnsealFault::Void),
         }
@@ -174,7 +174,7 @@ impl UnsealCache {
 
     fn show(&self, on: &Context<'_>, purpose: SealedKind, sealed: &str) -> Result<&Signed, UnsealFault> {
         if self.signed.get().is_none() {
-            let signed = codec::value_of(&show(on, purpose, sealed)?).map_err(|_| UnsealFault::Void)?;
+            let signed = codec::value_of(&decrypt(on, purpose, sealed)?).map_err(|_| UnsealFault::Void)?;
             self.signed.get_or_init(|| (purpose, signed));
         }
         self.signed.get().filter(|(kind, _)| *kind == purpose).map(|(_, signed)| signed).ok_or(UnsealFault::Void)
@@ -191,12 +191,16 @@ impl UnsealCache {
 }
 
 /// Encrypts content so that only nodes of the cluster can read it. It is not signed.
-pub(super) fn hide(on: &Context<'_>, purpose: SealedKind, content: &[u8]) -> Option<String> {
+pub(super) fn encrypt(on: &Context<'_>, purpose: SealedKind, content: &[u8]) -> Option<String> {
     hidden::hide(on, purpose.label(), content)
 }
 
-/// Shows what [`hide`] hid.
-pub(super) fn show(on: &Context<'_>, purpose: SealedKind, hidden: &str) -> Result<Zeroizing<Vec<u8>>, UnsealFault> {
+/// Decrypts a value produced by [`encrypt`].
+pub(super) fn decrypt(
+    on: &Context<'_>,
+    purpose: SealedKind,
+    hidden: &str,
+) -> Result<Zeroizing<Vec<u8>>, UnsealFault> {
     hidden::show(on, purpose.label(), hidden)
 }
 

@@ -11,7 +11,7 @@ use super::person::{Gone, person};
 use super::verify::{Flaw, Proof, VerifiedToken, verify};
 use super::{AccessTokenClaims, ClientCertificate, Confirmation, OAuthError, UnsignedJwt, chosen, signer_for};
 use crate::ask::{Context, Decided, Decision, Stop};
-use crate::state::{Client, Thing};
+use crate::state::{Client, DataKey};
 
 /// `GET /userinfo` with an access token.
 pub struct UserInfo {
@@ -113,7 +113,7 @@ impl Decision for UserInfo {
         }
         let claims = match verify(on.state, &self.token, on.now.wall, &self.proof) {
             Ok(VerifiedToken { claims, .. }) => claims,
-            Err(Flaw::UnknownKey(kid)) => return Err(Stop::Missing(on.state.newer(Thing::TokenKey(kid)), invalid)),
+            Err(Flaw::UnknownKey(kid)) => return Err(Stop::Missing(on.state.newer(DataKey::TokenKey(kid)), invalid)),
             Err(_) => return Err(invalid.into()),
         };
         self.check_key(on, &claims)?;

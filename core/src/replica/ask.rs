@@ -13,7 +13,7 @@ use crate::ask::{
 };
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryId, Names, Thing, View, Wanted};
+use crate::state::{DataKey, EntryId, MissingData, Names, View};
 use crate::time::Wall;
 use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
 
@@ -144,12 +144,18 @@ impl Replica {
     }
 
     /// Goes on with a question after peers were asked for something that was missing here.
-    pub(super) fn looked_up(&mut self, call: CallId, mut asked: OpenQuestion, wanted: Wanted, found: PullResult) {
+    pub(super) fn looked_up(
+        &mut self,
+        call: CallId,
+        mut asked: OpenQuestion,
+        wanted: MissingData,
+        found: PullResult,
+    ) {
         match found {
             PullResult::Newer => self.decide(call, asked),
             // A consent is the exception: if no peer can report what a person allowed, the person is asked again.
             PullResult::Unheard
-                if !matches!(wanted.thing, Thing::Consent(_)) && !mutants::on(Mutant::UnheardIsNo) =>
+                if !matches!(wanted.thing, DataKey::Consent(_)) && !mutants::on(Mutant::UnheardIsNo) =>
             {
                 self.answer(call, Err(Unavailable::Unheard), Default::default());
             }

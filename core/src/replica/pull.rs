@@ -9,13 +9,13 @@ use super::{CallId, Replica};
 use crate::config::PULL_PEERS;
 use crate::crdt::NodeId;
 use crate::mutants::{self, Mutant};
-use crate::state::{Thing, Wanted};
+use crate::state::{DataKey, MissingData};
 
 impl Replica {
     /// Asks a few peers, or all, for the data that a question lacks.
-    pub(super) fn look_up(&mut self, call: CallId, wanted: Wanted, asked: OpenQuestion) {
+    pub(super) fn look_up(&mut self, call: CallId, wanted: MissingData, asked: OpenQuestion) {
         let now = self.clock.tick();
-        let is_bare = !matches!(wanted.thing, Thing::WrappingKey(_));
+        let is_bare = !matches!(wanted.thing, DataKey::WrappingKey(_));
         // `wanted` refers to the newest state. The durable one may still contain a cell that is being dropped.
         if self.newest().has(&wanted) {
             return self.looked_up(call, asked, wanted, PullResult::Newer);
@@ -29,27 +29,27 @@ impl Replica {
         let awaited = self.choose_informants(&wanted);
         for node in awaited.iter().filter(|_| is_bare) {
             if let Some(peer) = self.gossip.peers.get_mut(node) {
-                peer.ask_soon(matches!(wanted.thing, Thing::TokenKey(_)), now);
+                peer.ask_soon(matches!(wanted.thing, DataKey::TokenKey(_)), now);
             }
         }
         self.questions.look_up(Pull::new(call, asked, wanted, awaited, now));
     }
 
     /// The nodes that have to answer before something counts as missing everywhere.
-    fn choose_informants(&mut self, wanted: &Wanted) -> BTreeSet<NodeId> {
+    fn choose_informants(&mut self, wanted: &MissingData) -> BTreeSet<NodeId> {
         match &wanted.thing {
             // Here the question waits for the fetch of the key, which is tracked under this node's own id, and not for
             // a peer.
-            Thing::WrappingKey(id) if self.fetch_wrapping_key(*id) => BTreeSet::from([self.keys.node()]),
-            Thing::WrappingKey(_) => BTreeSet::new(),
-            Thing::Client(_)
-            | Thing::User(_)
-            | Thing::Passkey(_)
-            | Thing::Use { .. }
-            | Thing::Consent(_)
-            | Thing::Identity(_)
-            | Thing::TokenKey(_)
-            | Thing::Entry(_) => {
+            DataKey::WrappingKey(id) if self.fetch_wrapping_key(*id) => BTreeSet::from([self.keys.node()]),
+            DataKey::WrappingKey(_) => BTreeSet::new(),
+            DataKey::Client(_)
+            | DataKey::User(_)
+            | DataKey::Passkey(_)
+            | DataKey::Use { .. }
+            | DataKey::Consent(_)
+            | DataKey::Identity(_)
+            | DataKey::TokenKey(_)
+            | DataKey::Entry(_) => {
                 let count = if wanted.of_all { usize::MAX } else { PULL_PEERS };
                 self.gossip.ask_now(count).into_iter().collect()
             }

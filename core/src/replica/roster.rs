@@ -10,7 +10,7 @@ use crate::config::{Config, INVITATION_TTL};
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint};
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryId, EntryKind, PinnedPeer, Roster, Statement, Word};
+use crate::state::{EntryId, EntryKind, PinnedPeer, Roster, Statement, StatementKind};
 use crate::time::Wall;
 use crate::wire::row;
 
@@ -132,7 +132,7 @@ impl Replica {
     }
 
     /// Makes a statement in this node's name, unless no cluster key is known here.
-    pub(super) fn say(&mut self, word: Word, subject: NodeId, invitation: Option<[u8; 16]>) -> bool {
+    pub(super) fn say(&mut self, word: StatementKind, subject: NodeId, invitation: Option<[u8; 16]>) -> bool {
         let Some(key) = self.journal.head().roster.key() else { return false };
         let made = self.clock.wall().max(self.journal.head().roster.since());
         let statement = Statement::sign(self.keys.signer(), key, (word, subject), invitation, made);
@@ -148,7 +148,7 @@ impl Replica {
     /// Signs an invitation for the owner of the key with this id.
     pub(super) fn invite(&mut self, id: [u8; 16]) -> bool {
         let Some(key) = self.journal.head().roster.key() else { return false };
-        let said = (Word::Invites, NodeId(id));
+        let said = (StatementKind::Invites, NodeId(id));
         let statement = Statement::sign(self.keys.signer(), key, said, None, self.clock.wall());
         let (_, value) = statement.entry();
         self.journal.add_entry(
@@ -255,7 +255,7 @@ impl Replica {
         let roster = self.journal.head().roster.clone();
         for node in roster.asked_to_take_over(own) {
             let invitation = roster.invitation_of(node);
-            self.say(Word::In, node, invitation);
+            self.say(StatementKind::Admit, node, invitation);
         }
         let latest = self.clock.wall().after(RENEWED_BEFORE);
         let counts = |id: &EntryId| roster.has(id.id);

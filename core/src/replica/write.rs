@@ -2,7 +2,7 @@
 //! one write.
 
 use super::Replica;
-use super::last_word::Parting;
+use super::expulsion_notice::Parting;
 use super::parts::{Closed, Held};
 use crate::crdt::NodeId;
 use crate::state::{CellId, Value};

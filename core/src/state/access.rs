@@ -75,7 +75,7 @@ pub struct AppDenial {
 
 /// Why somebody may not use an app.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Barred {
+pub enum DenialReason {
     /// Nobody has this login name.
     Unknown,
     /// They are disabled.
@@ -130,19 +130,19 @@ impl AppDenial {
     }
 }
 
-impl Barred {
+impl DenialReason {
     /// The stable name in answers.
     pub fn name(&self) -> &'static str {
         match self {
-            Barred::Unknown => "unknown_user",
-            Barred::Disabled => "disabled",
-            Barred::Ended => "ended_in_directory",
-            Barred::DirectorySilent => "directory_silent",
-            Barred::Denied { .. } => "denied",
-            Barred::Unreadable => "unreadable_rule",
-            Barred::InNoGroup(groups) if groups.is_empty() => "out_of_use",
-            Barred::InNoGroup(_) => "in_no_group",
-            Barred::NoSecondFactor => "no_second_factor",
+            DenialReason::Unknown => "unknown_user",
+            DenialReason::Disabled => "disabled",
+            DenialReason::Ended => "ended_in_directory",
+            DenialReason::DirectorySilent => "directory_silent",
+            DenialReason::Denied { .. } => "denied",
+            DenialReason::Unreadable => "unreadable_rule",
+            DenialReason::InNoGroup(groups) if groups.is_empty() => "out_of_use",
+            DenialReason::InNoGroup(_) => "in_no_group",
+            DenialReason::NoSecondFactor => "no_second_factor",
         }
     }
 }
@@ -183,14 +183,14 @@ impl View {
     ///
     /// # Errors
     /// The first reason why the user may not use the app.
-    pub fn may_use(&self, user: &str, client: &str) -> Result<(), Barred> {
+    pub fn may_use(&self, user: &str, client: &str) -> Result<(), DenialReason> {
         let sub = self.may_use_apps(user)?;
         self.app_denial(sub, client).map_or(Ok(()), Err)?;
         self.rules_admit(user, client)
     }
 
     /// Checks for many apps whether a user may use them. What depends on the user alone is checked once.
-    pub fn may_use_each<'a>(&'a self, user: &'a str) -> impl Fn(&str) -> Result<(), Barred> + use<'a> {
+    pub fn may_use_each<'a>(&'a self, user: &'a str) -> impl Fn(&str) -> Result<(), DenialReason> + use<'a> {
         let sub = self.may_use_apps(user);
         let is_denied = sub.as_ref().is_ok_and(|sub| self.denials_of(*sub).next().is_some());
         move |client| {
@@ -202,12 +202,12 @@ impl View {
     }
 
     /// Checks that a user exists and is not disabled.
-    fn may_use_apps(&self, user: &str) -> Result<Sub, Barred> {
-        let known = self.user(user).ok_or(Barred::Unknown)?;
-        if known.is_disabled { Err(Barred::Disabled) } else { Ok(known.sub) }
+    fn may_use_apps(&self, user: &str) -> Result<Sub, DenialReason> {
+        let known = self.user(user).ok_or(DenialReason::Unknown)?;
+        if known.is_disabled { Err(DenialReason::Disabled) } else { Ok(known.sub) }
     }
 
-    fn rules_admit(&self, user: &str, client: &str) -> Result<(), Barred> {
+    fn rules_admit(&self, user: &str, client: &str) -> Result<(), DenialReason> {
         self.obey_rules(client, |group| self.is_member(user, group), || self.has_second_factor(user))
     }
 
@@ -215,7 +215,7 @@ impl View {
     ///
     /// # Errors
     /// The first reason why the person may not use the app.
-    pub fn newcomer_may_use(&self, groups: &BTreeSet<String>, client: &str) -> Result<(), Barred> {
+    pub fn newcomer_may_use(&self, groups: &BTreeSet<String>, client: &str) -> Result<(), DenialReason> {
         self.obey_rules(client, |group| groups.contains(group), || false)
     }
 
@@ -224,14 +224,14 @@ impl View {
         client: &str,
         is_member: impl Fn(&str) -> bool,
         has_second_factor: impl Fn() -> bool,
-    ) -> Result<(), Barred> {
+    ) -> Result<(), DenialReason> {
         for rule in self.app_rules(client) {
-            let AppRule { groups, second_factor, .. } = rule.ok_or(Barred::Unreadable)?;
+            let AppRule { groups, second_factor, .. } = rule.ok_or(DenialReason::Unreadable)?;
             if let Some(groups) = groups.as_ref().filter(|groups| !groups.iter().any(|one| is_member(one))) {
-                return Err(Barred::InNoGroup(groups.clone()));
+                return Err(DenialReason::InNoGroup(groups.clone()));
             }
             if *second_factor == Some(SecondFactor::Required) && !has_second_factor() {
-                return Err(Barred::NoSecondFactor);
+                return Err(DenialReason::NoSecondFactor);
             }
         }
         Ok(())
@@ -288,12 +288,12 @@ impl View {
         serving.filter(|record| !obeys(record)).map(|record| &*record.name).collect()
     }
 
-    fn app_denial(&self, sub: Sub, client: &str) -> Option<Barred> {
+    fn app_denial(&self, sub: Sub, client: &str) -> Option<DenialReason> {
         let id = AppDenial::id(sub, client);
         let is_read = self.knows(AppDenial::COLLECTION) && !mutants::on(Mutant::AppDenialUnread);
         let cell = self.cell(AppDenial::COLLECTION, &id).filter(|_| is_read)?;
         let by = self.get::<AppDenial>(&id).map(|denial| denial.by.clone()).unwrap_or_default();
         cell.is_live()
-            .then(|| Barred::Denied { by, since: self.written(AppDenial::COLLECTION, &id).unwrap_or_default() })
+            .then(|| DenialReason::Denied { by, since: self.written(AppDenial::COLLECTION, &id).unwrap_or_default() })
     }
 }

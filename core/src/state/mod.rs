@@ -44,7 +44,7 @@ mod view;
 mod wanted;
 mod wrapping;
 
-pub use access::{AppDenial, AppRule, Barred, RESTRICTIONS, SecondFactor};
+pub use access::{AppDenial, AppRule, DenialReason, RESTRICTIONS, SecondFactor};
 pub use app_index::AppIndex;
 pub use capability::Capability;
 pub use cell_id::CellId;
@@ -70,7 +70,7 @@ pub use people_index::PeopleIndex;
 pub use read::{TokenKey, User};
 pub use recovery::Unconfirmed;
 pub use replay_cache::{ReplayCache, Seen};
-pub use roster::{Roster, Statement, Word};
+pub use roster::{Roster, Statement, StatementKind};
 pub use rotation::{Rotation, TAG_BYTES};
 pub use scope::Scope;
 pub use search::PeopleSlice;
@@ -81,5 +81,9 @@ pub use user::{Address, Credential, Origin, Profile, Sub};
 pub use user_code::{DeviceRequest, UserCode};
 pub use value::Value;
 pub use view::{Identity, JwsSigner, Readiness, Signer, View};
-pub use wanted::{Thing, Wanted};
+pub use wanted::{DataKey, MissingData};
 pub use wrapping::{WrappingKey, WrappingKeyId, WrappingKeyMeta, WrappingKeys};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{DataKey as Thing, DenialReason as Barred, MissingData as Wanted, StatementKind as Word};

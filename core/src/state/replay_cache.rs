@@ -32,7 +32,7 @@ pub enum Seen {
 
 impl ReplayCache {
     /// Checks whether a value is new, and remembers it until `until`.
-    pub fn show(&self, name: [u8; 16], until: Wall, now: Wall) -> Seen {
+    pub fn check_and_insert(&self, name: [u8; 16], until: Wall, now: Wall) -> Seen {
         let mut shown = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         while let Some((end, over)) = shown.ends.first().copied().filter(|(end, _)| *end < now) {
             shown.ends.remove(&(end, over));
@@ -48,6 +48,12 @@ impl ReplayCache {
         shown.ends.insert((until, name));
         Seen::First
     }
+
+    /// The released name of [`ReplayCache::check_and_insert`].
+    #[doc(hidden)]
+    pub fn show(&self, name: [u8; 16], until: Wall, now: Wall) -> Seen {
+        self.check_and_insert(name, until, now)
+    }
 }
 
 #[cfg(test)]
@@ -57,10 +63,10 @@ mod tests {
     #[test]
     fn a_name_counts_once_until_its_time_ends() {
         let shown = ReplayCache::default();
-        assert_eq!(shown.show([1; 16], Wall(100), Wall(0)), Seen::First);
-        assert_eq!(shown.show([1; 16], Wall(100), Wall(100)), Seen::Again);
-        assert_eq!(shown.show([2; 16], Wall(100), Wall(100)), Seen::First);
-        assert_eq!(shown.show([1; 16], Wall(300), Wall(101)), Seen::First);
+        assert_eq!(shown.check_and_insert([1; 16], Wall(100), Wall(0)), Seen::First);
+        assert_eq!(shown.check_and_insert([1; 16], Wall(100), Wall(100)), Seen::Again);
+        assert_eq!(shown.check_and_insert([2; 16], Wall(100), Wall(100)), Seen::First);
+        assert_eq!(shown.check_and_insert([1; 16], Wall(300), Wall(101)), Seen::First);
     }
 
     #[test]
@@ -69,8 +75,8 @@ mod tests {
         let name = |number: u32| std::array::from_fn(|at| number.to_be_bytes().get(at).copied().unwrap_or_default());
         for number in 0..=u32::try_from(MAX_NAMES).expect("it is small") {
             let expected = if (number as usize) < MAX_NAMES { Seen::First } else { Seen::Full };
-            assert_eq!(shown.show(name(number), Wall(100), Wall(0)), expected);
+            assert_eq!(shown.check_and_insert(name(number), Wall(100), Wall(0)), expected);
         }
-        assert_eq!(shown.show(name(0), Wall(100), Wall(0)), Seen::Again);
+        assert_eq!(shown.check_and_insert(name(0), Wall(100), Wall(0)), Seen::Again);
     }
 }

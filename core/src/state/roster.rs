@@ -29,22 +29,33 @@ const TAG: &[u8] = b"symbolon/roster/v1\0";
 
 /// What a statement says of its subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-pub enum Word {
+pub enum StatementKind {
     /// The subject is a member. The author is the cluster key, or any member.
     #[n(0)]
-    In,
+    Admit,
     /// The subject has left or is expelled, for ever. The author is the cluster key, or the node itself.
     #[n(1)]
-    Out,
+    Remove,
     /// The author is about to leave, and asks another member to vouch for the subject.
     #[n(2)]
     TakeOver,
     /// All earlier statements stop counting. The author is the cluster key, which then vouches for all members again.
     #[n(3)]
-    Anew,
+    Reset,
     /// The owner of the key with this id may join once. The author is a member.
     #[n(4)]
     Invites,
+}
+
+// The released names of the variants.
+#[allow(non_upper_case_globals)]
+impl StatementKind {
+    #[doc(hidden)]
+    pub const In: StatementKind = StatementKind::Admit;
+    #[doc(hidden)]
+    pub const Out: StatementKind = StatementKind::Remove;
+    #[doc(hidden)]
+    pub const Anew: StatementKind = StatementKind::Reset;
 }
 
 /// A signed statement about a node.
@@ -53,7 +64,7 @@ pub enum Word {
 pub struct Statement {
     /// What it says.
     #[n(0)]
-    pub word: Word,
+    pub word: StatementKind,
     /// Of whom.
     #[n(1)]
     #[cbor(with = "minicbor::bytes")]
@@ -80,7 +91,7 @@ pub struct Statement {
 pub struct Roster {
     /// The cluster key, if this node was given one.
     key: Option<PublicPoint>,
-    /// The time of the last [`Word::Anew`]. Earlier statements no longer count.
+    /// The time of the last [`StatementKind::Reset`]. Earlier statements no longer count.
     since: Wall,
     statements: BTreeMap<[u8; 16], Arc<Statement>>,
     brought: Brought,
@@ -100,7 +111,7 @@ impl Statement {
     pub fn sign(
         author: &dyn SigningKey,
         cluster_key: &PublicPoint,
-        (word, subject): (Word, NodeId),
+        (word, subject): (StatementKind, NodeId),
         invitation: Option<[u8; 16]>,
         made: Wall,
     ) -> Statement {
@@ -189,7 +200,7 @@ impl Roster {
         self.members.contains(&node)
     }
 
-    /// Returns true if this node was expelled, or left. It cannot join again before the next [`Word::Anew`].
+    /// Returns true if this node was expelled, or left. It cannot join again before the next [`StatementKind::Reset`].
     pub fn is_out(&self, node: NodeId) -> bool {
         self.out.contains(&node)
     }
@@ -256,7 +267,7 @@ impl Roster {
                 is_signed
             });
             for (id, said) in signed.take(author.map_or(usize::MAX, |_| MAX_OF_ONE_MEMBER)) {
-                authors.extend((said.word == Word::In).then(|| Some(said.subject())));
+                authors.extend((said.word == StatementKind::Admit).then(|| Some(said.subject())));
                 statements.insert(id, said);
             }
         }
@@ -265,7 +276,7 @@ impl Roster {
 
     /// Derives the members from statements whose signatures are valid.
     fn concluded(key: PublicPoint, mut statements: BTreeMap<[u8; 16], Arc<Statement>>) -> Roster {
-        let anew = statements.values().filter(|said| said.word == Word::Anew && said.author == key);
+        let anew = statements.values().filter(|said| said.word == StatementKind::Reset && said.author == key);
         let since = anew.map(|said| said.made).max().unwrap_or(Wall(0));
         statements.retain(|_, said| said.made >= since);
         let (mut brought, mut out) = (Brought::new(), BTreeSet::new());
@@ -273,9 +284,9 @@ impl Roster {
             let author = said.author(&key);
             let may_end =
                 || author.is_none_or(|author| author == said.subject()) || mutants::on(Mutant::MembersExpel);
-            if said.word == Word::In {
+            if said.word == StatementKind::Admit {
                 brought.entry(author).or_default().insert(said.subject());
-            } else if said.word == Word::Out && may_end() && !mutants::on(Mutant::OutComesBack) {
+            } else if said.word == StatementKind::Remove && may_end() && !mutants::on(Mutant::OutComesBack) {
                 out.insert(said.subject());
             }
         }
@@ -314,7 +325,7 @@ impl Roster {
         let Some(key) = &self.key else { return BTreeMap::new() };
         let mut by_author: BTreeMap<Option<NodeId>, Vec<([u8; 16], &Statement)>> = BTreeMap::new();
         for (id, said) in &self.statements {
-            if said.word == Word::In && self.is_member(said.subject()) {
+            if said.word == StatementKind::Admit && self.is_member(said.subject()) {
                 by_author.entry(said.author(key)).or_default().push((*id, &**said));
             }
         }
@@ -354,13 +365,14 @@ impl Roster {
 
     /// All nodes that joined with this invitation, including former members. Only the invitation of a host can be used more than once.
     pub fn guests(&self, invitation: [u8; 16]) -> impl Iterator<Item = NodeId> + '_ {
-        let came = move |said: &&Statement| said.word == Word::In && said.invitation == Some(invitation);
+        let came = move |said: &&Statement| said.word == StatementKind::Admit && said.invitation == Some(invitation);
         self.statements().filter(came).map(Statement::subject)
     }
 
     /// Returns true if this node left by itself and was not expelled.
     pub fn has_left(&self, node: NodeId) -> bool {
-        self.is_out(node) && !self.by_key().any(|(_, said)| said.word == Word::Out && said.subject() == node)
+        self.is_out(node)
+            && !self.by_key().any(|(_, said)| said.word == StatementKind::Remove && said.subject() == node)
     }
 
     /// All nodes that left by themselves and were not expelled.
@@ -370,20 +382,22 @@ impl Roster {
 
     /// The invitation through which a member joined, if it used one.
     pub fn invitation_of(&self, node: NodeId) -> Option<[u8; 16]> {
-        let mut brought = self.statements().filter(|said| said.word == Word::In && said.subject() == node);
+        let mut brought =
+            self.statements().filter(|said| said.word == StatementKind::Admit && said.subject() == node);
         brought.find_map(|said| said.invitation)
     }
 
     /// Returns true if `leaver` has asked other members to vouch for `node`.
     pub fn is_asked_for(&self, leaver: NodeId, node: NodeId) -> bool {
         let Some(key) = &self.key else { return false };
-        let asks = |said: &Statement| said.word == Word::TakeOver && said.author(key) == Some(leaver);
+        let asks = |said: &Statement| said.word == StatementKind::TakeOver && said.author(key) == Some(leaver);
         self.statements().any(|said| asks(said) && said.subject() == node)
     }
 
     /// The time when the cluster key last expelled a node. Older invitations are void.
     pub fn last_expulsion(&self) -> Wall {
-        let by_key = |statement: &&Statement| statement.word == Word::Out && Some(&statement.author) == self.key();
+        let by_key =
+            |statement: &&Statement| statement.word == StatementKind::Remove && Some(&statement.author) == self.key();
         self.statements().filter(by_key).map(|statement| statement.made).max().unwrap_or(Wall(0))
     }
 
@@ -392,7 +406,7 @@ impl Roster {
     pub fn asked_to_take_over(&self, own: NodeId) -> BTreeSet<NodeId> {
         let Some(key) = &self.key else { return BTreeSet::new() };
         let mut asked: BTreeMap<NodeId, BTreeSet<NodeId>> = BTreeMap::new();
-        for statement in self.statements().filter(|statement| statement.word == Word::TakeOver) {
+        for statement in self.statements().filter(|statement| statement.word == StatementKind::TakeOver) {
             if let Some(leaver) = statement.author(key).filter(|author| self.is_member(*author)) {
                 asked.entry(leaver).or_default().insert(statement.subject());
             }
@@ -410,7 +424,8 @@ impl Roster {
 
 fn doubled(statements: &BTreeMap<[u8; 16], Arc<Statement>>, members: &BTreeSet<NodeId>) -> Option<[NodeId; 2]> {
     let mut guests: BTreeMap<[u8; 16], NodeId> = BTreeMap::new();
-    let came = statements.values().filter(|said| said.word == Word::In && members.contains(&said.subject()));
+    let came =
+        statements.values().filter(|said| said.word == StatementKind::Admit && members.contains(&said.subject()));
     came.filter_map(|said| Some((said.invitation?, said.subject()))).find_map(|(invitation, node)| {
         let first = *guests.entry(invitation).or_insert(node);
         (first != node).then_some([first, node])

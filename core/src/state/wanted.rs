@@ -9,9 +9,9 @@ use crate::crdt::Hlc;
 
 /// Something that is missing here, or for which a peer may have a newer value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Wanted {
+pub struct MissingData {
     /// Which thing.
-    pub thing: Thing,
+    pub thing: DataKey,
     /// The timestamp of the latest value known here; [`Hlc`] zero if there is none.
     pub seen: Hlc,
     /// Whether all peers must confirm that they have nothing newer, including those that are unreachable.
@@ -20,7 +20,7 @@ pub struct Wanted {
 
 /// The kinds of data for which peers can be asked.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Thing {
+pub enum DataKey {
     /// A client with its secret and its rule, by id.
     Client(String),
     /// A user with their password and factors, by login name.
@@ -46,18 +46,18 @@ pub enum Thing {
     Entry(EntryId),
 }
 
-impl Thing {
+impl DataKey {
     /// The collections that hold it.
     fn collections(&self) -> &'static [Collection] {
         match self {
-            Thing::Client(_) => &[
+            DataKey::Client(_) => &[
                 Client::COLLECTION,
                 ClientSecret::COLLECTION,
                 SharedSecrets::COLLECTION,
                 ExchangeRule::COLLECTION,
                 status::CLIENTS,
             ],
-            Thing::User(_) => &[
+            DataKey::User(_) => &[
                 Profile::COLLECTION,
                 Sub::COLLECTION,
                 Credential::COLLECTION,
@@ -66,58 +66,60 @@ impl Thing {
                 RecoveryCodes::COLLECTION,
                 FactorResets::COLLECTION,
             ],
-            Thing::Passkey(_) => &[Passkey::COLLECTION],
-            Thing::Consent(_) => &[Consent::COLLECTION],
-            Thing::Identity(_) => &[UpstreamIdentity::COLLECTION],
-            Thing::Use { .. } | Thing::TokenKey(_) | Thing::WrappingKey(_) | Thing::Entry(_) => &[],
+            DataKey::Passkey(_) => &[Passkey::COLLECTION],
+            DataKey::Consent(_) => &[Consent::COLLECTION],
+            DataKey::Identity(_) => &[UpstreamIdentity::COLLECTION],
+            DataKey::Use { .. } | DataKey::TokenKey(_) | DataKey::WrappingKey(_) | DataKey::Entry(_) => &[],
         }
     }
 }
 
 impl View {
     /// Asks for a newer value of this thing than the one in this view.
-    pub fn newer(&self, thing: Thing) -> Wanted {
-        Wanted { seen: self.seen(&thing), thing, of_all: false }
+    pub fn newer(&self, thing: DataKey) -> MissingData {
+        MissingData { seen: self.seen(&thing), thing, of_all: false }
     }
 
     /// Asks for newer data on whether a person may use an app. So somebody who joined a group a moment ago is not refused.
-    pub fn newer_use(&self, user: &str, client: &str) -> Wanted {
-        self.newer(Thing::Use { user: user.to_owned(), client: client.to_owned() })
+    pub fn newer_use(&self, user: &str, client: &str) -> MissingData {
+        self.newer(DataKey::Use { user: user.to_owned(), client: client.to_owned() })
     }
 
     /// Returns true if this view has a newer value than the one that was known when peers were asked.
-    pub fn has(&self, wanted: &Wanted) -> bool {
+    pub fn has(&self, wanted: &MissingData) -> bool {
         match &wanted.thing {
-            Thing::Client(_)
-            | Thing::User(_)
-            | Thing::Passkey(_)
-            | Thing::Use { .. }
-            | Thing::Consent(_)
-            | Thing::Identity(_) => self.seen(&wanted.thing) > wanted.seen,
-            Thing::TokenKey(kid) => self.token_keys.contains_key(kid.as_str()),
-            Thing::WrappingKey(id) => self.wrapping.get(*id).is_some(),
-            Thing::Entry(id) => self.entries.contains(id),
+            DataKey::Client(_)
+            | DataKey::User(_)
+            | DataKey::Passkey(_)
+            | DataKey::Use { .. }
+            | DataKey::Consent(_)
+            | DataKey::Identity(_) => self.seen(&wanted.thing) > wanted.seen,
+            DataKey::TokenKey(kid) => self.token_keys.contains_key(kid.as_str()),
+            DataKey::WrappingKey(id) => self.wrapping.get(*id).is_some(),
+            DataKey::Entry(id) => self.entries.contains(id),
         }
     }
 
-    fn seen(&self, thing: &Thing) -> Hlc {
+    fn seen(&self, thing: &DataKey) -> Hlc {
         let touched = |collection, id: &str| Some(self.cell(collection, id)?.touched());
         let latest = match thing {
-            Thing::Client(id) | Thing::User(id) | Thing::Passkey(id) | Thing::Consent(id) | Thing::Identity(id) => {
-                thing.collections().iter().filter_map(|one| touched(*one, id)).max()
-            }
-            Thing::Use { user, client } => {
+            DataKey::Client(id)
+            | DataKey::User(id)
+            | DataKey::Passkey(id)
+            | DataKey::Consent(id)
+            | DataKey::Identity(id) => thing.collections().iter().filter_map(|one| touched(*one, id)).max(),
+            DataKey::Use { user, client } => {
                 let groups = Membership::prefix(user);
                 let groups = self.ids(Membership::COLLECTION, &groups).take_while(|id| id.starts_with(&groups));
                 let denial = self.user(user).map(|user| AppDenial::id(user.sub, client));
                 let rules = [
-                    Some(self.seen(&Thing::User(user.clone()))),
+                    Some(self.seen(&DataKey::User(user.clone()))),
                     denial.and_then(|id| touched(AppDenial::COLLECTION, &id)),
                     touched(AppRule::COLLECTION, client),
                 ];
                 groups.map(|id| touched(Membership::COLLECTION, id)).chain(rules).flatten().max()
             }
-            Thing::TokenKey(_) | Thing::WrappingKey(_) | Thing::Entry(_) => None,
+            DataKey::TokenKey(_) | DataKey::WrappingKey(_) | DataKey::Entry(_) => None,
         };
         latest.unwrap_or_default()
     }

@@ -20,7 +20,7 @@ use symbolon_core::gossip::Stats;
 use symbolon_core::replica::{
     BootError, CallId, Effect, Effects, Endpoint, Event, ExchangeId, Fact, IdentityKeys, Recovered, Replica,
 };
-use symbolon_core::state::{Client, ClientAuthMethod, EntryId, Kind, Member, Scope, Thing, View};
+use symbolon_core::state::{Client, ClientAuthMethod, DataKey, EntryId, Kind, Member, Scope, View};
 use symbolon_core::testkit;
 pub use symbolon_core::testkit::Disk;
 use symbolon_core::time::{Now, Tick, Wall};
@@ -46,7 +46,7 @@ impl Question for VoidAll {
 }
 
 /// A question that reports something as missing, so that peers are asked for it before the answer.
-pub struct Miss(pub Thing);
+pub struct Miss(pub DataKey);
 
 impl Question for Miss {
     type Answer = ();
@@ -56,10 +56,10 @@ impl Question for Miss {
     fn decide(&self, on: &Context<'_>) -> Outcome<()> {
         let wanted = on.state.newer(self.0.clone());
         match &wanted.thing {
-            Thing::TokenKey(_) | Thing::WrappingKey(_) | Thing::Entry(_) if on.state.has(&wanted) => {
+            DataKey::TokenKey(_) | DataKey::WrappingKey(_) | DataKey::Entry(_) if on.state.has(&wanted) => {
                 Outcome::answer(())
             }
-            Thing::Client(id) if on.state.get::<Client>(id).is_some() => Outcome::answer(()),
+            DataKey::Client(id) if on.state.get::<Client>(id).is_some() => Outcome::answer(()),
             _ => Outcome::Missing(wanted, ()),
         }
     }

@@ -13,7 +13,7 @@ use symbolon_core::config::Config;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::SigningKey;
 use symbolon_core::crypto::soft::{self, SeededRandom};
-use symbolon_core::state::{Statement, Word};
+use symbolon_core::state::{Statement, StatementKind};
 use symbolon_core::time::Wall;
 
 use crate::common::cluster::Cluster;
@@ -56,7 +56,8 @@ impl World {
             invented: Vec::new(),
             side: vec![0; count],
         };
-        let first: Vec<Statement> = (0..count).map(|place| world.by_key(Word::In, world.id(place))).collect();
+        let first: Vec<Statement> =
+            (0..count).map(|place| world.by_key(StatementKind::Admit, world.id(place))).collect();
         for place in 0..count {
             world.belong(place, first.clone());
         }
@@ -69,7 +70,7 @@ impl World {
         self.cluster.nodes[place].keys.node()
     }
 
-    pub fn by_key(&self, word: Word, node: NodeId) -> Statement {
+    pub fn by_key(&self, word: StatementKind, node: NodeId) -> Statement {
         Statement::sign(&*self.key, &self.key.public(), (word, node), None, self.wall())
     }
 
@@ -181,8 +182,8 @@ impl World {
         let own: Vec<NodeId> =
             self.honest().into_iter().filter(|own| *own != place).map(|own| self.id(own)).collect();
         let stays = roster.members().chain(roster.fallen()).filter(|node| own.contains(node));
-        let mut said = vec![self.by_key(Word::Out, self.id(place))];
-        said.extend(stays.map(|node| self.by_key(Word::In, node)));
+        let mut said = vec![self.by_key(StatementKind::Remove, self.id(place))];
+        said.extend(stays.map(|node| self.by_key(StatementKind::Admit, node)));
         for some in said.chunks(16) {
             self.cluster.ask(from, TellRoster(some.to_vec())).expect("the key signed it");
         }
@@ -298,10 +299,10 @@ fn steal(world: &mut World, random: &mut ChaCha8Rng, victim: usize) {
     let (key, thief) = (world.key.public(), world.id(stolen));
     let by = |author: &dyn SigningKey, word, node| Statement::sign(author, &key, (word, node), None, wall);
     let said = match random.next_u32() % 4 {
-        0 => by(own.signer(), Word::In, named(&fake)),
-        1 => by(own.signer(), Word::Out, world.id(victim)),
-        2 => by(own.signer(), Word::In, thief),
-        _ => by(&*fake, Word::In, named(&fake)),
+        0 => by(own.signer(), StatementKind::Admit, named(&fake)),
+        1 => by(own.signer(), StatementKind::Remove, world.id(victim)),
+        2 => by(own.signer(), StatementKind::Admit, thief),
+        _ => by(&*fake, StatementKind::Admit, named(&fake)),
     };
     world.invented.push(fake);
     world.cluster.ask(stolen, Utter(vec![said]));

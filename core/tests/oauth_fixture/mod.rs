@@ -19,8 +19,8 @@ use symbolon_core::crypto::{Crypto, JwsAlgorithm, soft};
 use symbolon_core::keys::signing::OwnKey;
 use symbolon_core::oauth::*;
 use symbolon_core::state::{
-    CellId, Client, ClientAuthMethod, ClientSecret, Collection, EntryId, Identity, KeyStage, Member, PublishedKey,
-    Readiness, Scope, Thing, TokenKey, Value, View, WrappingKey, WrappingKeyId, WrappingKeys, status,
+    CellId, Client, ClientAuthMethod, ClientSecret, Collection, DataKey, EntryId, Identity, KeyStage, Member,
+    PublishedKey, Readiness, Scope, TokenKey, Value, View, WrappingKey, WrappingKeyId, WrappingKeys, status,
 };
 use symbolon_core::time::{Now, Tick, Wall};
 use zeroize::Zeroizing;
@@ -35,7 +35,7 @@ pub enum Verdict<T> {
     Done(T),
     Refused(OAuthError),
     /// The thing that peers are asked for first, and the answer if none has it.
-    Missing(Thing, Result<T, OAuthError>),
+    Missing(DataKey, Result<T, OAuthError>),
 }
 
 impl<T> Verdict<T> {

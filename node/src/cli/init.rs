@@ -11,7 +11,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::IdentityKeys;
-use symbolon_core::state::{Roster, Statement, Word};
+use symbolon_core::state::{Roster, Statement, StatementKind};
 use symbolon_core::wire::imports::ImportRecord;
 use zeroize::Zeroizing;
 
@@ -149,7 +149,7 @@ fn belonging(
     let now = SystemClock::default().now().wall;
     let Some(other) = &args.like else {
         let (secret, key) = crypto.generate_signing_key();
-        let first = Statement::sign(&*key, &key.public(), (Word::In, keys.node()), None, now);
+        let first = Statement::sign(&*key, &key.public(), (StatementKind::Admit, keys.node()), None, now);
         let line = format!(
             "The cluster key is {} (shown only once).\n\
              You need it to expel a node. Protect it like a CA key, and do not store it on a node.\n\
@@ -169,7 +169,13 @@ fn belonging(
     // A running node treats a statement in its name that is newer than its start as proof of a stolen identity. So this
     // one carries the earliest time at which statements count.
     let made = Roster::of(cluster.key, &cluster.statements, crypto).since();
-    cluster.statements.push(Statement::sign(member.signer(), &cluster.key, (Word::In, keys.node()), None, made));
+    cluster.statements.push(Statement::sign(
+        member.signer(),
+        &cluster.key,
+        (StatementKind::Admit, keys.node()),
+        None,
+        made,
+    ));
     Ok((Some(cluster), Zeroizing::default()))
 }
 

@@ -20,7 +20,7 @@ use symbolon_server::runtime::handle::Handle;
 use symbolon_server::runtime::node::{Node, Reloader, cluster, knows_its_peers, production, users};
 use symbolon_server::runtime::systemd::{self, Manager};
 use symbolon_server::runtime::task;
-use symbolon_server::setup::first_start::{self, CONFIG, NodeDirectory, SetupServer, Vacant};
+use symbolon_server::setup::first_start::{self, CONFIG, NodeDirectory, PendingSetup, SetupServer};
 use symbolon_server::telemetry::{self, LogLevel};
 
 /// The variable that holds an invitation.
@@ -110,7 +110,7 @@ fn environment(dir: &Path, listen: Option<SocketAddr>) -> Result<Vec<(String, St
 
 /// Makes a node as `init --join` does. Returns false for the first of all pods, if there is no member yet that it could
 /// ask: that pod starts the cluster.
-fn prepare_to_join(vacant: &Vacant, invitation: &str) -> Result<bool, Failure> {
+fn prepare_to_join(vacant: &PendingSetup, invitation: &str) -> Result<bool, Failure> {
     let unread = "--join: invalid invitation: run `symbolon node invite` on a member to create one";
     let member = join::member(invitation).ok_or_else(|| Failure::Usage(unread.to_owned()))?;
     let (cluster, issuer) = match init::terms(&member) {
@@ -173,7 +173,7 @@ impl Process {
 
     /// Serves the setup page of a new node. Returns the sockets, on which the node is served next, or `None` if the
     /// process has to end.
-    fn set_up(&mut self, mut vacant: Vacant, config: &Path) -> Result<Option<Listeners>, Failure> {
+    fn set_up(&mut self, mut vacant: PendingSetup, config: &Path) -> Result<Option<Listeners>, Failure> {
         let Process { runtime, manager, socket, signals, .. } = self;
         let signals = signals.insert(Signals::begin(runtime)?);
         vacant.settings.socket.clone_from(socket);

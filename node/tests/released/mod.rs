@@ -5,6 +5,7 @@
 
 mod migration;
 mod names;
+mod rust_paths;
 mod stores;
 
 use std::os::unix::fs::PermissionsExt;

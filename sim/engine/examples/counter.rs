@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use serde::{Deserialize, Serialize};
 use symbolon_engine::cluster::{Check, Cluster, Effect, Event, Machine, System};
-use symbolon_engine::{Bug, Chance, cli};
+use symbolon_engine::{Bug, KeyedRng, cli};
 
 /// How often a node sends its counts to the other nodes.
 const GOSSIP_MS: u64 = 200;
@@ -101,7 +101,7 @@ impl System for Counters {
         Counter { own, durable: sums.clone(), sums, told: Vec::new(), writing: VecDeque::new(), bug }
     }
 
-    fn draw(&self, chance: Chance) -> Ask {
+    fn draw(&self, chance: KeyedRng) -> Ask {
         Ask::Add(chance.between(1, 9))
     }
 

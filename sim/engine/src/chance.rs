@@ -2,18 +2,18 @@
 //! draws stay the same. There is no state.
 
 /// A random draw.
-#[derive(Clone, Copy, Debug)]
-pub struct Chance(u64);
+#[derive(Clone, Copy)]
+pub struct KeyedRng(u64);
 
-impl Chance {
+impl KeyedRng {
     /// The random draw that a seed gives for this purpose.
-    pub fn of(seed: u64, purpose: u64) -> Chance {
-        Chance(mix(seed ^ mix(purpose.wrapping_add(0x9e37_79b9_7f4a_7c15))))
+    pub fn of(seed: u64, purpose: u64) -> KeyedRng {
+        KeyedRng(mix(seed ^ mix(purpose.wrapping_add(0x9e37_79b9_7f4a_7c15))))
     }
 
     /// A draw that is derived from this one, for this purpose.
-    pub fn at(self, purpose: u64) -> Chance {
-        Chance::of(self.0, purpose)
+    pub fn at(self, purpose: u64) -> KeyedRng {
+        KeyedRng::of(self.0, purpose)
     }
 
     /// 64 random bits.
@@ -39,6 +39,13 @@ impl Chance {
     /// True in `rate` of a thousand draws.
     pub fn permille(self, rate: u64) -> bool {
         self.below(1000) < rate
+    }
+}
+
+/// Prints the released type name, because traces hash the `Debug` output of a system's states, calls and messages.
+impl std::fmt::Debug for KeyedRng {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Chance").field(&self.0).finish()
     }
 }
 

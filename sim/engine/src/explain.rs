@@ -5,7 +5,7 @@
 use crate::failure::Failure;
 use crate::history::{History, Place};
 use crate::report::{skipped, timeline};
-use crate::world::{How, Reseed, World};
+use crate::world::{Reseed, RunMode, World};
 
 /// How many runs the search may take: `points` times `salts`, and a few more to narrow the moment down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,11 +58,11 @@ fn is_like(one: &Failure, other: &Failure) -> bool {
 
 /// Repeats a failing run from many moments; `None` if the run does not fail.
 pub fn explain<W: World>(world: &W, plan: &W::Plan, effort: Effort) -> Option<Explained> {
-    let told = world.run(plan, How::Told);
+    let told = world.run(plan, RunMode::WithHistory);
     let (failure, history) = (told.failure?, told.history?);
     let repeat = |at_ms: u64| {
         let fails = |salt: &u64| {
-            let how = How::Reseeded(Reseed { at_ms, salt: *salt });
+            let how = RunMode::Reseeded(Reseed { at_ms, salt: *salt });
             world.run(plan, how).failure.is_some_and(|other| is_like(&failure, &other))
         };
         Point { at_ms, failed: (1..=effort.salts).filter(fails).count() as u64, of: effort.salts }

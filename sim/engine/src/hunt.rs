@@ -6,7 +6,7 @@ use std::time::Duration;
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::failure::Failure;
-use crate::world::{How, World};
+use crate::world::{RunMode, World};
 
 /// A run that noticed a bug.
 #[derive(Clone, Debug)]
@@ -48,9 +48,9 @@ pub fn hunt<W: World>(world: &W, first: u64, most: Duration) -> Hunt<W::Plan> {
 
 /// The failure of a plan with the planted bug of this world. `None` if the plan passes, or fails without the bug too.
 pub fn noticed<W: World>(world: &W, plan: &W::Plan) -> Option<Failure> {
-    let failure = world.run(plan, How::Plain).failure?;
+    let failure = world.run(plan, RunMode::Plain).failure?;
     let sound = world.with_bug(None)?;
-    sound.run(plan, How::Plain).failure.is_none().then_some(failure)
+    sound.run(plan, RunMode::Plain).failure.is_none().then_some(failure)
 }
 
 /// The processor time of this thread.

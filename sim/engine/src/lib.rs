@@ -20,7 +20,11 @@ mod span;
 pub mod text;
 mod world;
 
-pub use chance::Chance;
+pub use chance::KeyedRng;
 pub use failure::Failure;
 pub use span::{Shift, Span};
-pub use world::{Bug, Build, Counts, How, Plan, Reseed, Step, Verdict, World};
+pub use world::{Bug, Build, Counts, Plan, Reseed, RunMode, Step, Verdict, World};
+
+// Released names. Unlike a type alias, a re-export also allows `use How::Told`.
+#[doc(hidden)]
+pub use self::{KeyedRng as Chance, RunMode as How};

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use crate::failure::Failure;
 use crate::span::Span;
 pub use crate::world::Bound;
-use crate::world::{How, Plan, World};
+use crate::world::{Plan, RunMode, World};
 
 /// Pairs of acts are deleted together only in plans with at most this many acts, because there are so many pairs.
 const MOST_PAIRED: usize = 14;
@@ -62,9 +62,9 @@ pub struct Shrunk<P> {
 /// Shrinks a plan; `None` if it does not fail in this world.
 pub fn shrink<W: World>(world: &W, plan: &W::Plan, bound: Bound) -> Option<Shrunk<W::Plan>> {
     let fixed = world.bug().and_then(|_| world.with_bug(None));
-    let without_bug = fixed.as_ref().map(|fixed| move |plan: &W::Plan| fixed.run(plan, How::Plain).failure);
+    let without_bug = fixed.as_ref().map(|fixed| move |plan: &W::Plan| fixed.run(plan, RunMode::Plain).failure);
     let without_bug = without_bug.as_ref().map(|run| run as Runner<'_, W::Plan>);
-    search(plan, bound, |plan| world.run(plan, How::Plain).failure, without_bug)
+    search(plan, bound, |plan| world.run(plan, RunMode::Plain).failure, without_bug)
 }
 
 /// Shrinks a plan; `run` runs a candidate and returns its failure. `None` if the plan does not fail.

@@ -65,7 +65,7 @@ pub trait World: Clone + Send + Sync {
     }
 
     /// Runs a plan.
-    fn run(&self, plan: &Self::Plan, how: How) -> Verdict;
+    fn run(&self, plan: &Self::Plan, how: RunMode) -> Verdict;
 }
 
 /// The script of a run: nodes, network and disk conditions, and a sequence of acts. A plan can be written to a file,
@@ -144,15 +144,23 @@ pub struct Bug {
 
 /// How a plan is run, and what is kept of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum How {
+pub enum RunMode {
     /// Nothing but the verdict is kept.
     Plain,
-    /// The history is kept.
+    /// The released name of [`RunMode::WithHistory`]. It remains the variant because `use` cannot import an associated
+    /// constant.
+    #[doc(hidden)]
     Told,
     /// Every step of the trace is kept.
     Stepwise,
     /// From a certain time on, other random numbers are drawn.
     Reseeded(Reseed),
+}
+
+impl RunMode {
+    /// The history is kept. This constant also works as a pattern in an exhaustive `match`.
+    #[allow(non_upper_case_globals)]
+    pub const WithHistory: RunMode = RunMode::Told;
 }
 
 /// Draws other random numbers for network, disks and crashes from a certain time on. The plan stays as it is.
@@ -177,9 +185,9 @@ pub struct Verdict {
     pub converged_ms: Option<u64>,
     /// How often each rare situation was reached. Those that were not may be left out.
     pub reached: Vec<(&'static str, u32)>,
-    /// Everything that happened, if the run was made with [`How::Told`].
+    /// Everything that happened, if the run was made with [`RunMode::WithHistory`].
     pub history: Option<Box<History>>,
-    /// Every step of the trace, if the run was made with [`How::Stepwise`].
+    /// Every step of the trace, if the run was made with [`RunMode::Stepwise`].
     pub steps: Vec<Step>,
 }
 

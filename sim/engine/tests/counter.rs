@@ -11,7 +11,7 @@ use symbolon_engine::report::html::{Page, page};
 use symbolon_engine::report::story::story;
 use symbolon_engine::report::timeline::{Detail, timeline};
 use symbolon_engine::shrink::{Bound, shrink};
-use symbolon_engine::{How, Plan as _, World};
+use symbolon_engine::{Plan as _, RunMode, World};
 
 #[path = "../examples/counter.rs"]
 #[allow(dead_code)]
@@ -28,11 +28,11 @@ fn seeds_hold_and_give_the_same_run_again() {
     let world = Cluster::new(Counters);
     for seed in 0..200 {
         let plan = world.draw(seed);
-        let (once, told) = (world.run(&plan, How::Plain), world.run(&plan, How::Told));
+        let (once, told) = (world.run(&plan, RunMode::Plain), world.run(&plan, RunMode::WithHistory));
         assert_eq!(once.failure, None, "seed {seed}");
         assert_eq!((once.trace, once.counts), (told.trace, told.counts), "seed {seed}");
     }
-    let traces = [1, 2].map(|seed| world.run(&world.draw(seed), How::Plain).trace);
+    let traces = [1, 2].map(|seed| world.run(&world.draw(seed), RunMode::Plain).trace);
     assert_ne!(traces[0], traces[1]);
 }
 
@@ -56,7 +56,7 @@ fn a_failure_is_told_and_its_moment_is_found() {
     let catch = hunt(&world, 0, Duration::from_secs(60)).catch.expect("it is noticed");
     let plan = shrink(&world, &catch.plan, Bound::QUICK).expect("it fails again").plan;
     let crash = plan.acts.iter().find(|act| matches!(act.deed, Deed::Crash(_))).expect("only a crash loses a write");
-    let history = world.run(&plan, How::Told).history.expect("it was asked for");
+    let history = world.run(&plan, RunMode::WithHistory).history.expect("it was asked for");
     let text = timeline(&history, Detail::Usual);
     let places = ["Add(", "crash for", "down", "heal", "FAILED end: the counter is"].map(|words| text.find(words));
     assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{text}");

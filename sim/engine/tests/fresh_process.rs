@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::Value;
 use symbolon_engine::cluster::Script;
-use symbolon_engine::{Bug, Failure, How, Plan as _, Verdict, World, cli};
+use symbolon_engine::{Bug, Failure, Plan as _, RunMode, Verdict, World, cli};
 
 const TEST: &str = "failures_that_depend_on_earlier_runs_are_simulator_bugs";
 /// If this environment variable is set, the binary acts as the simulator.
@@ -46,7 +46,7 @@ impl World for Leaky {
         Script::read("", &format!("seed = {seed}\nnodes = [\"n1\"]\nuntil = \"1s\"")).expect("the plan is valid")
     }
 
-    fn run(&self, plan: &Script<u8>, _: How) -> Verdict {
+    fn run(&self, plan: &Script<u8>, _: RunMode) -> Verdict {
         let leaked = LEAKED.fetch_or(plan.seed == 0, Ordering::Relaxed);
         let (check, at_ms, trace) = match (plan.seed, leaked) {
             (0, _) | (2, false) => return Verdict::default(),

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use symbolon_core::crdt::NodeId;
-use symbolon_core::state::{EntryId, Roster, Word};
+use symbolon_core::state::{EntryId, Roster, StatementKind};
 
 use super::{Check, Kinds, Log, Logged, Moment, Observation, Result, ensure};
 use crate::worlds::Call;
@@ -58,7 +58,7 @@ impl Check for Invitees {
                 }
             }
             Call::Expel { node, said } => {
-                let expulsion = said.iter().find(|statement| statement.word == Word::Out);
+                let expulsion = said.iter().find(|statement| statement.word == StatementKind::Remove);
                 self.expulsions.extend(expulsion.map(|statement| (*node, statement.entry().0)));
             }
             _ => {}
@@ -71,6 +71,7 @@ impl Check for Invitees {
 fn is_admitted_by_another(roster: &Roster, invitee: NodeId, inviter: NodeId) -> bool {
     let Some(key) = roster.key() else { return false };
     let is_other_member = |author: NodeId| author != inviter && author != invitee && roster.is_member(author);
-    let mut admissions = roster.statements().filter(|said| said.word == Word::In && said.subject() == invitee);
+    let mut admissions =
+        roster.statements().filter(|said| said.word == StatementKind::Admit && said.subject() == invitee);
     admissions.any(|said| said.author(key).is_none_or(is_other_member))
 }

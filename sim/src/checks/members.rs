@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use symbolon_core::crdt::NodeId;
-use symbolon_core::state::{EntryId, Word};
+use symbolon_core::state::{EntryId, StatementKind};
 
 use super::{Check, End, FinalState, Kinds, Log, Logged, Moment, Observation, Result, bail, ensure};
 use crate::worlds::Call;
@@ -37,7 +37,7 @@ impl Check for Members {
 
     fn heard(&mut self, _: Moment<'_>, last: &Logged, _: &Log) -> Result<()> {
         if let Call::Expel { node, said } = &last.call {
-            let out = said.iter().filter(|said| said.word == Word::Out);
+            let out = said.iter().filter(|said| said.word == StatementKind::Remove);
             self.out.extend(out.map(|said| (said.entry().0, *node)));
         }
         Ok(())

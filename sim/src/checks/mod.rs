@@ -52,7 +52,7 @@ mod wrapping;
 
 use anyhow::{Context, Error, Result, anyhow, bail, ensure};
 
-use crate::plan::{Chance, Plan};
+use crate::plan::{KeyedRng, Plan};
 use crate::worlds::Call;
 
 pub use convergence::{differing, same_entries};
@@ -110,11 +110,11 @@ const ROWS_SCANNED: u64 = 125;
 /// Whether the frames of this plan are searched for secrets. If so, they have to be encrypted as those of real nodes
 /// are.
 pub fn scans(plan: &Plan) -> bool {
-    !plan.forgiving || Chance::of(plan.seed, SCAN).permille(SCANNED)
+    !plan.forgiving || KeyedRng::of(plan.seed, SCAN).permille(SCANNED)
 }
 
 fn scans_rows(plan: &Plan) -> bool {
-    scans(plan) || Chance::of(plan.seed, SCAN).at(1).permille(ROWS_SCANNED)
+    scans(plan) || KeyedRng::of(plan.seed, SCAN).at(1).permille(ROWS_SCANNED)
 }
 
 pub struct Checks {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use symbolon_core::crdt::{MAX_SEQ, NodeId, ReplicaId};
-use symbolon_core::state::{EntryId, View, Word};
+use symbolon_core::state::{EntryId, StatementKind, View};
 
 use super::{Check, End, Kinds, Log, Logged, Moment, Observation, Result, bail, ensure};
 use crate::worlds::Call;
@@ -94,7 +94,7 @@ impl Check for Outsiders {
 
     fn heard(&mut self, moment: Moment<'_>, last: &Logged, _: &Log) -> Result<()> {
         let Call::Expel { node, said } = &last.call else { return Ok(()) };
-        let out = said.iter().find(|said| said.word == Word::Out);
+        let out = said.iter().find(|said| said.word == StatementKind::Remove);
         self.out.entry(*node).or_default().said = out.map(|said| said.entry().0);
         self.judge(moment)
     }

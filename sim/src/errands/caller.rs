@@ -11,7 +11,7 @@ use symbolon_core::time::{Now, Tick, Wall};
 
 use super::ledger::Account;
 use super::*;
-use crate::plan::Chance;
+use crate::plan::KeyedRng;
 use crate::worlds::quick::crypto::{Source, crypto};
 use crate::worlds::simulated;
 
@@ -21,7 +21,7 @@ pub(super) struct Caller {
     pub ledger: Ledger,
     pub who: Who,
     pub app: App,
-    chance: Cell<Chance>,
+    chance: Cell<KeyedRng>,
     crypto: Crypto,
 }
 
@@ -38,7 +38,7 @@ impl Caller {
     pub fn new(replica: Transport, errand: &Errand, mut ledger: Ledger) -> Caller {
         ledger.errands += 1;
         let crypto = crypto(Arc::new(Source::new(ledger.errands as u64)));
-        let chance = Cell::new(Chance::of(errand.variant, 0));
+        let chance = Cell::new(KeyedRng::of(errand.variant, 0));
         Caller { replica, ledger, who: errand.person, app: errand.app, chance, crypto }
     }
 

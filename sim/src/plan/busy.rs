@@ -6,7 +6,7 @@ use super::draw::{FIRST_MS, STORM_MS, draw, draw_for, step};
 use super::full_disk::full_disk;
 use super::linked::link;
 use super::verb::*;
-use super::{Act, Callers, Chance, Plan, Span, Step, What};
+use super::{Act, Callers, KeyedRng, Plan, Span, Step, What};
 
 const BUSY: u64 = 10;
 /// Nodes are also polled whenever their readiness should have changed, so the interval can be long.
@@ -39,7 +39,7 @@ pub fn draw_busy_for(seed: u64, count: usize) -> Plan {
 }
 
 fn with_callers(mut plan: Plan) -> Plan {
-    let (chance, nodes) = (Chance::of(plan.seed, BUSY), plan.nodes.len() as u64);
+    let (chance, nodes) = (KeyedRng::of(plan.seed, BUSY), plan.nodes.len() as u64);
     let count = chance.at(0).between(REQUESTS.0, REQUESTS.1);
     let steps = (0..APPS).flat_map(|app| register(chance.at(1).at(app), app, nodes));
     let steps = steps.chain((0..count).map(|number| request(chance.at(2).at(number), number, nodes)));
@@ -60,7 +60,7 @@ fn app(number: u64) -> String {
     format!("{APP}{number}")
 }
 
-fn register(chance: Chance, number: u64, nodes: u64) -> [Step; 2] {
+fn register(chance: KeyedRng, number: u64, nodes: u64) -> [Step; 2] {
     let auth = if chance.at(0).permille(500) { Auth::ClientSecretPost } else { Auth::ClientSecretBasic };
     let create =
         CreateClient { client: app(number), auth, audits: number.is_multiple_of(2), ..CreateClient::default() };
@@ -69,7 +69,7 @@ fn register(chance: Chance, number: u64, nodes: u64) -> [Step; 2] {
     [step(at_ms, on, verb.clone()), step(at_ms + SOON_MS, (on + 1) % nodes, verb)]
 }
 
-fn request(chance: Chance, number: u64, nodes: u64) -> Step {
+fn request(chance: KeyedRng, number: u64, nodes: u64) -> Step {
     let (client, token) = (format!("{APP}*"), "x*".to_owned());
     let session = format!("v{}", chance.at(2).below(SESSIONS));
     let verb = match chance.at(3).below(100) {

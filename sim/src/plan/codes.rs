@@ -4,7 +4,7 @@
 use super::draw::{FIRST_MS, STORM_MS, groups, one_of, rate, step};
 use super::names::name;
 use super::verb::*;
-use super::{Act, Chance, Codes, Plan, Range, Span, Start, Step, What};
+use super::{Act, Codes, KeyedRng, Plan, Range, Span, Start, Step, What};
 
 const CODES: u64 = 71;
 const CLIENT: &str = "forge";
@@ -16,7 +16,7 @@ const SIGN_INS: u64 = 6;
 
 /// A plan that consists only of such sign-ins. Nothing in it signs a user out, so availability can be checked too.
 pub fn draw_codes(seed: u64) -> Plan {
-    let chance = Chance::of(seed, CODES);
+    let chance = KeyedRng::of(seed, CODES);
     let nodes = one_of(chance.at(0), &[2, 2, 2, 3, 3, 3, 4, 5]);
     let until_ms = FORMED_MS + SIGN_INS * SIGN_IN_MS;
     let mut plan = Plan {
@@ -44,7 +44,7 @@ pub fn draw_codes(seed: u64) -> Plan {
 
 /// The sign-ins that a quarter of the ordinary plans contain, among their own faults.
 pub(super) fn storm_steps(seed: u64, nodes: u64) -> Vec<Step> {
-    let chance = Chance::of(seed, CODES).at(3);
+    let chance = KeyedRng::of(seed, CODES).at(3);
     if !chance.permille(250) {
         return Vec::new();
     }
@@ -62,7 +62,7 @@ fn register(at_ms: u64, on: u64) -> Step {
 }
 
 /// Chooses the timing, the message faults, the mode of codes and the versions of the nodes.
-fn configure(plan: &mut Plan, chance: Chance) {
+fn configure(plan: &mut Plan, chance: KeyedRng) {
     let range = |min, max| Range { min: Span::of_ms(min), max: Span::of_ms(max) };
     plan.gossip.interval = Some(Span::of_ms(250));
     plan.gossip.heartbeat = Some(Span::of_ms(1_000));
@@ -81,7 +81,7 @@ fn configure(plan: &mut Plan, chance: Chance) {
 }
 
 /// In some plans the last node starts late, or is expelled while codes are open.
-fn change_members(plan: &mut Plan, chance: Chance) -> Option<Step> {
+fn change_members(plan: &mut Plan, chance: KeyedRng) -> Option<Step> {
     let last = plan.nodes.len() as u64 - 1;
     let at_ms = FORMED_MS + chance.at(0).below(SIGN_INS) * SIGN_IN_MS + chance.at(1).between(2_000, 3_000);
     match chance.at(2).below(8) {
@@ -129,7 +129,7 @@ impl Fault {
 
 /// One sign-in: where and when its code is issued and first presented.
 struct SignIn {
-    chance: Chance,
+    chance: KeyedRng,
     number: u64,
     nodes: u64,
     start_ms: u64,
@@ -140,7 +140,7 @@ struct SignIn {
 }
 
 impl SignIn {
-    fn new(chance: Chance, number: u64, nodes: u64, start_ms: u64) -> SignIn {
+    fn new(chance: KeyedRng, number: u64, nodes: u64, start_ms: u64) -> SignIn {
         let issuer = chance.at(0).below(nodes);
         let peer = (issuer + 1 + chance.at(1).below(nodes - 1)) % nodes;
         SignIn { chance, number, nodes, start_ms, redeem_ms: start_ms + 2_500, issuer, peer }

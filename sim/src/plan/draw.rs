@@ -4,7 +4,7 @@
 use super::names::name;
 use super::verb::*;
 use super::{
-    Act, Chance, ClockError, Codes, Gossip, On, Plan, Range, Shift, Slow, Span, Start, Step, Tokens, Weather, What,
+    Act, ClockError, Codes, Gossip, KeyedRng, On, Plan, Range, Shift, Slow, Span, Start, Step, Tokens, Weather, What,
     invited, membership, outages, players, workload,
 };
 
@@ -35,7 +35,7 @@ const DRIFT_MS: u64 = 10_000;
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
 pub fn draw(seed: u64) -> Plan {
-    let root = Chance::of(seed, 0);
+    let root = KeyedRng::of(seed, 0);
     let nodes = match root.at(NODES).below(20) {
         0 | 1 => 2,
         2..=5 => 3,
@@ -48,7 +48,7 @@ pub fn draw(seed: u64) -> Plan {
 
 /// The plan of a seed for a cluster of `count` nodes, at least two.
 pub fn draw_for(seed: u64, count: usize) -> Plan {
-    let root = Chance::of(seed, 0);
+    let root = KeyedRng::of(seed, 0);
     let nodes = count as u64;
     let (gossip, tokens) = pace(root.at(PACE));
     let mut steps = workload::clients(root.at(WORK), nodes);
@@ -111,11 +111,11 @@ pub fn draw_for(seed: u64, count: usize) -> Plan {
     plan
 }
 
-pub(super) fn one_of(chance: Chance, values: &[u64]) -> u64 {
+pub(super) fn one_of(chance: KeyedRng, values: &[u64]) -> u64 {
     values[chance.below(values.len() as u64) as usize]
 }
 
-fn pace(chance: Chance) -> (Gossip, Tokens) {
+fn pace(chance: KeyedRng) -> (Gossip, Tokens) {
     let ms = |at: u64, values: &[u64]| Some(Span::of_ms(one_of(chance.at(at), values)));
     let gossip = Gossip {
         interval: ms(0, &[500, 1000, 2000, 2000, 2000, 2000]),
@@ -136,11 +136,11 @@ fn pace(chance: Chance) -> (Gossip, Tokens) {
 }
 
 /// A rate up to `most`, but 0 in half of all draws.
-pub(super) fn rate(chance: Chance, most: u64) -> u64 {
+pub(super) fn rate(chance: KeyedRng, most: u64) -> u64 {
     if chance.at(0).permille(500) { 0 } else { chance.at(1).between(1, most) }
 }
 
-fn weather(network: Chance, disk: Chance) -> Weather {
+fn weather(network: KeyedRng, disk: KeyedRng) -> Weather {
     let least_ms = one_of(network.at(0), &[0, 1, 5]);
     let most_ms = least_ms + one_of(network.at(1), &[1, 5, 30, 120]);
     let slow = rate(network.at(2), 150);
@@ -162,7 +162,7 @@ fn weather(network: Chance, disk: Chance) -> Weather {
     }
 }
 
-fn clock(chance: Chance, node: u64) -> ClockError {
+fn clock(chance: KeyedRng, node: u64) -> ClockError {
     if chance.at(100).permille(400) {
         return ClockError::default();
     }
@@ -175,7 +175,7 @@ pub(super) fn step(at_ms: u64, on: u64, verb: Verb) -> Step {
 
 /// Draws faults from the families that are on. If any family is on there are at least `LEAST` faults, so that some of
 /// them coincide.
-fn faults(chance: Chance, nodes: u64) -> Vec<Step> {
+fn faults(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     const FAMILIES: u64 = 14;
     const LEAST: u64 = 6;
     let on: Vec<u64> = (0..FAMILIES).filter(|family| chance.at(*family).permille(350)).collect();
@@ -186,7 +186,7 @@ fn faults(chance: Chance, nodes: u64) -> Vec<Step> {
     (0..count).flat_map(|n| fault(chance.at(1000 + n), n, nodes, &on)).collect()
 }
 
-fn fault(draw: Chance, number: u64, nodes: u64, families: &[u64]) -> Vec<Step> {
+fn fault(draw: KeyedRng, number: u64, nodes: u64, families: &[u64]) -> Vec<Step> {
     let on = draw.at(1).below(nodes);
     let at_ms = draw.at(2).between(FIRST_MS, STORM_MS - 1000);
     let lasts = Some(Span::of_ms(draw.at(3).between(50, 4000)));
@@ -221,7 +221,7 @@ fn fault(draw: Chance, number: u64, nodes: u64, families: &[u64]) -> Vec<Step> {
 
 /// In 3 % of plans an attacker has the keys of a member, and sends lies. The attacker never sends two nodes different
 /// changes with the same id, because nothing could repair that.
-fn lies(chance: Chance, nodes: u64) -> Vec<Step> {
+fn lies(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     if nodes < 3 || !chance.permille(30) {
         return Vec::new();
     }
@@ -238,7 +238,7 @@ fn lies(chance: Chance, nodes: u64) -> Vec<Step> {
 }
 
 /// In half of the plans that expel a node, members lose the files that say whom they trust.
-pub(super) fn lost_files(chance: Chance, members: u64) -> Vec<Step> {
+pub(super) fn lost_files(chance: KeyedRng, members: u64) -> Vec<Step> {
     if !chance.permille(500) {
         return Vec::new();
     }
@@ -253,7 +253,7 @@ pub(super) fn lost_files(chance: Chance, members: u64) -> Vec<Step> {
 }
 
 /// Copies the disk of a node, and puts the copy back later.
-fn restore(draw: Chance, number: u64, at_ms: u64, on: u64) -> Vec<Step> {
+fn restore(draw: KeyedRng, number: u64, at_ms: u64, on: u64) -> Vec<Step> {
     let backup = format!("b{number}");
     let taken_ms = at_ms.saturating_sub(draw.at(6).between(100, 8000)).max(1);
     let lasts = Some(Span::of_ms(draw.at(5).between(0, 2000)));
@@ -264,7 +264,7 @@ fn restore(draw: Chance, number: u64, at_ms: u64, on: u64) -> Vec<Step> {
 }
 
 /// Splits the nodes into two groups. Sometimes one node is in both, as a bridge.
-pub(super) fn groups(chance: Chance, nodes: u64) -> Vec<Vec<String>> {
+pub(super) fn groups(chance: KeyedRng, nodes: u64) -> Vec<Vec<String>> {
     let (near, far): (Vec<u64>, Vec<u64>) = (0..nodes).partition(|node| chance.at(*node).permille(500));
     let mut groups: Vec<Vec<String>> = [near, far]
         .into_iter()
@@ -297,7 +297,7 @@ fn set_apart(steps: &mut [Step]) {
 }
 
 /// A step of a clock, either within the allowed drift or far beyond it.
-fn shift(chance: Chance) -> Shift {
+fn shift(chance: KeyedRng) -> Shift {
     Shift(match chance.at(0).below(3) {
         0 => chance.at(1).around(DRIFT_MS / 5),
         1 => chance.at(1).around(100 * DRIFT_MS),

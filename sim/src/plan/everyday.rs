@@ -4,7 +4,7 @@
 use super::draw::one_of;
 use super::names::name;
 use super::verb::*;
-use super::{Act, Chance, ClockError, Codes, On, Plan, Shift, Span, Start, Step, What};
+use super::{Act, ClockError, Codes, KeyedRng, On, Plan, Shift, Span, Start, Step, What};
 use crate::errands::{App, Task, Who};
 
 const EVERYDAY: u64 = 17;
@@ -17,7 +17,7 @@ const ROTATION_PERMILLE: u64 = 50;
 const HOUR_S: u64 = 3600;
 
 pub fn draw_everyday(seed: u64) -> Plan {
-    let chance = Chance::of(seed, EVERYDAY);
+    let chance = KeyedRng::of(seed, EVERYDAY);
     let nodes = chance.at(0).between(2, 3);
     // Half of the tasks are left out (swarm testing), and two apps take part, so that errands often work on the same
     // data.
@@ -53,7 +53,7 @@ pub fn draw_everyday(seed: u64) -> Plan {
 }
 
 /// The steps between two errands. During long pauses all nodes are off, which costs the simulation nothing.
-fn pause(chance: Chance, nodes: u64) -> Vec<Step> {
+fn pause(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     let span = |seconds: &[u64]| Span::of_ms(1000 * one_of(chance.at(1), seconds));
     let off = |on: On, span: Span| {
         let kill = Step { on, ..step(0, Kill { yes: Yes, lasts: Some(span) }) };
@@ -71,6 +71,6 @@ pub(super) fn step(on: u64, verb: impl Into<Verb>) -> Step {
     Step { at: None, on: On::One(name(on)), refused: false, verb: verb.into() }
 }
 
-pub(super) fn pick<T: Copy>(chance: Chance, all: &[T]) -> T {
+pub(super) fn pick<T: Copy>(chance: KeyedRng, all: &[T]) -> T {
     all[chance.below(all.len() as u64) as usize]
 }

@@ -4,7 +4,7 @@
 use super::everyday::{pick, step};
 use super::names::name;
 use super::verb::*;
-use super::{Act, Chance, ClockError, Codes, On, Plan, Shift, Span, Start, Step, What};
+use super::{Act, ClockError, Codes, KeyedRng, On, Plan, Shift, Span, Start, Step, What};
 use crate::errands::{App, Task, Who};
 
 const PURPOSE: u64 = 18;
@@ -16,7 +16,7 @@ const HOUR_S: u64 = 3600;
 const BOOT_MS: u64 = 100;
 
 pub fn draw_everyday_http(seed: u64) -> Plan {
-    let chance = Chance::of(seed, PURPOSE);
+    let chance = KeyedRng::of(seed, PURPOSE);
     let nodes = pick(chance.at(0), &[2, 2, 3]);
     // Half of the ledger's tasks are left out (swarm testing), so that errands often work on the same data.
     let is_on = |task: Task| task.needs_http() || task == Task::Redeem || chance.at(1).at(task as u64).permille(500);

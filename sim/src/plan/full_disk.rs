@@ -2,7 +2,7 @@
 
 use super::draw::{FIRST_MS, STORM_MS, step};
 use super::verb::{FailDisk, Yes};
-use super::{Chance, Plan, Step};
+use super::{KeyedRng, Plan, Step};
 
 const FULL_DISK: u64 = 71;
 /// The share of plans with a full disk, in thousandths.
@@ -13,7 +13,7 @@ const MAX_FAULTS: u64 = 4;
 
 /// The steps that keep one node's disk full, in some plans.
 pub(super) fn full_disk(plan: &Plan) -> Vec<Step> {
-    let chance = Chance::of(plan.seed, FULL_DISK);
+    let chance = KeyedRng::of(plan.seed, FULL_DISK);
     if !chance.permille(SHARE) {
         return Vec::new();
     }

@@ -3,7 +3,7 @@
 
 use super::draw::{FIRST_MS, STORM_MS, groups, step};
 use super::verb::*;
-use super::{Chance, Span, Step};
+use super::{KeyedRng, Span, Step};
 
 const OWNER: &str = "mia";
 const MAKER: &str = "ben";
@@ -14,7 +14,7 @@ const UNUSED_MS: u64 = 9_300;
 
 /// In a fifth of all plans, people set passwords by links. Meanwhile, some of the administrators who made the links are
 /// disabled or deleted, and some of the invited people are disabled.
-pub(super) fn invited(chance: Chance, nodes: u64) -> Vec<Step> {
+pub(super) fn invited(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     if !chance.permille(200) {
         return Vec::new();
     }
@@ -51,7 +51,7 @@ pub(super) fn invited(chance: Chance, nodes: u64) -> Vec<Step> {
 
 /// Makes a link, opens it and uses it. Some links are used by two people at the same time, on nodes that have not
 /// learned of each other's use, and some are used again later.
-fn link(draw: Chance, number: u64, nodes: u64) -> Vec<Step> {
+fn link(draw: KeyedRng, number: u64, nodes: u64) -> Vec<Step> {
     let (link, user, session) = (format!("l{number}"), OWNER.to_owned(), MAKERS.to_owned());
     let at_ms = draw.at(0).between(FIRST_MS + 1000, STORM_MS - 2000);
     let on = |at: u64| draw.at(at).below(nodes);

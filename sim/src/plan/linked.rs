@@ -4,7 +4,7 @@
 use super::draw::{FIRST_MS, STORM_MS, step};
 use super::names::name;
 use super::verb::{Intrude, LoseSecret, LostSecret, Relay, RollSecret, Yes};
-use super::{Chance, Link, Plan, Span, Step};
+use super::{KeyedRng, Link, Plan, Span, Step};
 
 const LINKED: u64 = 11;
 /// The share of plans that have a port for replica links, in thousandths.
@@ -14,7 +14,7 @@ const ROLL_MS: u64 = 2_500;
 
 /// Draws a plan's setting for the replica link port, and the steps that concern that port.
 pub(super) fn link(plan: &Plan) -> (Link, Vec<Step>) {
-    let (chance, nodes) = (Chance::of(plan.seed, LINKED), plan.nodes.len() as u64);
+    let (chance, nodes) = (KeyedRng::of(plan.seed, LINKED), plan.nodes.len() as u64);
     if !chance.permille(SHARE) {
         return (Link::None, Vec::new());
     }
@@ -31,13 +31,13 @@ pub(super) fn link(plan: &Plan) -> (Link, Vec<Step>) {
 }
 
 /// Draws two nodes: the index of the one, and the name of the other.
-fn two(draw: Chance, nodes: u64) -> (u64, String) {
+fn two(draw: KeyedRng, nodes: u64) -> (u64, String) {
     let one = draw.at(0).below(nodes);
     (one, name((one + 1 + draw.at(1).below(nodes - 1)) % nodes))
 }
 
 /// All nodes change to another link secret together, step by step. In the end, some of them are one step ahead.
-fn rolls(chance: Chance, nodes: u64) -> Vec<Step> {
+fn rolls(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     let all = chance.at(0).below(4);
     let one = |roll: u64, node: u64| {
         let draw = chance.at(1).at(roll).at(node);
@@ -48,14 +48,14 @@ fn rolls(chance: Chance, nodes: u64) -> Vec<Step> {
     (0..=all).flat_map(|roll| (0..nodes).filter_map(move |node| one(roll, node))).collect()
 }
 
-fn loss(draw: Chance, node: u64) -> Option<Step> {
+fn loss(draw: KeyedRng, node: u64) -> Option<Step> {
     let what = if draw.at(0).permille(500) { LostSecret::Absent } else { LostSecret::Wrong };
     let lose = LoseSecret { what, lasts: Some(Span::of_ms(draw.at(1).between(1_500, 5_000))) };
     let at_ms = draw.at(2).between(FIRST_MS, STORM_MS);
     draw.at(3).permille(250).then(|| step(at_ms, node, lose.into()))
 }
 
-fn relay(draw: Chance, nodes: u64) -> Step {
+fn relay(draw: KeyedRng, nodes: u64) -> Step {
     let (on, to) = two(draw, nodes);
     let lasts = Some(Span::of_ms(draw.at(2).between(1_000, 8_000)));
     // Half of the attackers come early, because most links open in the first two seconds.
@@ -63,7 +63,7 @@ fn relay(draw: Chance, nodes: u64) -> Step {
     step(draw.at(3).below(until_ms), on, Relay { to, lasts }.into())
 }
 
-fn intruder(draw: Chance, nodes: u64) -> Step {
+fn intruder(draw: KeyedRng, nodes: u64) -> Step {
     let (on, to) = two(draw, nodes);
     let intrude = Intrude { to, swapped: draw.at(2).permille(500) };
     step(draw.at(3).between(FIRST_MS, STORM_MS), on, intrude.into())

@@ -3,14 +3,14 @@
 use super::draw::{FIRST_MS, STORM_MS, lost_files, step};
 use super::names::name;
 use super::verb::*;
-use super::{Chance, Plan, Step};
+use super::{KeyedRng, Plan, Step};
 
 const SHARE_PERMILLE: u64 = 160;
 /// The share of these plans in which the inviter is expelled, if at least two other members remain.
 const EXPELLED_PERMILLE: u64 = 450;
 
 /// In some plans whose nodes are all members, turns one node into a newcomer. Returns the steps by which it joins.
-pub(super) fn newcomer(plan: &mut Plan, chance: Chance) -> Vec<Step> {
+pub(super) fn newcomer(plan: &mut Plan, chance: KeyedRng) -> Vec<Step> {
     if !plan.heals.is_empty() || !plan.uninvited.is_empty() || !chance.permille(SHARE_PERMILLE) {
         return Vec::new();
     }

@@ -51,7 +51,9 @@ pub use orderly::draw_orderly;
 pub use read::PlanError;
 pub use settings::{Callers, Codes, Gossip, Link, Tokens};
 pub use step::Step;
-pub use symbolon_engine::{Chance, Shift, Span};
+#[doc(hidden)]
+pub use symbolon_engine::Chance;
+pub use symbolon_engine::{KeyedRng, Shift, Span};
 pub use verb::Verb;
 pub use weather::{ClockError, Range, Slow, Weather};
 

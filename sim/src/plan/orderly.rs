@@ -5,7 +5,7 @@ use super::draw::{AUDITOR, one_of, rate};
 use super::expect::Expect;
 use super::names::name;
 use super::verb::*;
-use super::{Act, Chance, ClockError, Gossip, On, Plan, Range, Shift, Slow, Span, Step, Tokens, Weather, What};
+use super::{Act, ClockError, Gossip, KeyedRng, On, Plan, Range, Shift, Slow, Span, Step, Tokens, Weather, What};
 
 const CLIENTS: u64 = 5;
 const SCOPES: u64 = 3;
@@ -18,7 +18,7 @@ const PATIENCE: Span = Span::of_ms(60_000);
 
 /// The plan without races that belongs to a seed.
 pub fn draw_orderly(seed: u64) -> Plan {
-    let root = Chance::of(seed, 900);
+    let root = KeyedRng::of(seed, 900);
     let nodes = 2 + root.at(0).below(3) as usize;
     let ms = |at: u64, values: &[u64]| Some(Span::of_ms(one_of(root.at(at), values)));
     let mut plan = Plan {
@@ -49,7 +49,7 @@ pub fn draw_orderly(seed: u64) -> Plan {
     plan
 }
 
-fn weather(chance: Chance) -> Weather {
+fn weather(chance: KeyedRng) -> Weather {
     let slow = rate(chance.at(0), 100);
     Weather {
         latency: Range { min: Span::of_ms(1), max: Span::of_ms(one_of(chance.at(1), &[1, 10, 40])) },
@@ -80,7 +80,7 @@ struct Things {
 }
 
 struct Drawing {
-    root: Chance,
+    root: KeyedRng,
     nodes: u64,
     acts: Vec<Act>,
     things: Things,
@@ -130,7 +130,7 @@ impl Drawing {
 
     /// Adds a step of a client or an operator on the node where the thing is changed. Returns false if no step is
     /// possible.
-    fn work(&mut self, chance: Chance, number: u64) -> bool {
+    fn work(&mut self, chance: KeyedRng, number: u64) -> bool {
         let thing = chance.at(1).word();
         let away = self.things.away.as_ref().map(|(node, _)| *node);
         let home = |thing: u64| Some(thing % self.nodes).filter(|home| Some(*home) != away);
@@ -146,7 +146,7 @@ impl Drawing {
         true
     }
 
-    fn client(&mut self, client_at: u64, chance: Chance, number: u64, away: Option<u64>) -> Option<Verb> {
+    fn client(&mut self, client_at: u64, chance: KeyedRng, number: u64, away: Option<u64>) -> Option<Verb> {
         if Some(client_at % self.nodes) == away {
             return None;
         }
@@ -182,7 +182,7 @@ impl Drawing {
         self.things.tokens.get((thing % count) as usize).copied().unwrap_or(0)
     }
 
-    fn token(&mut self, client_at: u64, chance: Chance) -> Option<Verb> {
+    fn token(&mut self, client_at: u64, chance: KeyedRng) -> Option<Verb> {
         let token = self.things.tokens.iter().position(|of| *of == client_at)? as u64;
         let is_client = self.things.clients[client_at as usize] == Some(true);
         let is_away = self.things.away.as_ref().is_some_and(|(node, _)| *node == client_at % self.nodes);
@@ -227,7 +227,7 @@ impl Drawing {
     }
 
     /// Adds a fault of a node or a link. At most one node is down or paused at a time.
-    fn fault(&mut self, chance: Chance) {
+    fn fault(&mut self, chance: KeyedRng) {
         let node = chance.at(1).below(self.nodes);
         let other = name((node + 1 + chance.at(2).below(self.nodes - 1)) % self.nodes);
         let span = Span::of_ms(chance.at(3).between(100, 3000));

@@ -4,7 +4,7 @@ use symbolon_core::testkit::{PASSWORD, USER};
 
 use super::draw::{FIRST_MS, step};
 use super::verb::*;
-use super::{Chance, Span, Step};
+use super::{KeyedRng, Span, Step};
 
 const SHARE_PERMILLE: u64 = 80;
 const APP: &str = "portal";
@@ -13,7 +13,7 @@ const CODE: &str = "g0";
 
 /// In some plans a user signs in to an app, the app goes down, and the session ends. Most outages outlast the first
 /// retry.
-pub(super) fn app_outage(chance: Chance, nodes: u64) -> Vec<Step> {
+pub(super) fn app_outage(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     if !chance.permille(SHARE_PERMILLE) {
         return Vec::new();
     }

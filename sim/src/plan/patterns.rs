@@ -3,7 +3,7 @@
 //! In a plan with `patterns = true`, `t*` matches every name that starts with `t`, and `eva|ivo` matches either name. A
 //! run replaces each pattern with a concrete name, and the resulting plan reproduces that run.
 
-use symbolon_engine::How;
+use symbolon_engine::RunMode;
 
 use super::{Plan, Verb, What};
 use crate::worlds::quick::{self, Planted};
@@ -66,8 +66,8 @@ impl Plan {
         }
         let Origin { is_turmoil, planted } = self.origin;
         let verdict = match is_turmoil {
-            true => whole::play(self, planted, How::Plain).verdict,
-            false => quick::play(self, planted, How::Plain).0,
+            true => whole::play(self, planted, RunMode::Plain).verdict,
+            false => quick::play(self, planted, RunMode::Plain).0,
         };
         self.acts.clone_from(&verdict.plan.acts);
         self.patterns = false;

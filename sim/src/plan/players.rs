@@ -3,7 +3,7 @@
 
 use super::draw::{FIRST_MS, STORM_MS, step};
 use super::verb::*;
-use super::{Chance, Step};
+use super::{KeyedRng, Step};
 
 /// How often a public client refreshes its tokens.
 const REFRESHES: u64 = 6;
@@ -14,7 +14,7 @@ fn login(session: &str) -> Verb {
 
 /// In a third of all plans, people sign in at an app. Some codes are redeemed on two nodes at the same time, as if they
 /// were stolen. Some people sign out soon, or withdraw their consent.
-pub(super) fn apps(chance: Chance, nodes: u64) -> Vec<Step> {
+pub(super) fn apps(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     if !chance.permille(333) {
         return Vec::new();
     }
@@ -29,7 +29,7 @@ pub(super) fn apps(chance: Chance, nodes: u64) -> Vec<Step> {
 
 /// In some plans with an app, an operator shuts alice or everybody out of the app. Sometimes this is undone on another
 /// node.
-fn shut_out(chance: Chance, nodes: u64) -> Vec<Step> {
+fn shut_out(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     if !chance.permille(250) {
         return Vec::new();
     }
@@ -50,7 +50,7 @@ fn shut_out(chance: Chance, nodes: u64) -> Vec<Step> {
 }
 
 /// A person signs in and goes to the app. Perhaps they withdraw their consent later, or sign out.
-fn visit(draw: Chance, number: u64, nodes: u64, auth: Auth, asks: bool) -> Vec<Step> {
+fn visit(draw: KeyedRng, number: u64, nodes: u64, auth: Auth, asks: bool) -> Vec<Step> {
     let (session, code, client) = (format!("q{number}"), format!("k{number}"), "app".to_owned());
     let at_ms = draw.at(0).between(FIRST_MS + 500, STORM_MS - 1500);
     let redeem = |on: u64| step(at_ms + 1000, on % nodes, Redeem { code: code.clone() }.into());
@@ -88,7 +88,7 @@ fn visit(draw: Chance, number: u64, nodes: u64, auth: Auth, asks: bool) -> Vec<S
 
 /// In some plans a person answers a device's authorization request. Some refuse, and some answer on two nodes at a
 /// time.
-pub(super) fn devices(chance: Chance, nodes: u64) -> Vec<Step> {
+pub(super) fn devices(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     if !chance.permille(150) {
         return Vec::new();
     }

@@ -3,7 +3,7 @@
 
 use super::draw::{FIRST_MS, step};
 use super::verb::*;
-use super::{Chance, Span, Step};
+use super::{KeyedRng, Span, Step};
 use crate::worlds::simulated::{FILE_PASSWORD, FILE_USER};
 
 /// The label of this generator's random draws.
@@ -14,7 +14,7 @@ const BACKUP: &str = "nightly";
 
 /// The steps of at most one disaster.
 pub(super) fn disasters(seed: u64, nodes: u64) -> Vec<Step> {
-    let chance = Chance::of(seed, DISASTERS);
+    let chance = KeyedRng::of(seed, DISASTERS);
     if !chance.permille(PERMILLE) {
         return Vec::new();
     }
@@ -54,7 +54,7 @@ pub(super) fn disasters(seed: u64, nodes: u64) -> Vec<Step> {
 }
 
 /// The database of a node is lost, damaged or restored.
-fn data_loss(draw: Chance, node: u64, backup_ms: u64, at_ms: u64) -> Vec<Step> {
+fn data_loss(draw: KeyedRng, node: u64, backup_ms: u64, at_ms: u64) -> Vec<Step> {
     let lasts = Some(Span::of_ms(draw.at(2).between(0, 500)));
     match draw.at(3).below(4) {
         0 => vec![step(at_ms, node, LoseDisk { yes: Yes, lasts }.into())],

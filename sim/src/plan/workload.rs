@@ -9,7 +9,7 @@ use symbolon_core::testkit::{PASSWORD, USER};
 use super::draw::{AUDITOR, FIRST_MS, STORM_MS, step};
 use super::names::name;
 use super::verb::*;
-use super::{Chance, Step};
+use super::{KeyedRng, Step};
 
 /// The number of names for tokens and sessions. A later one may reuse the name of an earlier one.
 const TOKENS: u64 = 12;
@@ -24,12 +24,12 @@ fn create_client(client: String, audits: bool) -> Verb {
 }
 
 /// A request at a random time, on a random node.
-fn anywhere(chance: Chance, nodes: u64, verb: Verb) -> Step {
+fn anywhere(chance: KeyedRng, nodes: u64, verb: Verb) -> Step {
     step(chance.at(7).between(REQUESTS_FROM_MS, STORM_MS), chance.at(8).below(nodes), verb)
 }
 
 /// Requests that involve clients, scopes, tokens, sessions and keys.
-pub(super) fn clients(chance: Chance, nodes: u64) -> Vec<Step> {
+pub(super) fn clients(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     let (clients, scopes) = (chance.at(1).between(2, 8), chance.at(2).between(1, 4));
     // The setup runs twice, on different nodes, because the first node may be down or not ready yet.
     let setup = (0..2).flat_map(|n| {
@@ -78,7 +78,7 @@ pub(super) fn clients(chance: Chance, nodes: u64) -> Vec<Step> {
 }
 
 /// In a third of all plans, administrators add, change, disable and delete users, who sign in meanwhile.
-pub(super) fn users(chance: Chance, nodes: u64) -> Vec<Step> {
+pub(super) fn users(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     if !chance.permille(333) {
         return Vec::new();
     }
@@ -106,7 +106,7 @@ pub(super) fn users(chance: Chance, nodes: u64) -> Vec<Step> {
 
 /// In a third of all plans, puts and removes objects of any plain collection. A new collection is therefore tested
 /// without steps of its own.
-pub(super) fn collections(chance: Chance, nodes: u64) -> Vec<Step> {
+pub(super) fn collections(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     if !chance.permille(333) {
         return Vec::new();
     }

@@ -17,7 +17,7 @@ use symbolon_core::wire::message::{self, Message, Part};
 use super::simulated::bytes;
 use super::stage::Stage;
 use crate::checks::{Lie, Shows};
-use crate::plan::Chance;
+use crate::plan::KeyedRng;
 
 const LIE: u64 = 600;
 /// How far before the present incarnation a made-up one may be. Incarnations grow by 2^20 each millisecond, so a
@@ -122,7 +122,7 @@ pub fn tell(world: &mut dyn Stage, from: usize, to: usize, claim: &Claim) {
 }
 
 /// The random draw for the next lie.
-fn draw(world: &mut dyn Stage) -> Chance {
+fn draw(world: &mut dyn Stage) -> KeyedRng {
     let told = world.run_mut().said.lies;
     world.run().chance.at(LIE).at(told)
 }

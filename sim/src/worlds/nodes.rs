@@ -3,7 +3,7 @@
 
 use super::stage::{Stage, acts};
 use crate::plan::verb::{LostSecret, TrustFile};
-use crate::plan::{Chance, Plan, Span};
+use crate::plan::{KeyedRng, Plan, Span};
 
 /// The action that ends a fault when its time is over.
 pub type FaultEnd = Box<dyn FnOnce(&mut dyn Nodes) + Send>;
@@ -28,7 +28,7 @@ pub trait Nodes {
         }
     }
     /// A random draw for a step that happens now on a node.
-    fn chance(&self, node: usize) -> Chance;
+    fn chance(&self, node: usize) -> KeyedRng;
 
     fn runs(&self, node: usize) -> bool;
     /// Whether the process runs and is not paused.

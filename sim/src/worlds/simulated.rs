@@ -9,14 +9,14 @@ use symbolon_core::config::{Config, StaticUser, Without};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{Recovered, Row, Table};
-use symbolon_core::state::{Capability, EntryKind, FactorResets, Member, RESTRICTIONS, Statement, Word};
+use symbolon_core::state::{Capability, EntryKind, FactorResets, Member, RESTRICTIONS, Statement, StatementKind};
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_core::wire::row;
 
 use super::names::Names;
 use crate::errands;
-use crate::plan::{Chance, ClockError, Plan, Verb};
+use crate::plan::{ClockError, KeyedRng, Plan, Verb};
 
 /// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
 /// faults are injected, so that some clocks are stepped across them.
@@ -86,7 +86,9 @@ pub fn found<'a>(
     let (newcomers, members): (BTreeMap<_, _>, BTreeMap<_, _>) =
         invited.partition(|(name, _)| plan.newcomers.contains(name));
     names.newcomers = newcomers;
-    let say = |node: &NodeId| Statement::sign(&*key, &key.public(), (Word::In, *node), None, Wall(0)).to_bytes();
+    let say = |node: &NodeId| {
+        Statement::sign(&*key, &key.public(), (StatementKind::Admit, *node), None, Wall(0)).to_bytes()
+    };
     let said: Vec<Vec<u8>> = members.values().map(say).collect();
     for (_, config) in nodes {
         Arc::make_mut(config).cluster_key = Some((key.public(), said.clone()));
@@ -112,7 +114,7 @@ pub fn work(work: Work) -> Worked {
 }
 
 /// Expands a random draw into `N` bytes. `N` should be a multiple of 8, because any remaining bytes stay zero.
-pub fn bytes<const N: usize>(chance: Chance) -> [u8; N] {
+pub fn bytes<const N: usize>(chance: KeyedRng) -> [u8; N] {
     let mut bytes = [0; N];
     for (at, piece) in bytes.chunks_exact_mut(8).enumerate() {
         piece.copy_from_slice(&chance.at(at as u64).word().to_le_bytes());
@@ -214,7 +216,7 @@ impl Stored {
     }
 
     /// Cuts one row in half.
-    pub fn tear(&mut self, chance: Chance) {
+    pub fn tear(&mut self, chance: KeyedRng) {
         let is_torn = |(table, _): &(Table, Vec<u8>)| matches!(table, Table::Cells | Table::Marks);
         let count = self.rows.keys().filter(|key| is_torn(key)).count() as u64;
         let at = chance.below(count) as usize;

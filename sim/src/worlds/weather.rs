@@ -1,13 +1,13 @@
 //! Draws the delay and the faults of one message from the plan's weather. This module sends nothing.
 
 use crate::plan::verb::flip;
-use crate::plan::{Chance, Weather};
+use crate::plan::{KeyedRng, Weather};
 
 /// The second copy of a message comes at most this much later.
 const LATE_MS: u64 = 200;
 
 /// The delay and the faults that were drawn for one message.
-pub struct Fate {
+pub struct MessageFaults {
     pub lost: bool,
     /// True if the sender gets no error when the message is lost.
     pub silent: bool,
@@ -17,16 +17,16 @@ pub struct Fate {
     pub twice_ms: Option<u64>,
     corrupt: bool,
     truncated: bool,
-    chance: Chance,
+    chance: KeyedRng,
 }
 
-impl Fate {
+impl MessageFaults {
     /// Draws the fate of a message, with `lost` as the loss rate in permille. With `is_calm`, only latency applies.
-    pub fn of(weather: &Weather, lost: u64, is_calm: bool, chance: Chance) -> Fate {
+    pub fn of(weather: &Weather, lost: u64, is_calm: bool, chance: KeyedRng) -> MessageFaults {
         let rough = |at: u64, rate: u64| rate > 0 && !is_calm && chance.at(at).permille(rate);
         let slow = rough(0, weather.slow.permille);
         let slow_ms = if slow { chance.at(1).below(weather.slow.up_to.ms() + 1) } else { 0 };
-        Fate {
+        MessageFaults {
             lost: rough(2, lost),
             silent: rough(3, weather.silent),
             span_ms: chance.at(6).between(weather.latency.min.ms(), weather.latency.max.ms()) + slow_ms,

@@ -7,7 +7,7 @@ use minicbor::{Decode, Encode};
 use super::{Letter, LinkFault, Maker};
 use crate::ask::Stop;
 use crate::mutants::{self, Mutant};
-use crate::state::{KnownCutoffs, Names, Subject, Thing, View};
+use crate::state::{DataKey, KnownCutoffs, Names, Subject, View};
 
 /// The state of a link's dependencies when it was created.
 #[derive(Clone, Encode, Decode)]
@@ -80,7 +80,7 @@ impl Letter {
         });
         if is_bound && !is_current {
             // The address may have been set on another node a moment ago.
-            return Err(Stop::Missing(view.newer(Thing::User(self.user.clone())), LinkFault::Void));
+            return Err(Stop::Missing(view.newer(DataKey::User(self.user.clone())), LinkFault::Void));
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use crate::ask::{Change, Context, Outcome, Question};
 use crate::login::{OpenSession, Session};
 use crate::mutants::{self, Mutant};
 use crate::oauth::details;
-use crate::state::{Client, Consent, Scope, Subject, Thing, Wanted};
+use crate::state::{Client, Consent, DataKey, MissingData, Scope, Subject};
 
 /// What the consent page shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ impl AuthorizationRequest<'_> {
             // The person may have given their consent on another node.
             false => {
                 let id = Consent::id(&session.user, redirect.id);
-                Outcome::Missing(on.state.newer(Thing::Consent(id)), answer)
+                Outcome::Missing(on.state.newer(DataKey::Consent(id)), answer)
             }
         }
     }
@@ -169,7 +169,7 @@ impl Question for TakeBack {
         let TakeBack { user, client } = self;
         let id = Consent::id(user, client);
         if on.state.get::<Consent>(&id).is_none() {
-            let wanted = on.state.newer(Thing::Consent(id.clone()));
+            let wanted = on.state.newer(DataKey::Consent(id.clone()));
             if !on.known.is_nowhere(&wanted) {
                 return Outcome::Missing(wanted, ());
             }
@@ -177,8 +177,8 @@ impl Question for TakeBack {
             // reached has received the consent. Only an app that does not exist has no tokens.
             if on.state.get::<Client>(client).is_none() {
                 // Every peer has to answer: one that cannot be reached may know the client and the consent.
-                let wanted = on.state.newer(Thing::Client(client.clone()));
-                return Outcome::Missing(Wanted { of_all: true, ..wanted }, ());
+                let wanted = on.state.newer(DataKey::Client(client.clone()));
+                return Outcome::Missing(MissingData { of_all: true, ..wanted }, ());
             }
         }
         let cutoff = Change::cut_off(Subject::Access { user, client });

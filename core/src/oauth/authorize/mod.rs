@@ -32,7 +32,7 @@ use super::{backchannel_logout, pairwise};
 use crate::ask::{ArbiterReply, ArbiterRequest, Change, Context, Outcome, Question, Stop, Work};
 use crate::login::{OpenSession, Session, SessionFault};
 use crate::mutants::{self, Mutant};
-use crate::state::{Barred, Capability, EntryId, View};
+use crate::state::{Capability, DenialReason, EntryId, View};
 use crate::time::Wall;
 
 pub(super) use self::fresh::Reauthentication;
@@ -84,7 +84,7 @@ pub enum Authorization {
     /// The person is asked whether the app may have what it wants.
     Consent(Box<Asking>),
     /// The person may not use the app, and sees a page that explains why.
-    Barred(Box<Turned>),
+    Barred(Box<AccessDenied>),
     /// The client or its redirect URI is unknown or invalid, so the browser is not redirected (RFC 6749, section 4.1.2.1).
     Broken {
         /// The app's name, if it is known.
@@ -100,13 +100,13 @@ pub enum Authorization {
 
 /// Somebody who signed in for an app that they may not use.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Turned {
+pub struct AccessDenied {
     /// The app.
     pub app: App,
     /// Their login name.
     pub user: String,
     /// Why the person may not use the app.
-    pub why: Barred,
+    pub why: DenialReason,
     /// The query with which the request begins anew.
     pub request: String,
     /// The query with which the browser goes back to the app, without a code.
@@ -207,12 +207,12 @@ impl AuthorizationRequest<'_> {
         }
     }
 
-    fn turn_away(&self, session: &Session, why: Barred) -> Authorization {
+    fn turn_away(&self, session: &Session, why: DenialReason) -> Authorization {
         if self.params.must_not_ask {
-            let error = if why == Barred::NoSecondFactor { "interaction_required" } else { "access_denied" };
+            let error = if why == DenialReason::NoSecondFactor { "interaction_required" } else { "access_denied" };
             return self.redirect.refuse(self.on, error, MAY_NOT_USE);
         }
-        Authorization::Barred(Box::new(Turned {
+        Authorization::Barred(Box::new(AccessDenied {
             app: self.redirect.app(),
             user: session.user.clone(),
             why,

@@ -6,7 +6,7 @@ use super::{Authorization, broken};
 use crate::ask::{Context, Stop};
 use crate::crypto::JwsAlgorithm;
 use crate::oauth::Form;
-use crate::state::{Client, Thing};
+use crate::state::{Client, DataKey};
 
 /// A signed authorization response expires after this time.
 const SIGNED_TTL_S: u64 = 300;
@@ -51,7 +51,7 @@ impl<'a> Redirect<'a> {
         let id = form.get("client_id").ok_or_else(|| missing("client_id is missing"))?;
         let Some(client) = on.state.get::<Client>(id) else {
             let answer = broken(None, UNKNOWN_CLIENT, id);
-            return Err(Stop::Missing(on.state.newer(Thing::Client(id.to_owned())), answer));
+            return Err(Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer));
         };
         let app = Some(client.name.as_str());
         let (address, is_named) = match (form.get("redirect_uri"), client.redirect_uris.as_slice()) {
@@ -61,7 +61,7 @@ impl<'a> Redirect<'a> {
             (Some(named), _) => {
                 // The redirect URI may have been registered on another node a moment ago.
                 let answer = broken(app, UNKNOWN_ADDRESS, named);
-                return Err(Stop::Missing(on.state.newer(Thing::Client(id.to_owned())), answer));
+                return Err(Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer));
             }
         };
         // Apps reject an answer without their `state` as forged, so every error has it, too, unless the request had two different ones.

@@ -7,7 +7,7 @@ use super::super::token::Issued;
 use super::access::{self, Owner};
 use super::{Grant, GrantRequest, client_credentials};
 use crate::ask::{Decided, Stop};
-use crate::state::Thing;
+use crate::state::DataKey;
 
 /// The line of this grant in the table of all grants.
 pub(super) const GRANT: Grant = Grant {
@@ -23,7 +23,7 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let shown = form.get("assertion").ok_or_else(|| OAuthError::invalid_request("assertion is missing"))?;
     // The trusted issuer may have been added or changed on another node a moment ago.
-    let refused = |why| Stop::Missing(on.state.newer(Thing::Client(caller.id.to_string())), invalid(why));
+    let refused = |why| Stop::Missing(on.state.newer(DataKey::Client(caller.id.to_string())), invalid(why));
     let Some(outside) = outside::judge(on, shown)? else {
         return Err(refused(
             "the assertion is not signed by a trusted issuer, has the wrong audience, or has expired",

@@ -17,7 +17,7 @@ use super::sign_in::SignIn;
 use super::{Grant, GrantRequest};
 use crate::ask::{Change, Context, Decided, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, Rotation, Subject, TAG_BYTES, Thing};
+use crate::state::{DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, Rotation, Subject, TAG_BYTES};
 use crate::time::Wall;
 
 /// The line of this grant in the table of all grants.
@@ -203,7 +203,7 @@ pub(in crate::oauth) fn revoke(
     on: &Context<'_>,
     caller: &Caller<'_>,
     token: &str,
-) -> Result<Result<Vec<Change>, Thing>, OAuthError> {
+) -> Result<Result<Vec<Change>, DataKey>, OAuthError> {
     let Refresh { grant, client, sign_in, .. } = match open(on, token, &UnsealCache::default()) {
         Ok(refresh) => refresh,
         Err(UnsealFault::Void) => return Ok(Ok(Vec::new())),

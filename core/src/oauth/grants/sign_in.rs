@@ -16,7 +16,7 @@ use crate::ask::{Context, Stop};
 use crate::login::Session;
 use crate::login::session::amr;
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryId, GrantId, KnownCutoffs, Sub, Subject, Thing, View};
+use crate::state::{DataKey, EntryId, GrantId, KnownCutoffs, Sub, Subject, View};
 use crate::time::Wall;
 
 /// Who signed in, when, and for what.
@@ -121,7 +121,7 @@ impl SignIn {
         let (view, now) = (request.on.state, request.on.now.wall);
         let gone = || OAuthError::invalid_grant("the user's session has ended or access was revoked");
         let Some(user) = view.user(&self.user) else {
-            return Err(Stop::Missing(view.newer(Thing::User(self.user.clone())), gone()));
+            return Err(Stop::Missing(view.newer(DataKey::User(self.user.clone())), gone()));
         };
         let client = &*request.caller.id;
         let access = Subject::Access { user: &self.user, client };

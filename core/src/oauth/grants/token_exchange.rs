@@ -12,7 +12,7 @@ use super::access::{self, AudienceOf, Extent, Owner};
 use super::{Grant, GrantRequest};
 use crate::ask::{Decided, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{ExchangeRule, GrantId, KnownCutoffs, Scope, Subject, Thing};
+use crate::state::{DataKey, ExchangeRule, GrantId, KnownCutoffs, Scope, Subject};
 
 /// The line of this grant in the table of all grants.
 pub(super) const GRANT: Grant = Grant {
@@ -42,7 +42,7 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
         return Err(wrong("requested_token_type", "is not supported: only access tokens can be requested").into());
     }
     // The rule for this client may have been made or changed on another node a moment ago.
-    let ruled_out = |error| Stop::Missing(on.state.newer(Thing::Client(caller.id.to_string())), error);
+    let ruled_out = |error| Stop::Missing(on.state.newer(DataKey::Client(caller.id.to_string())), error);
     let rule = on.state.get::<ExchangeRule>(&caller.id).ok_or_else(|| {
         ruled_out(OAuthError::unauthorized_client("no token exchange rule is configured for this client"))
     })?;
@@ -126,7 +126,7 @@ fn shown(
     let void = || wrong(name, "is invalid, expired or revoked");
     let claims = match verify(on.state, token, on.now.wall, &Proof::default()) {
         Ok(VerifiedToken { claims, .. }) => claims,
-        Err(Flaw::UnknownKey(kid)) => return Err(Stop::Missing(on.state.newer(Thing::TokenKey(kid)), void())),
+        Err(Flaw::UnknownKey(kid)) => return Err(Stop::Missing(on.state.newer(DataKey::TokenKey(kid)), void())),
         Err(_) => return Err(void().into()),
     };
     if claims.client_id == caller.id && claims.cnf.as_ref() != request.bound && claims.cnf.is_some() {

@@ -99,7 +99,7 @@ struct App {
     /// The file or variable from which this node read its issuer.
     issuer_place: IssuerPlace,
     /// Signs certificates for other members, if the key of an authority lies beside the certificate of this node.
-    office: Option<CertificateFiles>,
+    ca_files: Option<CertificateFiles>,
     /// Whether this node speaks TLS itself. Its cookies then have the prefix `__Host-`, which ties them to this host.
     over_tls: bool,
     /// The origin of the issuer, which is that of all our pages.
@@ -180,7 +180,7 @@ impl Responder {
             tls,
             members,
             issuer_place,
-            office,
+            ca_files: office,
             over_tls: config.address.starts_with("https://"),
             origin: origin_of(&config.issuer),
             watch: console::Watch::new(stop),

@@ -135,7 +135,7 @@ impl Fetcher {
     }
 
     /// Sends a logout token to an app (OpenID Connect Back-Channel Logout). Returns false if the token has to be sent again.
-    pub async fn tell(&self, address: &str, token: &str) -> bool {
+    pub async fn send_logout_token(&self, address: &str, token: &str) -> bool {
         match self.send("POST", address, Some(format!("logout_token={token}"))).await {
             Ok((status, _)) if status.is_success() => true,
             Ok((status, _)) => {
@@ -148,6 +148,12 @@ impl Fetcher {
                 false
             }
         }
+    }
+
+    /// The released name of [`Fetcher::send_logout_token`].
+    #[doc(hidden)]
+    pub async fn tell(&self, address: &str, token: &str) -> bool {
+        self.send_logout_token(address, token).await
     }
 
     /// Sends a request to an address that a client or provider named, with a form if there is one.

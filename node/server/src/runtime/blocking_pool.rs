@@ -59,7 +59,7 @@ impl BlockingPool for Threads {
         if let Work::Tell { app, address, text, signer } = work {
             let fetcher = self.fetcher.clone();
             return Box::pin(async move {
-                let heard = fetcher.tell(&address, &signer.sign(text)).await;
+                let heard = fetcher.send_logout_token(&address, &signer.sign(text)).await;
                 Some(Worked::Told { app, heard })
             });
         }

@@ -9,7 +9,7 @@ use clap::Subcommand;
 use serde_json::{Value, json};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::SigningKey;
-use symbolon_core::state::{Statement, Word};
+use symbolon_core::state::{Statement, StatementKind};
 use zeroize::Zeroizing;
 
 use super::changed::Since;
@@ -123,8 +123,9 @@ impl NodeCommand {
                 let known = Membership::read(node).await?;
                 let key = known.key()?;
                 // The `Anew` statement is signed first and sent last: until it arrives, older statements stay valid.
-                let anew = known.members.first().map(|member| says(&*key, Word::Anew, member));
-                let all = known.members.iter().map(|member| says(&*key, Word::In, member)).collect::<Vec<_>>();
+                let anew = known.members.first().map(|member| says(&*key, StatementKind::Reset, member));
+                let all =
+                    known.members.iter().map(|member| says(&*key, StatementKind::Admit, member)).collect::<Vec<_>>();
                 let said = all.into_iter().chain(anew).collect::<Result<_, _>>()?;
                 tell(node, said, &wait, "re-signed all memberships").await
             }
@@ -141,7 +142,7 @@ async fn begin_cluster(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, F
         return Ok(None);
     }
     let (secret, key) = crypto::production().generate_signing_key();
-    let first = Statement::sign(&*key, &key.public(), (Word::In, id), None, now());
+    let first = Statement::sign(&*key, &key.public(), (StatementKind::Admit, id), None, now());
     let statement = URL_SAFE_NO_PAD.encode(first.to_bytes());
     if let Err(refusal) =
         node.ask(("POST", "/api/admin/members/found"), Some(&json!({ "statement": statement }))).await
@@ -227,8 +228,10 @@ async fn expel(
     let key = known.key()?;
     let staying = known.members.iter().filter(|member| !is_in(member, &leaving));
     // Statements for the remaining members go first, or the queried node might be left alone in between.
-    let said = staying.map(|member| says(&*key, Word::In, member));
-    let said = said.chain(leaving.iter().map(|member| says(&*key, Word::Out, member))).collect::<Result<_, _>>()?;
+    let said = staying.map(|member| says(&*key, StatementKind::Admit, member));
+    let said = said
+        .chain(leaving.iter().map(|member| says(&*key, StatementKind::Remove, member)))
+        .collect::<Result<_, _>>()?;
     let out: Vec<String> = leaving.iter().map(|member| described(member)).collect();
     tell(node, said, &wait, &format!("expelled {}", out.join(", "))).await?;
     if !compromised {
@@ -391,7 +394,7 @@ fn find<'a>(list: &'a [Value], name: &str) -> Result<&'a Value, Failure> {
 }
 
 /// A statement of the cluster key about this member.
-fn says(key: &dyn SigningKey, word: Word, member: &Value) -> Result<String, Failure> {
+fn says(key: &dyn SigningKey, word: StatementKind, member: &Value) -> Result<String, Failure> {
     let node: Option<NodeId> = member["node_id"].as_str().and_then(|id| id.parse().ok());
     let node = node.ok_or_else(|| Failure::Failed("the node returned a member without a valid ID".into()))?;
     let said = Statement::sign(key, &key.public(), (word, node), None, now());

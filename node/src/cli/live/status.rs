@@ -30,14 +30,14 @@ pub(in crate::cli) struct StatusArgs {
 }
 
 /// The timeout of a health check.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 impl StatusArgs {
     /// Asks the node whether it is ready.
     pub(super) async fn check(&self, reach: &Reach) -> Result<(), Failure> {
         let (origin, client) = reach.watched()?;
-        let look = tokio::time::timeout(PATIENCE, client.send(&origin, ("GET", "/readyz"), &[], None)).await;
-        let answer = look.unwrap_or_else(|_| Err(format!("{origin}: no response within {PATIENCE:?}")));
+        let look = tokio::time::timeout(TIMEOUT, client.send(&origin, ("GET", "/readyz"), &[], None)).await;
+        let answer = look.unwrap_or_else(|_| Err(format!("{origin}: no response within {TIMEOUT:?}")));
         let body = answer.map_err(Failure::Failed)?.body;
         if reach.json {
             show::json(&body)?;

@@ -176,7 +176,7 @@ static CLUSTER: LazyLock<Cluster> = LazyLock::new(|| {
 impl Cluster {
     fn said(&self) -> Vec<Statement> {
         let said = |author: &dyn SigningKey, node: NodeId, invitation| {
-            Statement::sign(author, &self.key.public(), (Word::In, node), invitation, Wall(5))
+            Statement::sign(author, &self.key.public(), (StatementKind::Admit, node), invitation, Wall(5))
         };
         let first = said(&*self.key, self.alice.node(), None);
         vec![first, said(self.alice.signer(), self.newcomer.node(), Some([4; 16]))]

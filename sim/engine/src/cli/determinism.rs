@@ -14,7 +14,7 @@ use clap::Args;
 use super::{Ended, Misasked};
 use crate::fleet::{Program, Seeds, quietly, run_one};
 use crate::report::out;
-use crate::world::{How, World};
+use crate::world::{RunMode, World};
 
 /// The seeds to compare, and the builds that run them.
 #[derive(Args)]
@@ -111,7 +111,7 @@ impl Steps {
             quietly(|| run_one(world, seed));
         }
         let mut out = out();
-        for step in quietly(|| world.run(&world.draw(self.seed), How::Stepwise)).steps {
+        for step in quietly(|| world.run(&world.draw(self.seed), RunMode::Stepwise)).steps {
             writeln!(out, "{}  {}", &hex(&step.hash)[..16], step.what)?;
         }
         Ok(Ended::Well)

@@ -14,7 +14,7 @@ use crate::report::html::{self, Page};
 use crate::report::out;
 use crate::report::story::{Sentence, story};
 use crate::report::timeline::{Detail, timeline};
-use crate::world::{Counts, How, Plan, Verdict, World};
+use crate::world::{Counts, Plan, RunMode, Verdict, World};
 
 /// The plan to run again, and how to report the run.
 #[derive(Args)]
@@ -52,7 +52,7 @@ impl Replay {
             return self.print_outcome(world);
         }
         let plan = self.which.plan.read(world)?;
-        let verdict = world.run(&plan, How::Told);
+        let verdict = world.run(&plan, RunMode::WithHistory);
         let history = verdict.history.as_deref().context("the run did not record a history")?;
         let told = story(history);
         let line = self.which.plan.line(world);
@@ -126,7 +126,7 @@ impl Timeline {
 
     /// Runs the plan in this world, and prints its timeline.
     pub fn run(&self, world: &impl World) -> Result<Ended> {
-        let verdict = world.run(&self.plan.read(world)?, How::Told);
+        let verdict = world.run(&self.plan.read(world)?, RunMode::WithHistory);
         if let Some(history) = &verdict.history {
             write!(out(), "{}", timeline(history, self.detail()))?;
         }

@@ -12,7 +12,7 @@ use crate::fleet::quietly;
 use crate::report::{out, remark};
 use crate::shrink::{Bound, Shrunk, shrink};
 use crate::span::Span;
-use crate::world::{How, Plan, World};
+use crate::world::{Plan, RunMode, World};
 
 /// The plan to shrink.
 #[derive(Args)]
@@ -85,7 +85,7 @@ fn tell<W: World>(world: &W, plan: &W::Plan, shrunk: &Shrunk<W::Plan>, text: &st
         Some(limit) => format!("shrunk from {from} to {to} steps in {} runs ({limit})", shrunk.runs),
     };
     let written = W::Plan::read("", text).unwrap_or_else(|_| shrunk.plan.clone());
-    let verdict = world.run(&written, How::Told);
+    let verdict = world.run(&written, RunMode::WithHistory);
     let failure = verdict.failure.zip(verdict.history).map(|(failure, history)| failure.in_names(&history));
     format!("{smaller}: {}", failure.unwrap_or_else(|| shrunk.failure.clone()).sentence(written.nodes()))
 }

@@ -12,8 +12,8 @@ use serde::de::DeserializeOwned;
 
 pub use plan::{Act, Deed, Script, Weather};
 
-use crate::chance::Chance;
-use crate::world::{Bug, How, Verdict, World};
+use crate::chance::KeyedRng;
+use crate::world::{Bug, RunMode, Verdict, World};
 
 /// A state machine under test. It reads no clock, draws no random number, and does nothing but return effects.
 pub trait Machine: Sized {
@@ -78,7 +78,7 @@ pub trait System: Clone + Send + Sync {
     fn begin(&self, place: (usize, usize), disk: Option<DiskOf<Self>>, bug: Option<&'static str>) -> Self::Machine;
 
     /// Draws a request of a caller.
-    fn draw(&self, chance: Chance) -> CallOf<Self>;
+    fn draw(&self, chance: KeyedRng) -> CallOf<Self>;
 
     /// The check for a run.
     fn check(&self) -> Box<dyn Check<Self::Machine>>;
@@ -160,7 +160,7 @@ impl<S: System> World for Cluster<S> {
         Script::draw(seed, |chance| self.system.draw(chance))
     }
 
-    fn run(&self, plan: &Self::Plan, how: How) -> Verdict {
+    fn run(&self, plan: &Self::Plan, how: RunMode) -> Verdict {
         run::run(self, plan, how)
     }
 }

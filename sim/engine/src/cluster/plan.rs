@@ -5,7 +5,7 @@ use std::ops::Range;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::chance::Chance;
+use crate::chance::KeyedRng;
 use crate::span::{Shift, Span};
 use crate::world::Plan;
 
@@ -85,8 +85,8 @@ impl Default for Weather {
 
 impl<C> Script<C> {
     /// Draws the plan of a seed; `call` draws the requests of callers.
-    pub(super) fn draw(seed: u64, call: impl Fn(Chance) -> C) -> Script<C> {
-        let chance = Chance::of(seed, 1);
+    pub(super) fn draw(seed: u64, call: impl Fn(KeyedRng) -> C) -> Script<C> {
+        let chance = KeyedRng::of(seed, 1);
         let nodes: Vec<String> = (1..=chance.at(1).between(2, 5)).map(|number| format!("n{number}")).collect();
         let rough = chance.at(2).permille(700);
         let weather = Weather {

@@ -6,10 +6,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use super::plan::{Act, Deed, Script};
 use super::{CallOf, Check, Cluster, DiskOf, Effect, Event, Machine, System};
 use crate::agenda::Agenda;
-use crate::chance::Chance;
+use crate::chance::KeyedRng;
 use crate::failure::Failure;
 use crate::history::{Cargo, Carried, Kind, Loss, MOST, Place, Scribe};
-use crate::world::{Counts, How, Reseed, Step, Verdict};
+use crate::world::{Counts, Reseed, RunMode, Step, Verdict};
 
 /// The most time that nodes may take to agree after the last fault.
 const SETTLE_MS: u64 = 30_000;
@@ -49,7 +49,7 @@ struct Node<M: Machine> {
 struct Run<'a, S: System> {
     cluster: &'a Cluster<S>,
     plan: &'a Script<CallOf<S>>,
-    chance: Chance,
+    chance: KeyedRng,
     reseed: Option<Reseed>,
     at_ms: u64,
     healed: bool,
@@ -67,7 +67,7 @@ struct Run<'a, S: System> {
 }
 
 /// Runs a plan.
-pub(super) fn run<S: System>(cluster: &Cluster<S>, plan: &Script<CallOf<S>>, how: How) -> Verdict {
+pub(super) fn run<S: System>(cluster: &Cluster<S>, plan: &Script<CallOf<S>>, how: RunMode) -> Verdict {
     let node = |_| Node {
         machine: None,
         life: 0,
@@ -81,8 +81,8 @@ pub(super) fn run<S: System>(cluster: &Cluster<S>, plan: &Script<CallOf<S>>, how
     let mut run = Run {
         cluster,
         plan,
-        chance: Chance::of(plan.seed, 2),
-        reseed: if let How::Reseeded(reseed) = how { Some(reseed) } else { None },
+        chance: KeyedRng::of(plan.seed, 2),
+        reseed: if let RunMode::Reseeded(reseed) = how { Some(reseed) } else { None },
         at_ms: 0,
         healed: false,
         nodes: (0..plan.nodes.len()).map(node).collect(),
@@ -93,8 +93,8 @@ pub(super) fn run<S: System>(cluster: &Cluster<S>, plan: &Script<CallOf<S>>, how
         failure: None,
         counts: Counts::default(),
         trace: blake3::Hasher::new(),
-        steps: (how == How::Stepwise).then(Vec::new),
-        told: (how == How::Told).then(|| Scribe::new(plan.nodes.clone())),
+        steps: (how == RunMode::Stepwise).then(Vec::new),
+        told: (how == RunMode::WithHistory).then(|| Scribe::new(plan.nodes.clone())),
     };
     let played = catch_unwind(AssertUnwindSafe(|| run.play()));
     let converged_ms = played.unwrap_or_else(|panic| {

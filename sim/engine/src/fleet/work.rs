@@ -20,7 +20,7 @@ use super::seeds::{Seeds, Shard};
 use crate::failure::Failure;
 use crate::panics::quietly;
 use crate::shrink::Bound;
-use crate::world::{How, Plan, Verdict, World};
+use crate::world::{Plan, RunMode, Verdict, World};
 
 /// How often the main thread reports progress.
 const TURN: Duration = Duration::from_millis(100);
@@ -76,7 +76,7 @@ pub fn run_one(world: &impl World, seed: u64) -> Run {
 pub fn run_plan<W: World>(world: &W, seed: u64, plan: impl FnOnce() -> W::Plan) -> Run {
     let run = catch_unwind(AssertUnwindSafe(|| {
         let plan = plan();
-        let mut verdict = world.run(&plan, How::Plain);
+        let mut verdict = world.run(&plan, RunMode::Plain);
         verdict.failure = verdict.failure.map(|failure| named(world, &plan, failure));
         let node = verdict.failure.as_ref().and_then(|failure| plan.nodes().get(failure.node?)).cloned();
         Run { seed, node, verdict }
@@ -91,7 +91,7 @@ pub fn run_plan<W: World>(world: &W, seed: u64, plan: impl FnOnce() -> W::Plan) 
 /// Returns the failure with the names of the plan instead of ids. Only a recorded history knows these names, so the
 /// plan runs once more.
 pub fn named<W: World>(world: &W, plan: &W::Plan, failure: Failure) -> Failure {
-    let history = world.run(plan, How::Told).history;
+    let history = world.run(plan, RunMode::WithHistory).history;
     history.map_or(failure.clone(), |history| failure.in_names(&history))
 }
 

@@ -33,7 +33,7 @@ use self::browser::Browser;
 use self::page::Page;
 pub use self::routes::check_route_table;
 use super::*;
-use crate::plan::Chance;
+use crate::plan::KeyedRng;
 use crate::worlds::client::http::HttpRequest;
 use crate::worlds::quick::crypto::{Source, crypto};
 use crate::worlds::whole::{Gateway, PeerLinks};
@@ -75,7 +75,7 @@ pub struct HttpNode {
 }
 
 struct ErrandState {
-    chance: Cell<Chance>,
+    chance: Cell<KeyedRng>,
     crypto: Crypto,
     /// Requests to a peer, which are sent before the next request to this node.
     at_peer: RefCell<Vec<QueuedRequest>>,
@@ -91,7 +91,7 @@ impl HttpNode {
         // The errand's own probes count their seeds up from 1, and unique values must differ from theirs.
         let seed = u64::MAX - browsers.borrow().errands;
         let errand = ErrandState {
-            chance: Cell::new(Chance::of(variant, 1)),
+            chance: Cell::new(KeyedRng::of(variant, 1)),
             crypto: crypto(Arc::new(Source::new(seed))),
             at_peer: RefCell::default(),
             beside: RefCell::default(),

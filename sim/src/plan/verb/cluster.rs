@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use symbolon_core::admin::{RotateSigningKey, SetWrappingKey, TellRoster, WithdrawSigningKey};
 use symbolon_core::crdt::NodeId;
-use symbolon_core::state::{Statement, Word};
+use symbolon_core::state::{Statement, StatementKind};
 use symbolon_core::time::Wall;
 
 use super::{Action, Describe, Yes};
@@ -93,7 +93,7 @@ impl Describe for Expel {
     fn ask(&self, names: &Names) -> Option<Ask> {
         let (nodes, key) = names.members.as_ref()?;
         let node = *nodes.get(&self.node).or_else(|| names.newcomers.get(&self.node))?;
-        let word = |other: &NodeId| if *other == node { Word::Out } else { Word::In };
+        let word = |other: &NodeId| if *other == node { StatementKind::Remove } else { StatementKind::Admit };
         let say = |other: &NodeId| Statement::sign(&**key, &key.public(), (word(other), *other), None, Wall(0));
         let said: Vec<Statement> = nodes.values().chain(names.newcomers.get(&self.node)).map(say).collect();
         let texts: Vec<String> = said.iter().map(|said| URL_SAFE_NO_PAD.encode(said.to_bytes())).collect();

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use symbolon_core::config::MAX_FRAME_BYTES;
 
 use super::{Action, Describe, Name, Yes, lasting};
-use crate::plan::{Chance, On, Plan, Span};
+use crate::plan::{KeyedRng, On, Plan, Span};
 use crate::worlds::{Links, Nodes};
 
 /// Nodes of different groups cannot reach each other; a node in several groups is a bridge, one in no group is alone.
@@ -97,7 +97,7 @@ fn sever(nodes: &mut dyn Nodes, links: Links, lasts: Option<Span>) {
 }
 
 /// Flips one bit.
-pub fn flip(frame: &mut [u8], chance: Chance) {
+pub fn flip(frame: &mut [u8], chance: KeyedRng) {
     let at = chance.at(8).below(frame.len() as u64) as usize;
     if let Some(byte) = frame.get_mut(at) {
         *byte ^= 1 << chance.at(9).below(8);

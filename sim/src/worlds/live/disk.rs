@@ -12,7 +12,7 @@ use anyhow::{Context, Result, bail};
 use rusqlite::{Connection, OpenFlags};
 use tokio::task::JoinHandle;
 
-use crate::plan::Chance;
+use crate::plan::KeyedRng;
 use crate::plan::verb::MOST_SLOW;
 
 /// The pause between two locks of the database. A waiting commit tries more often than this, so it succeeds in between.
@@ -55,7 +55,7 @@ pub(super) fn wipe(database: &Path) -> Result<()> {
 }
 
 /// Cuts one random row in half, as if only a part of its page had reached the disk.
-pub(super) fn tear(database: &Path, chance: Chance) -> Result<()> {
+pub(super) fn tear(database: &Path, chance: KeyedRng) -> Result<()> {
     let connection = open(database)?;
     let rows: u32 = connection.query_row("SELECT count(*) FROM cells", [], |row| row.get(0))?;
     if rows == 0 {
@@ -83,7 +83,7 @@ pub(super) fn drain(database: &Path) -> Result<()> {
 }
 
 /// Locks the database again and again, each time for at most this long, so that commits have to wait.
-pub(super) fn slow(database: PathBuf, by: Duration, chance: Chance) -> Slowdown {
+pub(super) fn slow(database: PathBuf, by: Duration, chance: KeyedRng) -> Slowdown {
     let stop = Arc::<AtomicBool>::default();
     let stopped = stop.clone();
     let spells = tokio::task::spawn_blocking(move || {

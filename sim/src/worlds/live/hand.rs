@@ -10,7 +10,7 @@ use super::disk;
 use super::network::Faults;
 use super::node::{ClockTrust, READY_WITHIN};
 use super::stage::LiveStage;
-use crate::plan::{Chance, Plan, Span, Verb};
+use crate::plan::{KeyedRng, Plan, Span, Verb};
 use crate::worlds::nodes::{FaultEnd, Nodes};
 
 const DRAW: u64 = 600;
@@ -132,8 +132,8 @@ impl Nodes for Hand {
         self.then(|_| async move { Err(anyhow!(why)) });
     }
 
-    fn chance(&self, node: usize) -> Chance {
-        Chance::of(self.stage.plan.seed, DRAW).at(node as u64).at(self.incarnation(node))
+    fn chance(&self, node: usize) -> KeyedRng {
+        KeyedRng::of(self.stage.plan.seed, DRAW).at(node as u64).at(self.incarnation(node))
     }
 
     fn runs(&self, node: usize) -> bool {

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
-use crate::plan::{Chance, Weather};
+use crate::plan::{KeyedRng, Weather};
 use crate::worlds::links::{Busy, Faulty};
-use crate::worlds::weather::Fate;
+use crate::worlds::weather::MessageFaults;
 
 const LINK: u64 = 300;
 /// The number of old frames that are kept for replays.
@@ -21,7 +21,7 @@ pub type Route = (usize, usize);
 
 /// The network of a run, which all proxies ask.
 pub struct Network {
-    chance: Chance,
+    chance: KeyedRng,
     begin: Instant,
     state: Mutex<NetworkState>,
     changed: watch::Sender<()>,
@@ -52,7 +52,7 @@ impl Network {
     /// Creates a network without faults. The seed decides its random draws.
     pub fn new(seed: u64) -> Network {
         let (changed, _) = watch::channel(());
-        Network { chance: Chance::of(seed, 0).at(LINK), begin: Instant::now(), state: Mutex::default(), changed }
+        Network { chance: KeyedRng::of(seed, 0).at(LINK), begin: Instant::now(), state: Mutex::default(), changed }
     }
 
     /// Changes which links are cut or clogged.
@@ -122,28 +122,28 @@ impl Network {
     }
 
     /// Draws the delay and the faults for a request of this size on a link.
-    pub(super) fn request(&self, link: Route, bytes: usize) -> Fate {
+    pub(super) fn request(&self, link: Route, bytes: usize) -> MessageFaults {
         self.fate(link, bytes, |weather| weather.lost_requests)
     }
 
     /// Draws the delay and the faults for a reply of this size on a link.
-    pub(super) fn reply(&self, link: Route, bytes: usize) -> Fate {
+    pub(super) fn reply(&self, link: Route, bytes: usize) -> MessageFaults {
         self.fate(link, bytes, |weather| weather.lost_replies)
     }
 
-    fn fate(&self, link: Route, bytes: usize, lost: fn(&Weather) -> u64) -> Fate {
+    fn fate(&self, link: Route, bytes: usize, lost: fn(&Weather) -> u64) -> MessageFaults {
         let mut state = self.state();
         let count = state.sent.entry(link).or_default();
         *count += 1;
         let chance = self.chance.at((link.0 * 1000 + link.1) as u64).at(*count);
         let (weather, at_ms) = (state.weather, self.begin.elapsed().as_millis() as u64);
-        let mut fate = Fate::of(&weather, lost(&weather), false, chance);
+        let mut fate = MessageFaults::of(&weather, lost(&weather), false, chance);
         fate.span_ms += state.busy.wait_ms(link, bytes, &weather, at_ms);
         fate
     }
 
     /// Waits out the delay of a message, and any clog of its link. Returns false if the message is lost.
-    pub(super) async fn passes(&self, link: Route, fate: &Fate) -> bool {
+    pub(super) async fn passes(&self, link: Route, fate: &MessageFaults) -> bool {
         tokio::time::sleep(Duration::from_millis(fate.span_ms)).await;
         // Changes are noticed from here on, so none is missed between the check and the wait.
         let mut changed = self.changed.subscribe();

@@ -13,7 +13,7 @@ use symbolon_core::crypto::{
 };
 use zeroize::Zeroizing;
 
-use crate::plan::Chance;
+use crate::plan::KeyedRng;
 use crate::worlds::simulated::bytes;
 
 const TAG_BYTES: usize = 16;
@@ -56,7 +56,7 @@ impl Random for Source {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for piece in out.chunks_mut(8) {
             state.drawn += 1;
-            let word = Chance::of(state.seed, state.drawn).word();
+            let word = KeyedRng::of(state.seed, state.drawn).word();
             piece.copy_from_slice(&word.to_le_bytes()[..piece.len()]);
         }
         if let Ok(secret) = <[u8; 32]>::try_from(&*out) {
@@ -93,7 +93,7 @@ fn digest(tag: &[u8], parts: &[&[u8]]) -> [u8; 32] {
 }
 
 fn expanded<const N: usize>(hash: u64) -> [u8; N] {
-    bytes(Chance::of(hash, N as u64))
+    bytes(KeyedRng::of(hash, N as u64))
 }
 
 /// Makes a fake signature that is well-formed ECDSA: `r` and `s` are below the group order, and `s` is low.

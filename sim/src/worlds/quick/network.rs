@@ -8,7 +8,7 @@ use symbolon_core::time::Wall;
 use super::world::{QuickWorld, ReplyTo, WorldEvent, name};
 use crate::checks::Observation;
 use crate::history::{Loss, MOST, Place};
-use crate::worlds::weather::Fate;
+use crate::worlds::weather::MessageFaults;
 
 const LINK: u64 = 300;
 /// The number of old frames that are kept for replays.
@@ -17,12 +17,12 @@ const KEPT: usize = 48;
 impl QuickWorld<'_> {
     /// Draws the delay and the faults for a message that is sent now, with `lost` as the loss rate in permille. Also
     /// returns the cause of the loss, if the message is lost.
-    fn fate(&mut self, from: usize, to: usize, bytes: usize, lost: u64) -> (Fate, Option<Loss>) {
+    fn fate(&mut self, from: usize, to: usize, bytes: usize, lost: u64) -> (MessageFaults, Option<Loss>) {
         let count = &mut self.sent[from * self.nodes.len() + to];
         *count += 1;
         let chance = self.run.chance.at(LINK).at((from * 1000 + to) as u64).at(*count);
         let weather = &self.run.plan.weather;
-        let mut fate = Fate::of(weather, lost, self.run.healed, chance);
+        let mut fate = MessageFaults::of(weather, lost, self.run.healed, chance);
         if !self.run.healed {
             fate.span_ms += self.busy.wait_ms((from, to), bytes, weather, self.at_ms);
         }

@@ -13,7 +13,7 @@ use symbolon_core::time::{Now, Wall};
 
 use super::crypto::{self, Source};
 use crate::checks::Continuity;
-use crate::plan::{Chance, Plan};
+use crate::plan::{KeyedRng, Plan};
 use crate::worlds::simulated::{self, Clock, Stored};
 
 pub(super) struct QuickNode {
@@ -61,7 +61,7 @@ pub(super) struct QuickDisk {
 
 impl QuickNode {
     pub(super) fn new(plan: &Plan, place: usize) -> QuickNode {
-        let source = Arc::new(Source::new(Chance::of(plan.seed, 100).at(place as u64).word()));
+        let source = Arc::new(Source::new(KeyedRng::of(plan.seed, 100).at(place as u64).word()));
         let crypto = crypto::crypto(source.clone());
         QuickNode {
             config: Arc::new(simulated::config(plan, place, super::CLUSTER, "https")),

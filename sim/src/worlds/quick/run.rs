@@ -1,6 +1,6 @@
 //! Runs a plan from start to verdict in the quick world. The result is a pure function of the plan.
 
-use symbolon_engine::How;
+use symbolon_engine::RunMode;
 
 use super::node::QuickNode;
 use super::trace::Trace;
@@ -19,16 +19,16 @@ pub fn run(plan: &Plan) -> Verdict {
 }
 
 pub fn run_planted(plan: &Plan, planted: Option<Planted>) -> Verdict {
-    play(plan, planted, How::Plain).0
+    play(plan, planted, RunMode::Plain).0
 }
 
 /// Runs a plan, and keeps its history.
 pub fn tell(plan: &Plan) -> Verdict {
-    play(plan, None, How::Told).0
+    play(plan, None, RunMode::WithHistory).0
 }
 
 /// Runs a plan in the mode `how`, perhaps with a planted bug. Also returns the steps of the trace, if they are kept.
-pub fn play(plan: &Plan, planted: Option<Planted>, how: How) -> (Verdict, Vec<Step>) {
+pub fn play(plan: &Plan, planted: Option<Planted>, how: RunMode) -> (Verdict, Vec<Step>) {
     let mut world = QuickWorld::new(plan, planted, how);
     let verdict = finish(&mut world);
     (verdict, world.trace.finish().1)
@@ -36,14 +36,14 @@ pub fn play(plan: &Plan, planted: Option<Planted>, how: How) -> (Verdict, Vec<St
 
 /// Runs a plan, and also passes all observations to this additional check.
 pub fn watch(plan: &Plan, observer: &mut dyn Check) -> Verdict {
-    let mut world = QuickWorld::new(plan, None, How::Plain);
+    let mut world = QuickWorld::new(plan, None, RunMode::Plain);
     world.observer = Some(observer);
     finish(&mut world)
 }
 
 /// Runs a plan, and describes its result in the names of the plan.
 pub fn sense(plan: &Plan) -> (Verdict, Sense) {
-    let mut world = QuickWorld::new(plan, None, How::Plain);
+    let mut world = QuickWorld::new(plan, None, RunMode::Plain);
     let verdict = finish(&mut world);
     (verdict, end::sense(&world))
 }
@@ -56,7 +56,7 @@ fn finish(world: &mut QuickWorld<'_>) -> Verdict {
 }
 
 impl<'a> QuickWorld<'a> {
-    fn new(plan: &'a Plan, planted: Option<Planted>, how: How) -> QuickWorld<'a> {
+    fn new(plan: &'a Plan, planted: Option<Planted>, how: RunMode) -> QuickWorld<'a> {
         let mut nodes: Vec<QuickNode> = (0..plan.nodes.len()).map(|place| QuickNode::new(plan, place)).collect();
         let mut run = Run::new(plan);
         let crypto = nodes[0].crypto.clone();
@@ -65,14 +65,14 @@ impl<'a> QuickWorld<'a> {
         let mut world = QuickWorld {
             run,
             planted,
-            reseed: if let How::Reseeded(reseed) = how { Some(reseed) } else { None },
+            reseed: if let RunMode::Reseeded(reseed) = how { Some(reseed) } else { None },
             at_ms: 0,
             nodes,
             agenda: Default::default(),
             effects: Default::default(),
             carrying: false,
             observer: None,
-            trace: Trace::new(how == How::Stepwise),
+            trace: Trace::new(how == RunMode::Stepwise),
             cut: Default::default(),
             clogged: Default::default(),
             held: Default::default(),
@@ -84,7 +84,7 @@ impl<'a> QuickWorld<'a> {
             pending: Default::default(),
             down: Default::default(),
         };
-        if how == How::Told {
+        if how == RunMode::WithHistory {
             world.record();
         }
         world

@@ -15,7 +15,7 @@ use super::world::{QuickWorld, WorldEvent, name};
 use crate::checks::{Minted, Observation};
 use crate::history::{Kind, MOST, Recorder};
 use crate::plan::verb::{Admission, TrustFile};
-use crate::plan::{Chance, Plan, Span, Start};
+use crate::plan::{KeyedRng, Plan, Span, Start};
 use crate::worlds::Heard;
 use crate::worlds::calls::{Questions, Requests};
 use crate::worlds::lies::{Member, Sealed};
@@ -42,7 +42,7 @@ impl Nodes for QuickWorld<'_> {
         acts::refused(self, why);
     }
 
-    fn chance(&self, node: usize) -> Chance {
+    fn chance(&self, node: usize) -> KeyedRng {
         self.run.chance.at(500).at(self.at_ms).at(node as u64)
     }
 

@@ -31,12 +31,12 @@ use crate::coverage::Coverage;
 use crate::history::Recorder;
 use crate::model::Judgement;
 use crate::plan::verb::Admission;
-use crate::plan::{Chance, Plan};
+use crate::plan::{KeyedRng, Plan};
 
 /// The part of a run's state that all simulated worlds have in common.
 pub struct Run {
     pub plan: Arc<Plan>,
-    pub chance: Chance,
+    pub chance: KeyedRng,
     pub script: acts::Script,
     pub checks: Checks,
     pub names: Names,
@@ -127,7 +127,7 @@ impl Run {
     pub fn new(plan: &Plan) -> Run {
         Run {
             plan: Arc::new(plan.clone()),
-            chance: Chance::of(plan.seed, 50),
+            chance: KeyedRng::of(plan.seed, 50),
             script: acts::Script::default(),
             checks: Checks::new(plan),
             names: Names::default(),

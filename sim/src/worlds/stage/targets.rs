@@ -9,7 +9,7 @@ use symbolon_core::testkit::USER;
 
 use super::Run;
 use crate::plan::verb::Name;
-use crate::plan::{Chance, Verb, What, patterns};
+use crate::plan::{KeyedRng, Verb, What, patterns};
 
 const TARGET: u64 = 51;
 /// The share of choices, in thousandths, that deliberately pick a deleted object if there is one.
@@ -75,7 +75,7 @@ impl Targets {
         self.objects.entry(kind).or_default().insert(name.to_owned(), exists);
     }
 
-    fn choose(&self, kind: &str, pattern: &str, chance: Chance) -> Option<String> {
+    fn choose(&self, kind: &str, pattern: &str, chance: KeyedRng) -> Option<String> {
         let matching = self.objects.get(kind)?.iter().filter(|(name, _)| patterns::matches(pattern, name));
         let (existing, deleted): (Vec<_>, Vec<_>) = matching.partition(|(_, exists)| **exists);
         let picks_deleted = existing.is_empty() || (!deleted.is_empty() && chance.at(0).permille(DELETED_PERMILLE));
@@ -97,7 +97,7 @@ pub fn resolve_next(run: &mut Run, now_ms: u64) {
     if !run.plan.patterns {
         return;
     }
-    let chance = Chance::of(run.plan.seed, TARGET).at(index as u64);
+    let chance = KeyedRng::of(run.plan.seed, TARGET).at(index as u64);
     let What::Step(step) = &mut Arc::make_mut(&mut run.plan).acts[index].what else { return };
     for (position, (kind, name)) in step.verb.targets_mut().into_iter().enumerate() {
         if patterns::is_pattern(name) {

@@ -3,18 +3,18 @@
 
 use symbolon_engine::Reseed;
 
-use crate::plan::Chance;
+use crate::plan::KeyedRng;
 
 /// A source of random draws, which may be replaced by another one at some time.
 #[derive(Clone, Copy)]
 pub(super) struct Drawn {
-    pub chance: Chance,
+    pub chance: KeyedRng,
     pub reseed: Option<Reseed>,
 }
 
 impl Drawn {
     /// The source from which to draw in this millisecond.
-    pub(super) fn at_ms(self, at_ms: u64) -> Chance {
+    pub(super) fn at_ms(self, at_ms: u64) -> KeyedRng {
         match self.reseed {
             Some(reseed) if reseed.at_ms <= at_ms => self.chance.at(reseed.salt),
             _ => self.chance,

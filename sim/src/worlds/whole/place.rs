@@ -21,7 +21,7 @@ use super::keyring::Keyring;
 use super::outside::Outside;
 use super::record::Record;
 use super::sessions::{self, Register};
-use crate::plan::{Chance, Plan};
+use crate::plan::{KeyedRng, Plan};
 use crate::worlds::outages::AppOutages;
 use crate::worlds::planted::Planted;
 use crate::worlds::quick::{self, crypto::Source};
@@ -79,7 +79,7 @@ impl Place {
         planted: Option<Planted>,
         reseed: Option<Reseed>,
     ) -> Place {
-        let chance = Chance::of(plan.seed, 500).at(index as u64);
+        let chance = KeyedRng::of(plan.seed, 500).at(index as u64);
         let source = Arc::new(Source::new(chance.at(100).word()));
         let crypto = match plan.real_cryptography {
             true => crypto::crypto(source.clone()),

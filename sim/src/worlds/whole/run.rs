@@ -1,6 +1,6 @@
 //! Runs a plan from start to verdict in the whole world. The result is a pure function of the plan.
 
-use symbolon_engine::How;
+use symbolon_engine::RunMode;
 
 use super::world::WholeWorld;
 use crate::model::Sense;
@@ -28,12 +28,12 @@ pub fn run(plan: &Plan) -> Outcome {
 }
 
 pub fn run_planted(plan: &Plan, planted: Option<Planted>) -> Outcome {
-    play(plan, planted, How::Plain)
+    play(plan, planted, RunMode::Plain)
 }
 
 /// Runs a plan in the mode `how`, perhaps with a planted bug. Reseeding does not change the latency of TCP segments,
 /// because turmoil draws that itself.
-pub fn play(plan: &Plan, planted: Option<Planted>, how: How) -> Outcome {
+pub fn play(plan: &Plan, planted: Option<Planted>, how: RunMode) -> Outcome {
     let mut world = WholeWorld::new(plan, planted, how);
     let ended = end::play(&mut world, planted);
     let verdict = end::verdict(&mut world.run, ended, world.record.hash());

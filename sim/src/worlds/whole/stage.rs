@@ -17,7 +17,7 @@ use super::{disk, liveness, sessions, socket};
 use crate::checks::{Moment, Observation};
 use crate::history::Recorder;
 use crate::plan::verb::{Admission, LostSecret, TrustFile};
-use crate::plan::{Chance, Plan, Span, Verb};
+use crate::plan::{KeyedRng, Plan, Span, Verb};
 use crate::worlds::Heard;
 use crate::worlds::calls::{Questions, Requests};
 use crate::worlds::lies::{Member, Sealed};
@@ -76,7 +76,7 @@ impl Nodes for WholeWorld {
         acts::refused(self, why);
     }
 
-    fn chance(&self, node: usize) -> Chance {
+    fn chance(&self, node: usize) -> KeyedRng {
         self.run.chance.at(500).at(self.at_ms).at(node as u64)
     }
 

@@ -10,7 +10,7 @@ use symbolon_server::runtime::ports::{Outgoing, Payload};
 
 use super::drawn::Drawn;
 use crate::plan::verb::flip;
-use crate::plan::{Chance, Plan};
+use crate::plan::{KeyedRng, Plan};
 use crate::worlds::links::{Busy, Faulty};
 
 const LINK: u64 = 300;
@@ -56,13 +56,13 @@ pub(super) struct ExchangeFate {
 
 #[derive(Clone, Copy)]
 pub(super) struct Damage {
-    flipped: Option<Chance>,
-    cut_off: Option<Chance>,
+    flipped: Option<KeyedRng>,
+    cut_off: Option<KeyedRng>,
 }
 
 impl NetworkFaults {
     pub(super) fn new(plan: &Plan, reseed: Option<Reseed>) -> NetworkFaults {
-        let chance = Drawn { chance: Chance::of(plan.seed, 50).at(LINK), reseed };
+        let chance = Drawn { chance: KeyedRng::of(plan.seed, 50).at(LINK), reseed };
         NetworkFaults { plan: plan.weather, chance, nodes: plan.nodes.clone(), sky: Mutex::default() }
     }
 

@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use symbolon_core::admin::PeerInfo;
 use symbolon_core::testkit::{self, pins};
-use symbolon_engine::{How, panics};
+use symbolon_engine::{RunMode, panics};
 use symbolon_server::runtime::node::NodeError;
 use turmoil::Sim;
 
@@ -93,13 +93,13 @@ pub(super) struct WholeWorld {
 impl WholeWorld {
     /// The world of a plan at its beginning: its nodes are about to start, and none of its acts has begun.
     ///
-    /// The world may have a planted bug. With `How::Told`, it keeps the steps of its trace as well as a history.
-    pub(super) fn new(plan: &Plan, planted: Option<Planted>, how: How) -> WholeWorld {
+    /// The world may have a planted bug. With `RunMode::WithHistory`, it keeps the steps of its trace as well as a history.
+    pub(super) fn new(plan: &Plan, planted: Option<Planted>, how: RunMode) -> WholeWorld {
         SKIPPED_MS.set(0);
         // Discards a panic of an earlier run on this thread.
         panics::take();
-        let reseed = if let How::Reseeded(reseed) = how { Some(reseed) } else { None };
-        let recording = matches!(how, How::Told | How::Stepwise);
+        let reseed = if let RunMode::Reseeded(reseed) = how { Some(reseed) } else { None };
+        let recording = matches!(how, RunMode::WithHistory | RunMode::Stepwise);
         let (record, register) = (Arc::new(Record::new(recording)), Arc::new(Register::new(plan.nodes.clone())));
         let weather = Arc::new(NetworkFaults::new(plan, reseed));
         let (mut sim, mut run) = (simulation(plan), Run::new(plan));

@@ -8,7 +8,7 @@ use crate::config::MAX_WAITING;
 use crate::crdt::{Cursor, NodeId, VersionVector};
 use crate::gossip::{Comparison, ExchangeId, Gossip, Peer};
 use crate::replica::ask::OpenQuestion;
-use crate::replica::last_word::Parting;
+use crate::replica::expulsion_notice::Parting;
 use crate::replica::{CallId, Fact, WriteId};
 use crate::state::View;
 use crate::time::Tick;

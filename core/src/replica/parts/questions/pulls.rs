@@ -9,7 +9,7 @@ use crate::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_TIMEOUT};
 use crate::crdt::NodeId;
 use crate::replica::CallId;
 use crate::replica::ask::OpenQuestion;
-use crate::state::{CellId, Thing, View, Wanted, WrappingKeyId};
+use crate::state::{CellId, DataKey, MissingData, View, WrappingKeyId};
 use crate::time::Tick;
 
 /// A question that waits for peers.
@@ -19,7 +19,7 @@ pub struct Pull {
     /// The question.
     pub asked: OpenQuestion,
     /// What it misses.
-    pub wanted: Wanted,
+    pub wanted: MissingData,
     began: Tick,
     until: Tick,
     /// Peers that have not answered yet.
@@ -48,7 +48,7 @@ pub enum PullResult {
 pub(super) struct Pulls {
     open: Vec<Pull>,
     /// The negative cache: items that no peer had, each with the time when that result expires.
-    negative: BTreeMap<Wanted, Tick>,
+    negative: BTreeMap<MissingData, Tick>,
     /// The remaining lookups of each anonymous address, and the time of that count.
     budgets: BTreeMap<String, (u32, Tick)>,
     /// True if a waiting question may be ready to be decided again.
@@ -57,7 +57,7 @@ pub(super) struct Pulls {
 
 impl Pull {
     /// A question that waits for these peers from now on.
-    pub fn new(call: CallId, asked: OpenQuestion, wanted: Wanted, awaited: BTreeSet<NodeId>, now: Tick) -> Pull {
+    pub fn new(call: CallId, asked: OpenQuestion, wanted: MissingData, awaited: BTreeSet<NodeId>, now: Tick) -> Pull {
         let until = now.after(PULL_TIMEOUT);
         Pull { call, asked, wanted, began: now, until, awaited, heard: 0, lost: 0, lost_news: false }
     }
@@ -153,20 +153,20 @@ impl Questions {
 
     /// Records that the search for this wrapping key is over, whether or not the key was found.
     pub fn note_wrapping_key(&mut self, id: WrappingKeyId) {
-        let thing = Thing::WrappingKey(id);
+        let thing = DataKey::WrappingKey(id);
         let pulls = self.pulls.open.iter_mut().filter(|pull| pull.wanted.thing == thing);
         pulls.for_each(|pull| pull.awaited.clear());
         self.pulls.has_news = true;
     }
 
     /// Returns true if no peer had the wanted item a moment ago.
-    pub fn is_nowhere(&mut self, wanted: &Wanted, now: Tick) -> bool {
+    pub fn is_nowhere(&mut self, wanted: &MissingData, now: Tick) -> bool {
         self.pulls.negative.retain(|_, until| *until > now);
         self.pulls.negative.contains_key(wanted)
     }
 
     /// No peer has this.
-    pub fn note_nowhere(&mut self, wanted: Wanted, now: Tick) {
+    pub fn note_nowhere(&mut self, wanted: MissingData, now: Tick) {
         if self.pulls.negative.len() < MAX_PULLS * 16 {
             self.pulls.negative.insert(wanted, now.after(PULL_NEGATIVE_TTL));
         }
@@ -176,15 +176,15 @@ impl Questions {
     pub fn forget_nowhere(&mut self, born: &[CellId]) {
         if !born.is_empty() {
             self.pulls.negative.retain(|wanted, _| match &wanted.thing {
-                Thing::Client(id)
-                | Thing::User(id)
-                | Thing::Passkey(id)
-                | Thing::Consent(id)
-                | Thing::Identity(id) => born.iter().all(|cell| *cell.id != **id),
-                Thing::Use { user, client } => {
+                DataKey::Client(id)
+                | DataKey::User(id)
+                | DataKey::Passkey(id)
+                | DataKey::Consent(id)
+                | DataKey::Identity(id) => born.iter().all(|cell| *cell.id != **id),
+                DataKey::Use { user, client } => {
                     born.iter().all(|cell| !cell.id.starts_with(user.as_str()) && *cell.id != **client)
                 }
-                Thing::TokenKey(_) | Thing::WrappingKey(_) | Thing::Entry(_) => true,
+                DataKey::TokenKey(_) | DataKey::WrappingKey(_) | DataKey::Entry(_) => true,
             });
         }
     }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{SetDenial, Verdict, Why};
 use symbolon_core::ask::Actor;
 use symbolon_core::login::HasEnded;
-use symbolon_core::state::{AppRule, Barred, Group, View};
+use symbolon_core::state::{AppRule, DenialReason, Group, View};
 
 use super::users::meant;
 use super::{Admin, done};
@@ -89,8 +89,8 @@ async fn why(
     Named((client, user)): Named<(String, String)>,
 ) -> Result<Response, ApiError> {
     let mut verdict = app.ask(admin.0.clone(), Why { user, client }, None).await?.0?;
-    if verdict.barred != Some(Barred::Disabled) && app.has_ended(admin.0, &verdict.user).await {
-        verdict.barred = Some(Barred::Ended);
+    if verdict.barred != Some(DenialReason::Disabled) && app.has_ended(admin.0, &verdict.user).await {
+        verdict.barred = Some(DenialReason::Ended);
     }
     Ok(axum::Json(render(&verdict)).into_response())
 }
@@ -110,11 +110,11 @@ fn render(verdict: &Verdict) -> Value {
         "client_id": client,
         "may_use": barred.is_none(),
         "because": verdict.sentence(),
-        "reason": barred.as_ref().map(Barred::name),
+        "reason": barred.as_ref().map(DenialReason::name),
     });
     match barred {
-        Some(Barred::InNoGroup(groups)) => answer["groups"] = json!(groups),
-        Some(Barred::Denied { by, since }) => {
+        Some(DenialReason::InNoGroup(groups)) => answer["groups"] = json!(groups),
+        Some(DenialReason::Denied { by, since }) => {
             answer["by"] = json!(by);
             answer["since"] = json!(since.seconds());
         }

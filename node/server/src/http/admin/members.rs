@@ -15,7 +15,7 @@ use symbolon_core::admission::{self, Standing};
 use symbolon_core::ask::Actor;
 use symbolon_core::config::Config;
 use symbolon_core::crdt::NodeId;
-use symbolon_core::state::{Statement, Word};
+use symbolon_core::state::{Statement, StatementKind};
 
 use super::{Admin, change, done};
 use crate::http::middleware::read::{Json, Params, Wait};
@@ -81,7 +81,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
     let name =
         |node: NodeId| view.nodes.get(&node).map_or_else(|| node.to_string(), |record| record.name.to_string());
     let by = |node: NodeId| {
-        let brought = roster.statements().filter(|said| said.word == Word::In && said.subject() == node);
+        let brought = roster.statements().filter(|said| said.word == StatementKind::Admit && said.subject() == node);
         let author = |said: &Statement| match roster.key().and_then(|key| said.author(key)) {
             Some(author) => name(author),
             None => "cluster key".to_owned(),

@@ -10,7 +10,7 @@ use super::cluster::time_of_day;
 use super::frame::{Frame, Here};
 use super::line::{AuditRow, Teller};
 use super::people::why::find_app;
-use super::people::{Meant, meant};
+use super::people::{UserMatch, meant};
 use super::zone::Zone;
 use super::{Console, parameter};
 use crate::http::account::day;
@@ -34,7 +34,7 @@ pub(super) fn routes() -> Routes {
 struct AuditPage {
     frame: Frame,
     /// The search filter, as it was typed.
-    sought: Sought,
+    sought: AuditFilter,
     days: Vec<Day>,
     /// Nodes that did not answer.
     silent: Vec<String>,
@@ -59,7 +59,7 @@ struct Day {
 
 /// What somebody looks for.
 #[derive(Clone)]
-pub(super) struct Sought {
+pub(super) struct AuditFilter {
     /// A text that the subject of a line must contain.
     subject: String,
     /// The login name of the actor to search for.
@@ -86,17 +86,17 @@ impl AuditCursor {
     }
 }
 
-impl Sought {
-    pub(super) fn read(query: &str) -> Sought {
+impl AuditFilter {
+    pub(super) fn read(query: &str) -> AuditFilter {
         let word = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
         let limit = word("lines").parse().unwrap_or(LINES).clamp(1, MOST_LINES);
         let before = AuditCursor::parse(&word("before"));
-        Sought { subject: word("q"), who: word("who"), since: word("since"), node: word("node"), limit, before }
+        AuditFilter { subject: word("q"), who: word("who"), since: word("since"), node: word("node"), limit, before }
     }
 
     /// This filter from a cursor on, with the largest page size.
-    pub(super) fn pages_from(self, before: Option<AuditCursor>) -> Sought {
-        Sought { limit: MOST_LINES, before, ..self }
+    pub(super) fn pages_from(self, before: Option<AuditCursor>) -> AuditFilter {
+        AuditFilter { limit: MOST_LINES, before, ..self }
     }
 
     /// Fetches the audit lines that match the filter; `None` if the filter names an unknown node.
@@ -111,8 +111,8 @@ impl Sought {
     fn wanted(&self, console: &Console, zone: Zone) -> TrailRequest {
         let (view, some) = (console.view(), |text: &str| (!text.is_empty()).then(|| text.to_owned()));
         let user = |typed: &str| match meant(console, &view, typed) {
-            Meant::One(user) => user,
-            Meant::OneOf(_) | Meant::Nobody => typed.to_owned(),
+            UserMatch::One(user) => user,
+            UserMatch::OneOf(_) | UserMatch::Nobody => typed.to_owned(),
         };
         // The trail has apps by their ids, and people by their login names. A group may have the name of an app.
         let app = find_app(&view, &self.subject).map(|(id, _)| id.to_owned());
@@ -182,12 +182,12 @@ impl Sought {
 
     /// The query string for this filter with another start date.
     fn since(&self, day: &str) -> String {
-        Sought { since: day.to_owned(), ..self.clone() }.page(None)
+        AuditFilter { since: day.to_owned(), ..self.clone() }.page(None)
     }
 }
 
 async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
-    let (app, sought) = (&console.app, Sought::read(&query.unwrap_or_default()));
+    let (app, sought) = (&console.app, AuditFilter::read(&query.unwrap_or_default()));
     let (view, zone) = (console.view(), Zone::of(&headers));
     let trails = sought.find(&console, zone).await;
     let (mut told, silent) = trails.map(|trails| (trails.lines, trails.silent)).unwrap_or_default();

@@ -9,7 +9,7 @@ use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use serde_json::{Value, json};
 
-use super::audit::{AuditCursor, Sought};
+use super::audit::{AuditCursor, AuditFilter};
 use super::cluster::time_of_day;
 use super::line::Teller;
 use super::steps::Steps;
@@ -46,7 +46,7 @@ struct Export {
     zone: Zone,
     format: Format,
     /// The filter for the next page; `None` after the last page.
-    sought: Option<Sought>,
+    sought: Option<AuditFilter>,
     /// Nodes that did not answer.
     silent: BTreeSet<String>,
     has_begun: bool,
@@ -63,7 +63,7 @@ async fn export(console: Console, RawQuery(query): RawQuery, headers: HeaderMap)
         Format::JsonLines => ("application/jsonl", "jsonl"),
     };
     let name = format!("attachment; filename=\"audit-{}.{ending}\"", zone.date(console.app.now()));
-    let sought = Some(Sought::read(&query).pages_from(None));
+    let sought = Some(AuditFilter::read(&query).pages_from(None));
     let export = Export { console, zone, format, sought, silent: BTreeSet::new(), has_begun: false };
     let headers = [(CONTENT_TYPE, kind), (CONTENT_DISPOSITION, name.as_str()), (CACHE_CONTROL, "no-store")];
     (headers, export.into_body()).into_response()

@@ -10,7 +10,7 @@ use symbolon_core::state::{Group, OwnClaims, View};
 use super::apps::{NamedApp, OfGroup};
 use super::claims::{self, ClaimList};
 use super::frame::{Frame, Here};
-use super::people::{Meant, called, in_address, meant, page_of, question_of};
+use super::people::{UserMatch, called, in_address, meant, page_of, question_of};
 use super::question::QuestionPage;
 use super::{Console, parameter};
 use crate::http::ApiError;
@@ -159,14 +159,14 @@ async fn change_people(console: Console, Named(name): Named, request: Request) -
         None => (form.get("add").unwrap_or_default(), true),
     };
     let view = console.view();
-    let user = match if belongs { meant(&console, &view, typed) } else { Meant::One(typed.to_owned()) } {
-        Meant::One(user) => user,
-        Meant::OneOf(users) => {
+    let user = match if belongs { meant(&console, &view, typed) } else { UserMatch::One(typed.to_owned()) } {
+        UserMatch::One(user) => user,
+        UserMatch::OneOf(users) => {
             let (page, problem) = (page(&console, &view, &name, "")?, console.app.text.group.which(typed).plain());
             let offered = users.iter().map(|user| GroupMemberRow::of(&view, user)).collect();
             return Ok(again(&GroupPage { typed, problem, offered, ..page }));
         }
-        Meant::Nobody => {
+        UserMatch::Nobody => {
             let (page, problem) = (page(&console, &view, &name, "")?, console.app.text.group.unknown(typed).plain());
             return Ok(again(&GroupPage { typed, problem, ..page }));
         }

@@ -27,11 +27,11 @@ pub(in crate::http) trait Index: Sized + Send + 'static {
     fn of(view: &View, now: Wall) -> Self;
     fn keep_up(&mut self, view: &View, now: Wall);
     /// Where a node keeps it.
-    fn place(app: &App) -> &Kept<Self>;
+    fn place(app: &App) -> &CachedIndex<Self>;
 }
 
 /// Holds an index while it is in use.
-pub(in crate::http) struct Kept<T> {
+pub(in crate::http) struct CachedIndex<T> {
     index: Mutex<Option<T>>,
     /// When somebody asked last.
     used: AtomicU64,
@@ -39,14 +39,14 @@ pub(in crate::http) struct Kept<T> {
     made: Notify,
 }
 
-impl<T> Default for Kept<T> {
-    fn default() -> Kept<T> {
+impl<T> Default for CachedIndex<T> {
+    fn default() -> CachedIndex<T> {
         let (index, used, is_kept) = (Mutex::new(None), AtomicU64::new(0), AtomicBool::new(false));
-        Kept { index, used, is_kept, made: Notify::new() }
+        CachedIndex { index, used, is_kept, made: Notify::new() }
     }
 }
 
-impl<T: Index> Kept<T> {
+impl<T: Index> CachedIndex<T> {
     /// Queries the index, updated to this view. `None` if the index is not built yet; it will be soon.
     pub(super) fn with<R>(&self, app: &Arc<App>, view: &View, ask: impl FnOnce(&mut T) -> R) -> Option<R> {
         self.begin(app);

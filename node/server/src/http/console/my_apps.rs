@@ -6,7 +6,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::RawQuery;
 use axum::response::Response;
-use symbolon_core::state::{Barred, Client, View};
+use symbolon_core::state::{Client, DenialReason, View};
 
 use super::apps::{SearchResults, further_clients, is_found, start_of};
 use super::frame::{Frame, Here};
@@ -71,7 +71,7 @@ fn usable<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
     let all = view.all::<Client>("").filter(|(id, client)| is_meant(id, client) && is_found(id, client, typed));
     let verdict = view.may_use_each(user);
     // People who lack a second factor can set one up when they sign in at the app.
-    let may_use = |id: &str| matches!(verdict(id), Ok(()) | Err(Barred::NoSecondFactor));
+    let may_use = |id: &str| matches!(verdict(id), Ok(()) | Err(DenialReason::NoSecondFactor));
     let tile = |(id, client): (&'a Arc<str>, &'a Client)| {
         let start = start_of(client, &view.config.issuer).filter(|_| may_use(id))?;
         let (name, logo) = (&*client.name, client.logo_uri.as_deref());

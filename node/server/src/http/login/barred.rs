@@ -3,8 +3,8 @@
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use symbolon_core::oauth::Turned;
-use symbolon_core::state::{Barred, View};
+use symbolon_core::oauth::AccessDenied;
+use symbolon_core::state::{DenialReason, View};
 
 use super::people::{render, with_logo};
 use crate::http::pages::{Pages, Site};
@@ -13,7 +13,7 @@ use crate::http::pages::{Pages, Site};
 #[template(path = "barred.html")]
 struct BarredPage<'a> {
     site: Site,
-    turned: &'a Turned,
+    turned: &'a AccessDenied,
     /// Whether the person can go on after they set up a second factor.
     lacks_factor: bool,
     /// Whether the person has a passkey, which can be their second factor.
@@ -28,10 +28,10 @@ pub(in crate::http) fn can_use_passkey(site: &Site, view: &View, user: &str) -> 
 }
 
 /// Renders the refusal page, which names who can help and links back to the app.
-pub(in crate::http) fn page(app: &Pages, turned: &Turned) -> Response {
-    let (site, lacks_factor) = (app.site(), turned.why == Barred::NoSecondFactor);
+pub(in crate::http) fn page(app: &Pages, turned: &AccessDenied) -> Response {
+    let (site, lacks_factor) = (app.site(), turned.why == DenialReason::NoSecondFactor);
     let has_passkey = can_use_passkey(&site, &app.handle.view(), &turned.user);
-    let is_closed = matches!(&turned.why, Barred::InNoGroup(groups) if groups.is_empty());
+    let is_closed = matches!(&turned.why, DenialReason::InNoGroup(groups) if groups.is_empty());
     let page = BarredPage { site, turned, lacks_factor, has_passkey, is_closed };
     (StatusCode::FORBIDDEN, with_logo(render(&page), Some(&turned.app))).into_response()
 }

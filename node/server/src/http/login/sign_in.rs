@@ -15,7 +15,7 @@ use symbolon_core::login::{
 };
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
-use symbolon_core::state::Barred;
+use symbolon_core::state::DenialReason;
 use zeroize::Zeroizing;
 
 use super::guesses::Attempt;
@@ -225,7 +225,7 @@ impl Visitor<'_> {
             // The caller does not learn that an account is disabled, but administrators see it in the audit trail.
             let is_disabled =
                 *fault == LoginFault::BadCredentials && view.user(&name).is_some_and(|user| user.is_disabled);
-            let why = if is_disabled { Barred::Disabled.name().to_owned() } else { fault.to_string() };
+            let why = if is_disabled { DenialReason::Disabled.name().to_owned() } else { fault.to_string() };
             app.note_refusal(&self.actor(), Q::NAME, name, &why);
         }
         Ok(answer)

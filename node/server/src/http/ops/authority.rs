@@ -19,7 +19,7 @@ pub(in crate::http) fn routes() -> Routes {
 }
 
 async fn download(State(app): State<Arc<App>>) -> Response {
-    let office = app.office.clone();
+    let office = app.ca_files.clone();
     let read = move || authority_in(&office?.of_authority()?);
     match app.blocking_pool.compute(read).await.flatten() {
         Some(certificate) => {

@@ -118,7 +118,7 @@ fn certificate(app: &App, newcomer: &PeerInfo, wish: &SignedCertificateRequest) 
     }
     let (host, view) = (bare_host(&newcomer.address), app.handle.view());
     let owner = CertificateOwner { name: &host, address: &newcomer.address, issuer: &view.config.issuer };
-    match app.office.as_ref()?.issue(&wish.wanted, &owner, &[], app.now()) {
+    match app.ca_files.as_ref()?.issue(&wish.wanted, &owner, &[], app.now()) {
         Ok(issued) => {
             tracing::info!(node = %newcomer.node, address = newcomer.address, "issued a certificate to the new member");
             Some(issued)

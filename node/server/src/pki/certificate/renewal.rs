@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use symbolon_core::state::{View, Word};
+use symbolon_core::state::{StatementKind, View};
 use symbolon_core::time::Wall;
 
 use super::issuing::{CertificateFiles, CertificateOwner, Issued};
@@ -85,7 +85,7 @@ impl Renewal {
 /// Whether this node joined within the last hour.
 fn is_new(view: &View, now: Wall) -> bool {
     let own = view.identity.node;
-    let joined = view.roster.statements().filter(|said| said.word == Word::In && said.subject() == own);
+    let joined = view.roster.statements().filter(|said| said.word == StatementKind::Admit && said.subject() == own);
     let joined = joined.filter(|said| said.invitation.is_some()).map(|said| said.made).max();
     joined.is_some_and(|at| now.distance(at) < NEW)
 }

@@ -11,14 +11,14 @@ use zeroize::Zeroizing;
 
 use super::files::UserSource;
 use super::link::SetupLock;
-use super::{Vacant, now};
+use super::{PendingSetup, now};
 use crate::crypto::password::{self, MAX_PASSWORD_BYTES};
 use crate::i18n::Languages;
 use crate::net::web_origin::origin_of;
 
 /// Where the page is served.
 pub struct SetupState {
-    vacant: Arc<Vacant>,
+    vacant: Arc<PendingSetup>,
     waiting: SetupLock,
     pub(crate) languages: Languages,
     /// Locked while the setup form is processed, so that two browsers cannot both make the node.
@@ -52,7 +52,7 @@ pub(crate) enum SetupError {
 
 impl SetupState {
     pub(super) fn new(
-        vacant: Vacant,
+        vacant: PendingSetup,
         waiting: SetupLock,
         languages: Languages,
         made: watch::Sender<bool>,

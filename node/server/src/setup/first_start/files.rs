@@ -11,7 +11,7 @@ use rcgen::KeyPair;
 use symbolon_core::replica::IdentityKeys;
 use zeroize::Zeroizing;
 
-use super::{CONFIG, Environment, Vacant, link, told};
+use super::{CONFIG, Environment, PendingSetup, link, told};
 use crate::config::options::{self, Given};
 use crate::config::{self, Settings};
 use crate::crypto::identity::{self, write_new, write_over};
@@ -42,7 +42,7 @@ fn at(path: &Path) -> impl Fn(io::Error) -> String {
     move |problem| format!("{path}: {problem}")
 }
 
-impl Vacant {
+impl PendingSetup {
     /// Makes a certificate for development, unless there is one or the configuration names another. Returns true if the node has a certificate for
     /// development.
     pub(super) fn make_certificate(&self) -> Result<bool, String> {

@@ -45,11 +45,11 @@ pub enum NodeDirectory {
     /// The directory holds a node, possibly with files missing.
     Node,
     /// Nothing yet.
-    Vacant(Box<Vacant>),
+    Vacant(Box<PendingSetup>),
 }
 
 /// A directory that waits for its first start.
-pub struct Vacant {
+pub struct PendingSetup {
     dir: PathBuf,
     environment: Environment,
     /// The settings as far as they are known before the setup.
@@ -58,6 +58,10 @@ pub struct Vacant {
     has_config: bool,
     crypto: Crypto,
 }
+
+// The released name.
+#[doc(hidden)]
+pub use PendingSetup as Vacant;
 
 /// Looks at the directory of a node. If an earlier setup was interrupted after the form was sent, the node is finished first.
 ///
@@ -101,7 +105,7 @@ pub fn look_at(dir: &Path, environment: Environment) -> Result<NodeDirectory, St
     if settings.issuer == NOWHERE {
         settings.issuer = settings.address.clone();
     }
-    Ok(NodeDirectory::Vacant(Box::new(Vacant { dir, environment, settings, has_config, crypto })))
+    Ok(NodeDirectory::Vacant(Box::new(PendingSetup { dir, environment, settings, has_config, crypto })))
 }
 
 /// Formats the problems of a configuration, one per line.
@@ -126,7 +130,7 @@ fn here(settings: &Settings, port: u16) -> String {
     }
 }
 
-impl Vacant {
+impl PendingSetup {
     /// Whether the operator set this option to a text that is not empty.
     fn gives(&self, key: &str) -> bool {
         matches!(self.settings.given.get(key), Some(Given::Text(text)) if !text.is_empty() && text != NOWHERE)

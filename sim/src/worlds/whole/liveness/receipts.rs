@@ -13,7 +13,7 @@ use super::super::world::{STEP_MS, WholeWorld};
 use super::Exchange;
 use super::period::TOLERANCE_MS;
 use crate::plan::verb::MOST_SLOW;
-use crate::plan::{Chance, Plan, Verb};
+use crate::plan::{KeyedRng, Plan, Verb};
 
 /// The purpose of the random draws for write concerns.
 const CONCERN: u64 = 70;
@@ -28,7 +28,7 @@ const ENTRY_ID_BYTES: usize = 17;
 
 /// The query with a write concern that a step sends now, if it sends one.
 pub(in super::super) fn with_concern(plan: &Plan, verb: &Verb, node: usize, at_ms: u64) -> Option<String> {
-    let chance = Chance::of(plan.seed, CONCERN).at(at_ms).at(node as u64);
+    let chance = KeyedRng::of(plan.seed, CONCERN).at(at_ms).at(node as u64);
     // The routes that create password links and node invitations return no receipt.
     if matches!(verb, Verb::Invite(_) | Verb::Reset(_) | Verb::InviteNode(_))
         || !chance.permille(plan.callers.wait_permille)

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{EditClient, SetDenial};
 use symbolon_core::ask::{Actor, Receipt};
 use symbolon_core::mutants::{self, Mutant};
-use symbolon_core::state::{Barred, Client, Group, View};
+use symbolon_core::state::{Client, DenialReason, Group, View};
 
 use super::delete::further;
 use super::new::Problems;
@@ -20,7 +20,7 @@ use crate::http::ApiError;
 use crate::http::admin::rule_of;
 use crate::http::console::line::url_safe;
 use crate::http::console::parameter;
-use crate::http::console::people::{Meant, meant};
+use crate::http::console::people::{UserMatch, meant};
 use crate::http::login::people::{again, go, render};
 use crate::http::middleware::read::{self, FormFields, Named, Wait};
 use crate::http::middleware::routing::{Routes, get, post};
@@ -49,7 +49,7 @@ struct AccessPage<'a> {
     name: &'a str,
     said: AccessSummary,
     /// Whether the reader may use the app.
-    reader: Result<(), Barred>,
+    reader: Result<(), DenialReason>,
     /// The groups that grant a role in the app but have no access to it, and the groups that have access.
     closed_roles: Option<(String, String)>,
     /// The groups that there are.
@@ -102,7 +102,7 @@ pub(super) struct AccessSummary {
 impl AccessPage<'_> {
     /// Whether the reader is in none of the groups that the app is for.
     fn shuts_out_reader(&self) -> bool {
-        matches!(&self.reader, Err(Barred::InNoGroup(groups)) if !groups.is_empty())
+        matches!(&self.reader, Err(DenialReason::InNoGroup(groups)) if !groups.is_empty())
     }
 
     /// Where a group is made.
@@ -299,13 +299,13 @@ async fn set(console: Console, id: String, request: Request, denied: bool) -> Re
         let page = page(&console, &view, (&id, client), segment, "");
         again(&AccessPage { user: typed.to_owned(), problems: Problems::one("user", problem.to_string()), ..page })
     };
-    let user = match if denied { meant(&console, &view, typed) } else { Meant::One(typed.to_owned()) } {
-        Meant::One(user) => user,
-        Meant::OneOf(users) => {
+    let user = match if denied { meant(&console, &view, typed) } else { UserMatch::One(typed.to_owned()) } {
+        UserMatch::One(user) => user,
+        UserMatch::OneOf(users) => {
             let problem = console.app.text.app_access.several(users.join(", ")).plain();
             return Ok(refused(&segment(&id), &problem));
         }
-        Meant::Nobody => return Ok(refused(&segment(&id), &console.app.text.group.unknown(typed).plain())),
+        UserMatch::Nobody => return Ok(refused(&segment(&id), &console.app.text.group.unknown(typed).plain())),
     };
     let segment = segment(&id);
     Ok(match set_denial(&console, &user, &id, denied).await {

@@ -1,6 +1,6 @@
 //! The apps that one person may use, by the same rules that decide a sign-in and answer `symbolon why`.
 
-use symbolon_core::state::{Barred, View};
+use symbolon_core::state::{DenialReason, View};
 
 use super::for_people;
 use super::start::segment;
@@ -27,7 +27,7 @@ impl<'a> UsableApps<'a> {
         let may_use = view.may_use_each(user);
         let usable = for_people(view).filter_map(|(id, client)| {
             let verdict = may_use(id);
-            let lacks_second_factor = verdict == Err(Barred::NoSecondFactor);
+            let lacks_second_factor = verdict == Err(DenialReason::NoSecondFactor);
             (verdict.is_ok() || lacks_second_factor).then_some(UsableApp {
                 id,
                 name: &client.name,
@@ -54,6 +54,6 @@ pub(in crate::http::console) fn closed_to<'a>(
     user: &'a str,
 ) -> impl Iterator<Item = (&'a str, &'a str)> {
     let may_use = view.may_use_each(user);
-    let is_closed = move |id: &str| may_use(id).is_err_and(|barred| barred != Barred::NoSecondFactor);
+    let is_closed = move |id: &str| may_use(id).is_err_and(|barred| barred != DenialReason::NoSecondFactor);
     for_people(view).filter(move |(id, _)| is_closed(id)).map(|(id, client)| (&**id, client.name.as_str()))
 }

@@ -13,7 +13,7 @@ use super::settings::none;
 use super::start::segment;
 use super::{Console, Frame};
 use crate::http::App;
-use crate::http::console::kept::{Index, Kept};
+use crate::http::console::kept::{CachedIndex, Index};
 use crate::http::console::line::url_safe;
 use crate::http::console::people::{called, page_of};
 use crate::http::login::people::not_now;
@@ -24,7 +24,7 @@ use crate::i18n::Words;
 const PAGE: usize = 20;
 
 /// The index of who uses which app, built on demand.
-pub(in crate::http) type Uses = Kept<AppIndex>;
+pub(in crate::http) type Uses = CachedIndex<AppIndex>;
 
 impl Index for AppIndex {
     const IS_RENEWED: bool = true;

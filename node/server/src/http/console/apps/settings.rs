@@ -7,7 +7,7 @@ use hyper::StatusCode;
 use serde_json::{Value, json};
 use symbolon_core::ask::Receipt;
 use symbolon_core::oauth;
-use symbolon_core::state::{Barred, Client, View};
+use symbolon_core::state::{Client, DenialReason, View};
 use symbolon_core::time::Wall;
 
 use super::of_group::closed_roles;
@@ -178,7 +178,8 @@ pub(super) fn saved(view: &View, receipt: &Receipt) -> String {
 pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, query: &str) -> Response {
     let SettingsSource { id, client, mut values, occasion, mut notes, has_inherited_rule } = shown;
     let app = &console.app;
-    let authority = app.office.as_ref().filter(|_| app.callers.proxies.is_empty()).and_then(|one| one.of_authority());
+    let authority =
+        app.ca_files.as_ref().filter(|_| app.callers.proxies.is_empty()).and_then(|one| one.of_authority());
     let authority = authority.and_then(|path| values::authority_in(&path));
     let has_private_ca = authority.is_some();
     values.extend(authority.map(|text| ("ca".to_owned(), text)));
@@ -195,7 +196,7 @@ pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, qu
     let mut obstacle = is_far.then(|| app.text.app_settings.loopback(issuer, app.site().at(address::PAGE)));
     let reader = &console.session.user;
     let mut not_for_reader =
-        view.may_use(reader, id).is_err_and(|barred| barred != Barred::NoSecondFactor).then(|| {
+        view.may_use(reader, id).is_err_and(|barred| barred != DenialReason::NoSecondFactor).then(|| {
             let why = format!("{}?app={}", why::page_of(reader), url_safe(id));
             app.text.app_settings.not_you(&client.name, app.site().at(&why))
         });

@@ -8,11 +8,11 @@ use symbolon_core::state::{PeopleIndex, PeopleSlice, View};
 use symbolon_core::time::Wall;
 
 use crate::http::App;
-use crate::http::console::kept::{Index, Kept};
+use crate::http::console::kept::{CachedIndex, Index};
 
 /// The index of people, built on demand.
 #[derive(Default)]
-pub(in crate::http) struct Searches(Kept<PeopleIndex>);
+pub(in crate::http) struct Searches(CachedIndex<PeopleIndex>);
 
 impl Index for PeopleIndex {
     fn of(view: &View, _now: Wall) -> PeopleIndex {
@@ -23,7 +23,7 @@ impl Index for PeopleIndex {
         self.keep_up(view);
     }
 
-    fn place(app: &App) -> &Kept<PeopleIndex> {
+    fn place(app: &App) -> &CachedIndex<PeopleIndex> {
         &app.searches.0
     }
 }

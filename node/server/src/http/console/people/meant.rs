@@ -9,7 +9,7 @@ use super::super::Console;
 const OFFERED: usize = 10;
 
 /// The people whom a text may mean, by login names.
-pub(in crate::http::console) enum Meant {
+pub(in crate::http::console) enum UserMatch {
     One(String),
     /// Candidates, none of whom is a certain match.
     OneOf(Vec<String>),
@@ -18,13 +18,13 @@ pub(in crate::http::console) enum Meant {
 
 /// Finds a person by their sign-in name, or else by a unique full name or e-mail address. Failing that, suggests people
 /// whose names start with the text.
-pub(in crate::http::console) fn meant(console: &Console, view: &View, typed: &str) -> Meant {
+pub(in crate::http::console) fn meant(console: &Console, view: &View, typed: &str) -> UserMatch {
     if let Some(user) = view.find_user(typed) {
-        return Meant::One(user.to_string());
+        return UserMatch::One(user.to_string());
     }
     let wanted = form(typed);
     if wanted.is_empty() {
-        return Meant::Nobody;
+        return UserMatch::Nobody;
     }
     let parts = console.app.searches.parts(&console.app, view, typed, "", "");
     let called = || parts.iter().flat_map(|part| view.users_called(typed, part));
@@ -38,10 +38,10 @@ pub(in crate::http::console) fn meant(console: &Console, view: &View, typed: &st
     // People from a provider not trusted with addresses chose their own names, so an administrator must check them.
     let is_vouched = |user: &String| view.user(user).is_some_and(|user| user.profile.email_verified != Some(false));
     if found.len() == 1 && is_vouched(&found[0]) {
-        return Meant::One(found.remove(0));
+        return UserMatch::One(found.remove(0));
     }
     if found.is_empty() {
         found = some(&mut called());
     }
-    if found.is_empty() { Meant::Nobody } else { Meant::OneOf(found) }
+    if found.is_empty() { UserMatch::Nobody } else { UserMatch::OneOf(found) }
 }

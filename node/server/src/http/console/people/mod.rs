@@ -24,7 +24,7 @@ use crate::http::middleware::routing::{Routes, get};
 use crate::i18n::Words;
 
 pub(in crate::http) use self::index::Searches;
-pub(super) use self::meant::{Meant, meant};
+pub(super) use self::meant::{UserMatch, meant};
 
 pub(super) fn routes() -> Routes {
     Routes::new()

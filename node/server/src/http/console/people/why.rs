@@ -7,7 +7,7 @@ use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use symbolon_core::admin::Why;
 use symbolon_core::ask::Actor;
-use symbolon_core::state::{Barred, Client, View};
+use symbolon_core::state::{Client, DenialReason, View};
 
 use super::super::apps::{closed_to, set_denial};
 use super::super::cluster::clock;
@@ -124,7 +124,7 @@ async fn of_user<'a>(
         (Some((reason, mut mends)), Some((id, app))) => {
             let mut reasons = vec![reason];
             // Also list the app's obstacle, which the person would hit next once they can sign in.
-            if let Some(barred) = ask(console, name, id).await?.filter(|barred| *barred != Barred::Disabled) {
+            if let Some(barred) = ask(console, name, id).await?.filter(|barred| *barred != DenialReason::Disabled) {
                 let (further, more) = explain(console, view, name, id, barred);
                 reasons.push(further);
                 mends.extend(more);
@@ -185,8 +185,8 @@ async fn of_newcomer<'a>(
     let text = &console.app.text.why;
     let explained = |barred| explain(console, view, name, id, barred);
     let (headline, (reason, mends)) = match (ask(console, name, id).await?, app) {
-        (Some(barred @ (Barred::Unknown | Barred::Ended)), _) => (text.no(name), explained(barred)),
-        (Some(Barred::DirectorySilent), _) => (text.title(name), explained(Barred::DirectorySilent)),
+        (Some(barred @ (DenialReason::Unknown | DenialReason::Ended)), _) => (text.no(name), explained(barred)),
+        (Some(DenialReason::DirectorySilent), _) => (text.title(name), explained(DenialReason::DirectorySilent)),
         (Some(barred), Some((_, app))) => (text.no_to_app(name, app), explained(barred)),
         (None, Some((_, app))) => (text.yes_app(name, app), (text.newcomer(), Vec::new())),
         (Some(_) | None, None) => (text.yes(name), (text.newcomer(), Vec::new())),
@@ -199,7 +199,7 @@ pub(in crate::http::console) async fn ask(
     console: &Console,
     user: &str,
     client: &str,
-) -> Result<Option<Barred>, Response> {
+) -> Result<Option<DenialReason>, Response> {
     let actor = Actor::User(console.session.user.clone());
     let question = Why { user: user.to_owned(), client: client.to_owned() };
     match console.app.ask(actor, question, None).await {
@@ -265,17 +265,17 @@ fn explain<'a>(
     view: &View,
     name: &str,
     id: &str,
-    barred: Barred,
+    barred: DenialReason,
 ) -> (Words<'a>, Vec<AccessRemedy<'a>>) {
     let (text, site) = (&console.app.text.why, console.app.site());
     let change_app =
         || AccessRemedy::page(text.change_app(), site.at(&format!("/ui/apps/{}/access", in_address(id))));
     match barred {
-        Barred::Unknown => (text.unknown(), Vec::new()),
-        Barred::Disabled => (text.disabled(), Vec::new()),
-        Barred::Ended => (text.ended(), Vec::new()),
-        Barred::DirectorySilent => (text.directory_silent(), Vec::new()),
-        Barred::Denied { by, since } => {
+        DenialReason::Unknown => (text.unknown(), Vec::new()),
+        DenialReason::Disabled => (text.disabled(), Vec::new()),
+        DenialReason::Ended => (text.ended(), Vec::new()),
+        DenialReason::DirectorySilent => (text.directory_silent(), Vec::new()),
+        DenialReason::Denied { by, since } => {
             let reason = match by.is_empty() {
                 true => text.kept_out(),
                 false => text.kept_out_by(by, shown_moment(&console.app.text, since)),
@@ -283,9 +283,9 @@ fn explain<'a>(
             let (address, field) = (site.at(&page_of(name)), Some(("app", id.to_owned())));
             (reason, vec![AccessRemedy { label: text.let_in(), address, field }])
         }
-        Barred::Unreadable => (text.unreadable(), Vec::new()),
-        Barred::InNoGroup(groups) if groups.is_empty() => (text.for_nobody(), vec![change_app()]),
-        Barred::InNoGroup(groups) => {
+        DenialReason::Unreadable => (text.unreadable(), Vec::new()),
+        DenialReason::InNoGroup(groups) if groups.is_empty() => (text.for_nobody(), vec![change_app()]),
+        DenialReason::InNoGroup(groups) => {
             let join = |group: &String| AccessRemedy {
                 label: text.add_to(group),
                 address: site.at(&format!("{}/groups", below(name))),
@@ -297,8 +297,8 @@ fn explain<'a>(
             let mends = groups.iter().take(proposed).map(join).chain([change_app()]).collect();
             (text.in_no_group(all.join(", ")), mends)
         }
-        Barred::NoSecondFactor if can_use_passkey(&site, view, name) => (text.passkey_unasked(), Vec::new()),
-        Barred::NoSecondFactor => (text.no_second_step(), Vec::new()),
+        DenialReason::NoSecondFactor if can_use_passkey(&site, view, name) => (text.passkey_unasked(), Vec::new()),
+        DenialReason::NoSecondFactor => (text.no_second_step(), Vec::new()),
     }
 }
 

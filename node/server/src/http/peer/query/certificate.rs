@@ -16,7 +16,7 @@ pub(super) fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
     let view = app.handle.view();
     let record = view.nodes.get(&query.from).ok_or("this node has not received the requesting node's record yet")?;
     let owner = CertificateOwner { name: &record.name, address: &record.address, issuer: &view.config.issuer };
-    let office = app.office.as_ref().ok_or("TLS is not enabled on this node")?;
+    let office = app.ca_files.as_ref().ok_or("TLS is not enabled on this node")?;
     let issued = office.issue(&wanted, &owner, &[], app.now())?;
     tracing::info!(
         node = %query.from,

@@ -2,7 +2,7 @@
 
 use symbolon_core::admin::TellRoster;
 use symbolon_core::admission::{self, Standing};
-use symbolon_core::state::{Statement, Word};
+use symbolon_core::state::{Statement, StatementKind};
 
 use crate::members_common::{Utter, World};
 
@@ -74,7 +74,7 @@ fn a_member_that_lies_stops_nobody() {
     let mut world = at_rest();
     let (key, liar) = (world.key.public(), world.cluster.nodes[1].keys.clone());
     let wall = world.cluster.now(1).wall;
-    let lie = Statement::sign(liar.signer(), &key, (Word::Out, world.id(2)), None, wall);
+    let lie = Statement::sign(liar.signer(), &key, (StatementKind::Remove, world.id(2)), None, wall);
     world.cluster.ask(1, Utter(vec![lie]));
     world.cluster.run_ms(60_000);
     assert!((0..3).all(|place| serves(&world, place)));
@@ -86,7 +86,7 @@ fn whom_only_an_expelled_node_brought_in_stops_too() {
     let guest = world.grow(2);
     world.cluster.run_ms(60_000);
     assert!(serves(&world, guest));
-    let out = world.by_key(Word::Out, world.id(2));
+    let out = world.by_key(StatementKind::Remove, world.id(2));
     world.cluster.ask(0, TellRoster(vec![out])).expect("the key signed it");
     // The node learns of its expulsion with its next request.
     world.cluster.run_ms(60_000);

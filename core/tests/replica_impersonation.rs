@@ -3,7 +3,7 @@
 
 use symbolon_core::crdt::{Cell, DottedStore, Hlc, Incarnation, Op, ReplicaId};
 use symbolon_core::replica::Fact;
-use symbolon_core::state::{CellId, Scope, Statement, Value, Word};
+use symbolon_core::state::{CellId, Scope, Statement, StatementKind, Value};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
 use symbolon_core::wire::message::{Message, Part};
@@ -115,9 +115,9 @@ fn a_member_that_was_signed_in_by_a_thief_is_noticed() {
     let (key, victim, now) = (world.key.public(), world.cluster.nodes[2].keys.clone(), world.cluster.now(0).wall);
     let invented = world.stranger();
     let sign = |word| Statement::sign(victim.signer(), &key, (word, world.id(invented)), None, now);
-    let said_in_its_name = sign(Word::In);
+    let said_in_its_name = sign(StatementKind::Admit);
     // Another member cannot raise the alarm: a statement counts by its signature.
-    let mut unsigned = sign(Word::TakeOver);
+    let mut unsigned = sign(StatementKind::TakeOver);
     unsigned.signature[0] ^= 1;
     world.cluster.ask(1, Utter(vec![unsigned]));
     world.settle();

@@ -10,7 +10,7 @@ use crate::crdt::NodeId;
 use crate::crypto::KemPublicKey;
 use crate::envelope::Purpose;
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryKind, PinnedPeer, Word};
+use crate::state::{EntryKind, PinnedPeer, StatementKind};
 use crate::wire::message::{self, Arrival, Message, Nonce};
 
 /// A node that was expelled, and is notified once the expulsion is durable here.
@@ -29,7 +29,7 @@ impl Replica {
         }
         let record = self.journal.durable().nodes.get(&peer.node);
         let kem_key = record.map_or(&peer.kem_key, |record| &record.kem_key).clone();
-        if let Some(frame) = self.last_word(to.node, &kem_key, Purpose::Sync, None) {
+        if let Some(frame) = self.expulsion_notice(to.node, &kem_key, Purpose::Sync, None) {
             let exchange = self.gossip.name_exchange();
             self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::Sync, frame });
         }
@@ -43,7 +43,7 @@ impl Replica {
         let (view, was_told) = (self.journal.durable(), |node| self.members.was_told(node));
         let opened = self.frames.open_of_outsider(bytes, view, was_told, self.clock.wall());
         let Some((record, packet)) = opened else { return false };
-        let frame = self.last_word(record.node, &record.kem_key, Purpose::SyncReply, Some(packet.nonce));
+        let frame = self.expulsion_notice(record.node, &record.kem_key, Purpose::SyncReply, Some(packet.nonce));
         let Some(frame) = frame.filter(|_| !mutants::on(Mutant::LastWordUnsaid)) else { return false };
         self.members.note_told(record.node, now);
         self.out.push(Effect::Reply { call, outcome: Ok(frame) });
@@ -51,7 +51,7 @@ impl Replica {
     }
 
     /// A message that carries only the statements against its receiver, or `None` if there are none by the cluster key.
-    fn last_word(
+    fn expulsion_notice(
         &self,
         to: NodeId,
         kem_key: &KemPublicKey,
@@ -91,7 +91,8 @@ impl Replica {
             if roster.is_out(subject) && !roster.has_left(subject) {
                 return true;
             }
-            let brought = roster.statements().filter(|said| said.word == Word::In && said.subject() == subject);
+            let brought =
+                roster.statements().filter(|said| said.word == StatementKind::Admit && said.subject() == subject);
             next.extend(brought.filter_map(|said| said.author(key)).filter(|author| known.insert(*author)));
         }
         false
