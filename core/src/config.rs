@@ -7,6 +7,7 @@ use std::time::Duration;
 use zeroize::Zeroizing;
 
 use crate::crypto::{JwsAlgorithm, PublicPoint};
+use crate::uri;
 
 /// The largest frame that is read or sent, in bytes.
 pub const MAX_FRAME_BYTES: usize = 1 << 20;
@@ -172,11 +173,7 @@ impl Hosts {
 
 /// The host of an origin such as `https://n1.example.org:8443`, in small letters.
 pub fn host_of(origin: &str) -> String {
-    let authority = origin.split_once("://").map_or(origin, |(_, rest)| rest);
-    let authority = authority.split(['/', '?', '#']).next().unwrap_or_default();
-    let port = authority.rsplit_once(':').filter(|(_, port)| port.bytes().all(|byte| byte.is_ascii_digit()));
-    let host = port.map_or(authority, |(host, _)| host);
-    host.trim_end_matches('.').to_ascii_lowercase()
+    uri::host(origin).trim_end_matches('.').to_ascii_lowercase()
 }
 
 /// Whether apps register themselves (RFC 7591).

@@ -25,4 +25,5 @@ pub mod replica;
 pub mod state;
 pub mod testkit;
 pub mod time;
+pub mod uri;
 pub mod wire;

@@ -1,10 +1,15 @@
 //! The audit log as administrators read it in a browser: each line is a sentence, found by names, in the reader's own zone, and whole as a file.
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
 use hyper::Request;
 use serde_json::json;
+use symbolon_server::runtime::ports::Clock;
 
+use crate::common::ahead::Ahead;
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{self, Answer, World, directory};
+use crate::common::{self, Answer, Gate, World, directory};
 
 async fn world() -> World {
     World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await
@@ -184,6 +189,46 @@ async fn days_are_those_of_the_reader() {
     }
     alice.cookies.insert("symbolon_zone".to_owned(), "99999".to_owned());
     assert!(html(&alice.get("/ui/audit").await.expect(200)).contains("are shown in UTC."));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_date_filter_excludes_older_entries_on_every_weekday() {
+    let clock = Arc::new(Ahead::default());
+    let (own, options) = (clock.clone(), [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]);
+    let world = World::begin_on(directory(), &options, Gate::default(), |ports| ports.clock = own).await;
+    // Start at noon, so that the test cannot cross midnight.
+    let noon = 36 * 60 - clock.now().wall.seconds() / 60 % (24 * 60);
+    for day in 0..8 {
+        clock.1.store(noon + day * 24 * 60, Ordering::SeqCst);
+        // The node notices a clock jump at its next event, up to a second later.
+        tokio::time::sleep(std::time::Duration::from_millis(1100)).await;
+        world.ready().await;
+        let mut alice = alice(&world).await;
+        let all = html(&alice.get("/ui/audit").await.expect(200));
+        assert!(all.matches("<h2 id=\"day-").count() > day as usize, "older entries exist: {all}");
+        let (_, today) = all.split_once("/ui/audit?since=").expect("a link to today");
+        let today = today.split('"').next().expect("a closing quote");
+        let page = html(&alice.get(&format!("/ui/audit?since={today}")).await.expect(200));
+        assert_eq!(page.matches("<h2 id=\"day-").count(), 1, "{today}: {page}");
+        let csv = alice.get(&format!("/ui/audit/export?since={today}")).await.expect(200);
+        let csv = String::from_utf8_lossy(&csv.body);
+        let rows: Vec<&str> = csv.lines().skip(1).collect();
+        assert!(!rows.is_empty() && rows.iter().all(|row| row.contains(today)), "{today}: {csv}");
+    }
+}
+
+#[tokio::test]
+async fn an_invalid_start_date_is_rejected_with_its_cause() {
+    let world = world().await;
+    let mut alice = alice(&world).await;
+    for path in ["/ui/audit", "/ui/audit/export"] {
+        for (date, cause) in [("2026-02-30", "does not exist"), ("17.12.2026", "YYYY-MM-DD")] {
+            let answer = alice.get(&format!("{path}?since={date}")).await.expect(400);
+            let body = String::from_utf8_lossy(&answer.body);
+            assert!(body.contains(date) && body.contains(cause), "{body}");
+        }
+        alice.get(&format!("{path}?since=")).await.expect(200);
+    }
 }
 
 #[tokio::test]

@@ -64,7 +64,6 @@ const NO_MESSAGES: &[&str] = &[
     "DPoP error=",
     "Option<",
     "PRIVATE KEY-----",
-    "Thu, ",
     "Vec<",
     "a line of {",
     "attachment; filename=",

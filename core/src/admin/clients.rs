@@ -16,11 +16,12 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::oauth::grants::{self, Grant};
 use crate::oauth::pairwise;
-use crate::state::text::{MAX_NAME_BYTES, check_address, check_redirect_uri, check_token, with_small_host};
+use crate::state::text::{MAX_NAME_BYTES, check_address, check_redirect_uri, check_token};
 use crate::state::{
     Client, ClientAuthMethod, ClientSecret, ExchangeRule, FormerSecret, Member, SharedSecrets, Sub, Subject, View,
     status,
 };
+use crate::uri::with_small_host;
 
 /// How long a client's former secret stays good after a rotation.
 const FORMER_SECRET_TTL: Duration = Duration::from_secs(3600);

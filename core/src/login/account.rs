@@ -22,6 +22,7 @@ use crate::state::{
     UpstreamIdentity, View,
 };
 use crate::time::Wall;
+use crate::uri;
 
 /// After a sign-in, a user may change their password and factors for this long.
 const FRESH_MS: u64 = 5 * 60 * 1000;
@@ -258,18 +259,9 @@ impl Decision for SetUpAuthenticator {
 
 /// The `otpauth` URI from which authenticator apps read an account (the "Key Uri Format" that all of them share).
 fn address(issuer: &str, user: &str, secret: &str) -> String {
-    let place = issuer.split_once("://").map_or(issuer, |(_, place)| place);
-    let (issuer, user) = (escaped(place), escaped(user));
+    // Authenticator apps do not read a plus sign as a space, so form encoding would be wrong.
+    let (issuer, user) = (uri::encode(uri::without_scheme(issuer)), uri::encode(user));
     format!("otpauth://totp/{issuer}:{user}?secret={secret}&issuer={issuer}")
-}
-
-/// Percent-encoding (RFC 3986, section 2.1). Authenticator apps do not read a plus sign as a space.
-fn escaped(text: &str) -> String {
-    let one = |byte: u8| match byte {
-        b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    text.bytes().map(one).collect()
 }
 
 impl Decision for NewAuthenticator {

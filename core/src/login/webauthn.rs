@@ -11,6 +11,7 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 use crate::crypto::{Crypto, JwsAlgorithm, JwsPublicKey, signature_from_der};
+use crate::uri;
 
 /// The WebAuthn relying party: the host of the issuer, whatever address a request came to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,15 +98,7 @@ const CREDENTIAL_AT: usize = HEAD_BYTES + 16 + 2;
 impl RelyingParty {
     /// The relying party of an issuer. `None` if its host is an IP address, for which browsers make no passkeys.
     pub fn of(issuer: &str) -> Option<RelyingParty> {
-        let (scheme, rest) = issuer.split_once("://")?;
-        let (scheme, place) = (scheme.to_ascii_lowercase(), rest.split('/').next()?.to_ascii_lowercase());
-        let (host, port) = place.split_once(':').map_or((place.as_str(), None), |(host, port)| (host, Some(port)));
-        let is_usual = matches!((scheme.as_str(), port), (_, None) | ("https", Some("443")) | ("http", Some("80")));
-        // Browsers take a host for an IPv4 address if its last part is a number (URL Standard, section 3.5).
-        let last = host.rsplit('.').next().unwrap_or_default();
-        let is_name = !host.starts_with('[') && !last.bytes().all(|byte| byte.is_ascii_digit());
-        let origin = format!("{scheme}://{}", if is_usual { host } else { &place });
-        is_name.then(|| RelyingParty { id: host.to_owned(), origin })
+        uri::domain_and_origin(issuer).map(|(id, origin)| RelyingParty { id, origin })
     }
 
     /// Reads the answer to [`super::NewPasskey`].

@@ -14,6 +14,7 @@ use crate::ask::{Context, Known};
 use crate::crypto::Crypto;
 use crate::state::View;
 use crate::time::{Now, Wall};
+use crate::uri::dpop_target;
 
 /// A DPoP proof is accepted for this long after its nonce was made.
 const NONCE_AGE_S: u64 = 300;
@@ -65,8 +66,9 @@ impl KeyProof {
         }
         let name = jws.text("jti").filter(|name| !name.is_empty() && name.len() <= MAX_NAME_BYTES);
         let name = name.ok_or(wrong("jti is missing"))?;
-        let named = jws.text("htu").and_then(plain);
-        let is_here = |origin: &String| plain(&format!("{}{}", origin.trim_end_matches('/'), shown.path)) == named;
+        let named = jws.text("htu").and_then(dpop_target);
+        let is_here =
+            |origin: &String| dpop_target(&format!("{}{}", origin.trim_end_matches('/'), shown.path)) == named;
         let mut origins = [&on.state.config.issuer].into_iter().chain(&on.state.config.certificates_at);
         if jws.text("htm") != Some(shown.method) || named.is_none() || !origins.any(is_here) {
             return Err(wrong("htm and htu must match the request's method and URL"));
@@ -119,18 +121,6 @@ fn ends(on: &Context<'_>, jws: &Jws<'_>) -> Result<u64, BadProof> {
 pub fn fresh_nonce(state: &View, now: Now, crypto: &Crypto) -> Option<String> {
     let on = Context { state, known: &Known::default(), now, crypto };
     sealed::hide(&on, SealedKind::Nonce, &now.wall.seconds().to_be_bytes())
-}
-
-/// A URL in normal form, for comparison: without query and fragment (RFC 9449, section 4.3), with scheme and host in lower case, and without the
-/// default port.
-fn plain(address: &str) -> Option<String> {
-    let address = address.split(['?', '#']).next()?;
-    let (scheme, rest) = address.split_once("://")?;
-    let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let (scheme, host) = (scheme.to_ascii_lowercase(), host.to_ascii_lowercase());
-    let port = if scheme == "https" { ":443" } else { ":80" };
-    let host = host.strip_suffix(port).unwrap_or(&host);
-    Some(format!("{scheme}://{host}{}", if path.is_empty() { "/" } else { path }))
 }
 
 impl From<BadProof> for OAuthError {

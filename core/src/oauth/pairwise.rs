@@ -9,6 +9,7 @@ use super::OAuthError;
 use crate::ask::{Change, Context};
 use crate::fault::Invalid;
 use crate::state::{Client, Sub, SubjectSalt, View};
+use crate::uri::sector_host;
 
 /// The values of `subject_type`.
 pub(crate) const TYPES: [&str; 2] = ["public", "pairwise"];
@@ -31,9 +32,9 @@ pub(super) fn subject(view: &View, client: &Client, sub: Sub) -> Result<String, 
 /// The sector of a client: the host of its `sector_identifier_uri`, or else of its redirect URIs. `None` if those have several hosts.
 pub(crate) fn sector(client: &Client) -> Option<&str> {
     if let Some(address) = &client.sector_identifier_uri {
-        return host(address);
+        return sector_host(address);
     }
-    let mut hosts = client.redirect_uris.iter().map(|address| host(address));
+    let mut hosts = client.redirect_uris.iter().map(|address| sector_host(address));
     let first = hosts.next()??;
     hosts.all(|host| host == Some(first)).then_some(first)
 }
@@ -45,11 +46,4 @@ pub(crate) fn salt(on: &Context<'_>, client: &Client) -> Result<Option<Change>, 
         return Ok(None);
     }
     Change::put(SubjectSalt::ID, &SubjectSalt { salt: *on.crypto.bytes::<32>() }).map(Some)
-}
-
-fn host(address: &str) -> Option<&str> {
-    let authority = address.split_once("://")?.1.split(['/', '?']).next()?;
-    // Ports belong to no sector; an IPv6 address has colons within brackets.
-    let end = authority.rfind(':').filter(|colon| authority.rfind(']').is_none_or(|bracket| bracket < *colon));
-    Some(&authority[..end.unwrap_or(authority.len())])
 }

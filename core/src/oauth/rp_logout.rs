@@ -12,6 +12,7 @@ use super::{Form, pairwise};
 use crate::ask::{Context, Outcome, Question};
 use crate::login::{OpenSession, Session, SessionFault};
 use crate::state::{Client, Thing, Wanted};
+use crate::uri;
 
 /// A logout request (section 2): what happens to the browser that came with this query.
 pub struct SignOut {
@@ -153,7 +154,7 @@ fn hint<'a>(on: &Context<'a>, form: &Form) -> Result<Option<Hint<'a>>, Wanted> {
 fn with_state(address: &str, state: Option<&str>) -> String {
     let Some(state) = state else { return address.to_owned() };
     let state = serde_urlencoded::to_string([("state", state)]).expect("a pair makes a query");
-    format!("{address}{}{state}", if address.contains('?') { '&' } else { '?' })
+    uri::with_query(address, &state)
 }
 
 impl Hint<'_> {

@@ -2,6 +2,8 @@
 
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
+pub use crate::uri::is_on_this_machine;
+use crate::uri::{host_and_port, parts};
 
 /// The most bytes of a login name and of a group's name.
 pub const MAX_NAME_BYTES: usize = 120;
@@ -109,40 +111,6 @@ pub(crate) fn check_address(field: &'static str, address: &str) -> Result<(), In
     }
 }
 
-/// Returns true if any program on the browser's machine could receive this address: a loopback address, or a private-use scheme.
-pub fn is_on_this_machine(uri: &str) -> bool {
-    let Some((scheme, rest)) = parts(uri) else { return true };
-    let authority = rest.trim_start_matches('/').split(['/', '?', '#']).next().unwrap_or_default();
-    let host = match authority.strip_prefix('[') {
-        Some(rest) => rest.split(']').next().unwrap_or_default(),
-        None => authority.split(':').next().unwrap_or_default(),
-    };
-    let host = host.to_ascii_lowercase();
-    let is_loopback = || host.parse::<core::net::IpAddr>().is_ok_and(|address| address.is_loopback());
-    match scheme.as_str() {
-        "https" => false,
-        "http" => host == "localhost" || host.ends_with(".localhost") || is_loopback(),
-        _ => true,
-    }
-}
-
-/// The scheme in small letters, and what follows its colon.
-fn parts(uri: &str) -> Option<(String, &str)> {
-    let (scheme, rest) = uri.split_once(':').filter(|(scheme, _)| is_scheme(scheme))?;
-    Some((scheme.to_ascii_lowercase(), rest))
-}
-
-/// Converts the scheme and the host of a web address to lower case, as browsers send them (RFC 3986, section 6.2.2.1). Other addresses stay
-/// as they are.
-pub(crate) fn with_small_host(uri: &str) -> String {
-    let Some((scheme, rest)) = parts(uri).filter(|(scheme, _)| matches!(scheme.as_str(), "https" | "http")) else {
-        return uri.to_owned();
-    };
-    let path = rest.strip_prefix("//").and_then(|rest| rest.find(['/', '?', '#']));
-    let (host, path) = rest.split_at(path.map_or(rest.len(), |at| at + "//".len()));
-    format!("{scheme}:{}{path}", host.to_ascii_lowercase())
-}
-
 fn check_characters(field: &'static str, uri: &str) -> Result<(), Invalid> {
     let is_of_uri = |byte: u8| byte.is_ascii_graphic() && !br#""<>\^`{|}"#.contains(&byte);
     if uri.len() > MAX_URI_BYTES {
@@ -160,22 +128,13 @@ fn check_characters(field: &'static str, uri: &str) -> Result<(), Invalid> {
 
 /// Checks that a host, and perhaps a port, follows the scheme of a web address.
 fn check_host(rest: &str) -> Result<(), &'static str> {
-    let authority = rest.strip_prefix("//").and_then(|rest| rest.split(['/', '?', '#']).next()).unwrap_or("");
-    let (host, port) = match authority.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')) {
-        Some((host, port)) => (host, port.parse::<u16>().is_ok()),
-        None => (authority, true),
-    };
+    let (host, port) = host_and_port(rest);
     match host {
         named if named.contains('@') => Err("the URI must not contain a username before the host"),
         "" => Err("the URI must include a host, as in https://app.example/callback"),
-        _ if !port => Err("the port must be a number no greater than 65535"),
+        _ if port.is_some_and(|port| port.parse::<u16>().is_err()) => {
+            Err("the port must be a number no greater than 65535")
+        }
         _ => Ok(()),
     }
-}
-
-/// RFC 3986, section 3.1.
-fn is_scheme(scheme: &str) -> bool {
-    let mut bytes = scheme.bytes();
-    bytes.next().is_some_and(|first| first.is_ascii_alphabetic())
-        && bytes.all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.'))
 }

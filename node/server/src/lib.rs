@@ -7,6 +7,7 @@
 pub mod cluster;
 pub mod config;
 pub mod crypto;
+pub mod date;
 pub mod directory;
 pub mod http;
 pub mod i18n;

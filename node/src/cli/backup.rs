@@ -7,7 +7,6 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::process::exit;
 use std::thread;
-use std::time::{Duration, UNIX_EPOCH};
 
 use symbolon_core::replica::{Auditor, IdentityKeys};
 use symbolon_core::time::Wall;
@@ -18,6 +17,7 @@ use super::{Failure, live, print, settings};
 use symbolon_server::config::Settings;
 use symbolon_server::crypto::identity::ProtectionKey;
 use symbolon_server::crypto::{identity, password, provider as crypto};
+use symbolon_server::date::date_time;
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock;
 use symbolon_server::storage::backup::{ArchiveWriter, Backup, DATABASE, FORMAT, Manifest, NodeFile, Seal, parts};
@@ -293,7 +293,7 @@ fn tell(
 
 /// A time, for people.
 pub(super) fn date(at: Wall) -> String {
-    httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(at.0))
+    date_time(at)
 }
 
 fn size(bytes: u64) -> String {

@@ -7,6 +7,7 @@ use crate::ask::{Context, Stop};
 use crate::crypto::JwsAlgorithm;
 use crate::oauth::Form;
 use crate::state::{Client, Thing};
+use crate::uri;
 
 /// A signed authorization response expires after this time.
 const SIGNED_TTL_S: u64 = 300;
@@ -82,9 +83,7 @@ impl<'a> Redirect<'a> {
 
     /// The host of the redirect URI, or else its scheme, for people to read.
     pub fn place(&self) -> &'a str {
-        let (scheme, rest) = self.address.split_once(':').unwrap_or((self.address, ""));
-        let host = rest.strip_prefix("//").and_then(|rest| rest.split(['/', '?']).next());
-        host.filter(|host| !host.is_empty()).unwrap_or(scheme)
+        uri::authority_or_scheme(self.address)
     }
 
     /// Whether any program on the person's machine could receive the answer (RFC 8252, section 8.6).
@@ -114,8 +113,7 @@ impl<'a> Redirect<'a> {
             return Authorization::Post { app: self.client.name.clone(), address: self.address.to_owned(), fields };
         }
         let query = serde_urlencoded::to_string(all).expect("pairs of strings make a query");
-        let mark = if self.address.contains('?') { '&' } else { '?' };
-        Authorization::Back(format!("{}{mark}{query}", self.address))
+        Authorization::Back(uri::with_query(self.address, &query))
     }
 }
 
@@ -135,14 +133,6 @@ impl Redirect<'_> {
 fn is_same(client: &Client, known: &str, named: &str) -> bool {
     let hosts = ["http://127.0.0.1", "http://[::1]", "http://localhost"];
     let hosts = &hosts[..if client.fapi2 == Some(true) { 2 } else { 3 }];
-    let without_port = |address: &str| {
-        let host = *hosts.iter().find(|host| address.starts_with(**host))?;
-        let rest = &address[host.len()..];
-        let rest = match rest.strip_prefix(':') {
-            Some(port) => port.trim_start_matches(|digit: char| digit.is_ascii_digit()),
-            None => rest,
-        };
-        (rest.is_empty() || rest.starts_with(['/', '?'])).then(|| (host, rest.to_owned()))
-    };
+    let without_port = |address| hosts.iter().find_map(|host| Some((*host, uri::after_any_port(address, host)?)));
     known == named || without_port(known).is_some_and(|known| Some(known) == without_port(named))
 }

@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::redirect::{UNKNOWN_ADDRESS, UNKNOWN_CLIENT};
 use super::{Authorization, Authorize};
 use crate::oauth::Form;
+use crate::uri;
 
 /// Errors that tell an app what the person did, or that a page has to be shown. The request itself is correct.
 const OF_PEOPLE: [&str; 4] = ["access_denied", "login_required", "consent_required", "interaction_required"];
@@ -17,7 +18,7 @@ impl Authorization {
     /// What is wrong with the request, and the field of the client that would mend it if there is one. `None` if it was not refused.
     pub fn refusal(&self) -> Option<String> {
         match self {
-            Authorization::Back(address) => of_pairs(&Form::read(address.split_once('?')?.1.as_bytes()).ok()?),
+            Authorization::Back(address) => of_pairs(&Form::read(uri::query(address)?.as_bytes()).ok()?),
             Authorization::Post { fields, .. } => {
                 let fields = fields.iter().map(|(name, value)| (*name, value.as_str()));
                 of_pairs(&Form::read(Form::write(fields).as_bytes()).ok()?)

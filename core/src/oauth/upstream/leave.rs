@@ -10,6 +10,7 @@ use crate::config::Upstream;
 use crate::login::{Session, UpstreamFault};
 use crate::oauth::authorize::{Reauthentication, challenge};
 use crate::oauth::sealed::{self, SealedKind};
+use crate::uri;
 
 /// The URL length that every provider accepts. Entra ID refuses URLs of some 2,000 characters (AADSTS90015).
 const MAX_ADDRESS_CHARS: usize = 1500;
@@ -108,9 +109,7 @@ fn address(
     let prompt = prompt(metadata, fresh);
     query.extend((!prompt.is_empty()).then(|| ("prompt", prompt.join(" "))));
     let query = serde_urlencoded::to_string(query).expect("pairs of strings make a query");
-    let address = &metadata.authorization_endpoint;
-    let mark = if address.contains('?') { '&' } else { '?' };
-    format!("{address}{mark}{query}")
+    uri::with_query(&metadata.authorization_endpoint, &query)
 }
 
 /// The values of `prompt` for the provider. If it cannot ask for a new sign-in, it at least lets people choose their account.

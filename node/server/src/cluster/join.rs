@@ -32,6 +32,7 @@ use crate::crypto::secret_text::SecretFileError;
 use crate::crypto::{identity, provider as crypto, secret_text};
 use crate::directory;
 use crate::net::client::{Client, NodeResponse, Trust};
+use crate::net::urls::with_default_scheme;
 use crate::pki::certificate::{CertificateFiles, Issued, SignedCertificateRequest, wishing};
 use crate::pki::tls::ExpectedCertificate;
 use crate::runtime::clock::SystemClock;
@@ -70,10 +71,10 @@ pub async fn join(settings: &Settings, string: &str) -> Result<(), String> {
     newcomer.certificate_files = CertificateFiles::of(settings);
     let string = string.trim();
     let welcome = match (string.strip_prefix(BY_TICKET), string.strip_prefix(BY_POD)) {
-        (Some(member), _) => newcomer.show_ticket(&origin_of(member)).await?,
+        (Some(member), _) => newcomer.show_ticket(&with_default_scheme(member)).await?,
         (_, Some(members)) => {
             let invitation =
-                newcomer.ask_for_invitation(&origin_of(members), &settings.kubernetes_token_file).await?;
+                newcomer.ask_for_invitation(&with_default_scheme(members), &settings.kubernetes_token_file).await?;
             newcomer.show_invitation(&invitation).await?
         }
         _ => newcomer.show_invitation(string).await?,
@@ -297,7 +298,7 @@ pub fn read(string: &str) -> Option<(String, Invitation)> {
     let code: [u8; 32] = URL_SAFE_NO_PAD.decode(code).ok()?.try_into().ok()?;
     let (fingerprint, seed) = code.split_first_chunk::<16>()?;
     Some((
-        origin_of(address),
+        with_default_scheme(address),
         Invitation { fingerprint: *fingerprint, seed: seed.try_into().map(Zeroizing::new).ok()? },
     ))
 }
@@ -306,7 +307,7 @@ pub fn read(string: &str) -> Option<(String, Invitation)> {
 pub fn member(string: &str) -> Option<String> {
     let string = string.trim();
     match string.strip_prefix(BY_TICKET).or_else(|| string.strip_prefix(BY_POD)) {
-        Some(member) => Some(origin_of(member)),
+        Some(member) => Some(with_default_scheme(member)),
         None => read(string).map(|(origin, _)| origin),
     }
 }
@@ -314,10 +315,6 @@ pub fn member(string: &str) -> Option<String> {
 /// Whether this join string is shared by all pods of a cluster, including the pod that starts the cluster.
 pub fn is_for_pods(string: &str) -> bool {
     string.trim().starts_with(BY_POD)
-}
-
-fn origin_of(address: &str) -> String {
-    if address.contains("://") { address.to_owned() } else { format!("https://{address}") }
 }
 
 /// The signed text in a member's answer, and its signature.

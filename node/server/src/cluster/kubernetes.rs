@@ -10,6 +10,7 @@ use zeroize::Zeroizing;
 
 use crate::crypto::secret_text;
 use crate::net::client::Client;
+use crate::net::urls;
 use crate::runtime::ports::{Pending, Pods};
 
 /// The audience that a token must have. A token for another audience, such as the API server, is refused.
@@ -41,8 +42,11 @@ impl Interface {
                 .map_err(|_| format!("{name} is not set, so this process is not running in a Kubernetes pod"))
         };
         let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
-        let host = if host.contains(':') { format!("[{host}]") } else { host };
-        Ok(Interface { account: account.to_owned(), origin: format!("https://{host}:{port}"), files: ACCOUNT.into() })
+        Ok(Interface {
+            account: account.to_owned(),
+            origin: urls::join_origin("https", &host, port),
+            files: ACCOUNT.into(),
+        })
     }
 
     async fn review(&self, token: &str) -> Result<String, String> {

@@ -7,6 +7,7 @@ use hyper::http::uri::Authority;
 use symbolon_core::link::{Mode, Secret, SecretFlaw, Secrets};
 
 use crate::crypto::secret_text;
+use crate::net::urls;
 
 /// The longest secret that is read, in bytes.
 pub const MAX_SECRET_BYTES: u64 = 4096;
@@ -107,7 +108,7 @@ impl LinkSettings {
     pub(super) fn announce(&mut self, origin: &str) {
         let Some(listen) = self.listen else { return self.address.clear() };
         if self.address.is_empty() {
-            let host = origin.parse::<hyper::Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
+            let host = urls::parsed_host(origin);
             let host = host.unwrap_or_else(|| listen.ip().to_string());
             self.address = format!("{host}:{}", listen.port());
         }

@@ -7,6 +7,7 @@ use hyper::http::uri::Authority;
 use super::directory::Secret;
 use super::options::{Opt, OptionKind};
 use crate::mail::message::Sender;
+use crate::net::urls;
 
 /// The port of servers that speak TLS from the start (RFC 8314, section 7.3).
 const TLS_PORT: u16 = 465;
@@ -40,10 +41,7 @@ impl std::fmt::Display for MailServer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let MailServer { host, port, is_tls } = self;
         let scheme = if *is_tls { "smtps" } else { "smtp" };
-        match host.contains(':') {
-            true => write!(f, "{scheme}://[{host}]:{port}"),
-            false => write!(f, "{scheme}://{host}:{port}"),
-        }
+        f.write_str(&urls::join_origin(scheme, host, port))
     }
 }
 
@@ -65,7 +63,7 @@ impl MailServer {
             _ => return Err(wrong()),
         };
         let authority: Authority = place.parse().map_err(|_| wrong())?;
-        let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_owned();
+        let host = urls::without_brackets(authority.host()).to_owned();
         let has_port = authority.as_str().len() > authority.host().len();
         let port = match authority.port_u16() {
             None if has_port => return Err(wrong()),

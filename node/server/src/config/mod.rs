@@ -31,6 +31,7 @@ use symbolon_core::state::Statement;
 use crate::cluster::cluster_file::ClusterFile;
 use crate::crypto::identity::ProtectionKey;
 use crate::net::callers::Callers;
+use crate::net::urls;
 pub use accent::Accent;
 pub use directory::DirectorySettings;
 pub use link::{LinkSettings, MAX_SECRET_BYTES, SecretError};
@@ -279,7 +280,7 @@ impl Settings {
         }
         self.link.announce(&self.address);
         if let Some(listen) = self.mtls_listen.filter(|_| self.mtls_address.is_empty()) {
-            let host = self.issuer.parse::<hyper::Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
+            let host = urls::parsed_host(&self.issuer);
             let host = host.unwrap_or_else(|| listen.ip().to_string());
             self.mtls_address = format!("https://{host}:{}", listen.port());
         }

@@ -5,6 +5,7 @@ use ldap3::SearchEntry;
 use symbolon_core::time::Wall;
 
 use super::server::values;
+use crate::date;
 
 /// The LDAP attributes that determine whether an account is valid.
 pub(super) const ATTRIBUTES: &[&str] = &[
@@ -88,13 +89,7 @@ fn seconds(text: &str) -> Option<i64> {
         }
         _ => return None,
     };
-    let is_date = (1..=12).contains(&month) && (1..=31).contains(&day);
-    is_date.then(|| days(year, month, day) * 86_400 + of_day - ahead)
-}
-
-/// Days from 1970 to a day of the Gregorian calendar. The year begins in March here, so that the leap day is its last one.
-fn days(year: i64, month: i64, day: i64) -> i64 {
-    let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let leap_days = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
-    year * 365 + leap_days + (month * 153 + 2) / 5 + day - 1 - 719_468
+    // The RFC's grammar allows day 31 in every month. Such a day carries over, so that the account is not locked early.
+    let month_s = date::midnight_s(year.try_into().ok()?, month.try_into().ok()?, 1)?;
+    (1..=31).contains(&day).then(|| month_s + (day - 1) * 86_400 + of_day - ahead)
 }

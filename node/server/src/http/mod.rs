@@ -46,7 +46,7 @@ use crate::config::IssuerPlace;
 use crate::mail::Mailer;
 use crate::net::callers::Callers;
 use crate::net::server;
-use crate::net::web_origin::origin_of;
+use crate::net::urls::origin_of;
 use crate::pki::certificate::CertificateFiles;
 use crate::pki::tls::ServerTls;
 use crate::runtime::handle::Handle;

@@ -21,6 +21,7 @@ use crate::config::{self, MailServer, Settings};
 use crate::crypto::secret_text;
 use crate::mail::message::{Message, Sender, is_address};
 use crate::net::dial::Stream;
+use crate::net::urls;
 use crate::pki::tls::{self, TlsError};
 use crate::runtime::ports::{Mail, Pending, Relay, Unsent};
 
@@ -209,8 +210,8 @@ fn words_of(reply: &Response<String>) -> String {
 
 /// The host of the issuer in the form for `EHLO`, where IP addresses stand in brackets (RFC 5321, section 4.1.3).
 fn introduction(issuer: &str) -> String {
-    let host = issuer.parse::<hyper::Uri>().ok().and_then(|uri| uri.host().map(str::to_owned)).unwrap_or_default();
-    match host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>() {
+    let host = urls::parsed_host(issuer).unwrap_or_default();
+    match urls::without_brackets(&host).parse::<IpAddr>() {
         Ok(IpAddr::V4(address)) => format!("[{address}]"),
         Ok(IpAddr::V6(address)) => format!("[IPv6:{address}]"),
         Err(_) => host,

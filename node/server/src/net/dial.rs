@@ -16,6 +16,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::net::callers::NOBODY_BEHIND;
+use crate::net::urls;
 use crate::runtime::ports::Pending;
 use crate::runtime::task;
 
@@ -139,7 +140,7 @@ impl Target {
         let wrong = || format!("{origin:?} is not a valid origin; expected a value such as https://10.0.0.1:8443");
         let uri: Uri = origin.parse().map_err(|_| wrong())?;
         let (scheme, authority) = (uri.scheme_str().ok_or_else(wrong)?, uri.authority().ok_or_else(wrong)?);
-        let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_owned();
+        let host = urls::without_brackets(authority.host()).to_owned();
         let (tls, port) = match scheme {
             "https" => (Some(ServerName::try_from(host.clone()).map_err(|_| wrong())?), 443),
             "http" => (None, 80),

@@ -7,5 +7,5 @@ pub mod dial;
 pub mod fetch;
 pub mod listeners;
 pub mod server;
-pub(crate) mod web_origin;
+pub mod urls;
 pub mod write_timeout;

@@ -17,6 +17,8 @@ use x509_cert::ext::pkix::SubjectKeyIdentifier;
 use zeroize::Zeroizing;
 
 use crate::config::Settings;
+use crate::date;
+use crate::net::urls;
 use crate::pki::pem;
 
 /// The file name of a CA's certificate in the CA's directory.
@@ -163,8 +165,7 @@ fn parsed(text: &str) -> Option<Certificate> {
 }
 
 fn host(origin: &str) -> Option<String> {
-    let uri: hyper::Uri = origin.parse().ok()?;
-    Some(uri.host()?.trim_start_matches('[').trim_end_matches(']').to_owned())
+    Some(urls::without_brackets(&urls::parsed_host(origin)?).to_owned())
 }
 
 /// The parameters of an authority's own certificate. Only the key differs between authorities, so an authority can be restored from its key alone.
@@ -186,9 +187,6 @@ fn common_name(name: &str) -> DistinguishedName {
 fn limit(params: &mut CertificateParams, validity: Validity) {
     (params.not_before, params.not_after) = match validity {
         Validity::Long => (date_time_ymd(2025, 1, 1), date_time_ymd(2045, 1, 1)),
-        Validity::Between(begins, ends) => {
-            let date = |time: Wall| date_time_ymd(1970, 1, 1) + Duration::from_secs(time.seconds());
-            (date(begins), date(ends))
-        }
+        Validity::Between(begins, ends) => (date::utc(begins), date::utc(ends)),
     };
 }

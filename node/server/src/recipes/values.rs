@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
+use symbolon_core::uri;
 
 use super::wanted::of_suffix;
 use super::{FilledSetting, Recipe, Values};
@@ -22,7 +23,7 @@ pub fn common(metadata: &Value, place: Option<String>, addresses: &[String]) -> 
     let mut values: Values =
         texts.filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned()))).collect();
     let issuer = values.get("issuer").cloned().unwrap_or_default();
-    let host = |address: &str| address.split('/').nth(2).unwrap_or(address).to_owned();
+    let host = |address: &str| uri::authority(address).to_owned();
     values.insert("discovery".into(), format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/')));
     values.insert("issuer_host".into(), host(&issuer));
     values.insert("random".into(), random());

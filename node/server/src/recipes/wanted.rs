@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 use symbolon_core::state::text::is_on_this_machine;
 
 use super::{Recipe, registrations};
+use crate::net::urls::with_small_host;
 
 /// Fields that say who may use an app.
 pub const RULE: [&str; 2] = ["for", "second_factor"];
@@ -115,13 +116,6 @@ pub fn origin(typed: &str) -> Result<String, String> {
         }
         _ => Err(format!("{typed:?} is not a valid app URL; use a URL such as https://grafana.example.org")),
     }
-}
-
-/// Lowercases the scheme and host of an address, so that it is registered as browsers send it.
-fn with_small_host(address: &str) -> String {
-    let host = address.find("://").map_or(0, |at| at + "://".len());
-    let path = address[host..].find('/').map_or(address.len(), |at| host + at);
-    address[..path].to_ascii_lowercase() + &address[path..]
 }
 
 /// Converts a name into an id of lower-case letters, digits, dots and dashes.

@@ -1,7 +1,5 @@
 //! Turns the facts that a replica reports into log lines and counters.
 
-use std::time::{Duration, UNIX_EPOCH};
-
 use metrics::Counter;
 use symbolon_core::admin::{EndEverything, EndSession, EndSessions};
 use symbolon_core::ask::Question;
@@ -15,6 +13,7 @@ use tracing::{debug, error, info, warn};
 use super::Meters;
 use super::outage::StoreOutage;
 use super::refusals::LoggedRefusals;
+use crate::date;
 
 /// Logs and counts facts.
 pub struct Facts {
@@ -147,7 +146,7 @@ impl Facts {
 }
 
 fn begun_from_backup(made: Wall, is_alone: bool) {
-    let since = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(made.0));
+    let since = date::date_time(made);
     match is_alone {
         true => warn!(
             since,

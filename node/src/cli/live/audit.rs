@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::io::Write;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use serde_json::{Value, json};
+use symbolon_core::time::Wall;
+use symbolon_server::date::date_time;
 
 use super::reach::{RemoteNode, now, segment};
 use super::show::{self, column, field};
@@ -138,8 +140,8 @@ fn key(line: &Value) -> (u64, String) {
 
 /// An audit line with its time and outcome formatted for people.
 fn in_words(mut line: Value) -> Value {
-    let at = UNIX_EPOCH + Duration::from_millis(line["at_ms"].as_u64().unwrap_or_default());
-    line["time"] = httpdate::fmt_http_date(at).into();
+    let at = Wall(line["at_ms"].as_u64().unwrap_or_default());
+    line["time"] = date_time(at).into();
     let outcome = match (line["refused"].as_str(), line["session"].as_str()) {
         (Some(why), _) => format!("refused: {why}"),
         (None, Some(session)) => format!("done, session {session}"),

@@ -1,9 +1,11 @@
 //! Entries that changed since a time, and who wrote them: for operators who review the data after a node was compromised.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use serde_json::{Value, json};
+use symbolon_core::time::Wall;
+use symbolon_server::date::date_time;
 
 use super::reach::{self, RemoteNode};
 use super::show::{self, column, field};
@@ -79,7 +81,7 @@ impl Changed {
     /// Prints the entries.
     pub(super) fn show(&self, node: &RemoteNode) -> Result<(), Failure> {
         let row = |(name, entry): (&String, &ChangedSubject)| {
-            let at = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(entry.last_ms));
+            let at = date_time(Wall(entry.last_ms));
             json!({ "entry": name, "changed": at, "changed_ms": entry.last_ms, "by": entry.by, "suspect": entry.is_suspect })
         };
         let mut rows: Vec<Value> = self.entries.iter().map(row).collect();
@@ -90,7 +92,7 @@ impl Changed {
         if !self.is_whole {
             show::line("This list is incomplete, because the audit log is too long. Use a shorter --since period.")?;
         }
-        let since = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(self.since_s));
+        let since = date_time(Wall(self.since_s.saturating_mul(1000)));
         show::line(&format!("{} entries changed since {since}:", rows.len()))?;
         show::table(&[field("entry"), column("last changed", "changed"), column("by", "by"), field("suspect")], &rows)
     }

@@ -14,6 +14,7 @@ use symbolon_core::link::{Place, Secrets};
 use symbolon_core::login::operator::{self, Request};
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::time::Wall;
+use symbolon_core::uri;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
@@ -239,6 +240,5 @@ pub(super) fn now() -> Wall {
 
 /// A name as one segment of a path.
 pub(super) fn segment(name: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    name.bytes().map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
+    uri::encode(name)
 }

@@ -1,11 +1,11 @@
 //! `symbolon user` and `symbolon session`.
 
-use std::time::{Duration, UNIX_EPOCH};
-
 use clap::Subcommand;
 use serde_json::{Map, Value, json};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{Profile, schema_of};
+use symbolon_core::time::Wall;
+use symbolon_server::date::date_time;
 
 use super::fields::Fields;
 use super::reach::{RemoteNode, segment};
@@ -229,7 +229,7 @@ async fn print_link(node: &RemoteNode, endpoint: &str, note: &str, no_mail: bool
     }
     let (user, expires) =
         (made["username"].as_str().unwrap_or_default(), made["expires"].as_u64().unwrap_or_default());
-    let until = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(expires));
+    let until = date_time(Wall(expires.saturating_mul(1000)));
     let Some(link) = made["link"].as_str() else {
         let address = made["mailed_to"].as_str().unwrap_or_default();
         return show::line(&format!(
@@ -378,5 +378,5 @@ fn show_open(open: &Value) -> Result<(), Failure> {
 }
 
 fn date(seconds: &Value) -> String {
-    httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(seconds.as_u64().unwrap_or_default()))
+    date_time(Wall(seconds.as_u64().unwrap_or_default().saturating_mul(1000)))
 }

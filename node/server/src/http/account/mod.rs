@@ -4,9 +4,7 @@
 pub(super) mod ways_in;
 
 use std::net::SocketAddr;
-use std::ops::Range;
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
 
 use askama::Template;
 use axum::extract::{ConnectInfo, RawQuery, Request, State};
@@ -30,11 +28,13 @@ use symbolon_core::login::{
 use symbolon_core::oauth::{Form, TakeBack};
 use symbolon_core::state::{Credential, ListedApp, ListedSession, Passkey, Scope, View};
 use symbolon_core::time::Wall;
+use time::Month;
 use zeroize::Zeroizing;
 
 use super::pages::{Pages, Site};
 use super::{ApiError, App};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
+use crate::date;
 use crate::http::login::browsers::{self, SignInSource};
 use crate::http::login::consent::{place_of, words_of};
 use crate::http::login::people::{MAX_BYTES, first_step, go, go_on, leave, not_now, render};
@@ -358,29 +358,27 @@ pub(super) fn shown_day(text: &Texts, at: Wall) -> Words<'static> {
 
 /// Formats a timestamp, such as `6 Nov 2026, 08:49 UTC`.
 pub(super) fn moment(text: &Texts, at: Wall) -> Words<'_> {
-    let date = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(at.0));
-    text.dates.moment(day(text, at), date.get(17..22).unwrap_or_default())
+    text.dates.moment(day(text, at), date::hour_and_minute(at))
 }
 
 /// Such as `6 Nov 2026`.
 pub(super) fn day(text: &Texts, at: Wall) -> Words<'_> {
-    let (date, text) = (httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(at.0)), &text.dates);
-    let part = |range: Range<usize>| date.get(range).unwrap_or_default();
-    let month = match part(8..11) {
-        "Jan" => text.january(),
-        "Feb" => text.february(),
-        "Mar" => text.march(),
-        "Apr" => text.april(),
-        "May" => text.may(),
-        "Jun" => text.june(),
-        "Jul" => text.july(),
-        "Aug" => text.august(),
-        "Sep" => text.september(),
-        "Oct" => text.october(),
-        "Nov" => text.november(),
-        _ => text.december(),
+    let (date, text) = (date::utc(at), &text.dates);
+    let month = match date.month() {
+        Month::January => text.january(),
+        Month::February => text.february(),
+        Month::March => text.march(),
+        Month::April => text.april(),
+        Month::May => text.may(),
+        Month::June => text.june(),
+        Month::July => text.july(),
+        Month::August => text.august(),
+        Month::September => text.september(),
+        Month::October => text.october(),
+        Month::November => text.november(),
+        Month::December => text.december(),
     };
-    text.day(part(5..7).trim_start_matches('0'), month, part(12..16))
+    text.day(date.day().to_string(), month, date.year().to_string())
 }
 
 /// A form that one of our pages sent.

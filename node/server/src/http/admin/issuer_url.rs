@@ -7,7 +7,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::state::View;
 
 use super::node_name::name_or_id;
-use crate::net::web_origin::origin_of;
+use crate::net::urls::origin_of;
 
 /// The member to which the issuer URL leads, as far as addresses show it. Names are not resolved.
 pub(in crate::http) fn sole_node(view: &View) -> Option<NodeId> {

@@ -11,6 +11,7 @@ use axum::extract::RawQuery;
 use axum::response::Response;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::Client;
+use symbolon_core::uri;
 use tokio::task::JoinSet;
 
 use super::apps::is_loopback;
@@ -116,7 +117,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     render(&AddressPage {
         frame: console.frame(Here::Advanced, &query),
         issuer,
-        host: host_of(issuer),
+        host: uri::host(issuer),
         issuer_node: issuer_url::single_point_of_failure(&view),
         apps: view.all::<Client>("").count(),
         providers: providers.map(String::as_str).collect::<Vec<_>>().join(", "),
@@ -126,15 +127,6 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
         problem,
         new,
     })
-}
-
-/// The host of an address, to which passkeys belong.
-fn host_of(issuer: &str) -> &str {
-    let place = issuer.split_once("://").map_or(issuer, |(_, rest)| rest).split('/').next().unwrap_or_default();
-    match place.rsplit_once(':') {
-        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
-        Some(_) | None => place,
-    }
 }
 
 /// All nodes by name, each with the issuer setting that it reports.

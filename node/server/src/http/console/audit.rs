@@ -2,17 +2,18 @@
 
 use askama::Template;
 use axum::extract::RawQuery;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
 use serde_json::Value;
 
-use super::cluster::time_of_day;
 use super::frame::{Frame, Here};
 use super::line::{AuditRow, Teller};
 use super::people::why::find_app;
 use super::people::{Meant, meant};
 use super::zone::Zone;
 use super::{Console, parameter};
+use crate::date::{DateError, time_of_day};
+use crate::http::ApiError;
 use crate::http::account::day;
 use crate::http::admin::trail::MAX_LINES;
 use crate::http::admin::trails::{self, TrailRequest, Trails};
@@ -66,6 +67,8 @@ pub(super) struct Sought {
     who: String,
     /// The first day to include, in the format of a date input: `2026-12-17`.
     since: String,
+    /// The start of that day in the reader's time zone; 0 without a date.
+    since_ms: i64,
     node: String,
     limit: usize,
     pub(super) before: Option<AuditCursor>,
@@ -87,11 +90,13 @@ impl AuditCursor {
 }
 
 impl Sought {
-    pub(super) fn read(query: &str) -> Sought {
+    pub(super) fn read(query: &str, zone: Zone) -> Result<Sought, ApiError> {
         let word = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
         let limit = word("lines").parse().unwrap_or(LINES).clamp(1, MOST_LINES);
         let before = AuditCursor::parse(&word("before"));
-        Sought { subject: word("q"), who: word("who"), since: word("since"), node: word("node"), limit, before }
+        let since = word("since");
+        let since_ms = if since.is_empty() { 0 } else { start_ms(&since, zone)? };
+        Ok(Sought { subject: word("q"), who: word("who"), since, since_ms, node: word("node"), limit, before })
     }
 
     /// This filter from a cursor on, with the largest page size.
@@ -100,15 +105,15 @@ impl Sought {
     }
 
     /// Fetches the audit lines that match the filter; `None` if the filter names an unknown node.
-    pub(super) async fn find(&self, console: &Console, zone: Zone) -> Option<Trails> {
-        let (app, wanted) = (&console.app, self.wanted(console, zone));
+    pub(super) async fn find(&self, console: &Console) -> Option<Trails> {
+        let (app, wanted) = (&console.app, self.wanted(console));
         match self.node.as_str() {
             "" => Some(trails::all(app, wanted).await),
             node => trails::one(app, node, wanted).await,
         }
     }
 
-    fn wanted(&self, console: &Console, zone: Zone) -> TrailRequest {
+    fn wanted(&self, console: &Console) -> TrailRequest {
         let (view, some) = (console.view(), |text: &str| (!text.is_empty()).then(|| text.to_owned()));
         let user = |typed: &str| match meant(console, &view, typed) {
             Meant::One(user) => user,
@@ -129,7 +134,7 @@ impl Sought {
             (who, None) => (Some(format!("user {}", user(who))), Some(user(who))),
         };
         TrailRequest {
-            since_ms: zone.beginning_of(&self.since).map_or(0, |day| day.0 as i64),
+            since_ms: self.since_ms,
             until_ms: self.before.map(|before| before.at_ms),
             actor,
             proven,
@@ -186,10 +191,24 @@ impl Sought {
     }
 }
 
+/// The start of the filter's first day.
+fn start_ms(date: &str, zone: Zone) -> Result<i64, ApiError> {
+    zone.beginning_of(date).map(|start| start.0 as i64).map_err(|error| {
+        let message = match error {
+            DateError::Format => format!("the start date {date:?} is not in the format YYYY-MM-DD"),
+            DateError::NoSuchDay => format!("the start date {date:?} does not exist: check the month and day"),
+        };
+        ApiError::new(400, "invalid", message)
+    })
+}
+
 async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
-    let (app, sought) = (&console.app, Sought::read(&query.unwrap_or_default()));
-    let (view, zone) = (console.view(), Zone::of(&headers));
-    let trails = sought.find(&console, zone).await;
+    let (app, view, zone) = (&console.app, console.view(), Zone::of(&headers));
+    let sought = match Sought::read(&query.unwrap_or_default(), zone) {
+        Ok(sought) => sought,
+        Err(error) => return error.into_response(),
+    };
+    let trails = sought.find(&console).await;
     let (mut told, silent) = trails.map(|trails| (trails.lines, trails.silent)).unwrap_or_default();
     let older = sought.turn(&mut told).map(|place| sought.page(Some(place)));
     let frame = console.frame(Here::Audit, "");

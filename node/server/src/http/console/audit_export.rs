@@ -10,11 +10,11 @@ use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use serde_json::{Value, json};
 
 use super::audit::{AuditCursor, Sought};
-use super::cluster::time_of_day;
 use super::line::Teller;
 use super::steps::Steps;
 use super::zone::Zone;
 use super::{Console, parameter};
+use crate::date::time_of_day;
 use crate::http::middleware::routing::{Routes, get};
 
 /// The byte order mark, which makes spreadsheets read the file as UTF-8.
@@ -63,7 +63,10 @@ async fn export(console: Console, RawQuery(query): RawQuery, headers: HeaderMap)
         Format::JsonLines => ("application/jsonl", "jsonl"),
     };
     let name = format!("attachment; filename=\"audit-{}.{ending}\"", zone.date(console.app.now()));
-    let sought = Some(Sought::read(&query).pages_from(None));
+    let sought = match Sought::read(&query, zone) {
+        Ok(sought) => Some(sought.pages_from(None)),
+        Err(error) => return error.into_response(),
+    };
     let export = Export { console, zone, format, sought, silent: BTreeSet::new(), has_begun: false };
     let headers = [(CONTENT_TYPE, kind), (CONTENT_DISPOSITION, name.as_str()), (CACHE_CONTROL, "no-store")];
     (headers, export.into_body()).into_response()
@@ -76,7 +79,7 @@ impl Steps for Export {
         let mut text = if self.has_begun { String::new() } else { self.head() };
         self.has_begun = true;
         let mut lines = Vec::new();
-        if let Some(trails) = sought.find(&self.console, self.zone).await {
+        if let Some(trails) = sought.find(&self.console).await {
             lines = trails.lines;
             self.silent.extend(trails.silent.iter().filter_map(|node| node["name"].as_str().map(str::to_owned)));
         }

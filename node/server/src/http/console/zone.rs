@@ -1,10 +1,9 @@
 //! The time zone of whoever reads a page. A script of the pages keeps it in a cookie; without one it is UTC.
 
-use std::time::{Duration, UNIX_EPOCH};
-
 use hyper::HeaderMap;
 use symbolon_core::time::Wall;
 
+use crate::date::{self, DateError};
 use crate::http::login::session::cookie;
 
 /// The cookie in which the script stores the reader's offset, in minutes ahead of UTC.
@@ -13,7 +12,6 @@ const MINUTE_MS: i64 = 60_000;
 const DAY_MS: u64 = 86_400_000;
 /// The zones that are farthest behind UTC and ahead of it.
 const MINUTES: std::ops::RangeInclusive<i64> = -12 * 60..=14 * 60;
-const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 /// How many minutes a clock is ahead of UTC.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,21 +50,12 @@ impl Zone {
 
     /// A day as browsers write it: `2026-12-17`.
     pub(super) fn date(self, at: Wall) -> String {
-        let date = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(self.shown(at).0));
-        let mut parts = date.split(' ').skip(1);
-        let mut part = || parts.next().unwrap_or_default();
-        let (day, month, year) = (part(), part(), part());
-        let month = MONTHS.iter().position(|name| *name == month).unwrap_or_default() + 1;
-        format!("{year}-{month:02}-{day}")
+        date::iso_date(self.shown(at))
     }
 
-    /// The start of the day that a browser's date input names.
-    pub(super) fn beginning_of(self, date: &str) -> Option<Wall> {
-        let mut parts = date.splitn(3, '-').map(|part| part.parse::<usize>().ok());
-        let (year, month, day) = (parts.next()??, parts.next()??, parts.next()??);
-        // This form takes any weekday.
-        let date = format!("Thu, {day:02} {} {year:04} 00:00:00 GMT", MONTHS.get(month.checked_sub(1)?)?);
-        let since = httpdate::parse_http_date(&date).ok()?.duration_since(UNIX_EPOCH).ok()?;
-        Some(Wall((since.as_millis() as u64).saturating_add_signed(-self.0 * MINUTE_MS)))
+    /// The start of the day that a browser's date input names. Days before 1970 start at 0.
+    pub(super) fn beginning_of(self, date: &str) -> Result<Wall, DateError> {
+        let start_ms = date::parse_midnight_s(date)? * 1000 - self.0 * MINUTE_MS;
+        Ok(Wall(start_ms.try_into().unwrap_or(0)))
     }
 }

@@ -34,6 +34,7 @@ use crate::http::middleware::read::FormFields;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::{Pages, Site};
 use crate::i18n::Words;
+use crate::net::urls::csp_origin;
 
 /// The maximum size in bytes of a request from an app.
 pub(in crate::http) const MAX_BYTES: usize = 16 << 10;
@@ -605,7 +606,7 @@ pub(in crate::http) fn with_logo(response: Response, client: Option<&oauth::App>
 
 /// Lets a page load the logos of several apps.
 pub(in crate::http) fn with_logos<'a>(mut response: Response, logos: impl IntoIterator<Item = &'a str>) -> Response {
-    let origins: BTreeSet<String> = logos.into_iter().filter_map(logo_origin).collect();
+    let origins: BTreeSet<String> = logos.into_iter().filter_map(csp_origin).collect();
     let policy = response.headers().get(CONTENT_SECURITY_POLICY).and_then(|policy| policy.to_str().ok());
     let allowed: String = origins.iter().map(|origin| format!(" {origin}")).collect();
     let policy = policy.map(|policy| policy.replace("img-src 'self'", &format!("img-src 'self'{allowed}")));
@@ -613,13 +614,6 @@ pub(in crate::http) fn with_logos<'a>(mut response: Response, logos: impl IntoIt
         response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
     }
     response
-}
-
-/// The origin of an https address, if none of its characters has a meaning in a `Content-Security-Policy`.
-fn logo_origin(address: &str) -> Option<String> {
-    let authority = address.strip_prefix("https://")?.split(['/', '?', '#']).next()?;
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-.:[]".contains(&byte);
-    (!authority.is_empty() && authority.bytes().all(is_plain)).then(|| format!("https://{authority}"))
 }
 
 /// Renders a page whose forms may be submitted to `forms_to`.

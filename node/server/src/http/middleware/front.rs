@@ -14,6 +14,7 @@ use crate::http::login::people::go;
 use crate::http::ops::setup;
 use crate::http::pages::Pages;
 use crate::http::{ApiError, App};
+use crate::net::urls;
 use crate::setup::first_start::link;
 
 /// The link relation of an OpenID provider in WebFinger (OpenID Connect Discovery 1.0, section 2).
@@ -77,7 +78,7 @@ fn meant(path: &str, issuer: &str) -> Option<String> {
     let Some(document) = bare.trim_start_matches('/').strip_prefix(".well-known/") else {
         return (bare.len() < path.len() && bare.starts_with("/ui/")).then(|| bare.to_owned());
     };
-    let of_issuer = issuer.split_once("://").and_then(|(_, place)| Some(place.split_once('/')?.1));
+    let of_issuer = urls::issuer_path(issuer);
     let named = document.split_once('/').filter(|(name, path)| METADATA.contains(name) && of_issuer == Some(*path));
     let document = named.map_or(document, |(name, _)| name);
     let meant = format!("/.well-known/{document}");

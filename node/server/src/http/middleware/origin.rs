@@ -8,10 +8,11 @@ use axum::extract::FromRequestParts;
 use hyper::HeaderMap;
 use hyper::header::{HOST, HeaderName, ORIGIN};
 use hyper::http::request::Parts;
+use symbolon_core::uri;
 
 use super::error::ErrorContent;
 use crate::http::{ApiError, App};
-use crate::net::web_origin::without_usual_port;
+use crate::net::urls::is_at;
 
 /// The name of the refusal.
 pub(in crate::http) const FOREIGN: &str = "foreign_origin";
@@ -58,11 +59,6 @@ pub(in crate::http) fn keeps_no_session(app: &App, headers: &HeaderMap) -> bool 
     place.is_some_and(|place| !["localhost", "127.", "[::1]"].iter().any(|own| place.starts_with(own)))
 }
 
-fn is_at(origin: &str, host: &str) -> bool {
-    let Some((scheme, place)) = origin.split_once("://") else { return false };
-    !host.is_empty() && without_usual_port(scheme, place).eq_ignore_ascii_case(without_usual_port(scheme, host))
-}
-
 /// The refusal, which also names what a proxy has to change.
 fn foreign(app: &App, headers: &HeaderMap) -> ApiError {
     let shown = [HOST, ORIGIN, SEC_FETCH_SITE].map(|name| {
@@ -70,7 +66,7 @@ fn foreign(app: &App, headers: &HeaderMap) -> ApiError {
         format!("{name}: {}", values.collect::<Vec<_>>().join(", "))
     });
     let (own, received) = (&app.origin, shown.join("; "));
-    let host = own.split_once("://").map_or(own.as_str(), |(_, host)| host);
+    let host = uri::without_scheme(own);
     let why = format!(
         "the request headers indicate that the form was not submitted from {own}. If it was, a reverse proxy is \
          changing them: it must send `Host: {host}`, forward Origin, and not add a Referrer-Policy. Received: \

@@ -24,7 +24,7 @@ use crate::http::pages::{Pages, Site};
 use crate::http::{ApiError, date, names_one_host, unless_it_panics};
 use crate::i18n::{Texts, Words};
 use crate::net::server;
-use crate::net::web_origin::origin_of;
+use crate::net::urls::origin_of;
 use crate::runtime::ports::Pending;
 use crate::setup::first_start::{SetupError, SetupForm, SetupState, link};
 

@@ -13,10 +13,12 @@ use hyper::http::request::Parts;
 use hyper::{HeaderMap, Uri};
 use symbolon_core::login::webauthn::RelyingParty;
 use symbolon_core::oauth::Form;
+use symbolon_core::uri;
 
 use super::App;
 use crate::i18n::{Languages, Texts, Words};
 use crate::mail::message::is_address;
+use crate::net::urls;
 
 /// The state for handlers of pages: that of all handlers, and the texts in the reader's language.
 #[derive(Clone)]
@@ -93,9 +95,7 @@ pub(super) struct Site {
 impl Site {
     pub(super) fn new(app: &App, text: Arc<Texts>) -> Site {
         let issuer = &app.handle.view().config.issuer;
-        let place = issuer.split_once("://").map_or(issuer.as_str(), |(_, place)| place);
-        let (host, path) = place.split_once('/').unwrap_or((place, ""));
-        let root = if path.is_empty() { String::new() } else { format!("/{}", path.trim_end_matches('/')) };
+        let (host, root) = (uri::authority(issuer), urls::path_prefix(issuer));
         let name = Some(app.branding.name.as_str()).filter(|name| !name.is_empty()).unwrap_or(host).to_owned();
         let (has_logo, has_accent) = (app.branding.logo.is_some(), app.branding.accent.is_some());
         let (host, has_passkeys) = (host.to_owned(), RelyingParty::of(issuer).is_some());

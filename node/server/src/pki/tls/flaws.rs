@@ -11,11 +11,13 @@ use rustls_pki_types::{CertificateDer, ServerName};
 use symbolon_core::config::host_of;
 use symbolon_core::time::Wall;
 use x509_cert::Certificate;
-use x509_cert::der::{DateTime, Decode};
+use x509_cert::der::Decode;
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{AuthorityInfoAccessSyntax, AuthorityKeyIdentifier, SubjectAltName};
 
 use crate::config::Settings;
+use crate::date::iso_date;
+use crate::net::urls::without_brackets;
 use crate::pki::{authority, pem};
 
 /// Operators are warned this long before a certificate expires.
@@ -145,7 +147,7 @@ impl JudgedCertificate {
     /// The flaws of the certificate at this time.
     pub fn flaws(&self, now: Wall) -> Vec<CertificateFlaw> {
         let notice = NOTICE.min(self.ends.distance(self.begins) / SHARE);
-        let (begins, ends) = (date(self.begins), date(self.ends));
+        let (begins, ends) = (iso_date(self.begins), iso_date(self.ends));
         let of_time = if now >= self.ends {
             Some((
                 "certificate_expired",
@@ -229,10 +231,5 @@ fn uncovered(own: &CertificateDer<'_>, hosts: &[(String, &'static str)]) -> Opti
 
 /// The host of an origin as certificates name it.
 pub(crate) fn bare_host(origin: &str) -> String {
-    host_of(origin).trim_start_matches('[').trim_end_matches(']').to_owned()
-}
-
-fn date(time: Wall) -> String {
-    let time = DateTime::from_unix_duration(Duration::from_secs(time.seconds()));
-    time.map_or_else(|_| "an unknown date".to_owned(), |time| time.to_string().chars().take(10).collect())
+    without_brackets(&host_of(origin)).to_owned()
 }

@@ -14,7 +14,7 @@ use super::link::SetupLock;
 use super::{Vacant, now};
 use crate::crypto::password::{self, MAX_PASSWORD_BYTES};
 use crate::i18n::Languages;
-use crate::net::web_origin::origin_of;
+use crate::net::urls::{origin_of, with_default_scheme};
 
 /// Where the page is served.
 pub struct SetupState {
@@ -114,7 +114,7 @@ impl SetupState {
 /// The issuer identifier that the typed text means. People may type a bare host name, or copy the address of this page.
 pub(crate) fn meant(typed: &str, speaks_tls: bool) -> Result<String, SetupError> {
     let typed = typed.trim();
-    let whole = if typed.contains("://") { typed.to_owned() } else { format!("https://{typed}") };
+    let whole = with_default_scheme(typed);
     let whole = whole.split("/ui/").next().unwrap_or_default().trim_end_matches('/');
     let uri: hyper::Uri = whole.parse().map_err(|_| SetupError::Address)?;
     let (scheme, host) = (uri.scheme_str().unwrap_or_default(), uri.host().unwrap_or_default());

@@ -15,7 +15,7 @@ use super::{CONFIG, Environment, Vacant, link, told};
 use crate::config::options::{self, Given};
 use crate::config::{self, Settings};
 use crate::crypto::identity::{self, write_new, write_over};
-use crate::net::web_origin::origin_of;
+use crate::net::urls::origin_of;
 use crate::pki::authority::{Authority, KEY, Validity, hosts};
 use crate::setup::new_node::{Basics, NO_USERS, Pems, users_toml};
 

@@ -9,10 +9,12 @@ use hyper::body::Bytes;
 use hyper::header::{CONTENT_TYPE, COOKIE, LOCATION, ORIGIN, SET_COOKIE};
 use hyper::{Request, Response};
 use symbolon_core::login::session::{COOKIE as SESSION, COOKIE_OVER_TLS};
+use symbolon_core::uri;
 use zeroize::Zeroizing;
 
 use super::CheckedNode;
 use symbolon_server::net::client::Client;
+use symbolon_server::net::urls;
 
 /// Cookies that are kept.
 const MAX_COOKIES: usize = 16;
@@ -40,8 +42,7 @@ pub(super) struct Form {
 impl Browser {
     /// A new browser without any cookies.
     pub(super) fn new(client: Arc<Client>, issuer: &str) -> Browser {
-        let path = issuer.split_once("://").and_then(|(_, place)| place.split_once('/')).map_or("", |(_, path)| path);
-        let root = if path.is_empty() { String::new() } else { format!("/{}", path.trim_end_matches('/')) };
+        let root = urls::path_prefix(issuer);
         Browser { client, root, cookies: BTreeMap::new() }
     }
 
@@ -113,7 +114,7 @@ impl Browser {
 
 /// The error with which a browser is sent back to an app (RFC 6749, section 4.1.2.1).
 pub(super) fn error_in(address: &str) -> Option<String> {
-    let parameters: BTreeMap<String, String> = serde_urlencoded::from_str(address.split_once('?')?.1).ok()?;
+    let parameters: BTreeMap<String, String> = serde_urlencoded::from_str(uri::query(address)?).ok()?;
     let error = parameters.get("error")?;
     Some(parameters.get("error_description").map_or_else(|| error.clone(), |why| format!("{error}, {why}")))
 }

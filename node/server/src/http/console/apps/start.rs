@@ -3,17 +3,18 @@
 use std::borrow::Cow;
 
 use symbolon_core::state::Client;
+use symbolon_core::uri;
 
 use crate::net::dial::Target;
+use crate::net::urls;
 use crate::recipes::known;
 
 /// The page of an app where a sign-in begins, or else its home page. `None` if a browser cannot open the app.
 pub(in crate::http::console) fn start_of(client: &Client, issuer: &str) -> Option<String> {
     if let Some(begin) = client.initiate_login_uri.as_deref().filter(|begin| is_page(begin)) {
         // The app needs the issuer to start the sign-in (OpenID Connect Core, section 4).
-        let more = if begin.contains('?') { '&' } else { '?' };
         let issuer = serde_urlencoded::to_string([("iss", issuer)]).ok()?;
-        return Some(format!("{begin}{more}{issuer}"));
+        return Some(uri::with_query(begin, &issuer));
     }
     if let Some(home) = client.client_uri.as_deref().filter(|home| is_page(home)) {
         return Some(home.to_owned());
@@ -34,9 +35,7 @@ fn by_recipe(client: &Client) -> Option<String> {
 /// The origin of the app's first redirect URI.
 fn origin(client: &Client) -> Option<String> {
     let back = client.redirect_uris.iter().find(|back| is_page(back))?;
-    let host = back.find("://")? + "://".len();
-    let end = back[host..].find(['/', '?', '#']).map_or(back.len(), |at| host + at);
-    Some(format!("{}/", &back[..end]))
+    Some(urls::origin_as_written(back)? + "/")
 }
 
 fn is_page(address: &str) -> bool {
@@ -49,19 +48,14 @@ pub(in crate::http::console) fn is_loopback(address: &str) -> bool {
 
 /// The host and port of an address, for display.
 pub(super) fn place(address: &str) -> &str {
-    address.split_once("://").map_or(address, |(_, rest)| rest.split(['/', '?', '#']).next().unwrap_or(rest))
+    uri::authority(address)
 }
 
 /// Encodes a client id as a path segment. Ids that were chosen by hand may contain any character.
 pub(super) fn segment(id: &str) -> Cow<'_, str> {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     match id {
         // Unescaped, `new` would be the path of the page for new apps.
         "new" => "%6Eew".into(),
-        plain if plain.bytes().all(is_plain) => plain.into(),
-        other => other
-            .bytes()
-            .map(|byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
-            .collect(),
+        other => uri::encode(other).into(),
     }
 }

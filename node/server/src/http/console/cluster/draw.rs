@@ -4,7 +4,6 @@
 use std::f64::consts::TAU;
 use std::fmt;
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
 
 use askama::Template;
 use symbolon_core::crdt::Digest;
@@ -12,6 +11,7 @@ use symbolon_core::time::Wall;
 
 use super::SAID;
 use super::history::{Headline, Heard, History, SHOWN_MS, Sample, Span};
+use crate::date::time_of_day;
 use crate::http::console::held::Held;
 use crate::http::console::line::AuditRow;
 use crate::i18n::{Texts, Words};
@@ -377,12 +377,6 @@ fn short(number: f64) -> String {
 /// The time of a day to the second, in the zone of the reader.
 pub(in crate::http::console) fn clock(text: &Texts, at: Wall) -> Words<'static> {
     Words::clock(at, &text.cluster.clock(time_of_day(at)))
-}
-
-/// The same in UTC.
-pub(in crate::http::console) fn time_of_day(at: Wall) -> String {
-    let date = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(at.0));
-    date.get(17..25).unwrap_or_default().to_owned()
 }
 
 /// How long ago something was.

@@ -17,8 +17,8 @@ use hyper::body::Bytes;
 use symbolon_core::time::Tick;
 use tokio::sync::watch;
 
+pub(super) use self::draw::clock;
 use self::draw::{Around, Scene};
-pub(super) use self::draw::{clock, time_of_day};
 use self::history::{History, Sample};
 use self::latest::Latest;
 use super::line::Teller;

@@ -16,6 +16,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::Method;
 use symbolon_core::config::Upstream;
 use symbolon_core::state::{Credential, View};
+use symbolon_core::uri;
 
 use super::{Console, Reader};
 use crate::http::ApiError;
@@ -115,8 +116,8 @@ fn is_in_directory(view: &View, name: &str) -> bool {
 
 /// Redirects an administrator to sign in again unless they did so recently. Their form input is preserved.
 pub(super) fn fresh_with(console: &Console, page: &str, form: &[u8]) -> Result<(), Response> {
-    let (typed, and) = (String::from_utf8_lossy(form), if page.contains('?') { '&' } else { '?' });
-    let back = format!("{page}{and}{TYPED}={}", in_address(&typed));
+    let typed = String::from_utf8_lossy(form);
+    let back = uri::with_query(page, &format!("{TYPED}={}", in_address(&typed)));
     console.must_be_fresh().map_err(|_| sign_in_for(&console.app, &back))
 }
 

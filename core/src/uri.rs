@@ -1,0 +1,206 @@
+//! Splits and assembles URIs as they are written, without normalizing them.
+//!
+//! The `url` crate cannot do this. Its WHATWG parser strips tabs and newlines, reads backslashes as slashes, rewrites
+//! numeric hosts and resolves dot segments, and it rejects some values that are already stored. Redirect URIs and
+//! issuers are compared as exact strings, and nodes of all versions must agree on validity, pairwise subjects and
+//! admission. For the same reason, similar functions here must keep their different handling of malformed input.
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+/// Everything except the unreserved characters (RFC 3986, section 2.3).
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// Percent-encodes a path segment or a query value. A space becomes `%20`, never a plus sign.
+pub fn encode(text: &str) -> String {
+    utf8_percent_encode(text, ESCAPED).to_string()
+}
+
+/// Appends parameters that are already encoded, and leaves the rest of the URI unchanged.
+pub fn with_query(uri: &str, query: &str) -> String {
+    format!("{uri}{}{query}", if uri.contains('?') { '&' } else { '?' })
+}
+
+/// The text after the first `?`.
+pub fn query(uri: &str) -> Option<&str> {
+    Some(uri.split_once('?')?.1)
+}
+
+/// The text after `://`, or the whole text if it has no scheme.
+pub fn without_scheme(uri: &str) -> &str {
+    uri.split_once("://").map_or(uri, |(_, rest)| rest)
+}
+
+/// The host and port, with any user information. The scheme is optional.
+pub fn authority(uri: &str) -> &str {
+    before_path(without_scheme(uri))
+}
+
+fn before_path(rest: &str) -> &str {
+    rest.split(['/', '?', '#']).next().unwrap_or_default()
+}
+
+/// The authority without its port. An IPv6 address keeps its brackets.
+pub fn host(uri: &str) -> &str {
+    let authority = authority(uri);
+    let port = authority.rsplit_once(':').filter(|(_, port)| port.bytes().all(|byte| byte.is_ascii_digit()));
+    port.map_or(authority, |(host, _)| host)
+}
+
+/// Removes the scheme's default port from an authority. Browsers omit it, but some proxies and clients send it.
+pub fn without_default_port<'a>(scheme: &str, authority: &'a str) -> &'a str {
+    authority.strip_suffix(if scheme == "https" { ":443" } else { ":80" }).unwrap_or(authority)
+}
+
+/// The authority of a redirect URI, or else its scheme, for display.
+pub(crate) fn authority_or_scheme(uri: &str) -> &str {
+    let (scheme, rest) = uri.split_once(':').unwrap_or((uri, ""));
+    let host = rest.strip_prefix("//").and_then(|rest| rest.split(['/', '?']).next());
+    host.filter(|host| !host.is_empty()).unwrap_or(scheme)
+}
+
+/// The host and port in the text after a scheme's colon. The host is empty unless the text starts with `//`.
+pub(crate) fn host_and_port(rest: &str) -> (&str, Option<&str>) {
+    let authority = rest.strip_prefix("//").map_or("", before_path);
+    let split = authority.rsplit_once(':').filter(|(_, port)| !port.ends_with(']'));
+    split.map_or((authority, None), |(host, port)| (host, Some(port)))
+}
+
+/// The text after `origin` and an optional port. `None` if the URI has another scheme or host.
+pub(crate) fn after_any_port<'a>(uri: &'a str, origin: &str) -> Option<&'a str> {
+    let rest = uri.strip_prefix(origin)?;
+    let rest = rest.strip_prefix(':').map_or(rest, |port| port.trim_start_matches(|c: char| c.is_ascii_digit()));
+    (rest.is_empty() || rest.starts_with(['/', '?'])).then_some(rest)
+}
+
+/// The WebAuthn relying party ID and origin of an issuer. `None` if its host is an IP address.
+pub(crate) fn domain_and_origin(issuer: &str) -> Option<(String, String)> {
+    let (scheme, rest) = issuer.split_once("://")?;
+    let (scheme, place) = (scheme.to_ascii_lowercase(), rest.split('/').next()?.to_ascii_lowercase());
+    let (host, port) = place.split_once(':').map_or((place.as_str(), None), |(host, port)| (host, Some(port)));
+    let is_usual = matches!((scheme.as_str(), port), (_, None) | ("https", Some("443")) | ("http", Some("80")));
+    // Browsers take a host for an IPv4 address if its last part is a number (URL Standard, section 3.5).
+    let last = host.rsplit('.').next().unwrap_or_default();
+    let is_name = !host.starts_with('[') && !last.bytes().all(|byte| byte.is_ascii_digit());
+    let origin = format!("{scheme}://{}", if is_usual { host } else { &place });
+    is_name.then(|| (host.to_owned(), origin))
+}
+
+/// A URL in normal form, for comparison: without query and fragment (RFC 9449, section 4.3), with scheme and host in lower case, and without the
+/// default port.
+pub(crate) fn dpop_target(address: &str) -> Option<String> {
+    let address = address.split(['?', '#']).next()?;
+    let (scheme, rest) = address.split_once("://")?;
+    let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let (scheme, host) = (scheme.to_ascii_lowercase(), host.to_ascii_lowercase());
+    let host = without_default_port(&scheme, &host);
+    Some(format!("{scheme}://{host}{}", if path.is_empty() { "/" } else { path }))
+}
+
+/// The host that identifies a sector. Pairwise subjects are derived from it, so the result must never change.
+pub(crate) fn sector_host(address: &str) -> Option<&str> {
+    let authority = address.split_once("://")?.1.split(['/', '?']).next()?;
+    // Ports belong to no sector; an IPv6 address has colons within brackets.
+    let end = authority.rfind(':').filter(|colon| authority.rfind(']').is_none_or(|bracket| bracket < *colon));
+    Some(&authority[..end.unwrap_or(authority.len())])
+}
+
+/// Returns true if any program on the browser's machine could receive this address: a loopback address, or a private-use scheme.
+pub fn is_on_this_machine(uri: &str) -> bool {
+    let Some((scheme, rest)) = parts(uri) else { return true };
+    let authority = rest.trim_start_matches('/').split(['/', '?', '#']).next().unwrap_or_default();
+    let host = match authority.strip_prefix('[') {
+        Some(rest) => rest.split(']').next().unwrap_or_default(),
+        None => authority.split(':').next().unwrap_or_default(),
+    };
+    let host = host.to_ascii_lowercase();
+    let is_loopback = || host.parse::<core::net::IpAddr>().is_ok_and(|address| address.is_loopback());
+    match scheme.as_str() {
+        "https" => false,
+        "http" => host == "localhost" || host.ends_with(".localhost") || is_loopback(),
+        _ => true,
+    }
+}
+
+/// The scheme in small letters, and what follows its colon.
+pub(crate) fn parts(uri: &str) -> Option<(String, &str)> {
+    let (scheme, rest) = uri.split_once(':').filter(|(scheme, _)| is_scheme(scheme))?;
+    Some((scheme.to_ascii_lowercase(), rest))
+}
+
+/// Converts the scheme and the host of a web address to lower case, as browsers send them (RFC 3986, section 6.2.2.1). Other addresses stay
+/// as they are.
+pub(crate) fn with_small_host(uri: &str) -> String {
+    let Some((scheme, rest)) = parts(uri).filter(|(scheme, _)| matches!(scheme.as_str(), "https" | "http")) else {
+        return uri.to_owned();
+    };
+    let path = rest.strip_prefix("//").and_then(|rest| rest.find(['/', '?', '#']));
+    let (host, path) = rest.split_at(path.map_or(rest.len(), |at| at + "//".len()));
+    format!("{scheme}:{}{path}", host.to_ascii_lowercase())
+}
+
+/// RFC 3986, section 3.1.
+fn is_scheme(scheme: &str) -> bool {
+    let mut bytes = scheme.bytes();
+    bytes.next().is_some_and(|first| first.is_ascii_alphabetic())
+        && bytes.all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn components_are_returned_as_written() {
+        for (uri, expected_authority, expected_host) in [
+            ("https://App.example:443/a?b#c", "App.example:443", "App.example"),
+            ("https://[2001:db8:0::1]:8443", "[2001:db8:0::1]:8443", "[2001:db8:0::1]"),
+            ("https://[::1]?a", "[::1]", "[::1]"),
+            ("app.example:8443/a", "app.example:8443", "app.example"),
+            ("https://0x7f.1/", "0x7f.1", "0x7f.1"),
+            ("https://a.exa\tmple/", "a.exa\tmple", "a.exa\tmple"),
+            ("https://a.example\\b/", "a.example\\b", "a.example\\b"),
+        ] {
+            assert_eq!((authority(uri), host(uri)), (expected_authority, expected_host));
+            assert_eq!(sector_host(uri), uri.contains("://").then_some(expected_host));
+        }
+    }
+
+    #[test]
+    fn assembly_changes_only_what_is_appended() {
+        for (uri, expected) in [("app:/../a", "app:/../a?b=1"), ("HTTP://A:80?a=%7e", "HTTP://A:80?a=%7e&b=1")] {
+            assert_eq!(with_query(uri, "b=1"), expected);
+        }
+        for (text, expected) in [("aZ0-._~", "aZ0-._~"), ("a b+/%*", "a%20b%2B%2F%25%2A"), ("é", "%C3%A9")] {
+            assert_eq!(encode(text), expected);
+        }
+    }
+
+    #[test]
+    fn loopback_matching_accepts_any_port_but_no_other_spelling() {
+        for (uri, expected) in [
+            ("http://127.0.0.1", Some("")),
+            ("http://127.0.0.1:8080/cb?a", Some("/cb?a")),
+            ("http://127.0.0.1.example/cb", None),
+            ("http://127.0.0.1:80@app.example/cb", None),
+            ("http://127.0.0.1\\cb", None),
+            ("http://127.0.0.1\n/cb", None),
+            ("http://127.1/cb", None),
+        ] {
+            assert_eq!(after_any_port(uri, "http://127.0.0.1"), expected, "{uri:?}");
+        }
+    }
+
+    #[test]
+    fn dpop_targets_ignore_only_case_default_port_query_and_fragment() {
+        for (uri, is_same) in [
+            ("HTTPS://ID.example:443/token?a#b", true),
+            ("https://id.example:80/token", false),
+            ("https://id.example/Token", false),
+            ("https://id.example/a/../token", false),
+            ("https://id.example\\token", false),
+            ("https://id.example/to\tken", false),
+        ] {
+            assert_eq!(dpop_target(uri).as_deref() == Some("https://id.example/token"), is_same, "{uri:?}");
+        }
+    }
+}
