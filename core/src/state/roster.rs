@@ -30,32 +30,32 @@ const TAG: &[u8] = b"symbolon/roster/v1\0";
 /// What a statement says of its subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum StatementKind {
-    /// The subject is a member. The author is the cluster key, or any member.
+    #[doc(hidden)]
     #[n(0)]
-    Admit,
-    /// The subject has left or is expelled, for ever. The author is the cluster key, or the node itself.
+    In,
+    #[doc(hidden)]
     #[n(1)]
-    Remove,
+    Out,
     /// The author is about to leave, and asks another member to vouch for the subject.
     #[n(2)]
     TakeOver,
-    /// All earlier statements stop counting. The author is the cluster key, which then vouches for all members again.
+    #[doc(hidden)]
     #[n(3)]
-    Reset,
+    Anew,
     /// The owner of the key with this id may join once. The author is a member.
     #[n(4)]
     Invites,
 }
 
-// The released names of the variants.
+// The released names remain the variants, because `use` cannot import an associated constant.
 #[allow(non_upper_case_globals)]
 impl StatementKind {
-    #[doc(hidden)]
-    pub const In: StatementKind = StatementKind::Admit;
-    #[doc(hidden)]
-    pub const Out: StatementKind = StatementKind::Remove;
-    #[doc(hidden)]
-    pub const Anew: StatementKind = StatementKind::Reset;
+    /// The subject is a member. The author is the cluster key, or any member.
+    pub const Admit: StatementKind = StatementKind::In;
+    /// The subject has left or is expelled, permanently. The author is the cluster key, or the node itself.
+    pub const Remove: StatementKind = StatementKind::Out;
+    /// All earlier statements stop counting. The author is the cluster key, which then vouches for all members again.
+    pub const Reset: StatementKind = StatementKind::Anew;
 }
 
 /// A signed statement about a node.
