@@ -83,7 +83,8 @@ async fn the_document_is_whole() {
         assert!(answers.values().all(|answer| answer["description"] != ""), "{operation:?}");
         assert!(answers.keys().any(|status| status.as_str() < "400"), "{operation:?}");
     }
-    assert_eq!(schemas["Client"]["properties"]["client_id"], json!({ "type": "string" }));
+    assert_eq!(schemas["Client"]["properties"]["client_id"]["type"], "string");
+    assert_eq!(schemas["Client"]["required"], json!(["client_id", "client_id_issued_at"]));
     assert_eq!(schemas["ClientProfile"]["additionalProperties"], false);
 }
 

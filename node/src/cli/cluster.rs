@@ -7,11 +7,16 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::Deserialize;
 use serde_json::{Value, json};
+use symbolon_api::auth::Credentials;
+use symbolon_api::nodes::Peer;
+use symbolon_api::statistics::{MemberAddress, Statistics};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use super::ask_password::ask_password;
+use super::reply::Reply;
 use super::{Failure, live, print};
 use symbolon_server::crypto::provider as crypto;
 use symbolon_server::net::client::{Client, NodeResponse};
@@ -59,7 +64,7 @@ struct BootstrapNode {
     id: String,
     origin: String,
     cookie: Zeroizing<String>,
-    seed: Value,
+    seed: Peer,
     name: String,
 }
 
@@ -81,6 +86,12 @@ fn secret() -> Zeroizing<String> {
     Zeroizing::new(URL_SAFE_NO_PAD.encode(crypto::production().bytes::<32>().as_slice()))
 }
 
+/// The field of a `/api/gossip/kem-info` response that is not part of [`Peer`].
+#[derive(Deserialize)]
+struct NodeName {
+    name: String,
+}
+
 impl Bootstrap {
     async fn run(&self, client: &Client, password: &str) -> Result<(), String> {
         let mut members = Vec::new();
@@ -91,7 +102,8 @@ impl Bootstrap {
         for member in &members {
             for other in members.iter().filter(|other| other.id != member.id) {
                 let endpoint = ("POST", "/api/admin/nodes/seed");
-                let answer = client.ask(&member.origin, endpoint, Some(&member.cookie), Some(&other.seed)).await?;
+                let answer =
+                    client.ask(&member.origin, endpoint, Some(&member.cookie), Some(&json!(other.seed))).await?;
                 answer.success(&member.origin)?;
             }
             say(&format!("{}  {}  pinned {} peers\n", member.name, member.origin, members.len() - 1));
@@ -116,13 +128,11 @@ impl Bootstrap {
         while let Some(member) = members.get(next) {
             next += 1;
             let stats = member.stats(client).await?;
-            for known in stats["members"].as_array().into_iter().flatten() {
-                let [id, name, address] =
-                    ["node_id", "name", "address"].map(|field| known[field].as_str().unwrap_or_default());
-                if members.iter().any(|member| member.id == id) || !tried.insert(id.to_owned()) {
+            for MemberAddress { node_id: id, name, address } in stats.members.into_iter().flatten() {
+                if members.iter().any(|member| member.id == id) || !tried.insert(id.clone()) {
                     continue;
                 }
-                match self.meet_known(client, address, password, id).await {
+                match self.meet_known(client, &address, password, &id).await {
                     Ok(found) => members.push(found),
                     Err(problem) => problems.push(format!(
                         "{name} ({address}) is also a member, but is unreachable: {problem}. Start it \
@@ -160,28 +170,19 @@ impl Bootstrap {
         id: Option<&str>,
     ) -> Result<BootstrapNode, String> {
         let origin = origin.trim_end_matches('/').to_owned();
-        let info = ask_started(client, &origin, ("GET", "/api/gossip/kem-info"), None).await?.body;
-        let field = |name: &str| {
-            info.get(name).cloned().ok_or_else(|| format!("{origin}: the kem-info response has no {name} field"))
-        };
-        let text = |name: &str| field(name).map(|value| value.as_str().unwrap_or_default().to_owned());
-        let (found, name) = (text("node_id")?, text("name")?);
+        let endpoint = ("GET", "/api/gossip/kem-info");
+        let info = Reply::new(&origin, endpoint, ask_started(client, &origin, endpoint, None).await?.body);
+        // The seed includes the cluster name and issuer, so that other nodes can reject an incompatible peer.
+        let (seed, NodeName { name }): (Peer, _) = (info.decode()?, info.decode()?);
+        let found = seed.node_id.clone();
         if id.is_some_and(|id| id != found) {
             return Err(format!("a different node responds at that address: {name} ({found})"));
         }
-        let who = json!({ "username": self.user, "password": password });
+        let who =
+            json!(Credentials { username: self.user.clone(), password: password.to_owned().into(), code: None });
         let session = ask_started(client, &origin, ("POST", "/api/auth/login"), Some(&who)).await?;
         let cookie =
             session.cookie.ok_or_else(|| format!("{origin}: the sign-in response contains no session cookie"))?;
-        let seed = json!({
-            "node_id": field("node_id")?,
-            "kem_public_key_der": field("kem_public_key_der")?,
-            "gossip_signing_pub_key_der": field("gossip_signing_pub_key_der")?,
-            "address": field("address")?,
-            // Other nodes compare cluster name and issuer, and refuse a node with which they could never talk.
-            "cluster": info["cluster"],
-            "issuer": info["issuer"],
-        });
         Ok(BootstrapNode { id: found, origin, cookie, seed, name })
     }
 
@@ -191,10 +192,10 @@ impl Bootstrap {
             let (mut digests, mut unconfirmed) = (Vec::new(), 0);
             for member in members {
                 let stats = member.stats(client).await?;
-                digests.push(stats["digest"].clone());
-                unconfirmed += usize::from(stats["unconfirmed"] == true);
+                digests.push(stats.digest);
+                unconfirmed += usize::from(stats.unconfirmed == Some(true));
             }
-            let are_equal = digests.windows(2).all(|pair| pair[0] == pair[1]) && !digests[0].is_null();
+            let are_equal = digests.windows(2).all(|pair| pair[0] == pair[1]);
             if are_equal && unconfirmed == 0 {
                 return Ok(begin.elapsed());
             }
@@ -217,9 +218,10 @@ impl Bootstrap {
 
 impl BootstrapNode {
     /// Fetches the statistics that the node reports to administrators.
-    async fn stats(&self, client: &Client) -> Result<Value, String> {
-        let stats = client.ask(&self.origin, ("GET", "/api/gossip/stats"), Some(&self.cookie), None).await?;
-        Ok(stats.success(&self.origin)?.body)
+    async fn stats(&self, client: &Client) -> Result<Statistics, String> {
+        let endpoint = ("GET", "/api/gossip/stats");
+        let stats = client.ask(&self.origin, endpoint, Some(&self.cookie), None).await?.success(&self.origin)?;
+        Ok(Reply::new(&self.origin, endpoint, stats.body).decode()?)
     }
 }
 

@@ -12,6 +12,7 @@ mod identity;
 mod init;
 mod live;
 mod place;
+mod reply;
 mod restore;
 mod serve;
 

@@ -196,7 +196,7 @@ fn parts_alone(sources: &[Source]) -> Vec<Finding> {
 fn engine_alone(sources: &[Source]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for source in sources.iter().filter(|source| source.is_rust() && source.path.starts_with(ENGINE)) {
-        for name in ["symbolon_core", "symbolon_node", "symbolon_server", "symbolon_sim"] {
+        for name in ["symbolon_api", "symbolon_core", "symbolon_node", "symbolon_server", "symbolon_sim"] {
             let lines = source::lines_with_word(&source.code, name).into_iter();
             let finding = |line| {
                 Finding::new(

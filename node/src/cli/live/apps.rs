@@ -1,13 +1,16 @@
 //! `symbolon app`: registers apps from recipes, and prints the settings to enter in each app.
 
+use std::collections::BTreeSet;
+
 use clap::Subcommand;
 use serde_json::{Map, Value, json};
+use symbolon_api::clients::{ClientResponse, ClientSecret};
 
 use super::fields::FOR;
 use super::reach::{Reach, RemoteNode, segment};
 use super::recipes::found;
 use super::settings::{common_values, notes, print_filled, print_settings};
-use super::{WaitArgs, change, clients, holders, made, show};
+use super::{Applied, WaitArgs, change, clients, holders, made, show};
 use crate::cli::Failure;
 use symbolon_server::net::dial::Target;
 use symbolon_server::recipes::values::{self, NO_RANDOM, NO_SECRET, general, random};
@@ -116,18 +119,19 @@ impl Add {
                 );
             }
             let (id, dot) = of_suffix(&wanted.id, &suffix);
-            let (answer, lag) = register(node, &id, profile, &self.wait).await?;
-            came = came.and(lag);
+            let (client, applied) = register(node, &id, profile, &self.wait).await?;
+            let ClientSecret { client_secret, .. } = applied.reply.decode()?;
+            came = came.and(applied.replicated);
             values.insert(format!("{dot}id"), id);
-            values.extend(answer["client_secret"].as_str().map(|secret| (format!("{dot}secret"), secret.to_owned())));
-            first.get_or_insert(answer);
+            values.extend(client_secret.map(|secret| (format!("{dot}secret"), secret.to_string())));
+            first.get_or_insert(client);
         }
         for (group, body) in wanted.groups() {
             let path = format!("/api/admin/groups/{}", segment(group));
-            let (answer, lag) = made(node, ("PUT", &path), Some(&body), &self.wait).await?;
-            came = came.and(lag);
-            if answer["changed"] == true && !node.json {
-                show::line(&format!("saved group {group}{}", holders(node, &answer).await))?;
+            let Applied { receipt, replicated, .. } = made(node, ("PUT", &path), Some(&body), &self.wait).await?;
+            came = came.and(replicated);
+            if receipt.changed && !node.json {
+                show::line(&format!("saved group {group}{}", holders(node, &receipt).await))?;
             }
         }
         let filling = Filling { values, way: self.way.clone(), draw: Some(random), has_private_ca: false };
@@ -135,7 +139,7 @@ impl Add {
         if !node.json {
             notes(node, reach, wanted.recipe, &wanted.id, &wanted.chosen).await?;
             if !wanted.typed.contains_key(FOR) {
-                show::line(&for_whom(&wanted.id, &first.unwrap_or_default()))?;
+                show::line(&for_whom(&wanted.id, first.and_then(|client| client.groups)))?;
             }
         }
         came
@@ -163,14 +167,15 @@ impl Add {
         profile.entry("client_name").or_insert_with(|| json!(self.name));
         let names_rule = profile.contains_key(FOR);
         wanted::with_defaults(&mut profile, &values);
-        let (answer, came) = register(node, &id, profile, &self.wait).await?;
+        let (client, applied) = register(node, &id, profile, &self.wait).await?;
+        let ClientSecret { client_secret, .. } = applied.reply.decode()?;
         values.insert("id".into(), id.clone());
-        values.extend(answer["client_secret"].as_str().map(|secret| ("secret".to_owned(), secret.to_owned())));
-        print_filled(node, &values, None, &[general(&values, &answer)])?;
-        if !node.json && !names_rule && answer.get(FOR).is_some() {
-            eprintln!("{}", for_whom(&id, &answer));
+        values.extend(client_secret.map(|secret| ("secret".to_owned(), secret.to_string())));
+        print_filled(node, &values, None, &[general(&values, &applied.reply.json)])?;
+        if !node.json && !names_rule && client.groups.is_some() {
+            eprintln!("{}", for_whom(&id, client.groups));
         }
-        came
+        applied.replicated
     }
 
     fn unknown(&self) -> Failure {
@@ -190,21 +195,22 @@ async fn register(
     id: &str,
     mut profile: Map<String, Value>,
     wait: &WaitArgs,
-) -> Result<(Value, Result<(), Failure>), Failure> {
+) -> Result<(ClientResponse, Applied), Failure> {
     profile.insert("client_id".into(), json!(id));
     let endpoint = ("POST", "/api/admin/clients");
     let registered = made(node, endpoint, Some(&Value::Object(profile)), wait).await;
-    let (answer, came) = registered.map_err(|failure| match failure {
+    let applied = registered.map_err(|failure| match failure {
         Failure::Failed(message) if is_duplicate(&message) => Failure::Failed(format!(
             "{message}; choose a different name, for example: symbolon app add {id}-2 … recipe={id}"
         )),
         other => other,
     })?;
     if !node.json {
-        show::line(&format!("registered {id}{}", holders(node, &answer).await))?;
+        show::line(&format!("registered {id}{}", holders(node, &applied.receipt).await))?;
     }
-    clients::warn(&answer);
-    Ok((answer, came))
+    let client = applied.reply.decode()?;
+    clients::warn(&client);
+    Ok((client, applied))
 }
 
 /// Whether a node refused a client because its ID is in use. The wording depends on the node's version.
@@ -215,8 +221,9 @@ fn is_duplicate(message: &str) -> bool {
 /// The further clients that the recipe of an app registered.
 async fn further(node: &RemoteNode, id: &str) -> Result<Vec<String>, Failure> {
     let path = |id: &str| format!("/api/admin/clients/{}", segment(id));
-    let client = node.ask(("GET", &path(id)), None).await?;
-    let recipe = client["recipe"]["recipe"].as_str().and_then(|name| found(name).ok().flatten());
+    let client: ClientResponse = node.get(&path(id)).await?;
+    let recipe =
+        client.recipe.as_ref().and_then(|chosen| chosen.get("recipe")).and_then(|name| found(name).ok().flatten());
     let suffixes = recipe.iter().flat_map(|recipe| &recipe.client).map(|client| client.suffix.as_str());
     let mut there = Vec::new();
     for id in suffixes.filter(|suffix| !suffix.is_empty()).map(|suffix| format!("{id}-{suffix}")) {
@@ -238,10 +245,10 @@ async fn delete(node: &RemoteNode, id: &str, wait: &WaitArgs) -> Result<(), Fail
 
 async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<String>) -> Result<(), Failure> {
     let name = &*clients::id_of(node, name).await?;
-    let client = node.ask(("GET", &format!("/api/admin/clients/{}", segment(name))), None).await?;
-    let mut chosen: Values = serde_json::from_value(client["recipe"].clone()).unwrap_or_default();
-    let has_secret =
-        client["token_endpoint_auth_method"].as_str().is_some_and(|how| how.starts_with("client_secret"));
+    let reply = node.ask(("GET", &format!("/api/admin/clients/{}", segment(name))), None).await?;
+    let client: ClientResponse = reply.decode()?;
+    let mut chosen: Values = client.recipe.unwrap_or_default();
+    let has_secret = client.token_endpoint_auth_method.starts_with("client_secret");
     if has_secret {
         eprintln!(
             "symbolon: the client secret cannot be shown again, so {NO_SECRET} appears in its place; to \
@@ -254,7 +261,7 @@ async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<Stri
     let Some(recipe) = chosen.remove("recipe") else {
         values.insert("id".into(), name.to_owned());
         values.extend(has_secret.then(|| ("secret".to_owned(), NO_SECRET.to_owned())));
-        return print_filled(node, &values, None, &[general(&values, &client)]);
+        return print_filled(node, &values, None, &[general(&values, &reply.json)]);
     };
     let recipe =
         found(&recipe)?.ok_or_else(|| Failure::Failed(format!("this version of Symbolon has no recipe {recipe}")))?;
@@ -336,9 +343,8 @@ fn is_field(typed: &str) -> bool {
 }
 
 /// Says who may use a new app for which nobody named groups. It keeps the rule of a deleted app that had its id.
-fn for_whom(id: &str, app: &Value) -> String {
-    let groups: Option<Vec<&str>> =
-        app[FOR].as_array().map(|groups| groups.iter().filter_map(Value::as_str).collect());
+fn for_whom(id: &str, groups: Option<BTreeSet<String>>) -> String {
+    let groups = groups.map(Vec::from_iter);
     let who = match groups.as_deref() {
         None => "All users can access this app".to_owned(),
         Some([]) => {

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::io::Write;
 use std::time::{Duration, UNIX_EPOCH};
 
-use serde_json::{Value, json};
+use serde_json::Value;
+use symbolon_api::audit::{AuditLine, AuditLog, AuditQuery};
 
-use super::reach::{RemoteNode, now, segment};
+use super::reach::{RemoteNode, now};
 use super::show::{self, column, field};
-use super::span;
+use super::{query_string, span};
 use crate::cli::Failure;
 
 /// The pause between two requests for new audit lines.
@@ -43,8 +44,8 @@ pub(in crate::cli) struct AuditArgs {
     follow: bool,
 }
 
-/// Audit lines, oldest first, and messages about nodes that did not answer.
-type Read = (Vec<Value>, Vec<String>);
+/// Audit lines, oldest first and each with its original JSON, and messages about nodes that did not answer.
+type Read = (Vec<(AuditLine, Value)>, Vec<String>);
 
 impl AuditArgs {
     pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
@@ -55,7 +56,7 @@ impl AuditArgs {
         let (lines, silent) = self.read(node, since, self.limit).await?;
         silent.iter().for_each(|sentence| eprintln!("symbolon: {sentence}"));
         if node.json {
-            return show::json(&Value::Array(lines));
+            return show::json(&lines.into_iter().map(|(_, json)| json).collect());
         }
         let mut columns = vec![field("time"), field("actor"), field("action"), field("subject"), field("outcome")];
         if !self.here {
@@ -66,35 +67,35 @@ impl AuditArgs {
 
     /// Asks for the latest lines.
     async fn read(&self, node: &RemoteNode, since: Option<u64>, limit: u32) -> Result<Read, Failure> {
-        let mut path = format!("/api/admin/audit?limit={limit}");
-        for (name, value) in [("actor", &self.actor), ("subject", &self.subject)] {
-            if let Some(value) = value {
-                path += &format!("&{name}={}", segment(value));
-            }
-        }
-        if let Some(seconds) = since {
-            path += &format!("&since={seconds}");
-        }
-        let nodes = match &self.node {
-            _ if self.here => String::new(),
-            Some(name) => format!("&nodes={}", segment(name)),
-            None => "&nodes=all".to_owned(),
+        let nodes = (!self.here).then(|| self.node.as_deref().unwrap_or("all").to_owned());
+        let query = AuditQuery {
+            before: None,
+            since: since.and_then(|seconds| i64::try_from(seconds).ok()),
+            actor: self.actor.clone(),
+            subject: self.subject.clone(),
+            limit: Some(limit as usize),
+            nodes,
         };
-        let answer = match node.ask(("GET", &format!("{path}{nodes}")), None).await {
-            Err(Failure::Failed(why)) if why.contains("unknown field `nodes`") && self.node.is_none() => {
-                let mut answer = node.ask(("GET", &path), None).await?;
-                answer["silent"] = json!([{ "name": "the other nodes", "why": "this node runs an older version" }]);
-                answer
-            }
-            answer => answer?,
+        let fetch = async |query: &AuditQuery| {
+            node.ask(("GET", &format!("/api/admin/audit?{}", query_string(query))), None).await
         };
-        let mut lines = answer["lines"].as_array().cloned().unwrap_or_default();
-        lines.reverse();
-        let silent = answer["silent"].as_array().into_iter().flatten().map(|silent| {
-            let (name, why) = (show::words(&silent["name"]), show::words(&silent["why"]));
+        let warning = |name: &str, why: &str| {
+            let (name, why) = (show::printable(name), show::printable(why));
             format!("cannot fetch the audit log of {name}, so sign-ins on that node are not shown: {why}")
-        });
-        Ok((lines, silent.collect()))
+        };
+        let mut silent = Vec::new();
+        let reply = match fetch(&query).await {
+            Err(Failure::Failed(why)) if why.contains("unknown field `nodes`") && self.node.is_none() => {
+                silent.push(warning("the other nodes", "this node runs an older version"));
+                fetch(&AuditQuery { nodes: None, ..query }).await?
+            }
+            reply => reply?,
+        };
+        let log: AuditLog<Value> = reply.decode()?;
+        silent.extend(log.silent.iter().flatten().map(|node| warning(&node.name, &node.why)));
+        let mut lines = reply.items("lines")?;
+        lines.reverse();
+        Ok((lines, silent))
     }
 
     /// Prints the existing audit lines, then new ones as they appear, each only once.
@@ -117,7 +118,7 @@ impl AuditArgs {
                 if !told.insert(key(&line)) {
                     continue;
                 }
-                let text = if node.json { line.to_string() } else { on_one_line(line) };
+                let text = if node.json { line.1.to_string() } else { on_one_line(line) };
                 if writeln!(std::io::stdout().lock(), "{text}").is_err() {
                     return Ok(()); // Nobody reads on.
                 }
@@ -131,16 +132,15 @@ impl AuditArgs {
 }
 
 /// Tells a line from others.
-fn key(line: &Value) -> (u64, String) {
-    let of = ["where", "actor", "action", "subject", "session"].map(|name| line[name].to_string());
-    (line["at_ms"].as_u64().unwrap_or_default(), of.concat())
+fn key((line, _): &(AuditLine, Value)) -> (u64, [Option<String>; 5]) {
+    (line.at_ms, [&line.location, &line.actor, &line.action, &line.subject, &line.session].map(Clone::clone))
 }
 
 /// An audit line with its time and outcome formatted for people.
-fn in_words(mut line: Value) -> Value {
-    let at = UNIX_EPOCH + Duration::from_millis(line["at_ms"].as_u64().unwrap_or_default());
+fn in_words((entry, mut line): (AuditLine, Value)) -> Value {
+    let at = UNIX_EPOCH + Duration::from_millis(entry.at_ms);
     line["time"] = httpdate::fmt_http_date(at).into();
-    let outcome = match (line["refused"].as_str(), line["session"].as_str()) {
+    let outcome = match (entry.refused, entry.session) {
         (Some(why), _) => format!("refused: {why}"),
         (None, Some(session)) => format!("done, session {session}"),
         (None, None) => "done".to_owned(),
@@ -149,7 +149,7 @@ fn in_words(mut line: Value) -> Value {
     line
 }
 
-fn on_one_line(line: Value) -> String {
+fn on_one_line(line: (AuditLine, Value)) -> String {
     let line = in_words(line);
     ["time", "where", "actor", "action", "subject", "outcome"].map(|name| show::words(&line[name])).join("  ")
 }

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::{Value, json};
+use symbolon_api::audit::{AuditLine, AuditLog, AuditQuery};
 
 use super::reach::{self, RemoteNode};
 use super::show::{self, column, field};
-use super::span;
+use super::{query_string, span};
 use crate::cli::Failure;
 
 /// Lines that one request brings.
@@ -43,14 +44,13 @@ impl Since {
     pub(super) async fn read(&self, node: &RemoteNode, suspects: &[&str]) -> Result<Changed, Failure> {
         let since = reach::now().seconds().saturating_sub(self.age.as_secs());
         let mut changed = Changed { since_s: since, entries: BTreeMap::new(), is_whole: false };
-        let mut before = String::new();
+        let mut query = AuditQuery { since: i64::try_from(since).ok(), limit: Some(PAGE), ..AuditQuery::default() };
         for _ in 0..MAX_PAGES {
-            let path = format!("/api/admin/audit?limit={PAGE}&since={since}{before}");
-            let lines = node.ask(("GET", &path), None).await?["lines"].take();
-            let lines = lines.as_array().map_or(&[][..], Vec::as_slice);
+            let log: AuditLog = node.get(&format!("/api/admin/audit?{}", query_string(&query))).await?;
+            let lines = log.lines;
             lines.iter().for_each(|line| changed.take(line, suspects));
             match lines.last().filter(|_| lines.len() == PAGE) {
-                Some(last) => before = format!("&before={}", last["id"]),
+                Some(last) => query.before = Some(last.id),
                 None => {
                     changed.is_whole = true;
                     break;
@@ -62,16 +62,16 @@ impl Since {
 }
 
 impl Changed {
-    fn take(&mut self, line: &Value, suspects: &[&str]) {
-        if line["refused"].is_string() {
+    fn take(&mut self, line: &AuditLine, suspects: &[&str]) {
+        if line.refused.is_some() {
             return;
         }
-        let at_ms = line["written_ms"].as_u64().or(line["at_ms"].as_u64()).unwrap_or_default();
-        let author = line["node"].as_str();
-        for name in line["entries"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        let at_ms = line.written_ms.unwrap_or(line.at_ms);
+        let author = line.node.as_deref();
+        for name in &line.entries {
             let entry = self.entries.entry(name.to_owned()).or_default();
             entry.last_ms = entry.last_ms.max(at_ms);
-            entry.by.extend(line["actor"].as_str().map(str::to_owned));
+            entry.by.extend(line.actor.clone());
             entry.is_suspect |= author.is_some_and(|author| suspects.contains(&author));
         }
     }
@@ -82,8 +82,9 @@ impl Changed {
             let at = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(entry.last_ms));
             json!({ "entry": name, "changed": at, "changed_ms": entry.last_ms, "by": entry.by, "suspect": entry.is_suspect })
         };
-        let mut rows: Vec<Value> = self.entries.iter().map(row).collect();
-        rows.sort_by_key(|row| row["suspect"] != true);
+        let mut entries: Vec<_> = self.entries.iter().collect();
+        entries.sort_by_key(|(_, entry)| !entry.is_suspect);
+        let rows: Vec<Value> = entries.into_iter().map(row).collect();
         if node.json {
             return show::json(&json!({ "changed_entries": rows, "complete": self.is_whole }));
         }

@@ -3,13 +3,16 @@
 use clap::Subcommand;
 use serde_json::{Value, json};
 
+use symbolon_api::access::AccessVerdict;
+use symbolon_api::clients::{ClientResponse, ClientSecret};
 use symbolon_core::state::{AppRule, Client, schema_of};
 
 use super::fields::{self, FOR, Fields};
 use super::reach::{RemoteNode, segment};
 use super::show::{self, column};
-use super::{WaitArgs, all, change, holders, made};
+use super::{Applied, WaitArgs, all, change, holders, made};
 use crate::cli::Failure;
+use crate::cli::reply::Reply;
 use symbolon_server::recipes::wanted::RULE;
 
 /// The fields that can be set for a new client beside its profile.
@@ -90,10 +93,10 @@ pub(super) async fn id_of(node: &RemoteNode, typed: &str) -> Result<String, Fail
     if node.send(&node.origin, ("GET", &by_id), None).await.map_err(Failure::Failed)?.status != 404 {
         return Ok(typed.to_owned());
     }
-    let clients = all(node, "/api/admin/clients", "clients", "client_id").await?;
+    let clients = all::<ClientResponse>(node, "clients").await?;
     let is_meant = |name: &str| name.to_lowercase() == typed.to_lowercase();
-    let named = clients.iter().filter(|client| client["client_name"].as_str().is_some_and(is_meant));
-    let ids: Vec<&str> = named.filter_map(|client| client["client_id"].as_str()).collect();
+    let named = clients.iter().filter(|(client, _)| is_meant(&client.client_name));
+    let ids: Vec<&str> = named.map(|(client, _)| client.client_id.as_str()).collect();
     match ids.as_slice() {
         // No client has this name, so it is sent as an id, and the node answers that there is none.
         [] => Ok(typed.to_owned()),
@@ -126,7 +129,10 @@ impl ClientCommand {
             profile.entry("id_token_claims").or_insert(json!(true));
         }
         let done = format!("registered client {name}");
-        secret(node, ("POST", "/api/admin/clients"), Some(&Value::Object(profile)), &wait, &done).await
+        let applied = made(node, ("POST", "/api/admin/clients"), Some(&Value::Object(profile)), &wait).await?;
+        show_secret(node, &applied, &done).await?;
+        warn(&applied.reply.decode()?);
+        applied.replicated
     }
 }
 
@@ -181,15 +187,16 @@ impl RegisteredClientCommand {
         ];
         match self {
             RegisteredClientCommand::List => {
-                let clients = all(node, "/api/admin/clients", "clients", "client_id").await?;
+                let clients = all::<ClientResponse>(node, "clients").await?;
                 match node.json {
-                    true => show::json(&Value::Array(clients)),
+                    true => show::json(&clients.into_iter().map(|(_, json)| json).collect()),
                     false => show::table(&columns, &clients.into_iter().map(in_words).collect::<Vec<_>>()),
                 }
             }
             RegisteredClientCommand::Show { id } => {
-                let client = node.ask(("GET", &path(&id_of(node, &id).await?)), None).await?;
-                if node.json { show::json(&client) } else { show::fields(&in_words(client)) }
+                let reply = node.ask(("GET", &path(&id_of(node, &id).await?)), None).await?;
+                let client = reply.decode()?;
+                if node.json { show::json(&reply.json) } else { show::fields(&in_words((client, reply.json))) }
             }
             RegisteredClientCommand::Deny { id, user, wait } => {
                 let (id, done) = (id_of(node, &id).await?, format!("denied {user} access to {id}"));
@@ -201,29 +208,31 @@ impl RegisteredClientCommand {
                 let endpoint = ("DELETE", &*format!("{}/denied/{}", path(&id), segment(&user)));
                 let done = format!("{user} is not on the deny list of {id}");
                 change(node, endpoint, None, &wait, &done).await?;
-                let verdict = verdict(node, &id, &user).await?;
-                if verdict["may_use"] == false && !node.json {
-                    show::line(verdict["because"].as_str().unwrap_or_default())?;
+                let verdict: AccessVerdict = verdict(node, &id, &user).await?.decode()?;
+                if !verdict.may_use && !node.json {
+                    show::line(&verdict.because)?;
                 }
                 Ok(())
             }
             RegisteredClientCommand::Set { id, fields, wait } => {
                 let id = id_of(node, &id).await?;
                 let body = known_fields().change(node, &path(&id), &fields).await?;
-                if SECRETS.iter().any(|name| body.get(name).is_some()) {
+                if SECRETS.iter().any(|name| body.contains_key(*name)) {
                     let right = "client_id and client_secret cannot be set; to rotate the secret, run `symbolon \
                          app secret`";
                     return Err(Failure::Usage(right.into()));
                 }
                 let done = format!("updated client {id}");
-                let answer = change(node, ("PATCH", &path(&id)), Some(&body), &wait, &done).await?;
-                warn(&answer);
+                let answer = change(node, ("PATCH", &path(&id)), Some(&body.into()), &wait, &done).await?;
+                warn(&answer.decode()?);
                 Ok(())
             }
             RegisteredClientCommand::Secret { id, wait } => {
                 let id = id_of(node, &id).await?;
                 let endpoint = ("POST", &*format!("{}/secret", path(&id)));
-                secret(node, endpoint, None, &wait, "generated a new client secret").await
+                let applied = made(node, endpoint, None, &wait).await?;
+                show_secret(node, &applied, "generated a new client secret").await?;
+                applied.replicated
             }
             RegisteredClientCommand::Delete { id, wait } => {
                 let done = format!("deleted client {id}");
@@ -234,77 +243,60 @@ impl RegisteredClientCommand {
 }
 
 /// Whether somebody may use an app, as the node sees it.
-pub(super) async fn verdict(node: &RemoteNode, id: &str, user: &str) -> Result<Value, Failure> {
+pub(super) async fn verdict(node: &RemoteNode, id: &str, user: &str) -> Result<Reply, Failure> {
     node.ask(("GET", &format!("/api/admin/clients/{}/access/{}", segment(id), segment(user))), None).await
 }
 
 /// Prints whether somebody may use an app, and why.
 pub(super) async fn why(node: &RemoteNode, user: &str, app: &str) -> Result<(), Failure> {
-    let verdict = verdict(node, &id_of(node, app).await?, user).await?;
+    let reply = verdict(node, &id_of(node, app).await?, user).await?;
+    let verdict: AccessVerdict = reply.decode()?;
     match node.json {
-        true => show::json(&verdict)?,
-        false => show::line(verdict["because"].as_str().unwrap_or_default())?,
+        true => show::json(&reply.json)?,
+        false => show::line(&verdict.because)?,
     }
-    if verdict["may_use"] == true { Ok(()) } else { Err(Failure::No) }
+    if verdict.may_use { Ok(()) } else { Err(Failure::No) }
 }
 
 /// Spells out who may use a client as "all users" or "no users", since a missing list and an empty one would print
 /// alike.
-fn in_words(mut client: Value) -> Value {
-    match client[FOR].as_array().map(Vec::len) {
-        None => client[FOR] = "all users".into(),
-        Some(0) => client[FOR] = "no users".into(),
+fn in_words((client, mut json): (ClientResponse, Value)) -> Value {
+    match client.groups.map(|groups| groups.len()) {
+        None => json[FOR] = "all users".into(),
+        Some(0) => json[FOR] = "no users".into(),
         Some(_) => {}
     }
-    client
+    json
 }
 
-/// Makes a change whose response contains a client secret, and prints the id and the secret. They are printed even if
-/// too few nodes hold the change yet, since the secret cannot be retrieved again.
-async fn secret(
-    node: &RemoteNode,
-    endpoint: (&str, &str),
-    body: Option<&Value>,
-    wait: &WaitArgs,
-    done: &str,
-) -> Result<(), Failure> {
-    let (answer, came) = made(node, endpoint, body, wait).await?;
-    match node.json {
-        true => show::json(&answer)?,
-        false => {
-            show::line(&format!("{done}{}", holders(node, &answer).await))?;
-            show_secret(&answer)?;
-        }
+/// Prints the ID and the secret from the response to a change. They are printed even if too few peers have the change
+/// yet, since the secret cannot be retrieved again.
+async fn show_secret(node: &RemoteNode, applied: &Applied, done: &str) -> Result<(), Failure> {
+    let ClientSecret { client_id, client_secret } = applied.reply.decode()?;
+    if node.json {
+        return show::json(&applied.reply.json);
     }
-    warn(&answer);
-    came
-}
-
-/// Shows id and secret of a client.
-pub(super) fn show_secret(answer: &Value) -> Result<(), Failure> {
-    for name in SECRETS {
-        if let Some(value) = answer[name].as_str() {
-            show::line(&format!("{name:<13}  {value}"))?;
-        }
-    }
-    Ok(())
+    show::line(&format!("{done}{}", holders(node, &applied.receipt).await))?;
+    show::line(&format!("client_id      {client_id}"))?;
+    client_secret.map_or(Ok(()), |secret| show::line(&format!("client_secret  {}", *secret)))
 }
 
 /// Warns about concurrent rules, and about scopes and groups that do not exist. These may be added later, or be misspelt.
-pub(super) fn warn(answer: &Value) {
-    if let Some(lists) = answer.get("for_each_of") {
+pub(super) fn warn(client: &ClientResponse) {
+    if !client.for_each_of.is_empty() {
+        let lists = json!(client.for_each_of);
         eprintln!(
             "symbolon: warning: access rules were set concurrently on several nodes, so a user must \
              belong to a group from each of {lists}; set `for=GROUP` to replace them"
         );
     }
-    for scope in answer["undefined_scopes"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+    for scope in &client.undefined_scopes {
         eprintln!(
             "symbolon: warning: scope {scope} does not exist, so it is not granted to the app; create it \
              with `symbolon scope add {scope}`"
         );
     }
-    for group in answer["undefined_groups"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+    for group in &client.undefined_groups {
         eprintln!("symbolon: warning: group {group} does not exist; create it with `symbolon group add {group}`");
     }
 }

@@ -85,16 +85,21 @@ impl Fields {
     }
 
     /// Converts typed fields to JSON, to change the existing object at this API path.
-    pub(super) async fn change(&self, node: &RemoteNode, path: &str, typed: &[String]) -> Result<Value, Failure> {
+    pub(super) async fn change(
+        &self,
+        node: &RemoteNode,
+        path: &str,
+        typed: &[String],
+    ) -> Result<Map<String, Value>, Failure> {
         let FieldArguments { mut fields, changes } = self.read(typed)?;
         if !changes.is_empty() {
-            let known = node.ask(("GET", path), None).await?;
+            let known = node.ask(("GET", path), None).await?.json;
             for (name, how, values) in changes {
                 let list = fields.get(&name).unwrap_or(&known[&name]).clone();
                 fields.insert(name.clone(), self.changed(&name, &list, how, &values));
             }
         }
-        Ok(Value::Object(fields))
+        Ok(fields)
     }
 
     /// Whether this argument is meant as a field, though it is in the position of a name.

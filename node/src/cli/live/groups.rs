@@ -1,6 +1,7 @@
 //! Commands that manage groups and their members.
 
 use clap::Subcommand;
+use symbolon_api::groups::GroupResponse;
 use symbolon_core::state::{Group, schema_of};
 
 use super::fields::Fields;
@@ -75,10 +76,8 @@ impl GroupCommand {
         let path = |name: &str| format!("/api/admin/groups/{}", segment(name));
         let member = |name: &str, user: &str| format!("/api/admin/users/{}/groups/{}", segment(user), segment(name));
         match self {
-            GroupCommand::List => {
-                list(node, "/api/admin/groups", "groups", &[field("name"), field("description")]).await
-            }
-            GroupCommand::Show { name } => one(node, &path(&name)).await,
+            GroupCommand::List => list::<GroupResponse>(node, "groups", &[field("name"), field("description")]).await,
+            GroupCommand::Show { name } => one::<GroupResponse>(node, &path(&name)).await,
             GroupCommand::Add { name, fields, wait } => {
                 check_free(node, &path(&name), &format!("group {name}")).await?;
                 let body = known_fields().new_one(&fields)?.into();
@@ -86,7 +85,7 @@ impl GroupCommand {
                 change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await.map(drop)
             }
             GroupCommand::Set { name, fields, wait } => {
-                let body = known_fields().change(node, &path(&name), &fields).await?;
+                let body = known_fields().change(node, &path(&name), &fields).await?.into();
                 let done = format!("saved group {name}");
                 change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await.map(drop)
             }

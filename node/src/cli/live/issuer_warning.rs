@@ -1,6 +1,6 @@
 //! Warns that a cluster is not highly available because its issuer URL leads to one node only.
 
-use serde_json::Value;
+use symbolon_api::status::ClusterStatus;
 
 use super::reach::RemoteNode;
 use super::show;
@@ -18,19 +18,18 @@ pub(super) struct IssuerWarning {
 
 impl IssuerWarning {
     /// Reads the warning from a response of `/api/admin/status`.
-    pub(super) fn from_status(status: &Value) -> Option<IssuerWarning> {
-        let nodes = status["nodes"].as_array()?;
-        let node = nodes.iter().find(|node| node["owns_issuer"] == true)?;
+    pub(super) fn from_status(status: &ClusterStatus) -> Option<IssuerWarning> {
+        let node = status.nodes.iter().find(|node| node.owns_issuer == Some(true))?;
         Some(IssuerWarning {
-            issuer: show::words(&status["issuer"]),
-            node: show::words(&node["name"]),
-            has_peers: nodes.iter().filter(|node| node["standing"] == "member").count() > 1,
+            issuer: show::printable(status.issuer.as_ref()?),
+            node: show::printable(&node.name),
+            has_peers: status.nodes.iter().filter(|node| node.standing.as_deref() == Some("member")).count() > 1,
         })
     }
 
     /// Requests the warning from a node. A failed request yields no warning, so that it fails no other command.
     pub(super) async fn fetch(node: &RemoteNode) -> Option<IssuerWarning> {
-        IssuerWarning::from_status(&node.ask(("GET", "/api/admin/status"), None).await.ok()?)
+        IssuerWarning::from_status(&node.ask(("GET", "/api/admin/status"), None).await.ok()?.decode_or_warn()?)
     }
 
     /// Prints the warning to standard error, where it does not disturb scripts.

@@ -1,6 +1,7 @@
 //! Signing keys, by command.
 
 use clap::Subcommand;
+use symbolon_api::keys::SigningKeyInfo;
 
 use super::reach::{RemoteNode, segment};
 use super::show::{self, field};
@@ -33,13 +34,12 @@ impl KeyCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         match self {
             KeyCommand::List => {
-                list(node, "/api/admin/keys", "keys", &[field("kid"), field("stage"), field("owner")]).await
+                list::<SigningKeyInfo>(node, "keys", &[field("kid"), field("stage"), field("owner")]).await
             }
             KeyCommand::Show { kid } => {
-                let all = node.ask(("GET", "/api/admin/keys"), None).await?;
-                let all = all["keys"].as_array().cloned().unwrap_or_default();
+                let all = node.ask(("GET", "/api/admin/keys"), None).await?.items::<SigningKeyInfo>("keys")?;
                 let unknown = || Failure::Failed(format!("signing key {kid:?} not found: see `symbolon key list`"));
-                let key = all.iter().find(|key| key["kid"] == *kid).ok_or_else(unknown)?;
+                let (_, key) = all.iter().find(|(key, _)| key.kid == kid).ok_or_else(unknown)?;
                 if node.json { show::json(key) } else { show::fields(key) }
             }
             KeyCommand::Rotate(wait) => {

@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 use serde_json::json;
+use symbolon_api::mail::{TestMailBody, TestMailResult};
 
 use super::reach::RemoteNode;
 use super::show;
@@ -19,11 +20,12 @@ pub(in crate::cli) enum MailCommand {
 impl MailCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let MailCommand::Test { address } = self;
-        let answer = node.ask(("POST", "/api/admin/mail/test"), Some(&json!({ "to": address }))).await?;
-        let said = answer["answer"].as_str().unwrap_or_default();
+        let body = json!(TestMailBody { to: address.clone() });
+        let reply = node.ask(("POST", "/api/admin/mail/test"), Some(&body)).await?;
+        let TestMailResult { answer, .. } = reply.decode()?;
         match node.json {
-            true => show::json(&answer),
-            false => show::line(&format!("the mail server accepted a test email for {address}: {said}")),
+            true => show::json(&reply.json),
+            false => show::line(&format!("the mail server accepted a test email for {address}: {answer}")),
         }
     }
 }

@@ -7,6 +7,9 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::Subcommand;
 use serde_json::{Value, json};
+use symbolon_api::members::{Founding, LeaveResult, Member, MemberList, NodeInvitation, Statements};
+use symbolon_api::sessions::RevokedSessions;
+use symbolon_api::users::UserBody;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::SigningKey;
 use symbolon_core::state::{Statement, Word};
@@ -77,12 +80,12 @@ pub(in crate::cli) struct Expulsion {
 
 /// The cluster's membership, as the queried node reports it.
 struct Membership {
-    members: Vec<Value>,
+    members: Vec<Member>,
     /// Nodes that left by themselves. An attacker who stole a node may have made it leave.
-    left: Vec<Value>,
+    left: Vec<Member>,
     /// Nodes that were expelled with the cluster key.
-    put_out: Vec<Value>,
-    cluster_key: String,
+    put_out: Vec<Member>,
+    cluster_key: Option<String>,
 }
 
 impl NodeCommand {
@@ -100,21 +103,20 @@ impl NodeCommand {
                     made = invite().await;
                 }
                 let mut made = made?;
+                let NodeInvitation { invitation } = made.decode()?;
                 if let Some(key) = key.filter(|_| node.json) {
-                    made["cluster_key"] = json!(&*key);
+                    made.json["cluster_key"] = json!(&*key);
                 }
                 match node.json {
-                    true => show::json(&made),
-                    false => show::line(made["invitation"].as_str().unwrap_or_default()),
+                    true => show::json(&made.json),
+                    false => show::line(&invitation),
                 }
             }
-            NodeCommand::List => {
-                let known = Membership::read(node).await?;
-                match node.json {
-                    true => show::json(&Value::Array(known.members)),
-                    false => known.show(),
-                }
+            NodeCommand::List if node.json => {
+                let members = node.ask(("GET", "/api/admin/members"), None).await?.items::<Member>("members")?;
+                show::json(&members.into_iter().map(|(_, json)| json).collect())
             }
+            NodeCommand::List => Membership::read(node).await?.show(),
             NodeCommand::Changed(since) => since.read(node, &[]).await?.show(node),
             NodeCommand::AcceptDatabase(wait) => super::recovery::accept_database(node, &wait).await,
             NodeCommand::Leave => leave(node).await,
@@ -136,19 +138,16 @@ impl NodeCommand {
 /// from the invitation, so that scripts can capture only the invitation.
 async fn begin_cluster(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, Failure> {
     let Some((id, file)) = node.own() else { return Ok(None) };
-    let known = node.ask(("GET", "/api/admin/members"), None).await?;
-    if known["cluster_key"].is_string() {
+    if Membership::read(node).await?.cluster_key.is_some() {
         return Ok(None);
     }
     let (secret, key) = crypto::production().generate_signing_key();
     let first = Statement::sign(&*key, &key.public(), (Word::In, id), None, now());
     let statement = URL_SAFE_NO_PAD.encode(first.to_bytes());
-    if let Err(refusal) =
-        node.ask(("POST", "/api/admin/members/found"), Some(&json!({ "statement": statement }))).await
-    {
+    if let Err(refusal) = node.ask(("POST", "/api/admin/members/found"), Some(&json!(Founding { statement }))).await {
         // The answer may have been lost after the node accepted the key. Then the key has to be shown here, since nobody else would ever know it.
-        let known = node.ask(("GET", "/api/admin/members"), None).await.unwrap_or_default();
-        if known["cluster_key"] != URL_SAFE_NO_PAD.encode(key.public()) {
+        let current = Membership::read(node).await.ok().and_then(|known| known.cluster_key);
+        if current != Some(URL_SAFE_NO_PAD.encode(key.public())) {
             return Err(refusal);
         }
     }
@@ -176,12 +175,13 @@ async fn leave(node: &RemoteNode) -> Result<(), Failure> {
     let begun = tokio::time::Instant::now();
     loop {
         let answer = node.ask(("POST", "/api/admin/members/leave"), None).await?;
-        let resting = node.names(&answer["resting_on_it"]).await;
-        match answer["state"].as_str() {
-            Some("left") if node.json => return show::json(&answer),
-            Some("left") => return show::line("left the cluster: stop this node, and delete its identity and data"),
-            Some("waits") if begun.elapsed() < PATIENCE => tokio::time::sleep(POLL).await,
-            Some("waits") => {
+        let LeaveResult { state, resting_on_it } = answer.decode()?;
+        let resting = node.names(&resting_on_it.unwrap_or_default()).await;
+        match state.as_str() {
+            "left" if node.json => return show::json(&answer.json),
+            "left" => return show::line("left the cluster: stop this node, and delete its identity and data"),
+            "waits" if begun.elapsed() < PATIENCE => tokio::time::sleep(POLL).await,
+            "waits" => {
                 let problem = "still depend on this node for their membership, and none of the members that could \
                      re-sign it is reachable";
                 return Err(Failure::Failed(format!("members{resting} {problem}: try again later")));
@@ -208,13 +208,13 @@ async fn expel(
     let known = Membership::read(node).await?;
     let leaving = nodes.iter().map(|name| known.find_leaving(name, compromised)).collect::<Result<Vec<_>, _>>()?;
     let kept = keep.iter().map(|name| known.find(name)).collect::<Result<Vec<_>, _>>()?;
-    let is_in = |member: &Value, of: &[&Value]| of.iter().any(|other| other["node_id"] == member["node_id"]);
+    let is_in = |member: &Member, of: &[&Member]| of.iter().any(|other| other.node_id == member.node_id);
     // The command signs a membership statement for each member that stays. A member that the cluster key never signed
     // for may have been invented by a compromised node.
     let doubtful = known
         .members
         .iter()
-        .filter(|member| member["by_cluster_key"] == false && !is_in(member, &leaving) && !is_in(member, &kept));
+        .filter(|member| !member.by_cluster_key && !is_in(member, &leaving) && !is_in(member, &kept));
     let doubtful: Vec<String> = doubtful.map(described).collect();
     if !doubtful.is_empty() {
         return Err(Failure::Usage(format!(
@@ -235,18 +235,18 @@ async fn expel(
         return advise(node, &leaving);
     }
     // The changed entries are read first, because the next steps change entries, too.
-    let ids: Vec<&str> = leaving.iter().filter_map(|member| member["node_id"].as_str()).collect();
+    let ids: Vec<&str> = leaving.iter().map(|member| member.node_id.as_str()).collect();
     let changed = since.read(node, &ids).await?;
     start_over(node, &out).await?;
     changed.show(node)
 }
 
 /// Prints the manual steps that remain after a node was expelled.
-fn advise(node: &RemoteNode, out: &[&Value]) -> Result<(), Failure> {
+fn advise(node: &RemoteNode, out: &[&Member]) -> Result<(), Failure> {
     if node.json {
         return Ok(());
     }
-    let places: Vec<&str> = out.iter().filter_map(|member| member["address"].as_str()).collect();
+    let places: Vec<&str> = out.iter().filter_map(|member| member.address.as_deref()).collect();
     let places = if places.is_empty() { "the node's address".to_owned() } else { places.join(", ") };
     show::line(&format!(
         "Remove {places} from your load balancer, and stop Symbolon there. An expelled node issues no \
@@ -260,11 +260,12 @@ async fn start_over(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
     let wait = WaitArgs::default();
     let done = "revoked all sessions, and replaced the wrapping keys";
     let ended = change(node, ("DELETE", "/api/admin/sessions"), None, &wait, done).await?;
-    let administrators = ended["administrators"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    for name in administrators {
+    let RevokedSessions { administrators } = ended.decode()?;
+    for name in &administrators {
         let password = URL_SAFE_NO_PAD.encode(&crypto::production().bytes::<18>()[..]);
         let user = format!("/api/admin/users/{}", segment(name));
-        node.ask(("PATCH", &user), Some(&json!({ "password": &password }))).await?;
+        let update = UserBody { password: Some(password.clone().into()), ..UserBody::default() };
+        node.ask(("PATCH", &user), Some(&json!(update))).await?;
         node.ask(("DELETE", &format!("{user}/factors")), None).await?;
         match node.json {
             true => show::json(&json!({ "administrator": name, "password": &password }))?,
@@ -284,11 +285,10 @@ async fn start_over(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
 }
 
 /// Describes a member by more than its name, which the member chose itself.
-fn described(member: &Value) -> String {
-    let text = |field: &str| member[field].as_str().unwrap_or("?").to_owned();
-    let by = member["brought_in_by"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    let by: Vec<&str> = by.collect();
-    format!("{} ({}, at {}, admitted by {})", text("name"), text("node_id"), text("address"), by.join(" and "))
+fn described(member: &Member) -> String {
+    let Member { name, node_id, address, brought_in_by, .. } = member;
+    let by: Vec<&str> = brought_in_by.iter().map(String::as_str).collect();
+    format!("{name} ({node_id}, at {}, admitted by {})", address.as_deref().unwrap_or("?"), by.join(" and "))
 }
 
 /// Sends statements of the cluster key to a node, in several requests. Only the last one waits for other nodes, which receive the earlier
@@ -297,37 +297,28 @@ async fn tell(node: &RemoteNode, said: Vec<String>, wait: &WaitArgs, done: &str)
     let path = "/api/admin/members/statements";
     let (first, last) = said.split_at(said.len().saturating_sub(1) / AT_ONCE * AT_ONCE);
     for some in first.chunks(AT_ONCE) {
-        node.ask(("POST", path), Some(&json!({ "statements": some }))).await?;
+        node.ask(("POST", path), Some(&json!(Statements { statements: some.to_vec() }))).await?;
     }
-    change(node, ("POST", path), Some(&json!({ "statements": last })), wait, done).await.map(drop)
+    change(node, ("POST", path), Some(&json!(Statements { statements: last.to_vec() })), wait, done).await.map(drop)
 }
 
 impl Membership {
     async fn read(node: &RemoteNode) -> Result<Membership, Failure> {
-        let mut known = node.ask(("GET", "/api/admin/members"), None).await?;
-        let [members, left, put_out] =
-            ["members", "left", "put_out"].map(|list| known[list].take().as_array().cloned().unwrap_or_default());
-        Ok(Membership {
-            members,
-            left,
-            put_out,
-            cluster_key: known["cluster_key"].as_str().unwrap_or_default().to_owned(),
-        })
+        let MemberList { members, left, put_out, cluster_key, .. } = node.get("/api/admin/members").await?;
+        Ok(Membership { members, left, put_out: put_out.unwrap_or_default(), cluster_key })
     }
 
     /// Prints the members, and the nodes that recently left or were expelled.
     fn show(&self) -> Result<(), Failure> {
-        let gone = self.left.iter().chain(&self.put_out).filter(|node| node["listed"] == true);
-        let row = |node: &Value| {
-            let standing = match node["standing"].as_str() {
+        let gone = self.left.iter().chain(&self.put_out).filter(|node| node.listed == Some(true));
+        let row = |node: &Member| {
+            let standing = match node.standing.as_deref() {
                 Some("put_out") => "expelled",
-                None if node["member"] == true => "member",
+                None if node.member => "member",
                 Some("stranger") | None => "not a member",
                 Some(standing) => standing,
             };
-            let mut row = node.clone();
-            row["standing"] = standing.into();
-            row
+            json!(Member { standing: Some(standing.to_owned()), ..node.clone() })
         };
         let rows: Vec<Value> = self.members.iter().chain(gone).map(row).collect();
         let by = column("admitted by", "brought_in_by");
@@ -340,7 +331,7 @@ impl Membership {
         let scalar = URL_SAFE_NO_PAD.decode(typed.trim()).ok().map(Zeroizing::new);
         let scalar = scalar.and_then(|bytes| <[u8; 32]>::try_from(bytes.as_slice()).ok().map(Zeroizing::new));
         let key = scalar.and_then(|scalar| crypto::production().ecdsa.signing_key(&scalar));
-        let fits = |key: &Arc<dyn SigningKey>| self.cluster_key == URL_SAFE_NO_PAD.encode(key.public());
+        let fits = |key: &Arc<dyn SigningKey>| self.cluster_key == Some(URL_SAFE_NO_PAD.encode(key.public()));
         let wrong = || {
             Failure::Failed(
                 "wrong cluster key: enter the key that `symbolon init` or the first `symbolon node \
@@ -351,13 +342,13 @@ impl Membership {
         key.filter(fits).ok_or_else(wrong)
     }
 
-    fn find(&self, name: &str) -> Result<&Value, Failure> {
+    fn find(&self, name: &str) -> Result<&Member, Failure> {
         find(&self.members, name)
     }
 
     /// The node to expel: a member, or a node that left by itself. A node that was expelled before can only be reported as compromised.
-    fn find_leaving(&self, name: &str, compromised: bool) -> Result<&Value, Failure> {
-        let is_called = |member: &Value| member["node_id"] == name || member["name"] == name;
+    fn find_leaving(&self, name: &str, compromised: bool) -> Result<&Member, Failure> {
+        let is_called = |member: &Member| member.node_id == name || member.name == name;
         if self.members.iter().any(is_called) {
             return find(&self.members, name);
         }
@@ -373,9 +364,10 @@ impl Membership {
 }
 
 /// A node in a list, by its id or its name. Names are the nodes' own choice, so an id comes first.
-fn find<'a>(list: &'a [Value], name: &str) -> Result<&'a Value, Failure> {
-    let of = |field: &str| list.iter().filter(|member| member[field] == name).collect::<Vec<_>>();
-    match (of("node_id").as_slice(), of("name").as_slice()) {
+fn find<'a>(list: &'a [Member], name: &str) -> Result<&'a Member, Failure> {
+    let by_id: Vec<&Member> = list.iter().filter(|member| member.node_id == name).collect();
+    let by_name: Vec<&Member> = list.iter().filter(|member| member.name == name).collect();
+    match (by_id.as_slice(), by_name.as_slice()) {
         ([one], _) | ([], [one]) => Ok(one),
         (_, []) => {
             Err(Failure::Failed(format!("no current or former member is named {name:?}: see `symbolon node list`")))
@@ -391,8 +383,8 @@ fn find<'a>(list: &'a [Value], name: &str) -> Result<&'a Value, Failure> {
 }
 
 /// A statement of the cluster key about this member.
-fn says(key: &dyn SigningKey, word: Word, member: &Value) -> Result<String, Failure> {
-    let node: Option<NodeId> = member["node_id"].as_str().and_then(|id| id.parse().ok());
+fn says(key: &dyn SigningKey, word: Word, member: &Member) -> Result<String, Failure> {
+    let node: Option<NodeId> = member.node_id.parse().ok();
     let node = node.ok_or_else(|| Failure::Failed("the node returned a member without a valid ID".into()))?;
     let said = Statement::sign(key, &key.public(), (word, node), None, now());
     Ok(URL_SAFE_NO_PAD.encode(said.to_bytes()))

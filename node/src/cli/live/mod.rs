@@ -26,12 +26,17 @@ mod users;
 use std::time::Duration;
 
 use clap::{ArgMatches, Subcommand};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
+use symbolon_api::page::{Listed, Pagination};
+use symbolon_api::receipt::Receipt;
 
 pub(super) use plain::commands as plain_commands;
 pub(super) use reach::Reach;
 
 use super::Failure;
+use super::reply::Reply;
 use reach::RemoteNode;
 use show::TableColumn;
 
@@ -192,31 +197,38 @@ async fn change(
     body: Option<&Value>,
     wait: &WaitArgs,
     done: &str,
-) -> Result<Value, Failure> {
-    let (answer, came) = made(node, endpoint, body, wait).await?;
+) -> Result<Reply, Failure> {
+    let Applied { reply, receipt, replicated } = made(node, endpoint, body, wait).await?;
     match node.json {
-        true => show::json(&answer)?,
+        true => show::json(&reply.json)?,
         false => {
-            show::line(&format!("{done}{}", holders(node, &answer).await))?;
-            answer["warning"].as_str().map_or(Ok(()), |warning| show::line(&format!("Warning: {warning}")))?;
+            show::line(&format!("{done}{}", holders(node, &receipt).await))?;
+            receipt.warning.map_or(Ok(()), |warning| show::line(&format!("Warning: {warning}")))?;
         }
     }
-    came.map(|()| answer)
+    replicated.map(|()| reply)
 }
 
-/// Requests a change without printing anything. Returns the response, along with a failure if fewer nodes hold the
-/// change than `--wait` asked for.
+/// A change that the node has applied.
+struct Applied {
+    reply: Reply,
+    receipt: Receipt,
+    /// A failure if the change reached fewer peers than `--wait` requires.
+    replicated: Result<(), Failure>,
+}
+
+/// Requests a change without printing anything.
 async fn made(
     node: &RemoteNode,
     (method, path): (&str, &str),
     body: Option<&Value>,
     wait: &WaitArgs,
-) -> Result<(Value, Result<(), Failure>), Failure> {
+) -> Result<Applied, Failure> {
     let path = format!("{path}{}", wait.query()?);
-    let answer = node.ask((method, &path), body).await?;
-    let (held, peers) = (answer["held_by"].as_array().map_or(0, Vec::len), answer["peers"].as_u64().unwrap_or(0));
-    let is_met = answer["concern_met"].as_bool().unwrap_or(true);
-    let came = match wait.wait.is_some() && !is_met {
+    let reply = node.ask((method, &path), body).await?;
+    let receipt: Receipt = reply.decode()?;
+    let (held, peers) = (receipt.held_by.len(), receipt.peers);
+    let replicated = match wait.wait.is_some() && !receipt.concern_met {
         true => Err(Failure::Lagging(format!(
             "the change was applied and will continue to replicate, but after {} s it had reached {held} \
              of {peers} peers, which does not satisfy --wait {}",
@@ -225,15 +237,15 @@ async fn made(
         ))),
         false => Ok(()),
     };
-    Ok((answer, came))
+    Ok(Applied { reply, receipt, replicated })
 }
 
 /// Which nodes hold a change, as the end of a sentence.
-async fn holders(node: &RemoteNode, answer: &Value) -> String {
-    let held = answer["held_by"].as_array().map_or(0, Vec::len);
-    match answer["peers"].as_u64().unwrap_or(0) {
+async fn holders(node: &RemoteNode, receipt: &Receipt) -> String {
+    let held = receipt.held_by.len();
+    match receipt.peers {
         0 => "; this node has no peers".to_owned(),
-        peers => format!("; replicated to {held} of {peers} peers{}", node.names(&answer["held_by"]).await),
+        peers => format!("; replicated to {held} of {peers} peers{}", node.names(&receipt.held_by).await),
     }
 }
 
@@ -247,14 +259,17 @@ async fn check_free(node: &RemoteNode, path: &str, what: &str) -> Result<(), Fai
     }
 }
 
-/// Fetches all entries of a collection. The field named by `id` identifies each entry.
-async fn all(node: &RemoteNode, path: &str, name: &str, id: &str) -> Result<Vec<Value>, Failure> {
-    let mut all = Vec::new();
+/// The number of entries to request per page, which is the most that a node returns.
+const PAGE_SIZE: usize = 1000;
+
+/// Fetches all entries of a collection, each with its original JSON.
+async fn all<T: DeserializeOwned + Listed>(node: &RemoteNode, name: &str) -> Result<Vec<(T, Value)>, Failure> {
+    let mut all: Vec<(T, Value)> = Vec::new();
     loop {
-        let after = all.last().and_then(|last: &Value| last[id].as_str()).unwrap_or_default();
-        let page = node.ask(("GET", &format!("{path}?limit=1000&after={}", reach::segment(after))), None).await?;
-        let page = page[name].as_array().cloned().unwrap_or_default();
-        let is_last = page.len() < 1000;
+        let after = all.last().map_or("", |(last, _)| last.id()).to_owned();
+        let query = query_string(&Pagination { after, limit: Some(PAGE_SIZE) });
+        let page = node.ask(("GET", &format!("/api/admin/{name}?{query}")), None).await?.items(name)?;
+        let is_last = page.len() < PAGE_SIZE;
         all.extend(page);
         if is_last {
             return Ok(all);
@@ -262,17 +277,27 @@ async fn all(node: &RemoteNode, path: &str, name: &str, id: &str) -> Result<Vec<
     }
 }
 
+/// Encodes one of the query types of `symbolon_api`.
+fn query_string(query: &impl Serialize) -> String {
+    serde_urlencoded::to_string(query).expect("query types have only scalar fields")
+}
+
 /// Shows a list, as a table or as JSON.
-async fn list(node: &RemoteNode, path: &str, name: &str, columns: &[TableColumn]) -> Result<(), Failure> {
-    let all = all(node, path, name, columns[0].field).await?;
+async fn list<T: DeserializeOwned + Listed>(
+    node: &RemoteNode,
+    name: &str,
+    columns: &[TableColumn],
+) -> Result<(), Failure> {
+    let all: Vec<Value> = all::<T>(node, name).await?.into_iter().map(|(_, json)| json).collect();
     match node.json {
         true => show::json(&Value::Array(all)),
         false => show::table(columns, &all),
     }
 }
 
-/// Shows one thing.
-async fn one(node: &RemoteNode, path: &str) -> Result<(), Failure> {
-    let answer = node.ask(("GET", path), None).await?;
-    if node.json { show::json(&answer) } else { show::fields(&answer) }
+/// Shows one thing with all its fields, after checking that it decodes as `T`.
+async fn one<T: DeserializeOwned>(node: &RemoteNode, path: &str) -> Result<(), Failure> {
+    let reply = node.ask(("GET", path), None).await?;
+    reply.decode::<T>()?;
+    if node.json { show::json(&reply.json) } else { show::fields(&reply.json) }
 }

@@ -1,6 +1,7 @@
 //! Commands of plain collections, such as `symbolon scope`. They follow from the table of collections; no collection is named here.
 
 use clap::{Arg, ArgMatches, Args as _, Command as Clap, FromArgMatches as _};
+use symbolon_api::plain::PlainEntry;
 use symbolon_core::state::{Kind, PlainKind};
 
 use super::fields::Fields;
@@ -89,9 +90,9 @@ impl CollectionCommand {
                 let names = sample.as_object().into_iter().flat_map(|fields| fields.keys().cloned());
                 let columns: Vec<_> =
                     std::iter::once("id".to_owned()).chain(names).map(|name| field(name.leak())).collect();
-                list(node, &all, kind.name, &columns).await
+                list::<PlainEntry>(node, kind.name, &columns).await
             }
-            What::Show(name) => one(node, &path(&name)).await,
+            What::Show(name) => one::<PlainEntry>(node, &path(&name)).await,
             What::Add(name, typed, wait) => {
                 check_free(node, &path(&name), &format!("{} {name}", plain.noun)).await?;
                 let body = fields.new_one(&typed)?.into();
@@ -99,7 +100,7 @@ impl CollectionCommand {
                 change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await.map(drop)
             }
             What::Set(name, typed, wait) => {
-                let body = fields.change(node, &path(&name), &typed).await?;
+                let body = fields.change(node, &path(&name), &typed).await?.into();
                 let done = format!("saved {} {name}", plain.noun);
                 change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await?;
                 if plain.noun == OF_CLIENTS {

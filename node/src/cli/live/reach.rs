@@ -8,7 +8,11 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
+use symbolon_api::error::ErrorBody;
+use symbolon_api::nodes::NodeList;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::link::{Place, Secrets};
 use symbolon_core::login::operator::{self, Request};
@@ -19,6 +23,7 @@ use zeroize::Zeroizing;
 
 use super::saved::Saved;
 use crate::cli::identity::unlocked;
+use crate::cli::reply::Reply;
 use crate::cli::{Failure, place, settings};
 use symbolon_server::cluster::peer_http::SECRET_HEADER;
 use symbolon_server::crypto::{identity, provider as crypto};
@@ -146,14 +151,19 @@ impl Reach {
 
 impl RemoteNode {
     /// Sends a request to the node. An error response becomes a failure with the node's own message.
-    pub(super) async fn ask(&self, endpoint: (&str, &str), body: Option<&Value>) -> Result<Value, Failure> {
+    pub(super) async fn ask(&self, endpoint: (&str, &str), body: Option<&Value>) -> Result<Reply, Failure> {
         let answer = self.answer(endpoint, body).await?;
-        match (answer.status, answer.body["message"].as_str()) {
-            (200..=299, _) => Ok(answer.body),
-            // 502 means that this node is healthy, but a server that it called failed.
-            (400..=499 | 502, Some(message)) => Err(Failure::Failed(message.to_owned())),
-            _ => answer.success(&self.origin).map(|answer| answer.body).map_err(Failure::Failed),
+        // 502 means that this node is healthy, but a server that it called failed.
+        if let (400..=499 | 502, Ok(error)) = (answer.status, ErrorBody::deserialize(&answer.body)) {
+            return Err(Failure::Failed(error.message));
         }
+        let answer = answer.success(&self.origin).map_err(Failure::Failed)?;
+        Ok(Reply::new(&self.origin, endpoint, answer.body))
+    }
+
+    /// Fetches and decodes a resource.
+    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
+        Ok(self.ask(("GET", path), None).await?.decode()?)
     }
 
     /// Returns the node's response, whatever its status. Retries while the node reports that it has only just started.
@@ -161,7 +171,8 @@ impl RemoteNode {
         let begun = Instant::now();
         loop {
             let answer = self.send(&self.origin, endpoint, body).await.map_err(Failure::Failed)?;
-            let is_starting = answer.body["message"] == JUST_BEGUN || answer.body["message"] == RELEASED_JUST_BEGUN;
+            let is_starting = ErrorBody::deserialize(&answer.body)
+                .is_ok_and(|error| [JUST_BEGUN, RELEASED_JUST_BEGUN].contains(&error.message.as_str()));
             if !is_starting || begun.elapsed() > START {
                 return Ok(answer);
             }
@@ -207,16 +218,16 @@ impl RemoteNode {
     }
 
     /// The names of nodes, by their ids: ` (n2, n3)`.
-    pub(super) async fn names(&self, ids: &Value) -> String {
-        let ids: Vec<&str> = ids.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    pub(super) async fn names(&self, ids: &[String]) -> String {
         if ids.is_empty() {
             return String::new();
         }
-        let known = self.ask(("GET", "/api/admin/nodes"), None).await.unwrap_or_default();
-        let known = known["nodes"].as_array().cloned().unwrap_or_default();
-        let name = |id: &&str| {
-            let node = known.iter().find(|node| node["node_id"] == **id);
-            node.and_then(|node| node["name"].as_str()).unwrap_or(id).to_owned()
+        let reply = self.ask(("GET", "/api/admin/nodes"), None).await.ok();
+        let known =
+            reply.and_then(|reply| reply.decode_or_warn::<NodeList>()).map_or_else(Vec::new, |list| list.nodes);
+        let name = |id: &String| {
+            let node = known.iter().find(|node| node.node_id == *id);
+            node.and_then(|node| node.name.as_ref()).unwrap_or(id).clone()
         };
         format!(" ({})", ids.iter().map(name).collect::<Vec<_>>().join(", "))
     }

@@ -1,6 +1,6 @@
 //! `symbolon node accept-database`: makes a node serve with a database that no peer can confirm.
 
-use serde_json::Value;
+use symbolon_api::recovery::DatabaseReview;
 
 use super::reach::RemoteNode;
 use super::{WaitArgs, change, show};
@@ -9,14 +9,12 @@ use crate::cli::Failure;
 /// Accepts the database, and prints what the operator must review.
 pub(super) async fn accept_database(node: &RemoteNode, wait: &WaitArgs) -> Result<(), Failure> {
     let done = "accepted the database, and revoked all sessions, grants, links, invitations and keys";
-    let review = change(node, ("POST", "/api/admin/database/accept"), None, wait, done).await?;
+    let review: DatabaseReview =
+        change(node, ("POST", "/api/admin/database/accept"), None, wait, done).await?.decode()?;
     if node.json {
         return Ok(());
     }
-    let list = |field: &str| -> Option<String> {
-        let names: Vec<&str> = review[field].as_array()?.iter().filter_map(Value::as_str).collect();
-        (!names.is_empty()).then(|| names.join(", "))
-    };
+    let list = |names: &[String]| (!names.is_empty()).then(|| names.join(", "));
     let no_administrator =
         "none; check `symbolon user list`, and add one with `symbolon user add NAME --group GROUP`";
     show::line(&format!(
@@ -25,7 +23,7 @@ pub(super) async fn accept_database(node: &RemoteNode, wait: &WaitArgs) -> Resul
          administrators and upstream providers.\n\
          Administrators: {}\n\
          Providers: {}",
-        list("administrators").as_deref().unwrap_or(no_administrator),
-        list("providers").as_deref().unwrap_or("none"),
+        list(&review.administrators).as_deref().unwrap_or(no_administrator),
+        list(&review.providers).as_deref().unwrap_or("none"),
     ))
 }

@@ -5,11 +5,14 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
+use symbolon_api::auth::{Credentials, CurrentSession};
+use symbolon_api::error::ErrorBody;
 use zeroize::Zeroizing;
 
 use super::reach::{Reach, RemoteNode};
 use super::show;
+use crate::cli::reply::Reply;
 use crate::cli::{Failure, ask_password, variable};
 use symbolon_server::net::client::Client;
 
@@ -43,16 +46,17 @@ impl LoginArgs {
         let password = ask_password(&format!("Password for {} at {origin}", self.user))?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|problem| Failure::Failed(problem.to_string()))?;
-        let mut body = json!({ "username": self.user, "password": &*password });
-        let log_in =
-            |body: &Value| runtime.block_on(client.ask(&origin, ("POST", "/api/auth/login"), None, Some(body)));
+        let mut body = Credentials { username: self.user.clone(), password, code: None };
+        let endpoint = ("POST", "/api/auth/login");
+        let log_in = |body: &Credentials| runtime.block_on(client.ask(&origin, endpoint, None, Some(&json!(body))));
         let mut answer = log_in(&body).map_err(Failure::Failed)?;
-        if answer.body["error"] == "second_factor_required" {
-            body["code"] = json!(&*ask_password("Authenticator app code or recovery code")?);
+        if ErrorBody::deserialize(&answer.body).is_ok_and(|body| body.error == "second_factor_required") {
+            body.code = Some(ask_password("Authenticator app code or recovery code")?);
             answer = log_in(&body).map_err(Failure::Failed)?;
         }
         let answer = answer.success(&origin).map_err(Failure::Failed)?;
-        if answer.body["admin"] != true && answer.body["helper"] != true {
+        let session: CurrentSession = Reply::new(&origin, endpoint, answer.body).decode()?;
+        if !session.admin && session.helper != Some(true) {
             return Err(Failure::Failed(format!(
                 "{} is neither an administrator nor a help desk member: sign in as another user with --user",
                 self.user

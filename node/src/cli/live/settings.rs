@@ -1,6 +1,7 @@
 //! The settings of apps, filled in and printed: for people with comments that say where they belong, for programs as JSON.
 
 use serde_json::{Map, Value, json};
+use symbolon_api::users::UserResponse;
 
 use super::reach::{Reach, RemoteNode};
 use super::recipes::{authority, place};
@@ -100,9 +101,9 @@ pub(super) async fn notes(
         notes.push(format!("The app must trust this server's CA certificate: {path}"));
     }
     for claim in &recipe.needs {
-        let users = all(node, "/api/admin/users", "users", "username").await?;
-        let without: Vec<&str> =
-            users.iter().filter(|user| user[claim].is_null()).filter_map(|user| user["username"].as_str()).collect();
+        let users = all::<UserResponse>(node, "users").await?;
+        let without = users.iter().filter(|(_, json)| json[claim].is_null());
+        let without: Vec<&str> = without.map(|(user, _)| user.username.as_str()).collect();
         if !without.is_empty() {
             let more = if without.len() > NAMED { " and others" } else { "" };
             let names = without[..without.len().min(NAMED)].join(", ");
@@ -121,5 +122,5 @@ pub(super) async fn notes(
 /// Values that every recipe has: the addresses of the app and of this server.
 pub(super) async fn common_values(node: &RemoteNode, reach: &Reach, addresses: &[String]) -> Result<Values, Failure> {
     let metadata = node.ask(("GET", "/.well-known/openid-configuration"), None).await?;
-    Ok(values::common(&metadata, place(reach), addresses))
+    Ok(values::common(&metadata.json, place(reach), addresses))
 }

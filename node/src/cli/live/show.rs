@@ -36,10 +36,15 @@ pub(super) fn words(value: &Value) -> String {
         Value::Null => "-".into(),
         Value::Bool(true) => "yes".into(),
         Value::Bool(false) => "no".into(),
-        Value::String(text) => text.chars().map(|char| if char.is_control() { '\u{fffd}' } else { char }).collect(),
+        Value::String(text) => printable(text),
         Value::Array(items) => items.iter().map(words).collect::<Vec<_>>().join(", "),
         other => other.to_string(),
     }
+}
+
+/// Replaces control characters, so that text from a node cannot control the terminal.
+pub(super) fn printable(text: &str) -> String {
+    text.chars().map(|char| if char.is_control() { '\u{fffd}' } else { char }).collect()
 }
 
 /// Prints one row for each value.

@@ -3,12 +3,17 @@
 
 use std::time::Duration;
 
+use serde::Serialize;
 use serde_json::{Value, json};
+use symbolon_api::readiness::{Condition, Readiness};
+use symbolon_api::statistics::Statistics;
+use symbolon_api::status::ClusterStatus;
 
 use super::issuer_warning::{self, IssuerWarning};
 use super::reach::{Reach, RemoteNode};
 use super::show::{self, column, field};
 use crate::cli::Failure;
+use crate::cli::reply::Reply;
 use symbolon_server::net::client::{Client, Trust};
 
 /// Between two looks.
@@ -42,16 +47,16 @@ impl StatusArgs {
         if reach.json {
             show::json(&body)?;
         }
-        let reason = |one: &Value| format!("{} ({})", text(&one["name"]), text(&one["detail"]));
-        match (&body["ready"], body["reasons"].as_array()) {
-            (Value::Bool(true), _) if reach.json => Ok(()),
-            (Value::Bool(true), _) => show::line("ready"),
-            (_, Some(reasons)) => {
-                let reasons = reasons.iter().map(reason).collect::<Vec<_>>().join("; ");
-                Err(Failure::Failed(format!("not ready: {reasons}")))
-            }
-            (_, None) => Err(Failure::Failed(format!("{origin}: the server at this address is not a Symbolon node"))),
+        let readiness: Readiness = Reply::new(&origin, ("GET", "/readyz"), body).decode().map_err(|error| {
+            let error = String::from(error);
+            Failure::Failed(format!("{origin}: the server at this address is not a Symbolon node ({error})"))
+        })?;
+        if readiness.ready {
+            return if reach.json { Ok(()) } else { show::line("ready") };
         }
+        let reasons: Vec<String> =
+            readiness.reasons.iter().map(|one| format!("{} ({})", one.name, one.detail)).collect();
+        Err(Failure::Failed(format!("not ready: {}", reasons.join("; "))))
     }
 
     pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
@@ -62,12 +67,10 @@ impl StatusArgs {
                 crate::cli::print("\x1b[2J\x1b[H")?;
             }
             match node.json {
-                true => show::json(&Value::Array(rows))?,
+                true => show::json(&json!(rows))?,
                 false => {
                     show::table(&COLUMNS, &rows.iter().map(table_row).collect::<Vec<_>>())?;
-                    for (name, why) in
-                        rows.iter().filter_map(|row| Some((text(&row["name"]), row["store"].as_str()?)))
-                    {
+                    for (name, why) in rows.iter().filter_map(|row| Some((&row.name, row.report.store.as_ref()?))) {
                         show::line(&format!("{name}: {why}"))?;
                     }
                 }
@@ -95,14 +98,39 @@ const COLUMNS: [show::TableColumn; 7] = [
     field("address"),
 ];
 
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
+/// One node in the output. Scripts parse these fields.
+#[derive(Serialize)]
+struct Row {
+    name: String,
+    address: String,
+    #[serde(flatten)]
+    report: Report,
+    lag: Option<String>,
+    clock: Option<String>,
+    heard: Option<String>,
+    warnings: Vec<&'static str>,
+}
+
+/// The part of a row that comes from the node's own readiness response.
+#[derive(Serialize)]
+struct Report {
+    state: String,
+    version: Option<String>,
+    /// What is wrong with the store, such as a full disk or an unconfirmed database.
+    store: Option<String>,
+}
+
+impl Report {
+    /// The report for a node that provided no readiness response.
+    fn of_state(state: &str) -> Report {
+        Report { state: state.to_owned(), version: None, store: None }
+    }
 }
 
 /// A node's row as the table shows it. Scripts parse the JSON value of `state`, so only the table rewords it.
-fn table_row(row: &Value) -> Value {
-    let mut shown = row.clone();
-    shown["state"] = match text(&row["state"]) {
+fn table_row(row: &Row) -> Value {
+    let mut shown = json!(row);
+    shown["state"] = match row.report.state.as_str() {
         "put out" => "expelled".into(),
         "no answer" => "unreachable".into(),
         state => without_repeated_alarms(state).into(),
@@ -118,79 +146,76 @@ fn without_repeated_alarms(state: &str) -> String {
     if alarms.is_empty() { readiness.to_owned() } else { format!("{readiness}{ALARM}{}", alarms.join(", ")) }
 }
 
-async fn look(node: &RemoteNode) -> Result<(Vec<Value>, Option<IssuerWarning>), Failure> {
-    let status = node.ask(("GET", "/api/admin/status"), None).await?;
-    let now = status["now"].as_f64().unwrap_or_default();
+async fn look(node: &RemoteNode) -> Result<(Vec<Row>, Option<IssuerWarning>), Failure> {
+    let status: ClusterStatus = node.get("/api/admin/status").await?;
     let warning = IssuerWarning::from_status(&status).filter(|warning| warning.has_peers);
     let mut rows = Vec::new();
-    for one in status["nodes"].as_array().into_iter().flatten() {
-        let own = one["self"] == true;
-        let (state, version, store) = match (own, one["standing"].as_str()) {
-            (true, _) => said(&one["ready"]),
+    for one in status.nodes {
+        let report = match (&one.ready, one.standing.as_deref()) {
+            (Some(ready), _) => said(ready),
             // An expelled node is not asked, since another node may have its address by now.
-            (false, Some("put_out")) => ("put out".to_owned(), Value::Null, Value::Null),
-            (false, Some("left")) => ("left".to_owned(), Value::Null, Value::Null),
-            (false, _) => ask_itself(one["address"].as_str().unwrap_or_default()).await,
+            (None, Some("put_out")) => Report::of_state("put out"),
+            (None, Some("left")) => Report::of_state("left"),
+            (None, _) => ask_itself(&one.address).await,
         };
-        let mut peer = one["peer"].clone();
-        if peer["lag_ops"].as_u64().is_some_and(|lag| lag > 0) && holds_the_same(node, one).await {
-            peer["lag_ops"] = json!(0); // The peer has caught up since its last message.
+        let peer = one.peer.as_ref();
+        let mut lag = peer.map(|peer| peer.lag_ops).filter(|_| !one.is_self);
+        if lag.is_some_and(|lag| lag > 0) && holds_the_same(node, &one.address).await {
+            lag = Some(0); // The peer has caught up since its last message.
         }
-        let known = |value: &Value, text: String| if value.is_null() { Value::Null } else { json!(text) };
-        let owns_issuer = warning.is_some() && one["owns_issuer"] == true;
-        rows.push(json!({
-            "name": one["name"],
-            "state": state,
-            "lag": if own { Value::Null } else { known(&peer["lag_ops"], format!("{} changes", peer["lag_ops"])) },
-            "clock": known(&peer["clock_offset_ms"], format!("{} ms", peer["clock_offset_ms"])),
-            "heard": peer["last_exchange"].as_f64().map(|at| format!("{:.0} s ago", (now - at).max(0.0))),
-            "version": version,
-            "store": store,
-            "address": one["address"],
-            "warnings": Vec::from_iter(owns_issuer.then_some(issuer_warning::NAME)),
-        }));
+        let age_s = peer.and_then(|peer| peer.last_exchange).map(|at| (status.now - at).max(0.0));
+        let owns_issuer = warning.is_some() && one.owns_issuer == Some(true);
+        rows.push(Row {
+            name: one.name,
+            address: one.address,
+            report,
+            lag: lag.map(|lag| format!("{lag} changes")),
+            clock: peer.and_then(|peer| peer.clock_offset_ms).map(|offset| format!("{offset} ms")),
+            heard: age_s.map(|age| format!("{age:.0} s ago")),
+            warnings: Vec::from_iter(owns_issuer.then_some(issuer_warning::NAME)),
+        });
     }
-    rows.sort_by_key(|row| row["name"].as_str().map(str::to_owned));
+    rows.sort_by(|one, other| one.name.cmp(&other.name));
     Ok((rows, warning))
 }
 
 /// Whether another node reports the same state digest as the queried node.
-async fn holds_the_same(node: &RemoteNode, other: &Value) -> bool {
-    let (address, path) = (other["address"].as_str().unwrap_or_default(), "/api/gossip/stats");
+async fn holds_the_same(node: &RemoteNode, address: &str) -> bool {
+    let path = "/api/gossip/stats";
     let Ok(client) = Client::trusting(Trust::Anybody, None) else { return false };
     let theirs = tokio::time::timeout(PAUSE, client.send(address, ("GET", path), &[], None)).await;
     let ours = node.ask(("GET", path), None).await;
     let (Ok(Ok(theirs)), Ok(ours)) = (theirs, ours) else { return false };
-    !ours["digest"].is_null() && theirs.body["digest"] == ours["digest"]
+    let digest = |reply: Reply| reply.decode_or_warn().map(|statistics: Statistics| statistics.digest);
+    theirs.status == 200
+        && digest(ours).is_some_and(|ours| digest(Reply::new(address, ("GET", path), theirs.body)) == Some(ours))
 }
 
 /// Fetches the status that another node reports about itself, if it answers.
-async fn ask_itself(address: &str) -> (String, Value, Value) {
+async fn ask_itself(address: &str) -> Report {
     // The state is public, and the request contains no secret, so any certificate will do.
-    let silent = || ("no answer".to_owned(), Value::Null, Value::Null);
+    let silent = || Report::of_state("no answer");
     let Ok(client) = Client::trusting(Trust::Anybody, None) else { return silent() };
     let look = client.send(address, ("GET", "/readyz"), &[], None);
     match tokio::time::timeout(PAUSE, look).await {
-        Ok(Ok(answer)) => said(&answer.body),
+        Ok(Ok(answer)) => match Reply::new(address, ("GET", "/readyz"), answer.body).decode_or_warn() {
+            Some(ready) => said(&ready),
+            None => Report::of_state(&format!("{NOT_READY}invalid response")),
+        },
         Ok(Err(_)) | Err(_) => silent(),
     }
 }
 
-/// Parses a node's readiness response: its state, its version, and what is wrong with its store, such as a full disk or
-/// an unconfirmed database.
-fn said(ready: &Value) -> (String, Value, Value) {
-    let names = |list: &str| {
-        let names = ready[list].as_array().into_iter().flatten().filter_map(|one| one["name"].as_str());
-        names.collect::<Vec<_>>().join(", ")
-    };
-    let mut state = if ready["ready"] == true { "ready".into() } else { format!("{NOT_READY}{}", names("reasons")) };
-    let alarms = names("alarms");
-    if !alarms.is_empty() {
-        state += &format!("{ALARM}{alarms}");
+/// Summarizes a node's readiness response.
+fn said(ready: &Readiness) -> Report {
+    let names = |list: &[Condition]| list.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ");
+    let mut state = if ready.ready { "ready".into() } else { format!("{NOT_READY}{}", names(&ready.reasons)) };
+    if !ready.alarms.is_empty() {
+        state += &format!("{ALARM}{}", names(&ready.alarms));
     }
-    let reason = |name: &str| ready["reasons"].as_array()?.iter().find(|one| one["name"] == name);
-    let store = reason("store").or_else(|| reason("unconfirmed"));
-    (state, ready["version"].clone(), store.map_or(Value::Null, |one| one["detail"].clone()))
+    let reason = |name: &str| ready.reasons.iter().find(|one| one.name == name);
+    let store = reason("store").or_else(|| reason("unconfirmed")).map(|one| one.detail.clone());
+    Report { state, version: Some(ready.version.clone()), store }
 }
 
 #[cfg(test)]
@@ -200,10 +225,10 @@ mod tests {
     #[test]
     fn the_table_names_each_problem_once_and_json_keeps_both() {
         let shown = |reasons: &[&str], alarms: &[&str]| {
-            let named = |names: &[&str]| names.iter().map(|name| json!({ "name": name })).collect::<Vec<_>>();
-            let ready = json!({ "ready": reasons.is_empty(), "reasons": named(reasons), "alarms": named(alarms) });
-            let (state, ..) = said(&ready);
-            (text(&table_row(&json!({ "state": state }))["state"]).to_owned(), state)
+            let condition = |name: &&str| Condition { name: (*name).to_owned(), detail: String::new() };
+            let [reasons, alarms] = [reasons, alarms].map(|names| names.iter().map(condition).collect::<Vec<_>>());
+            let state = said(&Readiness { ready: reasons.is_empty(), reasons, alarms, version: String::new() }).state;
+            (without_repeated_alarms(&state), state)
         };
         let (table, state) = shown(&["unconfirmed"], &["unconfirmed"]);
         assert_eq!(table, "not ready: unconfirmed");

@@ -4,13 +4,15 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use clap::Subcommand;
 use serde_json::{Map, Value, json};
+use symbolon_api::sessions::{AuthorizedApp, BrowserSession, SessionList};
+use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserResponse};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{Profile, schema_of};
 
 use super::fields::Fields;
 use super::reach::{RemoteNode, segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, change, fields, holders, list, made, one};
+use super::{WaitArgs, change, fields, holders, list, made, one, query_string};
 use crate::cli::{Failure, ask_new_password, hash};
 
 #[derive(Subcommand)]
@@ -173,12 +175,8 @@ pub(in crate::cli) fn known_fields() -> Fields {
 }
 
 /// Adds the user to groups, and removes them from others, so that they are in exactly these groups.
-async fn set_groups(node: &RemoteNode, path: &str, groups: &Value, wait: &WaitArgs) -> Result<(), Failure> {
-    let known = node.ask(("GET", path), None).await?;
-    let names = |list: &Value| -> Vec<String> {
-        list.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
-    };
-    let (known, groups) = (names(&known["groups"]), names(groups));
+async fn set_groups(node: &RemoteNode, path: &str, groups: &[String], wait: &WaitArgs) -> Result<(), Failure> {
+    let known = node.get::<UserResponse>(path).await?.groups;
     let new = groups.iter().filter(|group| !known.contains(group)).map(|group| ("PUT", group, "added the user to"));
     let old =
         known.iter().filter(|group| !groups.contains(group)).map(|group| ("DELETE", group, "removed the user from"));
@@ -189,18 +187,38 @@ async fn set_groups(node: &RemoteNode, path: &str, groups: &Value, wait: &WaitAr
     Ok(())
 }
 
+/// Removes the `groups` field from the typed fields, and returns its names. `groups=` means no groups.
+fn take_groups(fields: &mut Map<String, Value>) -> Result<Option<Vec<String>>, Failure> {
+    let Some(groups) = fields.remove("groups") else { return Ok(None) };
+    let groups: Option<Vec<String>> =
+        serde_json::from_value(groups).map_err(|error| Failure::Usage(format!("groups: {error}")))?;
+    Ok(Some(groups.unwrap_or_default()))
+}
+
 /// The request body that creates a user, without a password.
-fn new_user(name: &str, fields: &[String], groups: Vec<String>) -> Result<Value, Failure> {
-    let mut body = Value::Object(known_fields().new_one(fields)?);
-    body["username"] = json!(name);
-    let typed = body["groups"].as_array().cloned().unwrap_or_default();
-    body["groups"] = groups.into_iter().map(Value::from).chain(typed).collect();
-    Ok(body)
+fn new_user(name: &str, fields: &[String], groups: Vec<String>) -> Result<UserBody, Failure> {
+    let mut profile = known_fields().new_one(fields)?;
+    profile.remove("username");
+    let groups = groups.into_iter().chain(take_groups(&mut profile)?.unwrap_or_default()).collect();
+    Ok(UserBody { username: Some(name.to_owned()), groups, profile, ..UserBody::default() })
+}
+
+/// Reads a password from standard input. It replaces any `password=` argument.
+fn prompt_password(body: &mut UserBody, name: &str) -> Result<(), Failure> {
+    body.profile.remove("password");
+    body.password = Some(ask_new_password(&format!("Password for {name}"))?);
+    Ok(())
 }
 
 /// Adds a user, unless they already exist, and prints a link for them.
-async fn invite(node: &RemoteNode, name: &str, body: &Value, wait: &WaitArgs, no_mail: bool) -> Result<(), Failure> {
-    if body.get("password").or(body.get("password_hash")).is_some() {
+async fn invite(
+    node: &RemoteNode,
+    name: &str,
+    body: &UserBody,
+    wait: &WaitArgs,
+    no_mail: bool,
+) -> Result<(), Failure> {
+    if body.profile.contains_key("password") || body.profile.contains_key("password_hash") {
         let right = "an invited user chooses their own password: omit the password, or use `symbolon user add`";
         return Err(Failure::Usage(right.to_owned()));
     }
@@ -213,37 +231,39 @@ async fn invite(node: &RemoteNode, name: &str, body: &Value, wait: &WaitArgs, no
         known.success(&node.origin).map_err(Failure::Failed)?;
         return print_link(node, &endpoint, "The user already exists and was not changed. ", no_mail).await;
     }
-    let (answer, came) = made(node, ("POST", "/api/admin/users"), Some(body), wait).await?;
-    let user = answer["username"].as_str().unwrap_or(name);
-    eprintln!("added user {user}{}", holders(node, &answer).await);
+    let applied = made(node, ("POST", "/api/admin/users"), Some(&json!(body)), wait).await?;
+    let CreatedUser { username, .. } = applied.reply.decode()?;
+    eprintln!("added user {username}{}", holders(node, &applied.receipt).await);
     print_link(node, &endpoint, "", no_mail).await?;
-    came
+    applied.replicated
 }
 
 /// Prints a link, alone on standard output, so that it can be piped into a message.
 async fn print_link(node: &RemoteNode, endpoint: &str, note: &str, no_mail: bool) -> Result<(), Failure> {
-    let endpoint = format!("{endpoint}{}", if no_mail { "?mail=false" } else { "" });
-    let made = node.ask(("POST", &endpoint), None).await?;
+    let endpoint = match no_mail {
+        true => format!("{endpoint}?{}", query_string(&LinkQuery { mail: Some(false) })),
+        false => endpoint.to_owned(),
+    };
+    let reply = node.ask(("POST", &endpoint), None).await?;
+    let PasswordLink { username: user, link, expires, mailed_to } = reply.decode()?;
     if node.json {
-        return show::json(&made);
+        return show::json(&reply.json);
     }
-    let (user, expires) =
-        (made["username"].as_str().unwrap_or_default(), made["expires"].as_u64().unwrap_or_default());
     let until = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(expires));
-    let Some(link) = made["link"].as_str() else {
-        let address = made["mailed_to"].as_str().unwrap_or_default();
+    let Some(link) = link else {
+        let address = mailed_to.unwrap_or_default();
         return show::line(&format!(
             "{note}The link is being emailed to {address}, and is not shown to the help desk. It is \
              single-use and expires on {until}."
         ));
     };
-    match made["mailed_to"].as_str() {
+    match mailed_to {
         Some(address) => {
             eprintln!("{note}This link is being emailed to {address}. It is single-use and expires on {until}:")
         }
         None => eprintln!("{note}Share this link only with {user}. It is single-use and expires on {until}:"),
     }
-    show::line(link)
+    show::line(&link)
 }
 
 impl UserCommand {
@@ -256,15 +276,15 @@ impl UserCommand {
         let path = |name: &str| format!("/api/admin/users/{}", segment(name));
         let columns = [column("user", "username"), field("name"), field("email"), field("disabled"), field("groups")];
         match self {
-            UserCommand::List => list(node, "/api/admin/users", "users", &columns).await,
-            UserCommand::Show { name } => one(node, &path(&name)).await,
+            UserCommand::List => list::<UserResponse>(node, "users", &columns).await,
+            UserCommand::Show { name } => one::<UserResponse>(node, &path(&name)).await,
             UserCommand::Add { name, fields, profile, group, no_password, wait } => {
                 let mut body = new_user(&name, &profile.merge(fields)?, group)?;
                 if !no_password {
-                    body["password"] = json!(&*ask_new_password(&format!("Password for {name}"))?);
+                    prompt_password(&mut body, &name)?;
                 }
                 let done = format!("added user {}", new_login_name(&name).unwrap_or(name));
-                change(node, ("POST", "/api/admin/users"), Some(&body), &wait, &done).await.map(drop)
+                change(node, ("POST", "/api/admin/users"), Some(&json!(body)), &wait, &done).await.map(drop)
             }
             UserCommand::Invite { name, fields, profile, group, no_mail, wait } => {
                 let body = new_user(&name, &profile.merge(fields)?, group)?;
@@ -274,19 +294,20 @@ impl UserCommand {
                 print_link(node, &format!("{}/reset", path(&name)), "", no_mail).await
             }
             UserCommand::Set { name, fields, profile, password, wait } => {
-                let mut body = known_fields().change(node, &path(&name), &profile.merge(fields)?).await?;
-                let groups = body.as_object_mut().and_then(|body| body.remove("groups"));
+                let mut profile = known_fields().change(node, &path(&name), &profile.merge(fields)?).await?;
+                let groups = take_groups(&mut profile)?;
+                let mut body = UserBody { profile, ..UserBody::default() };
                 if password {
-                    body["password"] = json!(&*ask_new_password(&format!("Password for {name}"))?);
+                    prompt_password(&mut body, &name)?;
                 }
                 if let Some(groups) = groups {
                     set_groups(node, &path(&name), &groups, &wait).await?;
-                    if body.as_object().is_some_and(Map::is_empty) {
+                    if body.profile.is_empty() && !password {
                         return Ok(());
                     }
                 }
                 let done = format!("updated user {name}");
-                change(node, ("PATCH", &path(&name)), Some(&body), &wait, &done).await.map(drop)
+                change(node, ("PATCH", &path(&name)), Some(&json!(body)), &wait, &done).await.map(drop)
             }
             UserCommand::Disable { name, wait } => {
                 let endpoint = ("PUT", &*format!("{}/disabled", path(&name)));
@@ -341,7 +362,8 @@ impl SessionCommand {
         match self {
             SessionCommand::List { user } => {
                 let open = node.ask(("GET", &format!("{}/sessions", path(&user))), None).await?;
-                if node.json { show::json(&open) } else { show_open(&open) }
+                let list: SessionList = open.decode()?;
+                if node.json { show::json(&open.json) } else { show_open(&list) }
             }
             SessionCommand::End { id, app_of: None, wait } => {
                 let endpoint = ("DELETE", &*format!("/api/admin/sessions/{}", segment(&id)));
@@ -357,23 +379,21 @@ impl SessionCommand {
 }
 
 /// Prints the sessions of a user, and the apps that have access, a line each.
-fn show_open(open: &Value) -> Result<(), Failure> {
-    let list = |name: &str| open[name].as_array().cloned().unwrap_or_default();
-    let browser = |session: Value| {
-        let what = match (session["browser"].as_str(), session["system"].as_str()) {
+fn show_open(open: &SessionList) -> Result<(), Failure> {
+    let browser = |session: &BrowserSession| {
+        let what = match (session.browser.as_deref(), session.system.as_deref()) {
             (Some(browser), Some(system)) => format!("{browser} on {system}"),
             (Some(one), None) | (None, Some(one)) => one.to_owned(),
             (None, None) => "unknown browser or client".to_owned(),
         };
-        json!({ "id": session["id"], "what": what, "from": session["address"], "since": date(&session["since"]) })
+        json!({ "id": session.id, "what": what, "from": session.address, "since": date(&session.since.into()) })
     };
-    let app = |app: Value| {
-        let kind = if app["device"] == true { "device" } else { "app" };
-        let what = format!("{kind} {}", show::words(&app["client_name"]));
-        json!({ "id": app["client_id"], "what": what, "from": null, "since": date(&app["since"]) })
+    let app = |app: &AuthorizedApp| {
+        let kind = if app.device { "device" } else { "app" };
+        let what = format!("{kind} {}", show::printable(&app.client_name));
+        json!({ "id": app.client_id, "what": what, "from": null, "since": date(&app.since.into()) })
     };
-    let lines: Vec<Value> =
-        list("sessions").into_iter().map(browser).chain(list("apps").into_iter().map(app)).collect();
+    let lines: Vec<Value> = open.sessions.iter().map(browser).chain(open.apps.iter().map(app)).collect();
     show::table(&[field("id"), column("client", "what"), field("from"), field("since")], &lines)
 }
 

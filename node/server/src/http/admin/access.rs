@@ -7,15 +7,16 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use serde_json::{Value, json};
+use symbolon_api::access::AccessVerdict;
 use symbolon_core::admin::{SetDenial, Verdict, Why};
 use symbolon_core::ask::Actor;
 use symbolon_core::login::HasEnded;
-use symbolon_core::state::{AppRule, Barred, Group, View};
+use symbolon_core::state::{AppRule, Barred, Group, SecondFactor, View};
 
 use super::users::meant;
 use super::{Admin, done};
 use crate::http::middleware::read::{Named, Params, Wait};
+use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, get, put};
 use crate::http::{ApiError, App};
 
@@ -28,9 +29,18 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/clients/{id}/denied/{user}", put(deny).delete(pardon))
 }
 
-/// The access rule of an app, as JSON fields beside those of its profile. Of rules that were set at the same time, each has to let a person in.
-/// Then `for` has the groups that are enough by themselves, and `for_each_of` has all lists, unless `for` says the same.
-pub(in crate::http) fn rule_of(view: &View, client: &str) -> Value {
+/// The combined effect of an app's concurrent access rules.
+pub(in crate::http) struct EffectiveRule {
+    /// The groups that grant access, or `None` if all users have access.
+    pub(in crate::http) groups: Option<BTreeSet<String>>,
+    pub(in crate::http) second_factor: Option<SecondFactor>,
+    pub(in crate::http) for_each_of: Vec<BTreeSet<String>>,
+    pub(in crate::http) undefined_groups: Vec<String>,
+}
+
+/// The access rule of an app. Of rules that were set at the same time, each has to let a person in.
+/// Then `groups` has the groups that are enough by themselves, and `for_each_of` has all lists, unless `groups` says the same.
+pub(in crate::http) fn rule_of(view: &View, client: &str) -> EffectiveRule {
     let rules = view.app_rules(client);
     let known: Vec<&AppRule> = rules.iter().copied().flatten().collect();
     let mut lists: BTreeSet<BTreeSet<String>> = known.iter().filter_map(|rule| rule.groups.clone()).collect();
@@ -41,16 +51,10 @@ pub(in crate::http) fn rule_of(view: &View, client: &str) -> Value {
     // An unknown group may be misspelt, so the answer names it. This is not an error: the group may be created later,
     // or on a node whose changes have not arrived yet.
     let is_unknown = |group: &&String| view.get::<Group>(group).is_none();
-    let unknown: Vec<String> = groups.iter().flatten().filter(is_unknown).cloned().collect();
+    let undefined_groups = groups.iter().flatten().filter(is_unknown).cloned().collect();
     let second_factor = known.iter().find_map(|rule| rule.second_factor);
-    let mut fields = json!(AppRule { groups, second_factor, ..AppRule::default() });
-    if is_contested {
-        fields["for_each_of"] = json!(lists);
-    }
-    if !unknown.is_empty() {
-        fields["undefined_groups"] = json!(unknown);
-    }
-    fields
+    let for_each_of = if is_contested { lists.into_iter().collect() } else { Vec::new() };
+    EffectiveRule { groups, second_factor, for_each_of, undefined_groups }
 }
 
 async fn deny(
@@ -92,7 +96,7 @@ async fn why(
     if verdict.barred != Some(Barred::Disabled) && app.has_ended(admin.0, &verdict.user).await {
         verdict.barred = Some(Barred::Ended);
     }
-    Ok(axum::Json(render(&verdict)).into_response())
+    Ok(to_json(render(&verdict)).into_response())
 }
 
 impl App {
@@ -103,22 +107,21 @@ impl App {
     }
 }
 
-fn render(verdict: &Verdict) -> Value {
+fn render(verdict: &Verdict) -> AccessVerdict {
     let Verdict { user, client, barred } = verdict;
-    let mut answer = json!({
-        "username": user,
-        "client_id": client,
-        "may_use": barred.is_none(),
-        "because": verdict.sentence(),
-        "reason": barred.as_ref().map(Barred::name),
-    });
-    match barred {
-        Some(Barred::InNoGroup(groups)) => answer["groups"] = json!(groups),
-        Some(Barred::Denied { by, since }) => {
-            answer["by"] = json!(by);
-            answer["since"] = json!(since.seconds());
-        }
-        Some(_) | None => {}
+    let (groups, by, since) = match barred {
+        Some(Barred::InNoGroup(groups)) => (Some(groups.iter().cloned().collect()), None, None),
+        Some(Barred::Denied { by, since }) => (None, Some(by.clone()), Some(since.seconds())),
+        Some(_) | None => (None, None, None),
+    };
+    AccessVerdict {
+        username: user.clone(),
+        client_id: client.clone(),
+        may_use: barred.is_none(),
+        because: verdict.sentence(),
+        reason: barred.as_ref().map(|barred| barred.name().to_owned()),
+        groups,
+        by,
+        since,
     }
-    answer
 }

@@ -6,15 +6,18 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::header::{HeaderValue, LOCATION};
-use serde_json::{Value, json};
+use serde_json::Value;
+use symbolon_api::clients::{ClientResponse, ClientSecret, CreatedClient};
+use symbolon_api::page::Pagination;
 use symbolon_core::admin::{CreateGiven, Created, DeleteClient, EditClient, Given, RotateSecret, new_client};
 use symbolon_core::ask::Refusal;
-use symbolon_core::state::{Client, Scope, View};
+use symbolon_core::state::{Client, Scope, SecondFactor, View};
 
-use super::access::rule_of;
-use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
+use super::access::{EffectiveRule, rule_of};
+use super::{Admin, change, done, not_found, page_of, with_receipt};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::reply::{fields_of, to_json};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::{ApiError, App};
 
@@ -28,36 +31,40 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/clients/{id}/secret", post(rotate))
 }
 
-fn render(view: &View, id: &str, client: &Client) -> Value {
-    let mut profile = json!(client);
-    profile["client_id"] = json!(id);
-    profile["client_id_issued_at"] = json!(client.created.seconds());
+fn render(view: &View, id: &str, client: &Client) -> ClientResponse {
+    let mut profile = fields_of(client);
+    // `ClientResponse` has its own fields for these.
+    profile.retain(|name, _| !["client_name", "token_endpoint_auth_method", "recipe"].contains(&name.as_str()));
     // An undefined scope may be misspelt, so the answer names it. This is not an error: the scope may be defined later,
     // or on a node whose changes have not arrived yet.
     let is_defined = |scope: &str| STANDARD_SCOPES.contains(&scope) || view.get::<Scope>(scope).is_some();
-    let undefined: Vec<&String> = client.scopes.iter().filter(|scope| !is_defined(scope)).collect();
-    if !undefined.is_empty() {
-        profile["undefined_scopes"] = json!(undefined);
+    let EffectiveRule { groups, second_factor, for_each_of, undefined_groups } = rule_of(view, id);
+    ClientResponse {
+        client_id: id.to_owned(),
+        client_id_issued_at: client.created.seconds(),
+        client_name: client.name.clone(),
+        token_endpoint_auth_method: client.auth_method.name().to_owned(),
+        recipe: client.recipe.clone(),
+        groups,
+        second_factor: second_factor.map(|SecondFactor::Required| "required".to_owned()),
+        for_each_of,
+        undefined_groups,
+        undefined_scopes: client.scopes.iter().filter(|scope| !is_defined(scope)).cloned().collect(),
+        denied: Vec::new(),
+        profile,
     }
-    merged(profile, rule_of(view, id))
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>) -> Response {
     let view = app.handle.view();
-    let clients = view.all::<Client>(&page.after).take(page.limit());
-    let clients: Vec<Value> = clients.map(|(id, client)| render(&view, id, client)).collect();
-    axum::Json(json!({ "clients": clients })).into_response()
+    page_of("clients", view.all::<Client>(&page.after).map(|(id, client)| render(&view, id, client)), &page)
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {
     let view = app.handle.view();
     let client = view.get::<Client>(&id).ok_or_else(|| not_found("client", &id))?;
-    let mut shown = render(&view, &id, client);
-    let denied = view.denied_at(&id);
-    if !denied.is_empty() {
-        shown["denied"] = json!(denied);
-    }
-    Ok(axum::Json(shown).into_response())
+    let denied = view.denied_at(&id).into_iter().map(str::to_owned).collect();
+    Ok(to_json(ClientResponse { denied, ..render(&view, &id, client) }).into_response())
 }
 
 async fn create(
@@ -70,11 +77,8 @@ async fn create(
     let client = new_client(&profile).map_err(Refusal::from)?;
     let (Created { id, secret }, receipt) = change(&app, admin, CreateGiven(client.clone(), given), &wait).await?;
     let client = Client { created: app.now(), ..client };
-    let mut body = merged(render(&app.handle.view(), &id, &client), receipt_json(&receipt));
-    if let Some(secret) = secret {
-        body["client_secret"] = json!(&*secret);
-    }
-    let mut response = (StatusCode::CREATED, axum::Json(body)).into_response();
+    let body = CreatedClient { client: render(&app.handle.view(), &id, &client), client_secret: secret };
+    let mut response = (StatusCode::CREATED, with_receipt(body, &receipt)).into_response();
     // An id that the caller chose may have characters with a special meaning in a path. Then there is no `Location`.
     let is_plain = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte));
     if let Some(location) = HeaderValue::try_from(format!("/api/admin/clients/{id}")).ok().filter(|_| is_plain) {
@@ -93,7 +97,7 @@ async fn edit(
 ) -> Result<Response, ApiError> {
     let question = EditClient { id: id.clone(), profile };
     let (client, receipt) = change(&app, admin, question, &wait).await?;
-    Ok(axum::Json(merged(render(&app.handle.view(), &id, &client), receipt_json(&receipt))).into_response())
+    Ok(with_receipt(render(&app.handle.view(), &id, &client), &receipt))
 }
 
 async fn delete(
@@ -112,9 +116,7 @@ async fn rotate(
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
     let (Created { id, secret }, receipt) = change(&app, admin, RotateSecret { id }, &wait).await?;
-    let secret = secret.as_ref().map(|secret| secret.as_str());
-    let body = merged(json!({ "client_id": id, "client_secret": secret }), receipt_json(&receipt));
-    let mut response = axum::Json(body).into_response();
+    let mut response = with_receipt(ClientSecret { client_id: id, client_secret: secret }, &receipt);
     no_store(response.headers_mut());
     Ok(response)
 }

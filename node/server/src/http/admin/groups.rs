@@ -4,12 +4,15 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use serde_json::{Value, json};
+use serde_json::Value;
+use symbolon_api::groups::GroupResponse;
+use symbolon_api::page::Pagination;
 use symbolon_core::admin::{DeleteGroup, EditGroup};
 use symbolon_core::state::Group;
 
-use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
+use super::{Admin, change, done, not_found, page_of, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::reply::{fields_of, to_json};
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
 
@@ -19,21 +22,19 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/groups/{name}", get(show).put(edit).patch(edit).delete(delete))
 }
 
-fn render(name: &str, group: &Group) -> Value {
-    merged(json!({ "name": name }), serde_json::to_value(group).unwrap_or_default())
+fn render(name: &str, group: &Group) -> GroupResponse {
+    GroupResponse { name: name.to_owned(), profile: fields_of(group) }
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>) -> Response {
     let view = app.handle.view();
-    let groups: Vec<Value> =
-        view.all::<Group>(&page.after).take(page.limit()).map(|(name, group)| render(name, group)).collect();
-    axum::Json(json!({ "groups": groups })).into_response()
+    page_of("groups", view.all::<Group>(&page.after).map(|(name, group)| render(name, group)), &page)
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
     let view = app.handle.view();
     let group = view.get::<Group>(&name).ok_or_else(|| not_found("group", &name))?;
-    Ok(axum::Json(render(&name, group)).into_response())
+    Ok(to_json(render(&name, group)).into_response())
 }
 
 async fn edit(
@@ -44,7 +45,7 @@ async fn edit(
     Json(fields): Json<Value>,
 ) -> Result<Response, ApiError> {
     let (group, receipt) = change(&app, admin, EditGroup { name: name.clone(), fields }, &wait).await?;
-    Ok(axum::Json(merged(render(&name, &group), receipt_json(&receipt))).into_response())
+    Ok(with_receipt(render(&name, &group), &receipt))
 }
 
 async fn delete(

@@ -7,14 +7,14 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::StatusCode;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use symbolon_api::keys::{KeyList, NewWrappingKey, SigningKeyInfo, WrappingKeyInfo};
 use symbolon_core::admin::{RotateSigningKey, SetWrappingKey, WithdrawSigningKey};
 use symbolon_core::state::{KeyStage, TokenKey, View};
 use zeroize::Zeroizing;
 
-use super::{Admin, change, done, receipt_json};
-use crate::http::middleware::read::{self, Json, Named, Params, Wait};
+use super::{Admin, change, done, render_receipt};
+use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, delete, get, post};
 use crate::http::{ApiError, App};
 
@@ -27,20 +27,13 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/keys/{kid}", delete(withdraw))
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ClusterKey {
-    #[serde(deserialize_with = "read::secret")]
-    key: Zeroizing<String>,
-}
-
 async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
     let view = app.handle.view();
-    let keys: Vec<Value> = view.token_keys.values().map(|key| render(&view, key)).collect();
-    axum::Json(json!({ "keys": keys })).into_response()
+    let keys = view.token_keys.values().map(|key| render(&view, key)).collect();
+    to_json(KeyList { keys }).into_response()
 }
 
-fn render(view: &View, key: &TokenKey) -> Value {
+fn render(view: &View, key: &TokenKey) -> SigningKeyInfo {
     let published = &key.published;
     let (stage, retires) = match published.stage {
         _ if view.key_is_withdrawn(&published.kid) => ("withdrawn", None),
@@ -48,19 +41,19 @@ fn render(view: &View, key: &TokenKey) -> Value {
         KeyStage::Active => ("active", None),
         KeyStage::Retiring(until) => ("retiring", Some(until.seconds())),
     };
-    json!({
-        "kid": &*published.kid,
-        "alg": published.algorithm().name(),
-        "owner": key.owner.to_string(),
-        "stage": stage,
-        "published": published.published.seconds(),
-        "retires": retires,
-    })
+    SigningKeyInfo {
+        kid: published.kid.to_string(),
+        alg: published.algorithm().name().to_owned(),
+        owner: key.owner.to_string(),
+        stage: stage.to_owned(),
+        published: published.published.seconds(),
+        retires,
+    }
 }
 
 async fn rotate(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
     let ((), receipt) = change(&app, admin, RotateSigningKey, &wait).await?;
-    Ok((StatusCode::ACCEPTED, axum::Json(receipt_json(&receipt))).into_response())
+    Ok((StatusCode::ACCEPTED, to_json(render_receipt(&receipt))).into_response())
 }
 
 async fn withdraw(
@@ -75,25 +68,23 @@ async fn withdraw(
 async fn wrapping(State(app): State<Arc<App>>, _: Admin) -> Response {
     let view = app.handle.view();
     let sealing = view.wrapping.sealing().map(|key| key.id);
-    let keys: Vec<Value> = view
+    let keys = view
         .wrapping_keys()
-        .map(|(id, meta)| {
-            json!({
-                "id": id.to_string(),
-                "created": meta.created.seconds(),
-                "held": view.wrapping.get(id).is_some(),
-                "sealing": sealing == Some(id),
-            })
+        .map(|(id, meta)| WrappingKeyInfo {
+            id: id.to_string(),
+            created: meta.created.seconds(),
+            held: view.wrapping.get(id).is_some(),
+            sealing: sealing == Some(id),
         })
         .collect();
-    axum::Json(json!({ "keys": keys })).into_response()
+    to_json(KeyList { keys }).into_response()
 }
 
 async fn set_wrapping(
     State(app): State<Arc<App>>,
     admin: Admin,
     Params(wait): Params<Wait>,
-    Json(ClusterKey { key }): Json<ClusterKey>,
+    Json(NewWrappingKey { key }): Json<NewWrappingKey>,
 ) -> Result<Response, ApiError> {
     let wrong = || ApiError::new(400, "invalid", "key: must be 32 bytes in base64url without padding");
     let bytes = Zeroizing::new(URL_SAFE_NO_PAD.decode(key.as_bytes()).map_err(|_| wrong())?);

@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
+use symbolon_api::mail::{TestMailBody, TestMailResult};
 
 use super::Admin;
 use crate::http::middleware::read::Json;
+use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, post};
 use crate::http::pages::mails::{About, Recipient};
 use crate::http::{ApiError, App};
@@ -19,12 +20,6 @@ const PATIENCE: Duration = Duration::from_secs(8);
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/api/admin/mail/test", post(test))
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct TestMailBody {
-    to: String,
 }
 
 /// Sends a test mail while the caller waits, and returns the mail server's reply.
@@ -49,7 +44,7 @@ async fn test(
     let sending = app.mailer.try_once(app.compose(reader, "", &About::Test));
     let failed = |problem: String| ApiError::new(502, "mail_refused", problem);
     match tokio::time::timeout(PATIENCE, sending).await {
-        Ok(Ok(answer)) => Ok(axum::Json(json!({ "to": to, "answer": answer }))),
+        Ok(Ok(answer)) => Ok(to_json(TestMailResult { to: to.to_owned(), answer })),
         Ok(Err(unsent)) => Err(failed(unsent.problem)),
         Err(_) => {
             let why = format!("the mail server did not respond within {} s: check mail.server", PATIENCE.as_secs());

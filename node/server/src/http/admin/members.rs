@@ -8,8 +8,8 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::StatusCode;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
+use symbolon_api::members::{Founding, LeaveResult, Member, MemberList, NodeInvitation, Statements};
 use symbolon_core::admin::{Departure, Found, Invite, Leave, TellRoster};
 use symbolon_core::admission::{self, Standing};
 use symbolon_core::ask::Actor;
@@ -19,6 +19,7 @@ use symbolon_core::state::{Statement, Word};
 
 use super::{Admin, change, done};
 use crate::http::middleware::read::{Json, Params, Wait};
+use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::peer::join;
 use crate::http::{ApiError, App};
@@ -30,13 +31,6 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/members/invite", post(invite))
         .route("/api/admin/members/leave", post(leave))
         .route("/api/admin/members/statements", post(tell))
-}
-
-/// The first statement signed by a new cluster key. It makes this node a member.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Founding {
-    statement: String,
 }
 
 /// Gives a node without a cluster key its first one. The holder of this key decides who is a member, so only the operator on the machine may set it.
@@ -72,7 +66,8 @@ async fn found(
 async fn invite(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
     // The new node may present its invitation to any member, so wait briefly until the others have received it.
     let (invitation, _) = change(&app, admin, Invite, &wait.or_soon()).await?;
-    Ok((StatusCode::CREATED, axum::Json(json!({ "invitation": join::written(&app, &invitation) }))).into_response())
+    let invitation = join::written(&app, &invitation);
+    Ok((StatusCode::CREATED, to_json(NodeInvitation { invitation })).into_response())
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
@@ -89,29 +84,27 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         brought.map(author).collect::<BTreeSet<_>>()
     };
     let own = view.identity.node;
-    let member = |node: NodeId| {
-        json!({
-            "node_id": node.to_string(),
-            "name": name(node),
-            "address": view.nodes.get(&node).map(|record| &*record.address),
-            "self": node == own,
-            "member": roster.is_member(node),
-            "status": membership_status(admission::standing(&view, node)),
-            "standing": admission::standing(&view, node).name(),
-            "listed": admission::is_listed(&view, node, app.now()),
-            "brought_in_by": by(node),
-            "by_cluster_key": roster.is_by_key(node),
-        })
+    let member = |node: NodeId| Member {
+        node_id: node.to_string(),
+        name: name(node),
+        address: view.nodes.get(&node).map(|record| record.address.to_string()),
+        is_self: node == own,
+        member: roster.is_member(node),
+        status: Some(membership_status(admission::standing(&view, node)).to_owned()),
+        standing: Some(admission::standing(&view, node).name().to_owned()),
+        listed: Some(admission::is_listed(&view, node, app.now())),
+        brought_in_by: by(node),
+        by_cluster_key: roster.is_by_key(node),
     };
     let put_out = view.nodes.keys().copied().filter(|node| admission::standing(&view, *node) == Standing::PutOut);
     let expelled: Vec<_> = put_out.map(member).collect();
-    axum::Json(json!({
-        "cluster_key": roster.key().map(|key| URL_SAFE_NO_PAD.encode(key)),
-        "members": roster.members().chain(roster.fallen()).map(member).collect::<Vec<_>>(),
-        "left": roster.left().map(member).collect::<Vec<_>>(),
-        "expelled": expelled,
-        "put_out": expelled,
-    }))
+    to_json(MemberList {
+        cluster_key: roster.key().map(|key| URL_SAFE_NO_PAD.encode(key)),
+        members: roster.members().chain(roster.fallen()).map(member).collect(),
+        left: roster.left().map(member).collect(),
+        expelled: Some(expelled.clone()),
+        put_out: Some(expelled),
+    })
 }
 
 /// The value of the JSON field `status`. The older field `standing` has other names for the last two.
@@ -127,19 +120,12 @@ pub(super) fn membership_status(standing: Standing) -> &'static str {
 async fn leave(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
     let (leaving, _) = change(&app, admin, Leave, &wait.or_soon()).await?;
     let ids = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>();
-    Ok(axum::Json(match &leaving {
-        Departure::Left => json!({ "state": "left" }),
-        Departure::Waits(nodes) => json!({ "state": "waits", "resting_on_it": ids(nodes) }),
-        Departure::NeedsKey(nodes) => json!({ "state": "needs_key", "resting_on_it": ids(nodes) }),
-    })
-    .into_response())
-}
-
-/// Signed membership statements in base64url. The signature authenticates each, so the sender does not matter.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Statements {
-    statements: Vec<String>,
+    let (state, resting_on_it) = match &leaving {
+        Departure::Left => ("left", None),
+        Departure::Waits(nodes) => ("waits", Some(ids(nodes))),
+        Departure::NeedsKey(nodes) => ("needs_key", Some(ids(nodes))),
+    };
+    Ok(to_json(LeaveResult { state: state.to_owned(), resting_on_it }).into_response())
 }
 
 async fn tell(

@@ -19,18 +19,20 @@ pub(super) mod trails;
 mod users;
 
 pub(super) use access::rule_of;
-pub(super) use nodes::Peer;
+pub(super) use nodes::{Peer, peer_info};
 pub(super) use recovery::bootstrap_session;
 pub(super) use users::{MadeLink, link_for};
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::http::request::Parts;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::Serialize;
+use symbolon_api::page::Pagination;
+use symbolon_api::receipt::{self, WithReceipt};
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::{AccountFault, Session};
 
@@ -38,6 +40,7 @@ use super::{ApiError, App};
 use crate::http::admin::operator::Operator;
 use crate::http::login::session::Signed;
 use crate::http::middleware::read::Wait;
+use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::Routes;
 
 /// The most entries in one page of a list.
@@ -129,21 +132,14 @@ impl Admin {
     }
 }
 
-/// The query parameters that select one page of a collection.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Pagination {
-    /// Only entries after this id.
-    #[serde(default)]
-    after: String,
-    /// At most this many entries.
-    limit: Option<usize>,
+/// Responds with one page of a collection. `entries` must begin after `page.after`.
+fn page_of<T: Serialize>(collection: &str, entries: impl Iterator<Item = T>, page: &Pagination) -> Response {
+    let entries: Vec<T> = entries.take(page_size(page)).collect();
+    to_json(BTreeMap::from([(collection, entries)])).into_response()
 }
 
-impl Pagination {
-    fn limit(&self) -> usize {
-        self.limit.unwrap_or(DEFAULT_PAGE).min(MAX_PAGE)
-    }
+fn page_size(page: &Pagination) -> usize {
+    page.limit.unwrap_or(DEFAULT_PAGE).min(MAX_PAGE)
 }
 
 pub(super) async fn change<Q, T>(app: &App, admin: Admin, question: Q, wait: &Wait) -> Result<(T, Receipt), ApiError>
@@ -171,23 +167,20 @@ where
 
 fn receipt_alone(receipt: &Receipt, wait: &Wait) -> Response {
     match wait.wants_receipt() {
-        true => axum::Json(receipt_json(receipt)).into_response(),
+        true => to_json(render_receipt(receipt)).into_response(),
         false => StatusCode::NO_CONTENT.into_response(),
     }
 }
 
-fn receipt_json(receipt: &Receipt) -> Value {
-    let Receipt { changed, held_by, peers, concern_met } = receipt;
-    let held_by: Vec<String> = held_by.iter().map(ToString::to_string).collect();
-    json!({ "changed": changed, "held_by": held_by, "peers": peers, "concern_met": concern_met })
+fn render_receipt(receipt: &Receipt) -> receipt::Receipt {
+    let &Receipt { changed, ref held_by, peers, concern_met } = receipt;
+    let held_by = held_by.iter().map(ToString::to_string).collect();
+    receipt::Receipt { changed, held_by, peers, concern_met, warning: None }
 }
 
-/// Adds the fields of the JSON object `more` to `into`.
-fn merged(mut into: Value, more: Value) -> Value {
-    if let (Value::Object(into), Value::Object(more)) = (&mut into, more) {
-        into.extend(more);
-    }
-    into
+/// Responds with the result of a change and its receipt.
+fn with_receipt(result: impl Serialize, receipt: &Receipt) -> Response {
+    to_json(WithReceipt { result, receipt: render_receipt(receipt) }).into_response()
 }
 
 fn not_found(what: &'static str, name: &str) -> ApiError {

@@ -8,8 +8,8 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use symbolon_api::nodes::{self, KnownNode, NodeList};
+use symbolon_api::status::{ClusterStatus, NodeStatus};
 use symbolon_core::admin::{PeerInfo, PinPeer, Terms};
 use symbolon_core::admission;
 use symbolon_core::crdt::NodeId;
@@ -20,6 +20,7 @@ use super::recovery::Introducer;
 use super::{Admin, done};
 use crate::http::admin::issuer_url;
 use crate::http::middleware::read::{Json, Params, Wait};
+use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::peer::gossip;
 use crate::http::{ApiError, App, ops};
@@ -35,67 +36,49 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/nodes/seed", post(seed))
 }
 
-/// A peer as its `/api/gossip/kem-info` describes it, with the address where it was found. Further fields are ignored.
-#[derive(Deserialize)]
-pub(in crate::http) struct Peer {
-    node_id: String,
-    kem_public_key_der: String,
-    gossip_signing_pub_key_der: String,
-    address: String,
-    /// The cluster name that the peer is configured with. Older nodes do not send it.
-    cluster: Option<String>,
-    issuer: Option<String>,
-    /// The fingerprint in its invitation.
-    inviter: Option<String>,
-    /// The peer's request for a TLS certificate.
-    #[serde(default)]
-    pub(in crate::http) certificate: Option<SignedCertificateRequest>,
-    /// The peer accepts only answers that prove the secret of the replica link.
-    #[serde(default)]
-    pub(in crate::http) requires_secret: bool,
-}
+/// A peer, with the certificate request that it sends when it joins.
+pub(in crate::http) type Peer = nodes::Peer<SignedCertificateRequest>;
 
-impl Peer {
-    /// Decodes the id and the keys.
-    pub(in crate::http) fn info(self) -> Result<PeerInfo, ApiError> {
-        let wrong = |field: &str, problem: &str| ApiError::new(400, "invalid", format!("{field}: {problem}"));
-        let der = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
-        let node = self.node_id.parse().map_err(|e| ApiError::new(400, "invalid", format!("node_id: {e}")))?;
-        let gossip_key = der(&self.gossip_signing_pub_key_der).and_then(|der| p256_from_spki_der(&der));
-        let gossip_key = gossip_key.ok_or_else(|| {
-            wrong("gossip_signing_pub_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of a P-256 key")
-        })?;
-        let kem_key = der(&self.kem_public_key_der).and_then(|der| ml_kem_from_spki_der(&der));
-        let kem_key = kem_key.ok_or_else(|| {
-            wrong("kem_public_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of an ML-KEM-768 key")
-        })?;
-        let inviter = self.inviter.as_deref().map(|text| der(text).and_then(|bytes| bytes.try_into().ok()));
-        let inviter = inviter
-            .map(|bytes| bytes.ok_or_else(|| wrong("inviter", "must be 16 bytes in base64url")))
-            .transpose()?;
-        let terms = Terms { cluster: self.cluster, issuer: self.issuer, inviter };
-        Ok(PeerInfo { node, gossip_key, kem_key: Box::new(kem_key), address: self.address, terms })
-    }
+/// Decodes a peer's ID and keys.
+pub(in crate::http) fn peer_info(peer: Peer) -> Result<PeerInfo, ApiError> {
+    let wrong = |field: &str, problem: &str| ApiError::new(400, "invalid", format!("{field}: {problem}"));
+    let der = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
+    let node = peer.node_id.parse().map_err(|e| ApiError::new(400, "invalid", format!("node_id: {e}")))?;
+    let gossip_key = der(&peer.gossip_signing_pub_key_der).and_then(|der| p256_from_spki_der(&der));
+    let gossip_key = gossip_key.ok_or_else(|| {
+        wrong("gossip_signing_pub_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of a P-256 key")
+    })?;
+    let kem_key = der(&peer.kem_public_key_der).and_then(|der| ml_kem_from_spki_der(&der));
+    let kem_key = kem_key.ok_or_else(|| {
+        wrong("kem_public_key_der", "must be the base64url-encoded SubjectPublicKeyInfo of an ML-KEM-768 key")
+    })?;
+    let inviter = peer.inviter.as_deref().map(|text| der(text).and_then(|bytes| bytes.try_into().ok()));
+    let inviter =
+        inviter.map(|bytes| bytes.ok_or_else(|| wrong("inviter", "must be 16 bytes in base64url"))).transpose()?;
+    let terms = Terms { cluster: peer.cluster, issuer: peer.issuer, inviter };
+    Ok(PeerInfo { node, gossip_key, kem_key: Box::new(kem_key), address: peer.address, terms })
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
     let view = app.handle.view();
-    // The incarnation is sent as a string, because it is too large for the numbers of many JSON parsers.
-    let known = view.nodes.values().map(|record| {
-        json!({
-            "node_id": record.node.to_string(),
-            "name": &*record.name,
-            "address": &*record.address,
-            "incarnation": record.incarnation.0.to_string(),
-            "pinned": view.pinned.contains_key(&record.node),
-            "self": record.node == view.identity.node,
-        })
+    let known = view.nodes.values().map(|record| KnownNode {
+        node_id: record.node.to_string(),
+        name: Some(record.name.to_string()),
+        address: record.address.to_string(),
+        incarnation: Some(record.incarnation.0.to_string()),
+        pinned: view.pinned.contains_key(&record.node),
+        is_self: record.node == view.identity.node,
     });
-    let only_pinned = view.pinned.values().filter(|peer| !view.nodes.contains_key(&peer.node)).map(
-        |peer| json!({ "node_id": peer.node.to_string(), "address": &*peer.address, "pinned": true, "self": false }),
-    );
-    let nodes: Vec<Value> = known.chain(only_pinned).collect();
-    axum::Json(json!({ "nodes": nodes })).into_response()
+    let only_pinned = view.pinned.values().filter(|peer| !view.nodes.contains_key(&peer.node));
+    let only_pinned = only_pinned.map(|peer| KnownNode {
+        node_id: peer.node.to_string(),
+        name: None,
+        address: peer.address.to_string(),
+        incarnation: None,
+        pinned: true,
+        is_self: false,
+    });
+    to_json(NodeList { nodes: known.chain(only_pinned).collect() }).into_response()
 }
 
 /// Reports the status of this node, and its view of the other nodes.
@@ -108,27 +91,27 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
     let view = app.handle.view();
     let (own, issuer_node) = (view.identity.node, issuer_url::sole_node(&view));
     let ids: BTreeSet<NodeId> = view.nodes.keys().chain(view.pinned.keys()).chain([&own]).copied().collect();
-    let nodes: Vec<Value> = ids
+    let nodes = ids
         .into_iter()
         .filter(|id| admission::is_listed(&view, *id, app.now()))
         .map(|id| {
             let (record, pinned) = (view.nodes.get(&id), view.pinned.get(&id));
             let address = record.map(|record| &*record.address).or_else(|| pinned.map(|peer| &*peer.address));
-            json!({
-                "node_id": id.to_string(),
-                "name": record.map_or_else(|| id.to_string(), |record| record.name.to_string()),
-                "address": address.unwrap_or(&view.config.address),
-                "self": id == own,
-                "owns_issuer": issuer_node == Some(id),
-                "status": membership_status(admission::standing(&view, id)),
-                "standing": admission::standing(&view, id).name(),
-                "ready": (id == own).then(|| ops::readiness(&app)),
-                "peer": stats.as_ref().and_then(|stats| stats.peers.get(&id)).map(gossip::peer),
-            })
+            NodeStatus {
+                node_id: id.to_string(),
+                name: record.map_or_else(|| id.to_string(), |record| record.name.to_string()),
+                address: address.unwrap_or(&view.config.address).to_owned(),
+                is_self: id == own,
+                owns_issuer: Some(issuer_node == Some(id)),
+                status: Some(membership_status(admission::standing(&view, id)).to_owned()),
+                standing: Some(admission::standing(&view, id).name().to_owned()),
+                ready: (id == own).then(|| ops::readiness(&app)),
+                peer: stats.as_ref().and_then(|stats| stats.peers.get(&id)).map(gossip::peer),
+            }
         })
         .collect();
-    axum::Json(json!({ "now": app.now().0 as f64 / 1e3, "issuer": view.config.issuer, "nodes": nodes }))
-        .into_response()
+    let (now, issuer) = (app.now().0 as f64 / 1e3, Some(view.config.issuer.clone()));
+    to_json(ClusterStatus { now, issuer, nodes }).into_response()
 }
 
 async fn seed(
@@ -137,5 +120,5 @@ async fn seed(
     Params(wait): Params<Wait>,
     Json(peer): Json<Peer>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, PinPeer(peer.info()?), &wait).await
+    done(&app, admin, PinPeer(peer_info(peer)?), &wait).await
 }

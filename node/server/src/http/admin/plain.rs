@@ -3,13 +3,16 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::response::{IntoResponse, Response};
-use serde_json::{Value, json};
+use axum::response::Response;
+use serde_json::Value;
+use symbolon_api::page::Pagination;
+use symbolon_api::plain::PlainEntry;
 use symbolon_core::admin::{PutPlain, RemovePlain};
 use symbolon_core::state::{Kind, PlainKind, View};
 
-use super::{Admin, Pagination, change, done, merged, not_found, receipt_json};
+use super::{Admin, change, done, not_found, page_of, page_size, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::reply::{fields_of, to_json};
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
 
@@ -20,7 +23,7 @@ pub(super) fn routes() -> Routes {
         };
         let show = move |State(app): State<Arc<App>>, _: Admin, Named(id): Named| async move {
             let shown = member(&app.handle.view(), kind, plain, &id);
-            shown.map(axum::Json).ok_or_else(|| not_found(plain.noun, &id))
+            shown.map(to_json).ok_or_else(|| not_found(plain.noun, &id))
         };
         let put = move |State(app): State<Arc<App>>, admin: Admin, Named(id): Named, wait: Params<Wait>, json: Json<Value>| {
             put(app, admin, PutPlain { kind, id, fields: json.0 }, wait.0)
@@ -35,19 +38,18 @@ pub(super) fn routes() -> Routes {
 }
 
 fn list(view: &View, kind: &Kind, plain: &PlainKind, page: &Pagination) -> Response {
-    let ids = view.ids(kind.collection, &page.after).take(page.limit());
-    let members: Vec<Value> = ids.filter_map(|id| member(view, kind, plain, id)).collect();
-    axum::Json(json!({ kind.name: members })).into_response()
+    let ids = view.ids(kind.collection, &page.after).take(page_size(page));
+    page_of(kind.name, ids.filter_map(|id| member(view, kind, plain, id)), page)
 }
 
 /// An entry of a collection with its id; `None` if it does not exist, or if this build cannot read it.
-fn member(view: &View, kind: &Kind, plain: &PlainKind, id: &str) -> Option<Value> {
+fn member(view: &View, kind: &Kind, plain: &PlainKind, id: &str) -> Option<PlainEntry> {
     let fields = (plain.render)(view.value(kind.collection, id)?);
-    fields.is_object().then(|| merged(json!({ "id": id }), fields))
+    fields.is_object().then(|| PlainEntry { id: id.to_owned(), fields: fields_of(fields) })
 }
 
 async fn put(app: Arc<App>, admin: Admin, question: PutPlain, wait: Wait) -> Result<Response, ApiError> {
-    let id = json!({ "id": question.id });
+    let id = question.id.clone();
     let (fields, receipt) = change(&app, admin, question, &wait).await?;
-    Ok(axum::Json(merged(merged(id, fields), receipt_json(&receipt))).into_response())
+    Ok(with_receipt(PlainEntry { id, fields: fields_of(fields) }, &receipt))
 }

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use axum::extract::{FromRequestParts, State};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use hyper::HeaderMap;
 use hyper::http::request::Parts;
-use serde_json::json;
+use symbolon_api::recovery::DatabaseReview;
 use symbolon_core::admin::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};
 use symbolon_core::ask::at_once;
 use symbolon_core::login::{OpenSession, Session};
 use symbolon_core::state::Unconfirmed;
 
-use super::{Admin, change, merged, receipt_json};
+use super::{Admin, change, with_receipt};
 use crate::http::login::session::{SameOrigin, cookie_of};
 use crate::http::middleware::read::{Params, Wait};
 use crate::http::middleware::routing::{Routes, post};
@@ -24,8 +24,7 @@ pub(super) fn routes() -> Routes {
 
 async fn accept(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
     let (Review { administrators, providers }, receipt) = change(&app, admin, AcceptDatabase, &wait).await?;
-    let review = json!({ "administrators": administrators, "providers": providers });
-    Ok(axum::Json(merged(review, receipt_json(&receipt))).into_response())
+    Ok(with_receipt(DatabaseReview { administrators, providers }, &receipt))
 }
 
 /// The session of an administrator from the users file, if this node is joining and has not imported that file.

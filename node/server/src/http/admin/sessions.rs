@@ -5,16 +5,17 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use serde_json::{Value, json};
+use symbolon_api::sessions::{AuthorizedApp, BrowserSession, RevokedSessions, SessionList};
 use symbolon_core::admin::{EndEverything, EndListedSession, EndSession, EndSessions};
 use symbolon_core::oauth::TakeBack;
 use symbolon_core::state::{ListedApp, ListedSession};
 
 use super::users::meant;
-use super::{Admin, change, done, merged, not_found, receipt_alone, receipt_json};
+use super::{Admin, change, done, not_found, receipt_alone, with_receipt};
 use crate::http::login::browsers;
 use crate::http::login::session::session_id;
 use crate::http::middleware::read::{Named, Params, Wait};
+use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, delete, get};
 use crate::http::{ApiError, App};
 
@@ -30,33 +31,32 @@ pub(super) fn routes() -> Routes {
 async fn list(State(app): State<Arc<App>>, _: Admin, Named(user): Named) -> Result<Response, ApiError> {
     let (user, view, now) = (meant(&app, user), app.handle.view(), app.now());
     view.user(&user).ok_or_else(|| not_found("user", &user))?;
-    let sessions: Vec<Value> = view.sessions_of(&user, now).iter().map(session_json).collect();
-    let apps: Vec<Value> = view.apps_of(&user, now).iter().map(app_json).collect();
-    Ok(axum::Json(json!({ "sessions": sessions, "apps": apps })).into_response())
+    let sessions = view.sessions_of(&user, now).iter().map(render_session).collect();
+    let apps = view.apps_of(&user, now).iter().map(render_app).collect();
+    Ok(to_json(SessionList { sessions, apps }).into_response())
 }
 
-fn session_json(session: &ListedSession) -> Value {
+fn render_session(session: &ListedSession) -> BrowserSession {
     let (browser, system) = browsers::names(session.browser);
-    json!({
-        "id": session.id(),
-        "browser": browser,
-        "system": system,
-        "address": session.address,
-        "since": session.since.seconds(),
-        "expires": session.expires.seconds(),
-    })
+    BrowserSession {
+        id: session.id(),
+        browser: browser.map(str::to_owned),
+        system: system.map(str::to_owned),
+        address: session.address.map(|address| address.to_string()),
+        since: session.since.seconds(),
+        expires: session.expires.seconds(),
+    }
 }
 
-fn app_json(app: &ListedApp) -> Value {
-    let ListedApp { client, name, since, scopes, is_device, stays_connected, .. } = app;
-    json!({
-        "client_id": client,
-        "client_name": name,
-        "since": since.seconds(),
-        "scopes": scopes,
-        "device": is_device,
-        "stays_connected": stays_connected,
-    })
+fn render_app(app: &ListedApp) -> AuthorizedApp {
+    AuthorizedApp {
+        client_id: app.client.clone(),
+        client_name: app.name.clone(),
+        since: app.since.seconds(),
+        scopes: app.scopes.clone(),
+        device: app.is_device,
+        stays_connected: app.stays_connected,
+    }
 }
 
 async fn end_everything(
@@ -65,8 +65,7 @@ async fn end_everything(
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
     let (administrators, receipt) = change(&app, admin, EndEverything, &wait.or_soon()).await?;
-    let answer = merged(json!({ "administrators": administrators }), receipt_json(&receipt));
-    Ok(axum::Json(answer).into_response())
+    Ok(with_receipt(RevokedSessions { administrators }, &receipt))
 }
 
 async fn end_one(

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use serde::Deserialize;
 use serde_json::{Value, json};
+use symbolon_api::audit::{AuditLog, AuditQuery};
 use symbolon_core::ask::{Actor, Question, Receipt, Unavailable};
 use symbolon_core::login::{Session, client_in_trail};
 use symbolon_core::oauth::{Authorization, Authorize};
@@ -17,6 +17,7 @@ use super::trails::{self, TrailRequest};
 use crate::http::admin::Admin;
 use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::middleware::read::Params;
+use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
 use crate::i18n::{Messages, message_record};
@@ -194,32 +195,18 @@ impl App {
     }
 }
 
-/// Which lines are wanted, the latest first.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    /// Only lines before this number.
-    before: Option<i64>,
-    /// Only lines since this time, in seconds since 1970.
-    #[serde(default)]
-    since: i64,
-    /// Only lines of this actor.
-    actor: Option<String>,
-    /// Only lines whose subject holds this text.
-    subject: Option<String>,
-    limit: Option<usize>,
-    /// `all` for the lines of all nodes, each once; or the name or id of one.
-    nodes: Option<String>,
-}
-
-async fn list(State(app): State<Arc<App>>, _: Admin, Params(query): Params<Query>) -> Result<Response, ApiError> {
-    let Query { before, since, actor, subject, limit, nodes } = query;
+async fn list(
+    State(app): State<Arc<App>>,
+    _: Admin,
+    Params(query): Params<AuditQuery>,
+) -> Result<Response, ApiError> {
+    let AuditQuery { before, since, actor, subject, limit, nodes } = query;
     let limit = limit.unwrap_or(MAX_LINES / 10).min(MAX_LINES);
-    let since_ms = since.saturating_mul(1000);
+    let since_ms = since.unwrap_or(0).saturating_mul(1000);
     let Some(nodes) = nodes else {
         let past = Past { before, since_ms, actor, subject, limit, ..Past::default() };
         let lines = app.lines(past).await.map_err(|problem| ApiError::new(503, "unavailable", problem))?;
-        return Ok(axum::Json(json!({ "lines": lines })).into_response());
+        return Ok(to_json(AuditLog { lines, silent: None }).into_response());
     };
     if before.is_some() {
         let why =
@@ -234,7 +221,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin, Params(query): Params<Query
             trails::one(&app, name, wanted).await.ok_or_else(none)?
         }
     };
-    Ok(axum::Json(json!({ "lines": trails.lines, "silent": trails.silent })).into_response())
+    Ok(to_json(AuditLog { lines: trails.lines, silent: Some(trails.silent) }).into_response())
 }
 
 impl App {

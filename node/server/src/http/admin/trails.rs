@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use symbolon_api::audit::SilentNode;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::NodeRecord;
 use tokio::task::JoinSet;
@@ -51,7 +52,7 @@ pub(in crate::http) struct Trails {
     /// The latest first.
     pub(in crate::http) lines: Vec<Value>,
     /// The nodes that did not answer, each with the reason.
-    pub(in crate::http) silent: Vec<Value>,
+    pub(in crate::http) silent: Vec<SilentNode>,
 }
 
 type LinesByNode = BTreeMap<NodeId, Result<Vec<Value>, String>>;
@@ -207,8 +208,8 @@ impl Names {
         line
     }
 
-    fn silent(&self, node: NodeId, why: &str) -> Value {
+    fn silent(&self, node: NodeId, why: &str) -> SilentNode {
         let id = node.to_string();
-        json!({ "node": id, "name": self.of_node(&id), "why": why })
+        SilentNode { name: self.of_node(&id).to_owned(), node: id, why: why.to_owned() }
     }
 }

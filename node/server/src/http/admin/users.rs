@@ -1,14 +1,13 @@
 //! Users: their profiles, passwords, status and memberships.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::{FromRequestParts, State};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::http::request::Parts;
-use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use symbolon_api::page::Pagination;
+use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserResponse};
 use symbolon_core::admin::{AddUser, DeleteUser, EditUser, Password, ResetFactors, SetDisabled, SetMembership};
 use symbolon_core::ask::{Actor, Question, Refusal};
 use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink};
@@ -18,10 +17,11 @@ use symbolon_core::state::{Profile, View};
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
-use super::{Admin, Helper, Pagination, change, done, merged, not_found, receipt_json};
+use super::{Admin, Helper, change, done, not_found, page_of, render_receipt, with_receipt};
 use crate::crypto::password::{MAX_PASSWORD_BYTES, check_form};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::reply::{fields_of, to_json};
 use crate::http::middleware::routing::{Routes, delete, get, post, put};
 use crate::http::{ApiError, App};
 
@@ -36,55 +36,35 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/users/{name}/reset", post(reset))
 }
 
-/// A user as callers send one: the fields of the profile, and others that are not part of it.
-#[derive(Deserialize)]
-struct UserBody {
-    #[serde(default)]
-    groups: BTreeSet<String>,
-    password: Option<Zeroizing<String>>,
-    password_hash: Option<String>,
-    /// The login name.
-    username: Option<String>,
-    #[serde(flatten)]
-    profile: Map<String, Value>,
-}
-
-impl UserBody {
-    fn password(&self) -> Result<Option<Password>, ApiError> {
-        let invalid = |problem: String| Err(ApiError::new(400, "invalid", problem));
-        match (&self.password, &self.password_hash) {
-            (Some(_), Some(_)) => invalid("password: set either password or password_hash, not both".to_owned()),
-            (Some(password), None) if password.is_empty() || password.len() > MAX_PASSWORD_BYTES => {
-                invalid(format!("password: must be 1 to {MAX_PASSWORD_BYTES} bytes long"))
-            }
-            (Some(password), None) => Ok(Some(Password::Plain(password.clone()))),
-            (None, Some(hash)) => match check_form(hash) {
-                Ok(()) => Ok(Some(Password::Hash(hash.clone()))),
-                Err(problem) => invalid(format!("password_hash: {problem}")),
-            },
-            (None, None) => Ok(None),
+fn password_of(body: &UserBody) -> Result<Option<Password>, ApiError> {
+    let invalid = |problem: String| Err(ApiError::new(400, "invalid", problem));
+    match (&body.password, &body.password_hash) {
+        (Some(_), Some(_)) => invalid("password: set either password or password_hash, not both".to_owned()),
+        (Some(password), None) if password.is_empty() || password.len() > MAX_PASSWORD_BYTES => {
+            invalid(format!("password: must be 1 to {MAX_PASSWORD_BYTES} bytes long"))
         }
-    }
-
-    fn profile(self) -> Value {
-        Value::Object(self.profile)
+        (Some(password), None) => Ok(Some(Password::Plain(password.clone()))),
+        (None, Some(hash)) => match check_form(hash) {
+            Ok(()) => Ok(Some(Password::Hash(hash.clone()))),
+            Err(problem) => invalid(format!("password_hash: {problem}")),
+        },
+        (None, None) => Ok(None),
     }
 }
 
 /// Everything that administrators see of a user.
-fn render(view: &View, name: &str) -> Option<Value> {
+fn render(view: &View, name: &str) -> Option<UserResponse> {
     let user = view.user(name)?;
-    let groups: Vec<&str> = view.groups_of(name).collect();
-    let own = json!({
-        "username": name,
-        "sub": user.sub.to_string(),
-        "disabled": user.is_disabled,
-        "has_password": view.credential(name).is_some_and(|credential| !credential.is_in_directory()),
-        "has_second_factor": view.has_second_factor(name),
-        "passkeys": view.passkeys(name).len(),
-        "groups": groups,
-    });
-    Some(merged(own, serde_json::to_value(user.profile).unwrap_or_default()))
+    Some(UserResponse {
+        username: name.to_owned(),
+        sub: user.sub.to_string(),
+        disabled: user.is_disabled,
+        has_password: view.credential(name).is_some_and(|credential| !credential.is_in_directory()),
+        has_second_factor: view.has_second_factor(name),
+        passkeys: view.passkeys(name).len(),
+        groups: view.groups_of(name).map(str::to_owned).collect(),
+        profile: fields_of(user.profile),
+    })
 }
 
 /// The login name of the user whom a path names, found as at sign-in: by any spelling, or by a verified e-mail address. A name that nobody has stays
@@ -96,14 +76,13 @@ pub(super) fn meant(app: &App, typed: String) -> String {
 async fn list(State(app): State<Arc<App>>, _: Helper, Params(page): Params<Pagination>) -> Response {
     let view = app.handle.view();
     let names = view.all::<Profile>(&page.after).map(|(name, _)| name);
-    let users: Vec<Value> = names.filter_map(|name| render(&view, name)).take(page.limit()).collect();
-    axum::Json(json!({ "users": users })).into_response()
+    page_of("users", names.filter_map(|name| render(&view, name)), &page)
 }
 
 async fn show(State(app): State<Arc<App>>, _: Helper, Named(name): Named) -> Result<Response, ApiError> {
     let name = meant(&app, name);
     let user = render(&app.handle.view(), &name).ok_or_else(|| not_found("user", &name))?;
-    Ok(axum::Json(user).into_response())
+    Ok(to_json(user).into_response())
 }
 
 async fn add(
@@ -114,11 +93,11 @@ async fn add(
 ) -> Result<Response, ApiError> {
     let missing = || ApiError::new(400, "invalid", "username: a username is required");
     let typed = body.username.clone().ok_or_else(missing)?;
-    let (groups, password) = (body.groups.clone(), body.password()?);
-    let question = AddUser { name: typed.clone(), groups, password, profile: body.profile() };
+    let (groups, password) = (body.groups.clone(), password_of(&body)?);
+    let question = AddUser { name: typed.clone(), groups, password, profile: body.profile.into() };
     let (sub, receipt) = change(&app, admin, question, &wait).await?;
-    let user = json!({ "username": new_login_name(&typed).unwrap_or(typed), "sub": sub.to_string() });
-    Ok((StatusCode::CREATED, axum::Json(merged(user, receipt_json(&receipt)))).into_response())
+    let user = CreatedUser { username: new_login_name(&typed).unwrap_or(typed), sub: sub.to_string() };
+    Ok((StatusCode::CREATED, with_receipt(user, &receipt)).into_response())
 }
 
 async fn edit(
@@ -134,7 +113,7 @@ async fn edit(
              /api/admin/users/{name}/groups/{group}";
         return Err(ApiError::new(400, "invalid", right));
     }
-    let question = EditUser { name: id, password: body.password()?, profile: body.profile() };
+    let question = EditUser { name: id, password: password_of(&body)?, profile: body.profile.into() };
     done(&app, admin, question, &wait.or_soon()).await
 }
 
@@ -190,18 +169,11 @@ async fn reset_factors(
     done(&app, admin, ResetFactors { name: meant(&app, name) }, &wait.or_soon()).await
 }
 
-/// Whether the person gets their link by mail, too.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ByMail {
-    mail: Option<bool>,
-}
-
 async fn invite(
     State(app): State<Arc<App>>,
     Helper(admin): Helper,
     Named(name): Named,
-    Params(by_mail): Params<ByMail>,
+    Params(by_mail): Params<LinkQuery>,
 ) -> Result<Response, ApiError> {
     make_link(&app, admin, &name, LinkPurpose::Invitation, &by_mail).await
 }
@@ -210,7 +182,7 @@ async fn reset(
     State(app): State<Arc<App>>,
     Helper(admin): Helper,
     Named(name): Named,
-    Params(by_mail): Params<ByMail>,
+    Params(by_mail): Params<LinkQuery>,
 ) -> Result<Response, ApiError> {
     make_link(&app, admin, &name, LinkPurpose::Reset, &by_mail).await
 }
@@ -220,14 +192,13 @@ async fn make_link(
     admin: Admin,
     name: &str,
     purpose: LinkPurpose,
-    by_mail: &ByMail,
+    by_mail: &LinkQuery,
 ) -> Result<Response, ApiError> {
     let user = meant(app, name.to_owned());
     let MadeLink { address, expires, mailed_to } =
         link_for(app, admin, &user, purpose, by_mail.mail != Some(false)).await?;
-    let told =
-        json!({ "username": user, "link": address.as_deref(), "expires": expires.seconds(), "mailed_to": mailed_to });
-    let mut response = (StatusCode::CREATED, axum::Json(told)).into_response();
+    let link = PasswordLink { username: user, link: address, expires: expires.seconds(), mailed_to };
+    let mut response = (StatusCode::CREATED, to_json(link)).into_response();
     no_store(response.headers_mut());
     Ok(response)
 }
@@ -302,14 +273,14 @@ where
     if !wait.wants_receipt() {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
-    let (mut answer, view) = (receipt_json(&receipt), app.handle.view());
+    let (mut answer, view) = (render_receipt(&receipt), app.handle.view());
     // The search reads all users, so it runs only if the changed user was an administrator.
     if was_admin && !view.all::<Profile>("").any(|(name, _)| administers(&view, name)) {
-        answer["warning"] = json!(format!(
+        answer.warning = Some(format!(
             "no administrator account remains. Commands on a node's host still work; to create an administrator, run: \
              symbolon user add NAME --group {}",
             view.config.admin_group
         ));
     }
-    Ok(axum::Json(answer).into_response())
+    Ok(to_json(answer).into_response())
 }

@@ -205,6 +205,6 @@ async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -
             }
         }
     }
-    let silent = silent.iter().filter_map(|node| node["name"].as_str().map(str::to_owned)).collect();
+    let silent = silent.into_iter().map(|node| node.name).collect();
     render(&AuditPage { frame, sought, days, silent, older, zone, today: zone.date(app.now()) })
 }

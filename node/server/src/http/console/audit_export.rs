@@ -78,7 +78,7 @@ impl Steps for Export {
         let mut lines = Vec::new();
         if let Some(trails) = sought.find(&self.console, self.zone).await {
             lines = trails.lines;
-            self.silent.extend(trails.silent.iter().filter_map(|node| node["name"].as_str().map(str::to_owned)));
+            self.silent.extend(trails.silent.iter().map(|node| node.name.clone()));
         }
         let older = sought.turn(&mut lines);
         lines.iter().for_each(|line| text += &self.row(line));

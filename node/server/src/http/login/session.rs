@@ -9,8 +9,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::{CACHE_CONTROL, COOKIE, HeaderValue, SET_COOKIE};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, StatusCode};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use symbolon_api::auth::{Credentials, CurrentSession};
 use symbolon_core::admin::EndSession;
 use symbolon_core::ask::Actor;
 use symbolon_core::login::session::cookie_name;
@@ -21,7 +20,8 @@ use zeroize::Zeroizing;
 use super::sign_in::{SignInStep, Visitor};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 pub(in crate::http) use crate::http::middleware::origin::SameOrigin;
-use crate::http::middleware::read::{self, Json};
+use crate::http::middleware::read::Json;
+use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::{ApiError, App};
 
@@ -33,16 +33,6 @@ pub(in crate::http) fn routes() -> Routes {
         .route("/api/auth/login", post(login))
         .route("/api/auth/logout", post(logout))
         .route("/api/auth/session", get(show))
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Credentials {
-    username: String,
-    #[serde(deserialize_with = "read::secret")]
-    password: Zeroizing<String>,
-    /// A code of the authenticator app, or a recovery code: for users who have a second factor.
-    code: Option<Zeroizing<String>>,
 }
 
 /// A caller with a session, on a request that no foreign page made.
@@ -92,7 +82,7 @@ async fn login(
         let how = "this user has two-factor authentication enabled: send a TOTP code or a recovery code in `code`";
         return Err(ApiError::new(401, "second_factor_required", how));
     };
-    let mut response = axum::Json(render(&app.handle.view(), &session)).into_response();
+    let mut response = to_json(render(&app.handle.view(), &session)).into_response();
     cookies.set(response.headers_mut());
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     Ok(response)
@@ -106,19 +96,22 @@ async fn logout(State(app): State<Arc<App>>, Signed(session): Signed) -> Result<
 }
 
 async fn show(State(app): State<Arc<App>>, Signed(session): Signed) -> Response {
-    let mut response = axum::Json(render(&app.handle.view(), &session)).into_response();
+    let mut response = to_json(render(&app.handle.view(), &session)).into_response();
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response
 }
 
 /// A session with the groups that its user has now.
-fn render(view: &View, session: &Session) -> Value {
+fn render(view: &View, session: &Session) -> CurrentSession {
     let Session { user, sub, expires, .. } = session;
-    let groups: Vec<&str> = view.groups_of(user).collect();
-    let (admin, helper, expires) = (view.is_admin(user), view.is_helper(user), expires.seconds());
-    json!({
-        "user": user, "sub": sub.to_string(), "groups": groups, "admin": admin, "helper": helper, "expires": expires,
-    })
+    CurrentSession {
+        user: user.clone(),
+        sub: sub.to_string(),
+        groups: view.groups_of(user).map(str::to_owned).collect(),
+        admin: view.is_admin(user),
+        helper: Some(view.is_helper(user)),
+        expires: expires.seconds(),
+    }
 }
 
 fn with_cookie(app: &App, mut response: Response, value: &str, max_age_s: u64) -> Response {

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderValue, PRAGMA, RETRY_AFTER, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, StatusCode};
+use symbolon_api::error::ErrorBody;
 use symbolon_core::ask::{Refusal, Unavailable};
 use symbolon_core::fault::Reject;
 use symbolon_core::login::{AccountFault, LoginFault, SessionFault};
@@ -109,7 +110,8 @@ impl From<Reject> for ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let mut response = Json(serde_json::json!({ "error": self.error, "message": self.message })).into_response();
+        let body = ErrorBody { error: self.error.to_owned(), message: self.message.clone() };
+        let mut response = Json(body).into_response();
         *response.status_mut() = status(self.status);
         response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
         if self.retry {

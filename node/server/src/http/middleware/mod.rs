@@ -5,4 +5,5 @@ pub(super) mod front;
 pub(super) mod limit;
 pub(super) mod origin;
 pub(super) mod read;
+pub(super) mod reply;
 pub(super) mod routing;

@@ -1,11 +1,24 @@
 //! The operations for administrators. Those of plain collections follow from the table of collections; any other route has its line here.
 
 use serde_json::{Value, json};
+use symbolon_api::access::AccessVerdict;
+use symbolon_api::audit::AuditLog;
+use symbolon_api::auth::{Credentials, CurrentSession};
+use symbolon_api::clients::{ClientSecret, CreatedClient};
+use symbolon_api::keys::{KeyList, NewWrappingKey, SigningKeyInfo, WrappingKeyInfo};
+use symbolon_api::mail::{TestMailBody, TestMailResult};
+use symbolon_api::members::{Founding, LeaveResult, MemberList, NodeInvitation, Statements};
+use symbolon_api::nodes::{NodeList, Peer};
+use symbolon_api::recovery::DatabaseReview;
+use symbolon_api::sessions::{RevokedSessions, SessionList};
+use symbolon_api::status::ClusterStatus;
+use symbolon_api::users::{CreatedUser, PasswordLink};
 use symbolon_core::state::Kind;
 
+use super::derived::{request, response};
 use super::operation::AllowedCaller::{Admin, Session};
 use super::operation::{Operation, delete, get, patch, post, put};
-use super::shape::{a, all, maybe, one_of, sent_name, text, told_name, whole};
+use super::shape::{a, all, sent_name, told_name, whole};
 
 pub(super) fn operations() -> Vec<Operation> {
     let plain = Kind::plain().flat_map(|(kind, plain)| {
@@ -18,22 +31,14 @@ pub(super) fn operations() -> Vec<Operation> {
 
 fn sessions() -> Vec<Operation> {
     let of_user = "/api/admin/users/{user}/sessions";
-    let session =
-        json!({ "user": "ada", "sub": "a UUID", "groups": ["staff"], "admin": true, "helper": false, "expires": 0 });
+    let session = response::<CurrentSession>();
     let credentials = json!({ "username": "ada", "password": "…" });
-    let listed = json!({
-        "id": text("^[0-9a-f]{32}$"), "browser": maybe(&json!("Firefox")), "system": maybe(&json!("Linux")),
-        "address": maybe(&json!("203.0.113.7")), "since": 0, "expires": 0,
-    });
-    let with_access = json!({
-        "client_id": "", "client_name": "", "since": 0, "scopes": ["openid"], "device": false, "stays_connected": false,
-    });
     vec![
         post(
             "/api/auth/login",
             "Signs a user in. The response sets the session cookie that the other operations require.",
         )
-        .json(json!({ "username": "", "password": "", "code?": maybe(&json!("")) }), credentials)
+        .json(request::<Credentials>(), credentials)
         .fails(&[401, 403, 429, 503])
         .gives(200, session.clone()),
         get("/api/auth/session", "Returns the signed-in user.").by(Session).gives(200, session),
@@ -41,12 +46,12 @@ fn sessions() -> Vec<Operation> {
         delete("/api/admin/sessions", "Revokes all sessions and tokens of all users, and rotates the wrapping keys.")
             .by(Admin)
             .waits()
-            .gives(200, all(&[json!({ "administrators": [""] }), a("Receipt")])),
+            .gives(200, all(&[response::<RevokedSessions>(), a("Receipt")])),
         delete("/api/admin/sessions/{sid}", "Ends a session by its ID (32 hexadecimal digits).").by(Admin).done(),
         get(of_user, "Lists a user's browser sessions and the apps that have access to the account.")
             .by(Admin)
             .fails(&[404])
-            .gives(200, json!({ "sessions": [listed], "apps": [with_access] })),
+            .gives(200, response::<SessionList>()),
         delete(of_user, "Ends all sessions of a user.").by(Admin).fails(&[404]).done(),
         delete(
             "/api/admin/users/{user}/sessions/{sid}",
@@ -92,14 +97,14 @@ fn collection(name: &str, id: &str, noun: &str, sent: &str, told: &str, example:
 
 fn mail() -> Vec<Operation> {
     let test = post("/api/admin/mail/test", "Sends a test email and returns the mail server's response.").by(Admin);
-    let test = test.json(json!({ "to": "" }), json!({ "to": "eva@example.org" })).fails(&[404, 502]);
-    vec![test.gives(200, json!({ "to": "", "answer": "" }))]
+    let test = test.json(request::<TestMailBody>(), json!({ "to": "eva@example.org" })).fails(&[404, 502]);
+    vec![test.gives(200, response::<TestMailResult>())]
 }
 
 fn clients() -> Vec<Operation> {
     let profile = json!({ "client_name": "notes", "redirect_uris": ["https://notes.example.org/back"] });
     let mut operations = collection("clients", "{id}", "client", "ClientProfile", "Client", profile.clone());
-    let secret = json!({ "client_id": "a UUID", "client_secret": maybe(&json!("")) });
+    let secret = response::<ClientSecret>();
     operations.push(
         post(
             "/api/admin/clients",
@@ -109,7 +114,7 @@ fn clients() -> Vec<Operation> {
         .waits()
         .json(a("NewClient"), profile)
         .fails(&[409])
-        .gives(201, all(&[a("Client"), a("Receipt"), json!({ "client_secret?": "" })])),
+        .gives(201, all(&[a("Client"), a("Receipt"), response::<CreatedClient>()])),
     );
     operations.push(
         post(
@@ -126,7 +131,7 @@ fn clients() -> Vec<Operation> {
         get("/api/admin/clients/{id}/access/{user}", "Returns whether a user may access an app, and why.")
             .by(Admin)
             .fails(&[404])
-            .gives(200, access()),
+            .gives(200, response::<AccessVerdict>()),
         put(denied, "Denies a user access to an app, regardless of the app's access rule.")
             .by(Admin)
             .fails(&[404])
@@ -139,32 +144,13 @@ fn clients() -> Vec<Operation> {
     operations
 }
 
-fn access() -> Value {
-    let reasons = [
-        "unknown_user",
-        "disabled",
-        "ended_in_directory",
-        "directory_silent",
-        "denied",
-        "unreadable_rule",
-        "in_no_group",
-        "out_of_use",
-        "no_second_factor",
-    ];
-    json!({
-        "username": "ada", "client_id": "", "may_use": true, "because": "", "reason": maybe(&one_of(reasons)),
-        "groups?": ["staff"], "by?": "user ada", "since?": 0,
-    })
-}
-
 fn users() -> Vec<Operation> {
     let one = "/api/admin/users/{name}";
     let changes = |operation: Operation| operation.by(Admin).fails(&[404]).done();
     let email = json!({ "email": "ada@example.org" });
     let edit = |operation| changes(operation).json(a("UserProfile"), email.clone());
-    let created = all(&[json!({ "username": "ada", "sub": "a UUID" }), a("Receipt")]);
-    let mailed_to = maybe(&json!("ada@example.org"));
-    let link = json!({ "username": "ada", "link": maybe(&json!("https://…/ui/link/…")), "expires": 0, "mailed_to": mailed_to });
+    let created = all(&[response::<CreatedUser>(), a("Receipt")]);
+    let link = response::<PasswordLink>();
     let by_mail = ("mail?", "Set to `false` to return the link without emailing it to the user.", json!(false));
     let makes_link = |operation: Operation| {
         operation.by(Admin).asks(std::slice::from_ref(&by_mail)).fails(&[400, 404]).gives(201, link.clone())
@@ -211,21 +197,17 @@ fn groups() -> Vec<Operation> {
 }
 
 fn keys() -> Vec<Operation> {
-    let stages = one_of(["upcoming", "active", "retiring", "withdrawn"]);
-    let key = json!({
-        "kid": "", "alg": "ES256", "owner": "a node", "stage": stages, "published": 0, "retires": maybe(&json!(0)),
-    });
-    let wrapping = json!({ "id": "", "created": 0, "held": true, "sealing": true });
+    let wrapping = response::<KeyList<WrappingKeyInfo>>();
     let cluster = "/api/admin/keys/cluster";
     vec![
         get("/api/admin/keys/wrapping", "Lists the wrapping keys, which encrypt cookies, codes and refresh tokens.")
             .by(Admin)
-            .gives(200, json!({ "keys": [wrapping.clone()] })),
+            .gives(200, wrapping.clone()),
         put("/api/admin/keys/wrapping", "Adds a wrapping key: 32 bytes in base64url.")
             .by(Admin)
-            .json(json!({ "key": text("^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$") }), json!({ "key": "…" }))
+            .json(request::<NewWrappingKey>(), json!({ "key": "…" }))
             .done(),
-        get("/api/admin/keys", "Lists the signing keys.").by(Admin).gives(200, json!({ "keys": [key] })),
+        get("/api/admin/keys", "Lists the signing keys.").by(Admin).gives(200, response::<KeyList<SigningKeyInfo>>()),
         post("/api/admin/keys/rotate", "Rotates this node's signing key.").by(Admin).waits().gives(202, a("Receipt")),
         delete(
             "/api/admin/keys/{kid}",
@@ -234,87 +216,57 @@ fn keys() -> Vec<Operation> {
         .by(Admin)
         .fails(&[404])
         .done(),
-        get(cluster, "The former name of `GET /api/admin/keys/wrapping`.")
-            .by(Admin)
-            .gives(200, json!({ "keys": [wrapping] })),
+        get(cluster, "The former name of `GET /api/admin/keys/wrapping`.").by(Admin).gives(200, wrapping),
         put(cluster, "The former name of `PUT /api/admin/keys/wrapping`.")
             .by(Admin)
-            .json(json!({ "key": text("^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$") }), json!({ "key": "…" }))
+            .json(request::<NewWrappingKey>(), json!({ "key": "…" }))
             .done(),
     ]
 }
 
-/// One node in the response of `/api/admin/status`.
-fn node_status() -> Value {
-    json!({
-        "node_id": "", "name": "", "address": "", "self": true, "ready": maybe(&json!({ "*": null })),
-        "peer": maybe(&json!({ "*": null })), "standing": one_of(["member", "left", "put_out", "stranger"]),
-        "owns_issuer": true,
-        "status": one_of(["member", "left", "expelled", "unknown"]),
-    })
-}
-
 fn nodes() -> Vec<Operation> {
-    let node = json!({
-        "node_id": "", "address": "", "pinned": true, "self": true, "name?": "", "incarnation?": "a number as text",
-    });
-    let peer = json!({
-        "node_id": text("^[0-9a-f]{32}$"), "kem_public_key_der": "", "gossip_signing_pub_key_der": "", "address": "", "*": null,
-    });
     let example = json!({
         "node_id": "…", "kem_public_key_der": "…", "gossip_signing_pub_key_der": "…", "address": "https://…",
     });
-    let member = json!({
-        "node_id": "", "name": "", "address": maybe(&json!("")), "self": true, "member": true, "brought_in_by": [""], "by_cluster_key": true,
-        "standing": one_of(["member", "left", "put_out", "stranger"]), "listed": true,
-        "status": one_of(["member", "left", "expelled", "unknown"]),
-    });
     vec![
-        get("/api/admin/nodes", "Lists the nodes of the cluster.").by(Admin).gives(200, json!({ "nodes": [node] })),
+        get("/api/admin/nodes", "Lists the nodes of the cluster.").by(Admin).gives(200, response::<NodeList>()),
         get("/api/admin/status", "Returns the status of this node and its peers, as seen by this node.")
             .by(Admin)
-            .gives(200, json!({ "now": 0.5, "issuer": "", "nodes": [node_status()] })),
+            .gives(200, response::<ClusterStatus>()),
         post(
             "/api/admin/nodes/seed",
             "Pins a peer's public keys manually, using the response from its `/api/gossip/kem-info`.",
         )
         .by(Admin)
-        .json(peer, example)
+        .json(request::<Peer>(), example)
         .done(),
         get(
             "/api/admin/members",
             "Lists the cluster's members and their inviters, and the nodes that left or were expelled.",
         )
         .by(Admin)
-        .gives(
-            200,
-            json!({ "cluster_key": maybe(&json!("")), "members": [member.clone()], "left": [member.clone()],
-            "expelled": [member.clone()], "put_out": [member] }),
-        ),
+        .gives(200, response::<MemberList>()),
         founding(),
         accept_database(),
         post("/api/admin/members/invite", "Creates a single-use invitation for a node, valid for one hour.")
             .by(Admin)
             .waits()
             .fails(&[400])
-            .gives(201, json!({ "invitation": "" })),
+            .gives(201, response::<NodeInvitation>()),
         post("/api/admin/members/leave", "Permanently removes this node from the cluster.")
             .by(Admin)
             .waits()
             .fails(&[400])
-            .gives(200, json!({ "state": one_of(["left", "waits", "needs_key"]), "resting_on_it?": [""] })),
+            .gives(200, response::<LeaveResult>()),
         post("/api/admin/members/statements", "Adds membership statements signed with the cluster key.")
             .by(Admin)
-            .json(json!({ "statements": [""] }), json!({ "statements": [] }))
+            .json(request::<Statements>(), json!({ "statements": [] }))
             .done(),
         audit_log(),
     ]
 }
 
 fn audit_log() -> Operation {
-    let line = json!({
-        "id": 1, "at_ms": 0, "actor": "user ada", "action": "create_client", "subject?": "", "session?": "", "refused?": "", "written_ms?": 0, "node?": "", "entries?": [""], "new?": true, "details?": { "*": null }, "where?": "",
-    });
     get("/api/admin/audit", "Returns the audit log of this node, another node or all nodes, newest entry first.")
         .by(Admin)
         .asks(&[
@@ -326,7 +278,7 @@ fn audit_log() -> Operation {
             ("nodes?", "A node's name or ID, or `all` for every node. Defaults to this node.", json!("")),
         ])
         .fails(&[400, 404])
-        .gives(200, json!({ "lines": [line], "silent?": [{ "node": "", "name": "", "why": "" }] }))
+        .gives(200, response::<AuditLog>())
 }
 
 fn founding() -> Operation {
@@ -335,7 +287,7 @@ fn founding() -> Operation {
         "Sets the cluster key of a standalone node. Available only to `symbolon node invite` on the node's host.",
     )
     .by(Admin)
-    .json(json!({ "statement": "" }), json!({ "statement": "" }))
+    .json(request::<Founding>(), json!({ "statement": "" }))
     .fails(&[400, 409])
     .says(&[204])
 }
@@ -349,5 +301,5 @@ fn accept_database() -> Operation {
     .by(Admin)
     .waits()
     .fails(&[400])
-    .gives(200, json!({ "administrators": [""], "providers": [""] }))
+    .gives(200, response::<DatabaseReview>())
 }

@@ -3,6 +3,7 @@
 
 mod admin;
 mod apps;
+mod derived;
 mod operation;
 mod ops;
 mod page;

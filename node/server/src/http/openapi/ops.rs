@@ -1,19 +1,17 @@
 //! The operations for monitoring, and those between nodes. Each of their routes has its line here.
 
 use serde_json::json;
+use symbolon_api::readiness::Readiness;
+use symbolon_api::statistics::Statistics;
 
+use super::derived::response;
 use super::operation::{Operation, get, post};
 
 const FRAME: &str = crate::cluster::peer_http::FRAME_TYPE;
 
 /// Orchestrators, load balancers and monitoring.
 pub(super) fn monitoring() -> Vec<Operation> {
-    let reason = json!({ "name": "", "detail": "" });
-    let ready = json!({ "ready": true, "reasons": [&reason], "alarms": [&reason], "version": "" });
-    let stats = json!({
-        "node_id": "", "crdt_generation": 1, "counts": { "*": 1 }, "peers": { "configured": 2, "discovered": 2 },
-        "kem_enrolled": true, "gossip_signing_enrolled": true, "digest": "", "unconfirmed": false, "*": null,
-    });
+    let ready = response::<Readiness>();
     vec![
         get("/livez", "Liveness probe. Succeeds as long as the process is running.")
             .gives(200, json!({ "alive": true })),
@@ -26,7 +24,7 @@ pub(super) fn monitoring() -> Vec<Operation> {
             "Returns data and gossip statistics for this node. Administrators receive additional detail.",
         )
         .fails(&[503])
-        .gives(200, stats),
+        .gives(200, response::<Statistics>()),
         get("/api/openapi.json", "Returns the OpenAPI 3.1 description of this API.")
             .gives(200, json!({ "openapi": "3.1.0", "*": null })),
         get("/api/docs", "Returns the documentation of this API as an HTML page.").gives_as(

@@ -1,9 +1,17 @@
 //! JSON Schemas derived from examples, and the named schemas. The schemas of profiles come from their types in the
-//! core.
+//! core, and those of the admin API from `symbolon_api`.
 
 use serde_json::{Map, Value, json};
+use symbolon_api::clients::ClientResponse;
+use symbolon_api::error::ErrorBody;
+use symbolon_api::groups::GroupResponse;
+use symbolon_api::plain::PlainEntry;
+use symbolon_api::receipt::Receipt;
+use symbolon_api::users::{UserBody, UserResponse};
 use symbolon_core::oauth::{ActiveToken, TokenReply};
 use symbolon_core::state::{AppRule, Client, Group, Kind, Profile, schema_of};
+
+use super::derived::{request, response};
 
 /// The schema of values like this example. A name that ends in `?` may be missing, and `*` stands for any other name. A [`schema`]
 /// within counts as it is. An empty list is a list of anything, and `null` is anything.
@@ -122,32 +130,30 @@ pub(crate) fn client_schema() -> Value {
 
 /// The schemas that operations refer to by name.
 pub(super) fn named() -> Value {
-    let client = json!({
-        "client_id": "a UUID", "client_id_issued_at": 0, "undefined_scopes?": ["a scope"], "undefined_groups?": ["a group"], "for_each_of?": [["a group"]], "denied?": ["ada"],
-    });
-    let new_user = json!({ "username": "ada", "password?": "", "password_hash?": "", "groups?": ["staff"] });
-    let user = json!({
-        "username": "ada", "sub": "a UUID", "disabled": false, "has_password": true, "has_second_factor": false,
-        "passkeys": 1, "groups": ["staff"],
-    });
+    let mut new_user = like(&request::<UserBody>());
+    let mut user_update = new_user.clone();
+    new_user["required"] = json!(["username"]);
+    if let Some(properties) = user_update["properties"].as_object_mut() {
+        properties.retain(|name, _| !["username", "groups"].contains(&name.as_str()));
+    }
     let schemas = json!({
-        "Error": like(&json!({ "error": "not_found", "message": "client \"notes\" does not exist" })),
+        "Error": like(&response::<ErrorBody>()),
         "OAuthError": like(&json!({ "error": "invalid_grant", "error_description": "the authorization code has expired" })),
-        "Receipt": like(&json!({ "changed": true, "held_by": ["a node"], "peers": 2, "concern_met": true, "warning?": "" })),
+        "Receipt": like(&response::<Receipt>()),
         "Token": told(schema_of::<TokenReply>(), &json!({ "access_token": "", "token_type": "", "expires_in": 300 })),
         "Introspection": { "anyOf": [schema_of::<ActiveToken>(), like(&json!({ "active": false, "*": null }))] },
         "KeySet": like(&json!({ "keys": [{ "kty": "EC", "kid": "a name", "alg": "ES256", "use": "sig", "*": null }] })),
         "ClientProfile": sent(client_schema(), &json!({})),
         "NewClient": sent(client_schema(), &json!({ "client_id?": maybe(&json!("")), "client_secret?": maybe(&json!("")) })),
-        "Client": told(client_schema(), &client),
-        "NewUser": sent(schema_of::<Profile>(), &new_user),
-        "UserProfile": sent(schema_of::<Profile>(), &json!({ "password?": "", "password_hash?": "" })),
-        "User": told(schema_of::<Profile>(), &user),
+        "Client": told(client_schema(), &response::<ClientResponse>()),
+        "NewUser": sent(schema_of::<Profile>(), &schema(new_user)),
+        "UserProfile": sent(schema_of::<Profile>(), &schema(user_update)),
+        "User": told(schema_of::<Profile>(), &response::<UserResponse>()),
         "GroupProfile": sent(schema_of::<Group>(), &json!({})),
-        "Group": told(schema_of::<Group>(), &json!({ "name": "staff" })),
+        "Group": told(schema_of::<Group>(), &response::<GroupResponse>()),
     });
     let plain = Kind::plain().flat_map(|(_, plain)| {
-        let (sent, told) = (sent((plain.schema)(), &json!({})), told((plain.schema)(), &json!({ "id": "a name" })));
+        let (sent, told) = (sent((plain.schema)(), &json!({})), told((plain.schema)(), &response::<PlainEntry>()));
         [(sent_name(plain.noun), sent), (told_name(plain.noun), told)]
     });
     let Value::Object(schemas) = schemas else { return Value::Null };

@@ -3,6 +3,7 @@
 pub(super) mod authority;
 pub(super) mod setup;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -10,11 +11,13 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::header::CONTENT_TYPE;
-use serde_json::{Value, json};
+use serde_json::json;
+use symbolon_api::readiness::{Condition, Readiness};
 use symbolon_core::state::{TABLE, View};
 use symbolon_core::time::Tick;
 
 use super::App;
+use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, get};
 use crate::pki::tls::JudgedCertificate;
 use crate::telemetry::Present;
@@ -33,18 +36,19 @@ pub(super) fn routes() -> Routes {
 
 async fn ready(State(app): State<Arc<App>>) -> Response {
     let body = readiness(&app);
-    let status = if body["ready"] == true { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    (status, axum::Json(body)).into_response()
+    let status = if body.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    (status, to_json(body)).into_response()
 }
 
 /// Whether this node serves, and if not, why.
-pub(super) fn readiness(app: &App) -> Value {
+pub(super) fn readiness(app: &App) -> Readiness {
     let view = app.handle.view();
-    let told = |(name, detail): &(&'static str, String)| json!({ "name": name, "detail": detail });
-    let reasons: Vec<Value> = app.handle.reasons().iter().map(told).collect();
+    let told =
+        |(name, detail): &(&'static str, String)| Condition { name: (*name).to_owned(), detail: detail.clone() };
+    let reasons: Vec<Condition> = app.handle.reasons().iter().map(told).collect();
     let of_certificate = served(app).map_or_else(Vec::new, |certificate| certificate.flaws(app.now()));
-    let alarms: Vec<Value> = view.readiness.alarms.iter().chain(&of_certificate).map(told).collect();
-    json!({ "ready": reasons.is_empty(), "reasons": reasons, "alarms": alarms, "version": env!("CARGO_PKG_VERSION") })
+    let alarms = view.readiness.alarms.iter().chain(&of_certificate).map(told).collect();
+    Readiness { ready: reasons.is_empty(), reasons, alarms, version: env!("CARGO_PKG_VERSION").to_owned() }
 }
 
 /// The TLS certificate that this node serves, if it could be checked.
@@ -57,41 +61,40 @@ async fn metrics(State(app): State<Arc<App>>) -> Response {
     let stats = tokio::time::timeout(REPORT_PATIENCE, app.handle.report()).await.ok().flatten();
     let (view, is) = (app.handle.view(), readiness(&app));
     let counts = app.counts.of(&view, app.clock.now().tick);
-    app.meters.members(["users", "clients", "groups"].map(|name| counts[name].as_u64().unwrap_or_default()));
+    app.meters.members(["users", "clients", "groups"].map(|name| counts.get(name).map_or(0, |count| *count as u64)));
     if let Some(room) = app.storage.room() {
         app.meters.room(room);
     }
     if let Some(certificate) = served(&app) {
         app.meters.certificate_ends(certificate.ends());
     }
-    let mut text = app.meters.render(app.handle.load(), &view, is["ready"] == true, stats.as_deref());
+    let mut text = app.meters.render(app.handle.load(), &view, is.ready, stats.as_deref());
     text += &present(&view, &is);
     ([(CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
 }
 
 /// Metrics that carry their information in labels: this node, its peers, why it is not ready, and its alarms.
-fn present(view: &View, is: &Value) -> String {
+fn present(view: &View, is: &Readiness) -> String {
     let name = |node| view.nodes.get(node).map_or("", |record| &*record.name);
     let peers: Vec<(String, &str)> = view.pinned.keys().map(|peer| (peer.to_string(), name(peer))).collect();
     let own = view.identity.node;
     let (id, version) = (own.to_string(), env!("CARGO_PKG_VERSION"));
-    let names = |list: &str| is[list].as_array().into_iter().flatten().filter_map(|one| one["name"].as_str());
     let mut present = Present::default();
     present.add("symbolon_node_info", [[("node", &*id), ("name", name(&own)), ("version", version)]]);
     present.add("symbolon_peer_info", peers.iter().map(|(peer, name)| [("peer", &**peer), ("name", name)]));
-    present.add("symbolon_not_ready", names("reasons").map(|reason| [("reason", reason)]));
-    present.add("symbolon_alarm", names("alarms").map(|alarm| [("alarm", alarm)]));
+    present.add("symbolon_not_ready", is.reasons.iter().map(|reason| [("reason", &*reason.name)]));
+    present.add("symbolon_alarm", is.alarms.iter().map(|alarm| [("alarm", &*alarm.name)]));
     present.into_text()
 }
 
 /// Counts per collection, made at most once a second however often they are asked for.
 #[derive(Default)]
 pub(super) struct Counts {
-    last: Mutex<Option<(Tick, Value)>>,
+    last: Mutex<Option<(Tick, BTreeMap<String, usize>)>>,
 }
 
 impl Counts {
-    pub(super) fn of(&self, view: &View, now: Tick) -> Value {
+    pub(super) fn of(&self, view: &View, now: Tick) -> BTreeMap<String, usize> {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         match &*last {
             Some((at, counts)) if now.0 < at.0 + COUNTS_TTL_MS => counts.clone(),
@@ -100,16 +103,13 @@ impl Counts {
     }
 }
 
-fn count(view: &View) -> Value {
-    let members = |collection| view.ids(collection, "").count();
-    let mut counts = json!({
-        "signing_keys": view.token_keys.len(),
-        "cluster_nodes": view.nodes.len(),
-        "revoked": view.entries.len(),
-        "cells": view.cells.len(),
-    });
-    for kind in TABLE {
-        counts[kind.name] = json!(members(kind.collection));
-    }
-    counts
+fn count(view: &View) -> BTreeMap<String, usize> {
+    let totals = [
+        ("signing_keys", view.token_keys.len()),
+        ("cluster_nodes", view.nodes.len()),
+        ("revoked", view.entries.len()),
+        ("cells", view.cells.len()),
+    ];
+    let collections = TABLE.iter().map(|kind| (kind.name, view.ids(kind.collection, "").count()));
+    totals.into_iter().chain(collections).map(|(name, count)| (name.to_owned(), count)).collect()
 }

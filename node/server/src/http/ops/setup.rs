@@ -13,12 +13,14 @@ use hyper::body::Incoming;
 use hyper::header::{ACCEPT_LANGUAGE, CONNECTION, DATE, HOST, HeaderValue, RETRY_AFTER};
 use hyper::{HeaderMap, StatusCode, Uri};
 use serde_json::json;
+use symbolon_api::readiness::{Condition, Readiness};
 use symbolon_core::login::MIN_PASSWORD_CHARS;
 use zeroize::Zeroizing;
 
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::http::login::people::{again, asset, go, render, tell};
 use crate::http::login::sign_in::AFTER_SETUP;
+use crate::http::middleware::reply::to_json;
 use crate::http::middleware::{error, read};
 use crate::http::pages::{Pages, Site};
 use crate::http::{ApiError, date, names_one_host, unless_it_panics};
@@ -216,9 +218,9 @@ async fn fill_in(
 }
 
 async fn ready() -> Response {
-    let reason = json!({ "name": "not_set_up", "detail": NOT_YET });
-    let body = json!({ "ready": false, "reasons": [reason], "alarms": [], "version": env!("CARGO_PKG_VERSION") });
-    (StatusCode::SERVICE_UNAVAILABLE, axum::Json(body)).into_response()
+    let reasons = vec![Condition { name: "not_set_up".to_owned(), detail: NOT_YET.to_owned() }];
+    let body = Readiness { ready: false, reasons, alarms: Vec::new(), version: env!("CARGO_PKG_VERSION").to_owned() };
+    (StatusCode::SERVICE_UNAVAILABLE, to_json(body)).into_response()
 }
 
 /// All other paths. The status 503 lets a load balancer go on to another node.

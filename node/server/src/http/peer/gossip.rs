@@ -10,6 +10,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
+use symbolon_api::statistics::{MemberAddress, PeerCounts, Statistics};
+use symbolon_api::status::PeerStatus;
 use symbolon_core::admission;
 use symbolon_core::ask::Unavailable;
 use symbolon_core::crypto::{spki_der_ml_kem, spki_der_p256};
@@ -21,6 +23,7 @@ use super::uploads::busy;
 use crate::cluster::peer_http::{FRAME_HEADER, FRAME_TYPE};
 use crate::http::login::session;
 use crate::http::middleware::read;
+use crate::http::middleware::reply::{fields_of, to_json};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::{ApiError, App, admin};
 use crate::net::callers::network;
@@ -112,33 +115,38 @@ async fn stats(
         || session::open(&app, &headers, peer).await.is_ok_and(|session| app.handle.view().is_admin(&session.user));
     let stats = app.handle.report().await.ok_or(Unavailable::Busy)?;
     let view = app.handle.view();
-    let mut body = json!({
-        "node_id": view.identity.node.to_string(),
-        "crdt_generation": stats.generation,
-        "counts": app.counts.of(&view, app.clock.now().tick),
-        "peers": { "configured": view.pinned.len(), "discovered": view.nodes.len().saturating_sub(1) },
-        "kem_enrolled": view.nodes.contains_key(&view.identity.node),
-        "gossip_signing_enrolled": view.nodes.contains_key(&view.identity.node),
-        "digest": stats.digest,
-        "unconfirmed": view.unconfirmed().is_some(),
+    let details = is_admin.then(|| {
+        fields_of(json!({
+            // A string, because the incarnation may be too large for a JSON parser's numbers.
+            "incarnation": view.identity.incarnation.0.to_string(),
+            "active_signing_kid": view.signer.as_ref().map(|signer| &*signer.kid),
+            "gossip": gossip(&stats),
+        }))
     });
-    if is_admin {
-        // A string, because the incarnation may be too large for a JSON parser's numbers.
-        body["incarnation"] = json!(view.identity.incarnation.0.to_string());
-        body["active_signing_kid"] = json!(view.signer.as_ref().map(|signer| &*signer.kid));
-        body["gossip"] = gossip(&stats);
-        body["members"] = members(&view);
-    }
-    Ok(axum::Json(body).into_response())
+    let body = Statistics {
+        node_id: view.identity.node.to_string(),
+        crdt_generation: stats.generation,
+        counts: app.counts.of(&view, app.clock.now().tick),
+        peers: PeerCounts { configured: view.pinned.len(), discovered: view.nodes.len().saturating_sub(1) },
+        kem_enrolled: view.nodes.contains_key(&view.identity.node),
+        gossip_signing_enrolled: view.nodes.contains_key(&view.identity.node),
+        digest: stats.digest.clone(),
+        unconfirmed: Some(view.unconfirmed().is_some()),
+        members: is_admin.then(|| members(&view)),
+        details: details.unwrap_or_default(),
+    };
+    Ok(to_json(body).into_response())
 }
 
 /// The other nodes that this one counts as members, whether or not they are pinned here.
-fn members(view: &View) -> Value {
+fn members(view: &View) -> Vec<MemberAddress> {
     let others = view.nodes.values().filter(|record| record.node != view.identity.node);
     let members = others.filter(|record| admission::may_sign_tokens(view, record));
     members
-        .map(|record| {
-            json!({ "node_id": record.node.to_string(), "name": &*record.name, "address": &*record.address })
+        .map(|record| MemberAddress {
+            node_id: record.node.to_string(),
+            name: record.name.to_string(),
+            address: record.address.to_string(),
         })
         .collect()
 }
@@ -151,8 +159,12 @@ fn gossip(stats: &Stats) -> Value {
         .map(|(node, peer)| (node.to_string(), json!(peer.last_exchange.map(seconds))))
         .collect::<serde_json::Map<_, _>>()
         .into();
-    let peers: Value =
-        stats.peers.iter().map(|(id, stats)| (id.to_string(), peer(stats))).collect::<serde_json::Map<_, _>>().into();
+    let peers: Value = stats
+        .peers
+        .iter()
+        .map(|(id, stats)| (id.to_string(), json!(peer(stats))))
+        .collect::<serde_json::Map<_, _>>()
+        .into();
     json!({
         "started_at": seconds(stats.started_at),
         "rounds_completed": stats.rounds_completed,
@@ -172,12 +184,11 @@ fn gossip(stats: &Stats) -> Value {
     })
 }
 
-/// The gossip counters of one peer, as JSON.
-pub(in crate::http) fn peer(peer: &PeerStats) -> Value {
-    json!({
+/// The gossip counters of one peer.
+pub(in crate::http) fn peer(peer: &PeerStats) -> PeerStatus {
+    let counters = json!({
         "name": peer.name.as_deref(),
         "address": &*peer.address,
-        "last_exchange": peer.last_exchange.map(|wall| wall.0 as f64 / 1e3),
         "ops_in": peer.cells_in,
         "ops_out": peer.cells_out,
         "bytes_in": peer.bytes_in,
@@ -187,11 +198,15 @@ pub(in crate::http) fn peer(peer: &PeerStats) -> Value {
         "skips": peer.skips,
         "failures": peer.failures,
         "rejects": rejects(&peer.rejects),
-        "clock_offset_ms": peer.clock_offset_ms,
         "round_trip_ms": peer.round_trip.map(|trip| trip.as_secs_f64() * 1e3),
-        "lag_ops": peer.lag_ops,
         "diverging_buckets": peer.diverging_buckets,
-    })
+    });
+    PeerStatus {
+        last_exchange: peer.last_exchange.map(|wall| wall.0 as f64 / 1e3),
+        clock_offset_ms: peer.clock_offset_ms,
+        lag_ops: peer.lag_ops,
+        counters: fields_of(counters),
+    }
 }
 
 fn rejects(counts: &std::collections::BTreeMap<Reject, u64>) -> Value {

@@ -16,7 +16,7 @@ use symbolon_core::link::Place;
 use super::{gossip, secret};
 use crate::cluster::link::Links;
 use crate::cluster::peer_http::SECRET_HEADER;
-use crate::http::admin::Peer;
+use crate::http::admin::{Peer, peer_info};
 use crate::http::middleware::read::Json;
 use crate::http::middleware::routing::{Routes, post};
 use crate::http::{ApiError, App};
@@ -57,7 +57,7 @@ async fn join(
         .retry());
     }
     check_secret(&app, &joining.node, &headers, "/api/gossip/join")?;
-    let (wish, node) = (joining.node.certificate.clone(), joining.node.info()?);
+    let (wish, node) = (joining.node.certificate.clone(), peer_info(joining.node)?);
     let introduced = node.clone();
     let question = Join {
         node,

@@ -15,7 +15,7 @@ use symbolon_core::admin::{HostFault, JoinByHost, joining, welcoming};
 use symbolon_core::ask::{Actor, Question};
 
 use super::join;
-use crate::http::admin::Peer;
+use crate::http::admin::{Peer, peer_info};
 use crate::http::middleware::read::Json;
 use crate::http::middleware::routing::{Routes, post};
 use crate::http::{ApiError, App};
@@ -61,7 +61,7 @@ async fn register(
     let Json(registration) = registration?;
     join::check_secret(&app, &registration.node, &headers, "/api/gossip/register-kem")?;
     let by_newcomer = join::bytes("by_newcomer", &registration.by_newcomer)?;
-    let (wish, node) = (registration.node.certificate.clone(), registration.node.info()?);
+    let (wish, node) = (registration.node.certificate.clone(), peer_info(registration.node)?);
     let actor = Actor::Anonymous(peer.ip().to_string());
     let Accepted { principal, answer, sign } = match kerberos.accept(ticket, joining(&node)).await {
         Ok(accepted) => accepted,

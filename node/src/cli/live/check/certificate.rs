@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{Check, CheckedNode};
+use super::{Check, CheckedNode, readiness};
 use crate::cli::Failure;
 use crate::cli::live::reach;
 use symbolon_server::pki::tls::{CertificateFlaw, ENDS_SOON, ExpectedCertificate, JudgedCertificate};
@@ -53,12 +53,8 @@ pub(super) async fn judge(check: &Check) -> Result<(), Failure> {
 /// The flaws that the node reports about its certificate, and those that every client sees.
 async fn look(check: &Check, place: &CheckedNode) -> Result<ServedCertificate, String> {
     let others = &check.node.others;
-    let told = others.ask(&place.origin, ("GET", "/readyz"), None, None).await?.body;
-    let alarm = |alarm: &serde_json::Value| {
-        let text = |name: &str| alarm[name].as_str().map(str::to_owned);
-        text("name").filter(|name| name.starts_with(ALARMS)).zip(text("detail"))
-    };
-    let told = told["alarms"].as_array().into_iter().flatten().filter_map(alarm);
+    let alarms = readiness(check, place).await?.alarms.into_iter();
+    let told = alarms.filter(|alarm| alarm.name.starts_with(ALARMS)).map(|alarm| (alarm.name, alarm.detail));
     let shown = others.certificates(&place.origin).await?;
     let judged = JudgedCertificate::of(&shown, &ExpectedCertificate::default());
     let seen = judged.as_ref().map_or_else(Vec::new, |judged| judged.flaws(reach::now()));

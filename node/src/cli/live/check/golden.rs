@@ -15,7 +15,7 @@ use super::browser::{Browser, error_in};
 use super::id_token::{self, ExpectedClaims};
 use super::report::failed;
 use super::things::{BACK, CheckAppKind, Things, random_text, with_things};
-use super::{Check, CheckedNode, certificate};
+use super::{Check, CheckedNode, certificate, readiness};
 use crate::cli::Failure;
 use crate::cli::live::{reach, span};
 
@@ -94,10 +94,9 @@ async fn look_around(check: &Check) -> Result<String, Failure> {
 }
 
 async fn is_ready(check: &Check, place: &CheckedNode) -> Result<(), String> {
-    let answer = check.node.others.ask(&place.origin, ("GET", "/readyz"), None, None).await?;
-    let reasons = answer.body["reasons"].as_array().into_iter().flatten();
-    let reasons: Vec<&str> = reasons.filter_map(|reason| reason["name"].as_str()).collect();
-    if answer.body["ready"] == true { Ok(()) } else { Err(format!("not ready: {}", reasons.join(", "))) }
+    let readiness = readiness(check, place).await?;
+    let reasons: Vec<&str> = readiness.reasons.iter().map(|reason| reason.name.as_str()).collect();
+    if readiness.ready { Ok(()) } else { Err(format!("not ready: {}", reasons.join(", "))) }
 }
 
 impl Golden<'_> {

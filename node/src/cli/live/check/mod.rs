@@ -11,13 +11,16 @@ mod report;
 mod tally;
 mod things;
 
-use serde_json::{Value, json};
+use serde_json::Value;
+use symbolon_api::nodes::{KnownNode, NodeList};
+use symbolon_api::readiness::Readiness;
 
 use self::report::CheckReport;
 use super::issuer_warning::{self, IssuerWarning};
 use super::reach::{Reach, RemoteNode};
 use super::show;
 use crate::cli::Failure;
+use crate::cli::reply::Reply;
 use symbolon_server::net::dial::Target;
 
 const EXIT_CODES: &str = "Exit codes: 0 passed, 1 failed, 2 usage or configuration error.";
@@ -129,24 +132,27 @@ impl NodeSelection {
 
 /// All nodes that this node lists, including itself, sorted by name.
 async fn known(node: &RemoteNode) -> Result<Vec<CheckedNode>, Failure> {
-    let answer = node.ask(("GET", "/api/admin/nodes"), None).await?;
-    let all = answer["nodes"].as_array().into_iter().flatten();
-    let place = |one: &Value| {
-        let name = if one["name"].is_null() { &one["node_id"] } else { &one["name"] };
-        let address = one["address"].as_str().unwrap_or_default().trim_end_matches('/');
-        let origin = if one["self"] == true { &node.origin } else { address };
-        let id = one["node_id"].as_str().map(str::to_owned);
-        CheckedNode { name: show::words(name), id, origin: origin.to_owned() }
+    let NodeList { nodes } = node.get("/api/admin/nodes").await?;
+    let place = |one: &KnownNode| {
+        let name = show::printable(one.name.as_ref().unwrap_or(&one.node_id));
+        let origin = if one.is_self { &node.origin } else { one.address.trim_end_matches('/') };
+        CheckedNode { name, id: Some(one.node_id.clone()), origin: origin.to_owned() }
     };
-    let mut places: Vec<CheckedNode> =
-        all.filter(|one| one["self"] == true || one["pinned"] == true).map(place).collect();
+    let mut places: Vec<CheckedNode> = nodes.iter().filter(|one| one.is_self || one.pinned).map(place).collect();
     places.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(places)
 }
 
+/// Fetches the readiness that a node reports about itself.
+async fn readiness(check: &Check, place: &CheckedNode) -> Result<Readiness, String> {
+    let endpoint = ("GET", "/readyz");
+    let response = check.node.others.ask(&place.origin, endpoint, None, None).await?;
+    Ok(Reply::new(&place.origin, endpoint, response.body).decode()?)
+}
+
 /// The reason for a refusal, from an error body in either the node's own format or OAuth's.
 fn reason(status: u16, body: &Value) -> String {
-    let text = |name: &str| body[name].as_str().map(|text| show::words(&json!(text)));
+    let text = |name: &str| body[name].as_str().map(show::printable);
     let said = text("message").or_else(|| text("error_description")).or_else(|| text("error"));
     format!("{} (status {status})", said.as_deref().unwrap_or("no reason given"))
 }

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
+use symbolon_api::clients::{ClientResponse, ClientSecret};
+use symbolon_api::receipt::Receipt;
+use symbolon_api::users::UserBody;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
@@ -12,6 +15,7 @@ use super::{Check, CheckedNode};
 use crate::cli::Failure;
 use crate::cli::live::all;
 use crate::cli::live::reach::segment;
+use crate::cli::reply::Reply;
 use symbolon_server::crypto::provider as crypto;
 
 /// The test app's redirect URI. It is never requested, and its host never resolves (RFC 6761, section 6.4).
@@ -111,9 +115,14 @@ impl Things {
         let mut client = json!({ "client_name": name, "scope": name });
         if self.kind == CheckAppKind::Person {
             self.begin("user", Some(name.clone()));
-            let user =
-                json!({ "username": name, "password": *self.password, "name": "Test user of `symbolon check`" });
-            change(check, ("POST", "/api/admin/users"), &user).await?;
+            let profile = Map::from_iter([("name".to_owned(), json!("Test user of `symbolon check`"))]);
+            let user = UserBody {
+                username: Some(name.clone()),
+                password: Some(self.password.clone()),
+                profile,
+                ..UserBody::default()
+            };
+            change(check, ("POST", "/api/admin/users"), &json!(user)).await?;
             client["redirect_uris"] = json!([BACK]);
         }
         self.begin("client", None);
@@ -121,17 +130,16 @@ impl Things {
             check.places.iter().filter(|place| place.id.is_some() && place.origin != check.node.origin).collect();
         let path = format!("/api/admin/clients?wait={}&timeout_ms={}", others.len(), SPREAD.as_millis());
         let made = change(check, ("POST", &path), &client).await?;
-        let text =
-            |name: &str| made[name].as_str().map(str::to_owned).ok_or_else(|| format!("the response has no {name}"));
-        self.client_secret = text("client_secret")?.into();
-        self.begun.last_mut().expect("the client was begun").id = Some(text("client_id")?);
+        let ClientSecret { client_id, client_secret } = made.decode()?;
+        self.begun.last_mut().expect("the client was begun").id = Some(client_id);
+        self.client_secret = client_secret.ok_or("the response has no client_secret")?;
         // A node that has the last change has all earlier ones, too.
-        let held: Vec<&str> = made["held_by"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+        let held = made.decode::<Receipt>()?.held_by;
         // `symbolon check loop` goes on for a while, and reports a node that lacks the objects anyway.
         if self.kind == CheckAppKind::Service || held.len() >= others.len() {
             return Ok(());
         }
-        let lacks = |place: &&&CheckedNode| place.id.as_deref().is_none_or(|id| !held.contains(&id));
+        let lacks = |place: &&&CheckedNode| place.id.as_ref().is_none_or(|id| !held.contains(id));
         let lacking: Vec<&str> = others.iter().filter(lacks).map(|place| place.name.as_str()).collect();
         Err(format!("the test objects had not replicated to {} after {} s", lacking.join(" and "), SPREAD.as_secs()))
     }
@@ -220,12 +228,11 @@ impl Interrupts {
 
 /// Finds a client by its name, if the answer with its id was lost.
 async fn find_client(check: &Check, name: &str) -> Result<Option<String>, Failure> {
-    let clients = all(&check.node, "/api/admin/clients", "clients", "client_id").await?;
-    let found = clients.iter().find(|client| client["client_name"] == name);
-    Ok(found.and_then(|client| client["client_id"].as_str()).map(str::to_owned))
+    let clients = all::<ClientResponse>(&check.node, "clients").await?;
+    Ok(clients.into_iter().find(|(client, _)| client.client_name == name).map(|(client, _)| client.client_id))
 }
 
-async fn change(check: &Check, endpoint: (&str, &str), body: &Value) -> Result<Value, String> {
+async fn change(check: &Check, endpoint: (&str, &str), body: &Value) -> Result<Reply, String> {
     check.node.ask(endpoint, Some(body)).await.map_err(|failure| failure.message().to_owned())
 }
 

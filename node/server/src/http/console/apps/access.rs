@@ -114,18 +114,15 @@ impl AccessPage<'_> {
 impl AccessSummary {
     pub(super) fn of(view: &View, id: &str) -> AccessSummary {
         let rule = rule_of(view, id);
-        let groups: Option<Vec<&str>> =
-            rule["for"].as_array().map(|groups| groups.iter().filter_map(Value::as_str).collect());
-        let each_of: Vec<Vec<String>> = serde_json::from_value(rule["for_each_of"].clone()).unwrap_or_default();
-        let who = match &groups {
+        let each_of: Vec<Vec<String>> = rule.for_each_of.into_iter().map(Vec::from_iter).collect();
+        let who = match &rule.groups {
             None => "all",
             Some(groups) if groups.is_empty() && each_of.is_empty() => "nobody",
             Some(_) => "groups",
         };
-        let groups = groups.unwrap_or_default().join("\n");
-        let unknown = rule["undefined_groups"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let unknown = unknown.map(str::to_owned).collect();
-        AccessSummary { who, groups, needs_second_factor: !rule["second_factor"].is_null(), unknown, each_of }
+        let groups = Vec::from_iter(rule.groups.unwrap_or_default()).join("\n");
+        let needs_second_factor = rule.second_factor.is_some();
+        AccessSummary { who, groups, needs_second_factor, unknown: rule.undefined_groups, each_of }
     }
 
     /// Reads the rule from the form. Entering groups where there were none restricts the app to them, even if

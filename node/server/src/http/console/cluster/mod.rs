@@ -152,8 +152,7 @@ fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
 /// The problems that this node currently reports.
 fn flaws(app: &App) -> Vec<String> {
     let is = ops::readiness(app);
-    let lists = ["reasons", "alarms"].into_iter().filter_map(|list| is[list].as_array());
-    lists.flatten().filter_map(|flaw| flaw["detail"].as_str().map(str::to_owned)).collect()
+    is.reasons.into_iter().chain(is.alarms).map(|flaw| flaw.detail).collect()
 }
 
 impl App {

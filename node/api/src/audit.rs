@@ -1,0 +1,86 @@
+//! The audit log, `GET /api/admin/audit`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+/// The query parameters that select audit log entries.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AuditQuery {
+    /// Returns only entries before the one with this ID.
+    pub before: Option<i64>,
+    /// Returns only entries since this time, in Unix seconds.
+    pub since: Option<i64>,
+    /// Returns only entries with this actor.
+    pub actor: Option<String>,
+    /// Returns only entries whose subject contains this text.
+    pub subject: Option<String>,
+    /// The maximum number of entries.
+    pub limit: Option<usize>,
+    /// A node's name or ID, or `all` for every node. The default is the responding node.
+    pub nodes: Option<String>,
+}
+
+/// Audit log entries. The server forwards each as raw JSON, because a newer version may have written it.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AuditLog<L = AuditLine> {
+    /// The entries, newest first.
+    pub lines: Vec<L>,
+    /// The nodes that did not respond. Present if the request has the `nodes` parameter.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub silent: Option<Vec<SilentNode>>,
+}
+
+/// An audit log entry. An entry that is damaged on disk has only `id` and `at_ms`.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AuditLine {
+    /// The entry's ID on the node that stores it.
+    pub id: i64,
+    /// When the event occurred, in Unix milliseconds.
+    pub at_ms: u64,
+    /// Who acted, such as `user ada`.
+    #[schemars(with = "String")]
+    pub actor: Option<String>,
+    /// The action, such as `create_client`.
+    #[schemars(with = "String")]
+    pub action: Option<String>,
+    /// The object of the action.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
+    /// The ID of the session that a sign-in created.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub session: Option<String>,
+    /// Why the request was rejected.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refused: Option<String>,
+    /// For a replicated change, when it was made, in Unix milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub written_ms: Option<u64>,
+    /// For a replicated change, the ID of the node that made it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
+    /// The collection entries that changed, such as `users/ada`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub entries: Vec<String>,
+    /// Whether the first item in `entries` was created.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub new: bool,
+    /// Details that depend on the action.
+    #[serde(default, skip_serializing_if = "Map::is_empty")]
+    pub details: Map<String, Value>,
+    /// The name of the node where the event occurred.
+    #[serde(rename = "where", skip_serializing_if = "Option::is_none")]
+    pub location: Option<String>,
+}
+
+/// A node whose audit log could not be fetched.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SilentNode {
+    /// The node ID.
+    pub node: String,
+    /// The node's name.
+    pub name: String,
+    /// The error.
+    pub why: String,
+}

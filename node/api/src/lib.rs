@@ -1,0 +1,32 @@
+//! The requests and responses of the admin API, shared by the server's handlers, the CLI and the OpenAPI document.
+//!
+//! The CLI must work with older and newer nodes, so responses follow these rules:
+//!
+//! * Unknown fields are ignored, and values from an open set are strings. Only the schema lists the known values.
+//! * A field that older nodes omit is an `Option`. If current nodes always send it, `#[schemars(with = "…")]` names
+//!   the inner type, so that the schema requires it.
+//! * A field that is always present but may be `null` has `#[serde(deserialize_with = "Option::deserialize")]`, so
+//!   that its absence is an error.
+//! * Profiles are flattened maps. The core's types for them reject unknown fields, and cannot express a partial update.
+//!
+//! Types that contain a secret do not implement `Debug`. The doc comments of fields appear in the OpenAPI document.
+
+pub mod access;
+pub mod audit;
+pub mod auth;
+pub mod clients;
+pub mod error;
+pub mod groups;
+pub mod keys;
+pub mod mail;
+pub mod members;
+pub mod nodes;
+pub mod page;
+pub mod plain;
+pub mod readiness;
+pub mod receipt;
+pub mod recovery;
+pub mod sessions;
+pub mod statistics;
+pub mod status;
+pub mod users;

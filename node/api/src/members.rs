@@ -1,0 +1,88 @@
+//! Cluster membership, under `/api/admin/members`.
+
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The current and former members of the cluster.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct MemberList {
+    /// The public cluster key in base64url, or `null` if there is none yet.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub cluster_key: Option<String>,
+    /// The current members.
+    pub members: Vec<Member>,
+    /// The nodes that left.
+    pub left: Vec<Member>,
+    /// The nodes that were expelled.
+    #[schemars(with = "Vec<Member>")]
+    pub expelled: Option<Vec<Member>>,
+    /// The former name of `expelled`.
+    #[schemars(with = "Vec<Member>")]
+    pub put_out: Option<Vec<Member>>,
+}
+
+/// A current or former member.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct Member {
+    /// The node ID.
+    pub node_id: String,
+    /// The name that the node chose, or its ID if the name is unknown.
+    pub name: String,
+    /// The node's URL, if known.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub address: Option<String>,
+    /// Whether this is the responding node.
+    #[serde(rename = "self")]
+    pub is_self: bool,
+    /// Whether the node is currently a member.
+    pub member: bool,
+    /// The membership status.
+    #[schemars(with = "String", extend("enum" = ["member", "left", "expelled", "unknown"]))]
+    pub status: Option<String>,
+    /// The membership status, with the former names for its values.
+    #[schemars(with = "String", extend("enum" = ["member", "left", "put_out", "stranger"]))]
+    pub standing: Option<String>,
+    /// Whether overviews still show the node.
+    #[schemars(with = "bool")]
+    pub listed: Option<bool>,
+    /// The names of the nodes that admitted it, or `cluster key`.
+    pub brought_in_by: BTreeSet<String>,
+    /// Whether its membership is signed with the cluster key.
+    pub by_cluster_key: bool,
+}
+
+/// The request body that sets the cluster key of a standalone node.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Founding {
+    /// The first statement signed with the new key, in base64url. It makes the node a member.
+    pub statement: String,
+}
+
+/// Signed membership statements. The signature authenticates each, so the sender does not matter.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Statements {
+    /// The statements, in base64url.
+    pub statements: Vec<String>,
+}
+
+/// An invitation for a new node.
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+pub struct NodeInvitation {
+    /// The argument for `symbolon serve --join`.
+    pub invitation: String,
+}
+
+/// The result of a request to leave the cluster.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LeaveResult {
+    /// Whether the node left, is waiting for other members, or requires the cluster key.
+    #[schemars(extend("enum" = ["left", "waits", "needs_key"]))]
+    pub state: String,
+    /// The IDs of the members whose membership depends on this node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resting_on_it: Option<Vec<String>>,
+}

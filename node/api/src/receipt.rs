@@ -1,0 +1,31 @@
+//! The replication receipt that responses to changes include.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Reports how far a change had replicated when the node responded.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct Receipt {
+    /// Whether the request changed any data.
+    pub changed: bool,
+    /// The IDs of the peers that have stored the change.
+    pub held_by: Vec<String>,
+    /// The number of peers of the responding node.
+    pub peers: usize,
+    /// Whether the change reached as many peers as the `wait` parameter requested.
+    pub concern_met: bool,
+    /// A consequence of the change that requires attention.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+}
+
+/// The result of a change and its receipt, as one JSON object. Clients decode each part separately.
+#[derive(Clone, Debug, Serialize)]
+pub struct WithReceipt<T> {
+    /// The fields that are specific to the operation.
+    #[serde(flatten)]
+    pub result: T,
+    /// The receipt.
+    #[serde(flatten)]
+    pub receipt: Receipt,
+}

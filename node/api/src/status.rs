@@ -1,0 +1,64 @@
+//! The cluster's status as one node sees it, `GET /api/admin/status`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use crate::readiness::Readiness;
+
+/// The status of the responding node and its peers.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ClusterStatus {
+    /// The responding node's time, in Unix seconds.
+    pub now: f64,
+    /// The issuer URL.
+    #[schemars(with = "String")]
+    pub issuer: Option<String>,
+    /// The nodes.
+    pub nodes: Vec<NodeStatus>,
+}
+
+/// The status of one node.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct NodeStatus {
+    /// The node ID.
+    pub node_id: String,
+    /// The node's name, or its ID if the name is unknown.
+    pub name: String,
+    /// The node's URL.
+    pub address: String,
+    /// Whether this is the responding node.
+    #[serde(rename = "self")]
+    pub is_self: bool,
+    /// Whether the issuer URL points only to this node.
+    #[schemars(with = "bool")]
+    pub owns_issuer: Option<bool>,
+    /// The membership status.
+    #[schemars(with = "String", extend("enum" = ["member", "left", "expelled", "unknown"]))]
+    pub status: Option<String>,
+    /// The membership status, with the former names for its values.
+    #[schemars(with = "String", extend("enum" = ["member", "left", "put_out", "stranger"]))]
+    pub standing: Option<String>,
+    /// The readiness of the responding node, or `null` for other nodes.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub ready: Option<Readiness>,
+    /// The state of replication with this node, if known.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub peer: Option<PeerStatus>,
+}
+
+/// The state of replication with one peer.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PeerStatus {
+    /// The time of the last exchange, in Unix seconds.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub last_exchange: Option<f64>,
+    /// The offset of the peer's clock.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub clock_offset_ms: Option<i64>,
+    /// The number of changes that the peer has not acknowledged.
+    pub lag_ops: u64,
+    /// Further counters.
+    #[serde(flatten)]
+    pub counters: Map<String, Value>,
+}

@@ -1,0 +1,94 @@
+//! Users and their password links, under `/api/admin/users`.
+
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use zeroize::Zeroizing;
+
+use crate::page::Listed;
+
+/// The request body that creates or updates a user.
+#[derive(Clone, Default, Serialize, Deserialize, JsonSchema)]
+pub struct UserBody {
+    /// The groups of a new user.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub groups: BTreeSet<String>,
+    /// The password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String")]
+    pub password: Option<Zeroizing<String>>,
+    /// An Argon2id password hash, instead of `password`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String")]
+    pub password_hash: Option<String>,
+    /// The username, which is required for a new user and cannot be changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String")]
+    pub username: Option<String>,
+    /// The profile fields to set. A `null` value removes a field.
+    #[serde(flatten)]
+    pub profile: Map<String, Value>,
+}
+
+/// A user, as administrators see them.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct UserResponse {
+    /// The username.
+    pub username: String,
+    /// The subject identifier.
+    pub sub: String,
+    /// Whether the user is disabled.
+    pub disabled: bool,
+    /// Whether the cluster stores a password for the user.
+    pub has_password: bool,
+    /// Whether the user has a second factor.
+    pub has_second_factor: bool,
+    /// The number of passkeys.
+    pub passkeys: usize,
+    /// The user's groups.
+    pub groups: Vec<String>,
+    /// The profile fields.
+    #[serde(flatten)]
+    pub profile: Map<String, Value>,
+}
+
+impl Listed for UserResponse {
+    fn id(&self) -> &str {
+        &self.username
+    }
+}
+
+/// The identifiers of a new user.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CreatedUser {
+    /// The normalized username.
+    pub username: String,
+    /// The subject identifier.
+    pub sub: String,
+}
+
+/// The query parameters for creating a password link.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LinkQuery {
+    /// Whether to email the link to the user. The default is `true`.
+    pub mail: Option<bool>,
+}
+
+/// An invitation or password reset link.
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PasswordLink {
+    /// The username.
+    pub username: String,
+    /// The link, or `null` if it was emailed for a help desk member.
+    #[serde(deserialize_with = "Option::deserialize")]
+    #[schemars(with = "Option<String>")]
+    pub link: Option<Zeroizing<String>>,
+    /// When the link expires, in Unix seconds.
+    pub expires: u64,
+    /// The address to which the link was emailed.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub mailed_to: Option<String>,
+}
