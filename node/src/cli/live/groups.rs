@@ -41,6 +41,7 @@ pub(in crate::cli) enum GroupCommand {
     #[command(name = "add-member", alias = "join")]
     Join {
         /// The group name.
+        #[arg(value_name = "GROUP")]
         name: String,
         /// The username.
         user: String,
@@ -51,6 +52,7 @@ pub(in crate::cli) enum GroupCommand {
     #[command(name = "remove-member", alias = "leave")]
     Leave {
         /// The group name.
+        #[arg(value_name = "GROUP")]
         name: String,
         /// The username.
         user: String,
