@@ -18,15 +18,16 @@ const OPTIONS: [(&str, &str); 3] = [
     ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
     ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
 ];
-const USUAL_HOURS: u64 = 8;
-const STAYING_HOURS: u64 = MAX_STAY_TTL.as_secs() / 3600;
+const UNTIL_CLOSED: Option<u64> = None;
+const STAYING_HOURS: Option<u64> = Some(MAX_STAY_TTL.as_secs() / 3600);
 
-/// For how many hours a browser keeps the session cookie of this answer.
-fn hours(answer: &Answer) -> u64 {
+/// For how many hours a browser keeps the session cookie of this answer. `None` if it ends with the browser.
+fn hours(answer: &Answer) -> Option<u64> {
     let mut cookies = answer.headers.get_all("set-cookie").iter().map(|cookie| cookie.to_str().expect("text"));
     let cookie = cookies.find(|cookie| cookie.starts_with("symbolon_session=")).expect("somebody is signed in");
-    let (_, seconds) = cookie.split_once("Max-Age=").expect("it ends");
-    seconds.parse::<u64>().expect("a number").div_ceil(3600)
+    assert!(!cookie.contains("; Expires="), "{cookie}");
+    let (_, seconds) = cookie.split_once("Max-Age=")?;
+    Some(seconds.parse::<u64>().expect("a number").div_ceil(3600))
 }
 
 async fn ticked(browser: &mut Browser<'_>, password: &str) -> Answer {
@@ -41,13 +42,13 @@ async fn the_box_to_stay_signed_in_counts_with_a_password_a_passkey_and_a_second
     assert!(html(&bob.get("/ui/sign-in").await).contains(r#"name="stay">"#));
     assert!(html(&ticked(&mut bob, "mistyped").await.expect(400)).contains(r#"name="stay" checked>"#));
     assert_eq!(hours(&ticked(&mut bob, "alice123").await), STAYING_HOURS);
-    assert_eq!(hours(&bob.password("bob").await), USUAL_HOURS);
+    assert_eq!(hours(&bob.password("bob").await), UNTIL_CLOSED);
 
     let mut key = SoftwareKey::new(7, "id.example");
     let options = bob.json("/ui/account/passkeys", json!({})).await.expect(200).json();
     let made = json!({ "name": "Laptop", "credential": key.create_json(&options) });
     bob.json("/ui/account/passkeys/answer", made).await.expect(200);
-    for (stay, expected) in [(true, STAYING_HOURS), (false, USUAL_HOURS)] {
+    for (stay, expected) in [(true, STAYING_HOURS), (false, UNTIL_CLOSED)] {
         let options = bob.json("/ui/sign-in/passkey", json!({})).await.expect(200).json();
         let shown = json!({ "request": "to=/ui/account", "credential": key.get_json(&options), "stay": stay });
         assert_eq!(hours(&bob.json("/ui/sign-in/passkey/answer", shown).await), expected);
@@ -59,7 +60,18 @@ async fn the_box_to_stay_signed_in_counts_with_a_password_a_passkey_and_a_second
     assert_eq!(hours(&bob.post("/ui/sign-in/second", &second_step(&*codes[0])).await), STAYING_HOURS);
     bob.password("bob").await.expect(303);
     let unticked = bob.post("/ui/sign-in/second", &second_step(&*codes[1])).await;
-    assert_eq!(hours(&unticked), USUAL_HOURS, "the box of an earlier sign-in does not count");
+    assert_eq!(hours(&unticked), UNTIL_CLOSED, "the box of an earlier sign-in does not count");
+}
+
+#[tokio::test]
+async fn an_account_change_keeps_the_choice_to_stay_signed_in() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut bob = Browser::new(&world);
+    let change = [("new", "a much longer password")];
+    bob.password("bob").await.expect(200);
+    assert_eq!(hours(&bob.post("/ui/account/password", &change).await), UNTIL_CLOSED);
+    ticked(&mut bob, change[0].1).await.expect(200);
+    assert_eq!(hours(&bob.post("/ui/account/password", &[("new", "yet another password")]).await), STAYING_HOURS);
 }
 
 #[tokio::test]
@@ -67,7 +79,7 @@ async fn the_operator_can_take_the_box_away() {
     let world = World::of(directory(), &[&OPTIONS[..], &[("SYMBOLON_TOKENS__STAY_TTL_S", "0")]].concat()).await;
     let mut bob = Browser::new(&world);
     assert!(!html(&bob.get("/ui/sign-in").await.expect(200)).contains(r#"name="stay""#));
-    assert_eq!(hours(&ticked(&mut bob, "alice123").await), USUAL_HOURS);
+    assert_eq!(hours(&ticked(&mut bob, "alice123").await), UNTIL_CLOSED);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,18 +1,20 @@
 //! Ending sessions: one by its id, one of a user's list, or all that a user has.
 
 use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
-use crate::config::CUTOFF_TTL;
+use crate::config::{CUTOFF_TTL, MAX_SESSION_AGE};
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
-use crate::state::{DataKey, EntryId, Profile, Subject};
+use crate::state::{Capability, DataKey, EntryId, Profile, Subject};
 use crate::time::Wall;
+
+const DAY_MS: u64 = 24 * 3600 * 1000;
 
 /// Ends one session.
 #[derive(Debug)]
 pub struct EndSession {
     /// Its id.
     pub sid: [u8; 16],
-    /// When the session expires. If that is unknown, the maximum session lifetime from now on is assumed.
+    /// When the cookie that was presented expires, if there was one. Other cookies of the session may expire later.
     pub expires: Option<Wall>,
 }
 
@@ -37,6 +39,22 @@ pub struct EndSessions {
 #[derive(Debug)]
 pub struct EndEverything;
 
+/// When a sign-out may be forgotten: after every cookie of the session has expired, including those that a node has yet
+/// to issue because the sign-out has not reached it. `known` is the expiry of one cookie.
+fn sign_out_expiry(on: &Context<'_>, known: Option<Wall>) -> Wall {
+    let (config, now) = (&on.state.config, on.now.wall);
+    if mutants::on(Mutant::EndedSessionReturns) && known.is_none() {
+        return now.after(config.tokens.session_ttl);
+    }
+    if !on.state.supports(Capability::SESSION_RENEWAL) || mutants::on(Mutant::SignOutExpiresWithCookie) {
+        return known.unwrap_or(now.after(CUTOFF_TTL));
+    }
+    // The session may have begun just now, on a node whose clock is ahead.
+    let latest = now.after(config.gossip.max_clock_drift * 2).after(MAX_SESSION_AGE).max(known.unwrap_or_default());
+    // Peers compare one digest for each epoch of expiries. Whole days keep the number of epochs small.
+    Wall(latest.0.div_ceil(DAY_MS).saturating_mul(DAY_MS))
+}
+
 impl Decision for EndSession {
     type Value = ();
     type Fault = Refusal;
@@ -45,10 +63,7 @@ impl Decision for EndSession {
 
     fn judge(&self, on: &Context<'_>) -> Decided {
         let entry = EntryId::session(self.sid);
-        // The session may be from another node or an earlier day, with other settings than those here.
-        let longest =
-            if mutants::on(Mutant::EndedSessionReturns) { on.state.config.tokens.session_ttl } else { CUTOFF_TTL };
-        let expiry = self.expires.unwrap_or_else(|| on.now.wall.after(longest));
+        let expiry = sign_out_expiry(on, self.expires);
         let changes = match on.state.entries.contains(&entry) {
             true => Vec::new(),
             false => vec![Change::Void { entry, expiry, owner: None }],
@@ -70,10 +85,9 @@ impl Decision for EndListedSession {
     /// If the session is not listed here, a peer is asked: it may have listed the session a moment ago.
     fn judge(&self, on: &Context<'_>) -> Decided {
         let entry = EntryId::session(self.sid);
-        let sessions = on.state.sessions_of(&self.user, on.now.wall);
-        match sessions.iter().find(|session| session.sid == self.sid) {
+        match on.state.listed_session(&self.user, self.sid, on.now.wall) {
             Some(session) => {
-                let end = Change::Void { entry, expiry: session.expires, owner: None };
+                let end = Change::Void { entry, expiry: sign_out_expiry(on, Some(session.expires)), owner: None };
                 Ok(((), vec![end]))
             }
             None if on.state.entries.contains(&entry) => Ok(((), Vec::new())),

@@ -26,8 +26,9 @@ impl Decision for KeepInBrowser {
     const NAME: &'static str = "keep_in_browser";
 
     fn judge(&self, on: &Context<'_>) -> Decided<LoggedIn, LoginFault> {
-        let mut session = Session { in_browser: true, ..self.session.clone() };
-        if self.stays && on.state.lets_people_stay() {
+        let stays = self.stays && on.state.lets_people_stay();
+        let mut session = Session { in_browser: true, stays, ..self.session.clone() };
+        if stays {
             session.expires = on.now.wall.after(on.state.config.tokens.stay_ttl);
         }
         let cookie = session::cookie(on, &session).ok_or(LoginFault::NotReady)?;

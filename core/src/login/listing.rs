@@ -23,9 +23,12 @@ impl Question for ListSession {
 
     const NAME: &'static str = "list_session";
 
-    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
+    fn decide(&self, on: &Context<'_>) -> Outcome<()> {
         let ListSession { session, browser, address } = self;
-        let (sid, expires) = (session.sid, session.expires);
+        // An earlier cookie of the session may expire later than this one.
+        let listed = on.state.listed_session(&session.user, session.sid, on.now.wall);
+        let (sid, expires) =
+            (session.sid, listed.map_or(session.expires, |listed| listed.expires.max(session.expires)));
         let line = ListedSession { sid, since: session.authenticated, expires, browser: *browser, address: *address };
         let (entry, value) = (list_of(session.sub), line.write(&session.known));
         Outcome::Done {

@@ -10,8 +10,9 @@ use zeroize::Zeroizing;
 
 use crate::ask::{Context, Outcome, Question};
 use crate::codec;
+use crate::config::CUTOFF_TTL;
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, EntryId, KnownCutoffs, Sub, Subject, View, WrappingKeyId};
+use crate::state::{DataKey, EntryId, KnownCutoffs, Sub, Subject, View, WrappingKey, WrappingKeyId};
 use crate::time::Wall;
 
 /// The cookie's name over plain HTTP.
@@ -52,9 +53,9 @@ pub struct Session {
     pub user: String,
     /// The subject identifier. It distinguishes the user from a later one who gets the same login name.
     pub sub: Sub,
-    /// When the user authenticated.
+    /// When the user last authenticated.
     pub authenticated: Wall,
-    /// When it ends.
+    /// When this cookie of the session expires.
     pub expires: Wall,
     /// The cutoffs that were known when the session was opened: of everybody, and of the user.
     pub known: KnownCutoffs,
@@ -62,6 +63,13 @@ pub struct Session {
     pub amr: Vec<String>,
     /// Whether somebody opened the session on a page. False if a program logged in, and in cookies of older builds.
     pub in_browser: bool,
+    /// Whether the user selected "Stay signed in". Otherwise the browser discards the cookie when it closes.
+    pub stays: bool,
+    /// When the session's first cookie was issued.
+    pub began: Wall,
+    /// The values of `authenticated` in the session's earlier cookies, the latest last. ID tokens without a `sid` are
+    /// matched to the session by them.
+    pub earlier_sign_ins: Vec<Wall>,
 }
 
 /// A session as it is encoded in its cookie.
@@ -86,6 +94,13 @@ struct SessionCookie<'a> {
     amr: Vec<String>,
     #[n(7)]
     in_browser: Option<bool>,
+    #[n(8)]
+    stays: Option<bool>,
+    /// Absent if it equals [`assumed_beginning`].
+    #[n(9)]
+    began: Option<Wall>,
+    #[n(10)]
+    earlier_sign_ins: Option<Vec<Wall>>,
 }
 
 /// Finds the session in a cookie.
@@ -128,6 +143,9 @@ pub fn seal(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zer
         known: view.cutoffs(&[Subject::Everybody, Subject::User(user)]),
         amr: amr.iter().map(|&way| way.to_owned()).collect(),
         in_browser: false,
+        stays: false,
+        began: now,
+        earlier_sign_ins: Vec::new(),
     };
     Some((cookie(on, &session)?, session))
 }
@@ -139,7 +157,8 @@ pub fn seal(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zer
 pub(super) fn cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<String>> {
     let (view, crypto) = (on.state, on.crypto);
     let key = view.wrapping.sealing()?;
-    let Session { sid, user, sub, authenticated, expires, known, amr, in_browser } = session;
+    let Session { sid, user, sub, authenticated, expires, known, amr, in_browser, stays, began, earlier_sign_ins } =
+        session;
     let sealed = SessionCookie {
         sid: *sid,
         user: user.into(),
@@ -149,6 +168,9 @@ pub(super) fn cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<St
         known: known.to_text().into(),
         amr: amr.clone(),
         in_browser: in_browser.then_some(true),
+        stays: stays.then_some(true),
+        began: Some(*began).filter(|began| *began != assumed_beginning(*authenticated, *expires)),
+        earlier_sign_ins: (!earlier_sign_ins.is_empty()).then(|| earlier_sign_ins.clone()),
     };
     let nonce = *crypto.bytes::<12>();
     let mut out = Vec::from([VERSION]);
@@ -210,9 +232,7 @@ impl OpenSession {
                 false => void(why),
             };
         };
-        let aad = aad(&sealed.bytes[..KEY_ID_END], &on.state.config.cluster);
-        let opened = on.crypto.aead.open(key.session(), &sealed.nonce, &aad, &sealed.bytes[NONCE_END..]);
-        let Some(session) = opened.and_then(|plaintext| read(&plaintext)) else {
+        let Some(session) = sealed.decrypt(on, key) else {
             return void("the session cookie failed verification");
         };
         if let Some(flaw) = flaw(on.state, &session, on.now.wall) {
@@ -228,6 +248,17 @@ impl OpenSession {
             Some(_) => Outcome::answer(Ok(session)),
         }
     }
+}
+
+/// The session of a cookie, if a sign-out would still end something. That includes a cookie that has expired while an
+/// earlier cookie of its session, and the refresh tokens that came from it, are still valid. The result does not prove
+/// that the user is signed in.
+pub(crate) fn unended(on: &Context<'_>, cookie: &str) -> Option<Session> {
+    let (view, now, sealed) = (on.state, on.now.wall, Cookie::parse(cookie)?);
+    let session = sealed.decrypt(on, view.wrapping.get(sealed.key)?)?;
+    let is_unended =
+        flaw(view, &session, now).is_none() || view.listed_session(&session.user, session.sid, now).is_some();
+    is_unended.then_some(session)
 }
 
 struct Cookie {
@@ -249,18 +280,36 @@ impl Cookie {
         let nonce = bytes.get(KEY_ID_END..NONCE_END)?.try_into().ok()?;
         Some(Cookie { bytes, key, nonce })
     }
+
+    fn decrypt(&self, on: &Context<'_>, key: &WrappingKey) -> Option<Session> {
+        let aad = aad(&self.bytes[..KEY_ID_END], &on.state.config.cluster);
+        read(&on.crypto.aead.open(key.session(), &self.nonce, &aad, &self.bytes[NONCE_END..])?)
+    }
 }
 
 fn read(plaintext: &[u8]) -> Option<Session> {
     let mut d = minicbor::Decoder::new(plaintext);
-    let SessionCookie { sid, user, sub, authenticated, expires, known, mut amr, in_browser } = d.decode().ok()?;
-    let known = KnownCutoffs::parse(&known)?;
-    if amr.is_empty() {
-        amr.push(amr::PASSWORD.to_owned());
-    }
-    let is_whole = d.position() == plaintext.len();
-    let in_browser = in_browser.unwrap_or_default();
-    is_whole.then(|| Session { sid, user: user.into(), sub, authenticated, expires, known, amr, in_browser })
+    let cookie: SessionCookie<'_> = d.decode().ok()?;
+    let session = Session {
+        sid: cookie.sid,
+        user: cookie.user.into(),
+        sub: cookie.sub,
+        authenticated: cookie.authenticated,
+        expires: cookie.expires,
+        known: KnownCutoffs::parse(&cookie.known)?,
+        amr: if cookie.amr.is_empty() { vec![amr::PASSWORD.to_owned()] } else { cookie.amr },
+        in_browser: cookie.in_browser.unwrap_or_default(),
+        stays: cookie.stays.unwrap_or_default(),
+        began: cookie.began.unwrap_or(assumed_beginning(cookie.authenticated, cookie.expires)),
+        earlier_sign_ins: cookie.earlier_sign_ins.unwrap_or_default(),
+    };
+    (d.position() == plaintext.len()).then_some(session)
+}
+
+/// The earliest time at which a session with one cookie can have begun. An upstream provider may have authenticated
+/// the user long before.
+fn assumed_beginning(authenticated: Wall, expires: Wall) -> Wall {
+    authenticated.max(expires.before(CUTOFF_TTL))
 }
 
 pub(super) fn flaw(view: &View, session: &Session, now: Wall) -> Option<&'static str> {

@@ -245,6 +245,13 @@ impl View {
         sessions
     }
 
+    /// One of the sessions in [`View::sessions_of`], by its id.
+    pub fn listed_session(&self, user: &str, sid: [u8; 16], now: Wall) -> Option<ListedSession> {
+        ListedSession::read(
+            &self.lines(user, BROWSER, now).find(|line| line.name == sid && self.is_open(line, user))?,
+        )
+    }
+
     /// Whether a user is signed in in some browser, according to [`View::sessions_of`].
     pub fn is_signed_in(&self, user: &str, now: Wall) -> bool {
         let list = self.get::<Sub>(user).and_then(|sub| self.entries.get(&list_of(*sub)));

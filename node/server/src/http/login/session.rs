@@ -89,10 +89,18 @@ async fn login(
 }
 
 async fn logout(State(app): State<Arc<App>>, Signed(session): Signed) -> Result<Response, ApiError> {
-    let question = EndSession { sid: session.sid, expires: Some(session.expires) };
-    app.ask(Actor::User(session.user), question, None).await?.0?;
-    app.tell_apps(session.sid);
-    Ok(with_cookie(&app, StatusCode::NO_CONTENT.into_response(), "", 0))
+    app.end_session(session).await?;
+    Ok(without_cookie(&app, StatusCode::NO_CONTENT.into_response()))
+}
+
+impl App {
+    /// Ends a session on behalf of its user, and notifies its apps.
+    pub(super) async fn end_session(self: &Arc<App>, session: Session) -> Result<(), ApiError> {
+        let question = EndSession { sid: session.sid, expires: Some(session.expires) };
+        self.ask(Actor::User(session.user), question, None).await?.0?;
+        self.tell_apps(session.sid);
+        Ok(())
+    }
 }
 
 async fn show(State(app): State<Arc<App>>, Signed(session): Signed) -> Response {
@@ -114,16 +122,16 @@ fn render(view: &View, session: &Session) -> CurrentSession {
     }
 }
 
-fn with_cookie(app: &App, mut response: Response, value: &str, max_age_s: u64) -> Response {
-    response.headers_mut().insert(SET_COOKIE, session_cookie(app, value, max_age_s));
+fn without_cookie(app: &App, mut response: Response) -> Response {
+    response.headers_mut().insert(SET_COOKIE, session_cookie(app, "", Some(0)));
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response
 }
 
 /// The header that sets the session cookie, or deletes it. The cookie is `Lax`, because it has to come along when an app at another site sends people
 /// here. So each request that changes something has to be of the same origin.
-pub(in crate::http) fn session_cookie(app: &App, value: &str, max_age_s: u64) -> HeaderValue {
-    app.set_cookie(cookie_name(app.over_tls), value, "Lax", max_age_s)
+pub(in crate::http) fn session_cookie(app: &App, value: &str, max_age_s: Option<u64>) -> HeaderValue {
+    app.cookie_header(cookie_name(app.over_tls), value, "Lax", max_age_s)
 }
 
 /// Parses the id of a session, as the audit trail and lists show it.

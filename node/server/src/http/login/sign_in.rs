@@ -2,16 +2,18 @@
 //! every method sets the same cookies.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use hyper::HeaderMap;
 use hyper::header::{HeaderValue, SET_COOKIE};
 use symbolon_core::admin::DuringBootstrap;
-use symbolon_core::ask::{Actor, Question, WriteConcern};
+use symbolon_core::ask::{Actor, Question, WriteConcern, at_once};
 use symbolon_core::login::session::amr;
 use symbolon_core::login::webauthn::Answer;
 use symbolon_core::login::{
-    AddPasskeyByLink, Awaited, FactorProof, KeepInBrowser, LogIn, LogInWithPasskey, LoggedIn, LoginFault, Passed,
-    ReadTicket, Session, ShowSecondFactor, TRUST_TTL_MS, TrustBrowser, UseLink, name_in_trail,
+    AddPasskeyByLink, Awaited, FactorProof, KeepInBrowser, LogIn, LogInWithPasskey, LoggedIn, LoginFault,
+    OpenSession, Passed, ReadTicket, RenewSession, Renewed, Session, ShowSecondFactor, TRUST_TTL_MS, TrustBrowser,
+    UseLink, name_in_trail,
 };
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
@@ -19,7 +21,7 @@ use symbolon_core::state::DenialReason;
 use zeroize::Zeroizing;
 
 use super::guesses::Attempt;
-use super::session::{cookie, session_cookie};
+use super::session::{cookie, cookie_of, session_cookie};
 use crate::http::middleware::read::soon;
 use crate::http::{ApiError, App};
 use crate::telemetry::{self, SignInMethod};
@@ -41,7 +43,7 @@ pub(in crate::http) const AFTER_SETUP: &str = "to=/ui/?done=setup";
 /// A request of somebody who signs in.
 #[derive(Clone, Copy)]
 pub(in crate::http) struct Visitor<'a> {
-    pub(in crate::http) app: &'a App,
+    pub(in crate::http) app: &'a Arc<App>,
     pub(in crate::http) address: IpAddr,
     pub(in crate::http) headers: &'a HeaderMap,
     pub(in crate::http) wants: SessionKind,
@@ -52,6 +54,8 @@ pub(in crate::http) struct Visitor<'a> {
 pub(in crate::http) enum SessionKind {
     /// A program logs in through the API.
     Program,
+    /// A program exchanges a password for tokens, and gets no cookie.
+    Tokens,
     /// Somebody signs in on a page.
     Browser,
     /// Somebody signs in on a page, and asks to stay signed in.
@@ -59,12 +63,16 @@ pub(in crate::http) enum SessionKind {
 }
 
 impl<'a> Visitor<'a> {
-    pub(in crate::http) fn in_browser(app: &'a App, address: IpAddr, headers: &'a HeaderMap) -> Visitor<'a> {
+    pub(in crate::http) fn in_browser(app: &'a Arc<App>, address: IpAddr, headers: &'a HeaderMap) -> Visitor<'a> {
         Visitor { app, address, headers, wants: SessionKind::Browser }
     }
 
-    pub(in crate::http) fn program(app: &'a App, address: IpAddr, headers: &'a HeaderMap) -> Visitor<'a> {
+    pub(in crate::http) fn program(app: &'a Arc<App>, address: IpAddr, headers: &'a HeaderMap) -> Visitor<'a> {
         Visitor { app, address, headers, wants: SessionKind::Program }
+    }
+
+    pub(in crate::http) fn for_tokens(app: &'a Arc<App>, address: IpAddr, headers: &'a HeaderMap) -> Visitor<'a> {
+        Visitor { app, address, headers, wants: SessionKind::Tokens }
     }
 
     /// The same visitor, who stays signed in if they ticked the box: on this page, or before the second step.
@@ -113,7 +121,7 @@ impl Visitor<'_> {
         let user = self.app.handle.view().meant_user(username);
         let question = LogIn { username: username.to_owned(), password };
         let answer = match self.wants {
-            SessionKind::Program => self.guess(&user, DuringBootstrap(question), None).await,
+            SessionKind::Program | SessionKind::Tokens => self.guess(&user, DuringBootstrap(question), None).await,
             SessionKind::Browser | SessionKind::Staying => self.guess(&user, question, None).await,
         };
         if let Some(cause) = cause(&answer) {
@@ -246,16 +254,17 @@ impl Visitor<'_> {
         how: &'static str,
     ) -> Result<SignInStep, ApiError> {
         let app = self.app;
-        let LoggedIn { cookie, session } = match self.wants {
-            SessionKind::Program => logged_in,
+        let logged_in = match self.wants {
+            SessionKind::Program | SessionKind::Tokens => logged_in,
             kind @ (SessionKind::Browser | SessionKind::Staying) => {
                 let stays = kind == SessionKind::Staying || mutants::on(Mutant::SessionAlwaysPersistent);
                 let question = KeepInBrowser { session: logged_in.session, stays };
                 app.ask(self.actor(), question, None).await?.0?
             }
         };
+        let LoggedIn { cookie, session } = self.continue_or_replace(logged_in).await?;
         let left_s = session.expires.seconds().saturating_sub(app.now().seconds());
-        let mut cookies = Cookies::of_session(app, &cookie, left_s);
+        let mut cookies = Cookies::new(app, &cookie, left_s, session.stays);
         // After a link and a second factor, the sign-in is complete only when the link is used.
         if !session.is_only_for_link() {
             app.note_sign_in(&self.actor(), how, &session);
@@ -273,6 +282,19 @@ impl Visitor<'_> {
         }
         Ok(SignInStep::In(session, cookies))
     }
+
+    /// Continues the session whose cookie came with the request, or else ends it.
+    async fn continue_or_replace(self, logged_in: LoggedIn) -> Result<LoggedIn, ApiError> {
+        let Some(former) = cookie_of(self.app, self.headers) else { return Ok(logged_in) };
+        let actor = Actor::User(logged_in.session.user.clone());
+        let question = RenewSession { session: logged_in.session, former };
+        let Renewed { logged_in, replaced } = self.app.ask(actor, question, None).await?.0?;
+        // A caller that gets only tokens keeps its cookie, so nothing is replaced.
+        if let Some(replaced) = replaced.filter(|_| self.wants != SessionKind::Tokens) {
+            self.app.end_session(replaced).await?;
+        }
+        Ok(logged_in)
+    }
 }
 
 /// Why nobody was signed in, by the name of the error that the API has for it.
@@ -288,8 +310,17 @@ fn cause<T>(answer: &SignInResult<T>) -> Option<&'static str> {
 pub(in crate::http) struct Cookies(Vec<HeaderValue>);
 
 impl Cookies {
-    pub(in crate::http) fn of_session(app: &App, cookie: &str, max_age_s: u64) -> Cookies {
-        Cookies(vec![session_cookie(app, cookie, max_age_s)])
+    /// Without "Stay signed in" the session cookie has no lifetime, so the browser discards it when it closes.
+    fn new(app: &App, cookie: &str, left_s: u64, stays: bool) -> Cookies {
+        let is_persistent = stays || mutants::on(Mutant::CookieOutlivesBrowser);
+        Cookies(vec![session_cookie(app, cookie, is_persistent.then_some(left_s))])
+    }
+
+    /// Replaces the session cookie outside a sign-in. The cookie itself records whether the user stays signed in.
+    pub(in crate::http) fn of_session(app: &App, cookie: &str, left_s: u64) -> Cookies {
+        let question = OpenSession { cookie: Zeroizing::new(cookie.to_owned()) };
+        let session = at_once(&question, &app.handle.view(), app.clock.now(), &app.crypto).and_then(Result::ok);
+        Cookies::new(app, cookie, left_s, session.is_some_and(|session| session.stays))
     }
 
     /// Adds the cookie of a known browser, whose wrong guesses are counted separately.
@@ -355,9 +386,21 @@ impl App {
         same_site: &str,
         max_age_s: u64,
     ) -> HeaderValue {
+        self.cookie_header(name, value, same_site, Some(max_age_s))
+    }
+
+    /// Like [`App::set_cookie`]. Without `max_age_s`, the cookie ends with the browser.
+    pub(super) fn cookie_header(
+        &self,
+        name: &str,
+        value: &str,
+        same_site: &str,
+        max_age_s: Option<u64>,
+    ) -> HeaderValue {
+        let max_age = max_age_s.map(|seconds| format!("; Max-Age={seconds}")).unwrap_or_default();
         let is_https = self.origin.starts_with("https://") && !mutants::on(Mutant::CookieInsecureBehindProxy);
         let secure = if self.over_tls || is_https { "; Secure" } else { "" };
-        let text = format!("{name}={value}; HttpOnly; SameSite={same_site}{secure}; Path=/; Max-Age={max_age_s}");
+        let text = format!("{name}={value}; HttpOnly; SameSite={same_site}{secure}; Path=/{max_age}");
         let mut cookie = HeaderValue::try_from(&*Zeroizing::new(text)).expect("a sealed cookie is base64url");
         cookie.set_sensitive(true);
         cookie

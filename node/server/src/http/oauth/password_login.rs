@@ -75,7 +75,7 @@ async fn login(
         Required::All(claims) => vec![claims],
         Required::AllOfOne(choices) => choices,
     };
-    let visitor = Visitor::program(&app, peer.ip(), &headers);
+    let visitor = Visitor::for_tokens(&app, peer.ip(), &headers);
     let SignInStep::In(session, _) = visitor.log_in(&username, password).await?? else {
         let why = "this user has two-factor authentication enabled, so a password alone is not enough to obtain \
              a token: sign in with a browser";

@@ -1,0 +1,98 @@
+//! Signing in where a session cookie already exists. The same user continues the session, so that one sign-out reaches
+//! all its apps; any other sign-in ends it.
+//!
+//! A continued session keeps its id and gets a new cookie. Earlier cookies stay valid until they expire, but gain
+//! nothing: each has its own `authenticated`, `amr` and `expires`. So neither a stolen nor a planted cookie profits
+//! from a later sign-in.
+
+use zeroize::Zeroizing;
+
+use super::password::{LoggedIn, LoginFault};
+use super::session::{self, Session};
+use crate::ask::{Change, Context, Decided, Decision};
+use crate::config::{MAX_EARLIER_SIGN_INS, MAX_SESSION_AGE};
+use crate::mutants::{self, Mutant};
+use crate::state::{Capability, Client, SessionClients, Subject, View};
+
+/// Decides whether a sign-in that just succeeded continues the caller's former session. It does not validate the new
+/// session, so it is for this purpose only.
+pub struct RenewSession {
+    /// The session that the sign-in opened, with its final lifetime.
+    pub session: Session,
+    /// The session cookie that came with the request. It need not be valid.
+    pub former: Zeroizing<String>,
+}
+
+/// The result of [`RenewSession`].
+#[derive(Debug)]
+pub struct Renewed {
+    /// The session and cookie that the caller gets.
+    pub logged_in: LoggedIn,
+    /// The former session, if it was not continued. It must be ended before its cookie is overwritten.
+    pub replaced: Option<Session>,
+}
+
+impl Decision for RenewSession {
+    type Value = Renewed;
+    type Fault = LoginFault;
+
+    const NAME: &'static str = "renew_session";
+
+    fn subject(&self) -> String {
+        self.session.user.clone()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<Renewed, LoginFault> {
+        let former = session::unended(on, &self.former).filter(|_| !mutants::on(Mutant::SessionNotContinued));
+        let (session, replaced, change) = match former.as_ref().and_then(|former| self.continued(on, former)) {
+            Some(session) => {
+                let change = keep_clients(on.state, &session);
+                (session, None, change)
+            }
+            None => (self.session.clone(), former, None),
+        };
+        let cookie = session::cookie(on, &session).ok_or(LoginFault::NotReady)?;
+        Ok((Renewed { logged_in: LoggedIn { cookie, session }, replaced }, change.into_iter().collect()))
+    }
+}
+
+impl RenewSession {
+    /// The former session after this sign-in, or `None` if it cannot be continued.
+    ///
+    /// The cutoffs are those of the new sign-in alone. A cutoff that only the former cookie lists may stand for a new
+    /// password, and this node has then just accepted the old one.
+    fn continued(&self, on: &Context<'_>, former: &Session) -> Option<Session> {
+        let (view, fresh) = (on.state, &self.session);
+        let is_same_user = former.sub == fresh.sub || mutants::on(Mutant::OtherUsersSessionContinued);
+        if !is_same_user || session::flaw(view, former, on.now.wall).is_some() {
+            return None;
+        }
+        // An older build keeps a sign-out only until the cookie that it saw expires, so all cookies must expire together.
+        let capability = Capability::SESSION_RENEWAL;
+        let may_differ = view.supports(capability) && view.members_without(capability).is_empty();
+        let expires = if may_differ { fresh.expires } else { former.expires };
+        if expires > former.began.after(MAX_SESSION_AGE) {
+            return None;
+        }
+        let mut earlier_sign_ins = [&former.earlier_sign_ins[..], &[former.authenticated]].concat();
+        earlier_sign_ins.drain(..earlier_sign_ins.len().saturating_sub(MAX_EARLIER_SIGN_INS));
+        Some(Session { sid: former.sid, began: former.began, expires, earlier_sign_ins, ..fresh.clone() })
+    }
+}
+
+/// Keeps the record of a session's clients until its new cookie expires. The record is written even if this node has
+/// none, because a peer may have one, and the later expiry wins the merge.
+fn keep_clients(view: &View, session: &Session) -> Option<Change> {
+    let entry = SessionClients::entry(session.sid);
+    let is_kept = view.entries.expiry(&entry).is_some_and(|expiry| expiry >= session.expires);
+    if is_kept || mutants::on(Mutant::RenewedSessionForgetsApps) {
+        return None;
+    }
+    let clients = view.session_clients(session.sid).or_else(|| {
+        let is_needed = view.all::<Client>("").any(|(_, client)| client.backchannel_logout_uri.is_some());
+        let (user, sub, known) = (session.user.clone(), session.sub.0, session.known.to_text());
+        is_needed.then(|| SessionClients { user, sub, known, ..SessionClients::default() })
+    })?;
+    let owner = Some(Subject::User(&session.user).entry());
+    Some(Change::Enter { entry, value: clients.write(), expiry: session.expires, owner })
+}
