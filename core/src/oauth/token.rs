@@ -33,6 +33,8 @@ pub struct Issued {
     /// Who signs the access token.
     pub(super) signer: Signer,
     pub(super) id_token: Option<UnsignedJwt>,
+    /// The `sid` of the ID token, if the client has a back-channel logout URI.
+    pub(super) session_state: Option<String>,
     /// The client, if its ID token has no room for the groups of the person.
     pub(super) lacks_groups: Option<String>,
     pub(super) refresh_token: Option<Unsealed>,
@@ -67,6 +69,10 @@ pub struct TokenReply {
     /// The ID token (OpenID Connect Core, section 3.1.3.3). Present only if the `openid` scope was granted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id_token: Option<String>,
+    /// The `sid` claim of the ID token. Present only if the client has a back-channel logout URI. Keycloak, as a broker,
+    /// matches logout tokens to its sessions by this value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub session_state: Option<String>,
     /// The refresh token. Present only if a new one was issued.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refresh_token: Option<String>,
@@ -173,7 +179,7 @@ impl Issued {
     /// Signs and seals the tokens.
     pub fn sign(self) -> TokenReply {
         let expires_in = self.expires_in();
-        let Issued { person, more, signer, id_token, refresh_token, issued_token_type, .. } = self;
+        let Issued { person, more, signer, id_token, session_state, refresh_token, issued_token_type, .. } = self;
         let claims = AccessTokenClaims { person: person.map(Unsealed::seal), ..self.claims };
         let unsigned = jwt::unsigned(&signer.access_header, &AllClaims { claims: &claims, more: &more });
         TokenReply {
@@ -183,6 +189,7 @@ impl Issued {
             expires_in,
             scope: claims.scope,
             id_token: id_token.map(UnsignedJwt::sign),
+            session_state,
             refresh_token: refresh_token.map(Unsealed::seal),
             authorization_details: claims.authorization_details,
         }
