@@ -1,0 +1,94 @@
+//! Retired signing keys. An app presents its ID token as a hint when the user signs out, which may be weeks after the
+//! key has left the JWK Set. So the public half is kept in an expiring entry, which verifies hints and nothing else.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+
+use super::entry::{EntryId, EntryKind, EntryValue};
+use super::{KeyStage, TokenKey, View};
+use crate::codec;
+use crate::config::MAX_SESSION_AGE;
+use crate::crypto::{JwsAlgorithm, JwsPublicKey};
+use crate::time::Wall;
+
+/// Nodes record a key this long before its owner drops it. Every node does so, since the owner may run an older build.
+const LEAD: Duration = Duration::from_secs(3600);
+
+/// The value of the entry. All nodes derive the same bytes from the owner's record.
+#[derive(Encode, Decode)]
+struct RetiredKey {
+    #[n(0)]
+    kid: String,
+    /// The id of the node that signed with the key.
+    #[n(1)]
+    #[cbor(with = "minicbor::bytes")]
+    owner: [u8; 16],
+    #[n(2)]
+    algorithm: String,
+    #[n(3)]
+    #[cbor(with = "minicbor::bytes")]
+    public: Vec<u8>,
+}
+
+fn entry(kid: &str) -> EntryId {
+    let hash = blake3::hash(kid.as_bytes());
+    EntryId::new(EntryKind::RETIRED_KEY, std::array::from_fn(|at| hash.as_bytes()[at]))
+}
+
+/// When a key leaves the JWK Set, or `None` if it has not been replaced yet.
+fn unpublished(key: &TokenKey) -> Option<Wall> {
+    match key.published.stage {
+        KeyStage::Retiring(until) => Some(until),
+        KeyStage::Upcoming | KeyStage::Active => None,
+    }
+}
+
+impl View {
+    /// The public half of a key that no longer signs, while a session of its time can still be open. `None` if its node
+    /// is no longer trusted. The caller checks whether the key was withdrawn.
+    pub fn retired_key(&self, kid: &str, now: Wall) -> Option<JwsPublicKey> {
+        if let Some(key) = self.token_keys.get(kid) {
+            let is_over = self.has_expired(unpublished(key)?.after(MAX_SESSION_AGE), now);
+            return (!is_over).then(|| key.published.public.clone());
+        }
+        let id = entry(kid);
+        let key = self.read_retired_key(&id)?;
+        let is_trusted = self.token_keys.values().any(|current| current.owner.0 == key.owner);
+        if !is_trusted || self.has_expired(self.entries.expiry(&id)?, now) {
+            return None;
+        }
+        JwsPublicKey::from_bytes(JwsAlgorithm::parse(&key.algorithm)?, &key.public)
+    }
+
+    /// The kids of all retired keys that are recorded.
+    pub(crate) fn retired_kids(&self) -> impl Iterator<Item = Arc<str>> {
+        let [first, last] = [0, 0xff].map(|byte| EntryId::new(EntryKind::RETIRED_KEY, [byte; 16]));
+        self.entries.range(first..=last).filter_map(|(id, _)| Some(self.read_retired_key(id)?.kid.into()))
+    }
+
+    /// The missing entries, with their expiry, for keys that their owners are about to drop.
+    pub(crate) fn unrecorded_retired_keys(&self, now: Wall) -> Vec<(Wall, EntryId, EntryValue)> {
+        let is_supported = self.entry_kinds() & EntryKind::RETIRED_KEY.bit() != 0;
+        let record = |key: &Arc<TokenKey>| {
+            let expiry = unpublished(key).filter(|until| *until <= now.after(LEAD))?.after(MAX_SESSION_AGE);
+            let (id, public) = (entry(&key.published.kid), &key.published.public);
+            if !is_supported || self.entries.expiry(&id).is_some_and(|known| known >= expiry) {
+                return None;
+            }
+            let retired = RetiredKey {
+                kid: key.published.kid.to_string(),
+                owner: key.owner.0,
+                algorithm: public.algorithm().name().to_owned(),
+                public: public.bytes().to_vec(),
+            };
+            Some((expiry, id, EntryValue::new(&codec::bytes_of(&retired))))
+        };
+        self.token_keys.values().filter_map(record).collect()
+    }
+
+    fn read_retired_key(&self, id: &EntryId) -> Option<RetiredKey> {
+        codec::value_of(self.entries.get(id)?.bytes()).ok()
+    }
+}
