@@ -7,12 +7,17 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
+use super::authorize::is_same;
+use super::jws::verify_hint;
 use super::verify::Flaw;
 use super::{Form, pairwise};
 use crate::ask::{Context, Outcome, Question};
-use crate::login::{OpenSession, Session, SessionFault};
+use crate::login::{OpenSession, Session, SessionFault, session};
 use crate::state::{Client, DataKey, MissingData};
 use crate::uri;
+
+/// The most characters of a rejected URI that are recorded.
+const MAX_RECORDED_CHARS: usize = 300;
 
 /// A logout request (section 2): what happens to the browser that came with this query.
 pub struct SignOut {
@@ -27,6 +32,22 @@ pub struct SignOut {
 pub struct FindLogoutRedirect {
     /// The query of the request.
     pub query: String,
+}
+
+/// Finds out why the `post_logout_redirect_uri` of a logout request is not used. It asks no peers, so it belongs after
+/// [`SignOut`].
+pub struct CheckLogoutRedirect {
+    /// The query of the request.
+    pub query: String,
+}
+
+/// A post-logout redirect URI that is not used, as the log and the audit log record it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RejectedRedirect {
+    /// The client ID of the request, which may be empty or unknown.
+    pub client: String,
+    /// The reason, with the URI.
+    pub why: String,
 }
 
 /// What happens to the browser.
@@ -75,7 +96,10 @@ impl Question for SignOut {
         };
         let opened = self.cookie.clone().map(|cookie| OpenSession { cookie }.decide(on));
         let session = match opened {
-            None | Some(Outcome::Done { answer: Err(SessionFault::Void(_)), .. }) => None,
+            None => None,
+            Some(Outcome::Done { answer: Err(SessionFault::Void(_)), .. }) => {
+                self.cookie.as_ref().and_then(|cookie| session::unended(on, cookie))
+            }
             Some(Outcome::Done { answer: Ok(session), .. }) => Some(session),
             Some(Outcome::Done { answer: Err(SessionFault::NotYet), .. }) => return Outcome::answer(Leaving::NotYet),
             Some(Outcome::Missing(newer, _)) => {
@@ -120,27 +144,60 @@ impl Question for FindLogoutRedirect {
     }
 }
 
-impl LogoutRedirect {
-    /// The `post_logout_redirect_uri` of a request, if the app registered it.
-    fn of(client: &Client, form: &Form) -> Option<LogoutRedirect> {
-        let named = form.get("post_logout_redirect_uri")?;
-        let known = client.post_logout_redirect_uris.iter().find(|known| *known == named)?;
-        Some(LogoutRedirect { app: client.name.clone(), address: with_state(known, form.get("state")) })
+impl Question for CheckLogoutRedirect {
+    /// `None` if the request has no such URI, or a registered one.
+    type Answer = Option<RejectedRedirect>;
+
+    const NAME: &'static str = "post_logout_redirect";
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
+        let form = Form::parse(self.query.as_bytes()).unwrap_or_default();
+        let Some(offered) = form.get("post_logout_redirect_uri") else { return Outcome::answer(None) };
+        let offered: String = offered.chars().take(MAX_RECORDED_CHARS).collect();
+        let client = match verified_claims(on, &form) {
+            Ok(Some((id, _))) => id,
+            Ok(None) | Err(_) => form.get("client_id").unwrap_or_default().to_owned(),
+        };
+        let why = match on.state.get::<Client>(&client) {
+            Some(known) if LogoutRedirect::of(known, &form).is_some() => return Outcome::answer(None),
+            Some(_) => format!(
+                "the post-logout redirect URI is not registered for this client: {offered:?}; if the URI belongs to \
+                 the client, add it to post_logout_redirect_uris"
+            ),
+            None => format!(
+                "the post-logout redirect URI cannot be verified: {offered:?}; send a valid id_token_hint or \
+                 client_id with it"
+            ),
+        };
+        Outcome::answer(Some(RejectedRedirect { client, why }))
     }
 }
 
-/// The ID token in `id_token_hint`, if this cluster signed it and the request fits it. It counts even when it has expired.
-fn hint<'a>(on: &Context<'a>, form: &Form) -> Result<Option<Hint<'a>>, MissingData> {
+impl LogoutRedirect {
+    /// The `post_logout_redirect_uri` of a request, if it matches a registered one by the rules for redirect URIs.
+    fn of(client: &Client, form: &Form) -> Option<LogoutRedirect> {
+        let named = form.get("post_logout_redirect_uri")?;
+        let is_registered = client.post_logout_redirect_uris.iter().any(|known| is_same(client, known, named));
+        is_registered
+            .then(|| LogoutRedirect { app: client.name.clone(), address: with_state(named, form.get("state")) })
+    }
+}
+
+/// The client ID and the claims of `id_token_hint`, if this cluster signed it and `client_id` does not contradict it.
+fn verified_claims(on: &Context<'_>, form: &Form) -> Result<Option<(String, Value)>, MissingData> {
     let Some(token) = form.get("id_token_hint") else { return Ok(None) };
-    let claims = match on.state.verify_jws("JWT", token, on.now.wall) {
+    let claims = match verify_hint(on, token) {
         Ok(claims) => claims,
         Err(Flaw::UnknownKey(kid)) => return Err(on.state.newer(DataKey::TokenKey(kid))),
         Err(_) => return Ok(None),
     };
     let Some(id) = claims.get("aud").and_then(Value::as_str).map(str::to_owned) else { return Ok(None) };
-    if form.get("client_id").is_some_and(|other| other != id) {
-        return Ok(None);
-    }
+    Ok(form.get("client_id").is_none_or(|named| named == id).then_some((id, claims)))
+}
+
+/// The ID token in `id_token_hint`, if this cluster signed it and the request fits it. It counts even when it has expired.
+fn hint<'a>(on: &Context<'a>, form: &Form) -> Result<Option<Hint<'a>>, MissingData> {
+    let Some((id, claims)) = verified_claims(on, form)? else { return Ok(None) };
     let newer = || on.state.newer(DataKey::Client(id.clone()));
     let client = on.state.get::<Client>(&id).ok_or_else(newer)?;
     let redirect = match form.get("post_logout_redirect_uri") {
@@ -165,14 +222,21 @@ impl Hint<'_> {
             return sid.as_str() == Some(&session_at(session.sid, &self.id));
         }
         let sub = pairwise::subject(on.state, self.client, session.sub).ok();
-        claim("sub").and_then(Value::as_str) == sub.as_deref()
-            && claim("auth_time").and_then(Value::as_u64) == Some(session.authenticated.seconds())
+        let auth_time = claim("auth_time").and_then(Value::as_u64);
+        let mut sign_ins = session.earlier_sign_ins.iter().chain([&session.authenticated]);
+        claim("sub").and_then(Value::as_str) == sub.as_deref() && sign_ins.any(|at| Some(at.seconds()) == auth_time)
     }
 }
 
 impl std::fmt::Debug for FindLogoutRedirect {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("FindWayBack")
+    }
+}
+
+impl std::fmt::Debug for CheckLogoutRedirect {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("CheckLogoutRedirect")
     }
 }
 

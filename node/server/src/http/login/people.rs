@@ -370,7 +370,11 @@ async fn ask_to_sign_out(
     headers: HeaderMap,
 ) -> Response {
     let query = query.unwrap_or_default();
-    match leaving(&app, peer, &query, &headers).await {
+    let answer = leaving(&app, peer, &query, &headers).await;
+    if matches!(answer, Ok(Leaving::Ask(_) | Leaving::AtOnce(_, None))) {
+        app.note_rejected_logout_redirect(peer.ip(), &query).await;
+    }
+    match answer {
         Ok(Leaving::Ask(session)) => render(&SignOutPage { site: app.site(), name: &session.user, request: &query }),
         Ok(Leaving::AtOnce(session, Some(redirect))) => leave(&app, session, Some(redirect)).await,
         Ok(Leaving::AtOnce(session, None)) => stay_signed_out(&app, peer, session, query).await,
@@ -451,7 +455,7 @@ async fn end(app: &Pages, session: Option<Session>, mut last: Response) -> Respo
             Err(unavailable) => return not_now(app, &unavailable.to_string()),
         }
     }
-    last.headers_mut().insert(SET_COOKIE, session_cookie(app, "", 0));
+    last.headers_mut().insert(SET_COOKIE, session_cookie(app, "", Some(0)));
     last
 }
 

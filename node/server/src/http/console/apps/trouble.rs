@@ -5,7 +5,7 @@ use symbolon_core::state::Client;
 use super::Console;
 use super::start::{place, segment};
 use crate::http::console::line::url_safe;
-use crate::i18n::Words;
+use crate::i18n::{Words, recognize};
 
 /// The scopes that every app may ask for, written as in an app's settings.
 const USUAL_SCOPES: &str = "openid profile email";
@@ -34,6 +34,8 @@ pub(super) enum Cause {
     Unproven,
     /// The app sent an unregistered redirect URI. The URI is included if the audit trail has all of it.
     Address(Option<String>),
+    /// Like [`Cause::Address`], for a post-logout redirect URI.
+    SignOutAddress(Option<String>),
     NoAddress,
     Scope,
     Pkce,
@@ -54,6 +56,9 @@ impl Cause {
         let (error, why) = told.split_once(": ").unwrap_or(("", told));
         let no_pkce = "PKCE is required: send code_challenge with code_challenge_method=S256";
         match (error, why) {
+            _ if recognize(told).is_some_and(|message| message.id() == "post_logout_redirect_uri_not_registered") => {
+                Cause::SignOutAddress(address_in(told))
+            }
             _ if told.contains("the redirect URI is not registered for this client") => {
                 Cause::Address(address_in(told))
             }
@@ -75,6 +80,7 @@ impl Cause {
     pub(super) fn is_mended(&self, client: &Client) -> bool {
         match self {
             Cause::Address(Some(address)) => client.redirect_uris.contains(address),
+            Cause::SignOutAddress(Some(address)) => client.post_logout_redirect_uris.contains(address),
             Cause::Pkce => !client.needs_pkce(),
             _ => false,
         }
@@ -105,6 +111,15 @@ impl Cause {
                 let page = AppRemedy::page(texts.one_app.ways_back(), site.at(&own));
                 (vec![text.some_address(app)], vec![page])
             }
+            Cause::SignOutAddress(Some(address)) => {
+                let says = [text.sign_out_address(app, address), text.sign_out_own(), text.address_else(app)];
+                let far = former_place(client, address).map(|place| text.address_far(place));
+                (says.into_iter().chain(far).collect(), vec![form(text.allow_sign_out(), "after_sign_out", address)])
+            }
+            Cause::SignOutAddress(None) => {
+                let page = AppRemedy::page(texts.one_app.after_sign_out(), site.at(&own));
+                (vec![text.some_sign_out_address(app)], vec![page])
+            }
             Cause::NoAddress => (vec![text.no_address(app)], vec![settings()]),
             Cause::Scope => (vec![text.scope(app, USUAL_SCOPES)], vec![settings()]),
             Cause::Pkce if client.is_provable() && client.fapi2 != Some(true) => {
@@ -119,7 +134,12 @@ impl Cause {
             Cause::NotReady => (vec![text.not_ready(app)], Vec::new()),
             Cause::Unclear => (vec![text.unclear(app)], Vec::new()),
         };
-        let is_doubtful = matches!(self, Cause::Address(Some(address)) if former_place(client, address).is_some());
+        let is_doubtful = match self {
+            Cause::Address(Some(address)) | Cause::SignOutAddress(Some(address)) => {
+                former_place(client, address).is_some()
+            }
+            _ => false,
+        };
         Trouble { says, mends, is_doubtful }
     }
 }

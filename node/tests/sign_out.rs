@@ -1,0 +1,174 @@
+//! One sign-out ends everything that a browser had, however often its user signed in again.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use symbolon_core::oauth::challenge;
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::{PATIENCE, World, directory};
+use crate::factors::turn_on;
+use crate::software_key::SoftwareKey;
+
+const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
+const BYE: &str = "https://wiki.example/bye";
+const SECRET: &str = "a-secret-that-an-administrator-gave";
+
+/// A node with the app `wiki`, which also owns the tokens of `/api/login`.
+async fn world() -> World {
+    let options = [
+        ("SYMBOLON_HTTP__PLAIN", "true"),
+        ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
+        ("SYMBOLON_TOKENS__PASSWORD_LOGIN", "wiki"),
+    ];
+    let world = World::of(directory(), &options).await;
+    world.login("alice", "alice123").await.expect(200);
+    let app = json!({
+        "client_id": "wiki",
+        "client_secret": SECRET,
+        "client_name": "Wiki",
+        "redirect_uris": ["https://wiki.example/back"],
+        "post_logout_redirect_uris": [BYE],
+    });
+    world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
+    world
+}
+
+/// Opens the app, and returns its tokens.
+async fn open_app(browser: &mut Browser<'_>) -> Value {
+    let pkce = format!("code_challenge={}&code_challenge_method=S256", challenge(VERIFIER));
+    let back = browser.get(&format!("/authorize?client_id=wiki&response_type=code&scope=openid&{pkce}")).await;
+    let code = back.header("location").split(['?', '&']).find(|pair| pair.starts_with("code=")).expect("a code");
+    let form = format!(
+        "grant_type=authorization_code&{code}&code_verifier={VERIFIER}&client_id=wiki&client_secret={SECRET}"
+    );
+    browser.world.form("/token", None, &form).await.expect(200).json()
+}
+
+async fn refreshes(world: &World, tokens: &Value) -> bool {
+    let token = tokens["refresh_token"].as_str().expect("a refresh token");
+    let form = format!("grant_type=refresh_token&refresh_token={token}&client_id=wiki&client_secret={SECRET}");
+    world.form("/token", None, &form).await.status == 200
+}
+
+fn copy<'a>(browser: &Browser<'a>) -> Browser<'a> {
+    Browser { world: browser.world, cookies: browser.cookies.clone() }
+}
+
+async fn is_signed_in(browser: &mut Browser<'_>) -> bool {
+    browser.get("/api/auth/session").await.status == 200
+}
+
+fn credentials(user: &str) -> Value {
+    json!({ "username": user, "password": "alice123" })
+}
+
+/// Signs in again, and then signs out with the ID token from before.
+async fn verify_continuation(browser: &mut Browser<'_>, sign_in: impl AsyncFnOnce(&mut Browser<'_>)) {
+    let (tokens, mut former) = (open_app(browser).await, copy(browser));
+    sign_in(browser).await;
+    assert_ne!(browser.cookies["symbolon_session"], former.cookies["symbolon_session"]);
+    assert!(refreshes(browser.world, &tokens).await);
+    let mut renewed = copy(browser);
+    let hint = tokens["id_token"].as_str().expect("an ID token");
+    let left = browser.get(&format!("/ui/sign-out?id_token_hint={hint}&post_logout_redirect_uri={BYE}")).await;
+    assert_eq!(left.header("location"), BYE);
+    assert!(!refreshes(browser.world, &tokens).await);
+    assert!(!is_signed_in(&mut former).await && !is_signed_in(&mut renewed).await);
+}
+
+#[tokio::test]
+async fn every_sign_in_method_continues_the_session() {
+    let world = world().await;
+    let mut bob = Browser::new(&world);
+    bob.password("bob").await.expect(200);
+    verify_continuation(&mut bob, async |bob| drop(bob.password("bob").await.expect(200))).await;
+
+    bob.password("bob").await.expect(200);
+    verify_continuation(&mut bob, async |bob| {
+        drop(bob.json("/api/auth/login", credentials("bob")).await.expect(200))
+    })
+    .await;
+
+    bob.password("bob").await.expect(200);
+    let mut key = SoftwareKey::new(7, "id.example");
+    let options = bob.json("/ui/account/passkeys", json!({})).await.expect(200).json();
+    let made = json!({ "name": "Laptop", "credential": key.create_json(&options) });
+    bob.json("/ui/account/passkeys/answer", made).await.expect(200);
+    verify_continuation(&mut bob, async |bob| {
+        let options = bob.json("/ui/sign-in/passkey", json!({})).await.expect(200).json();
+        let shown = json!({ "request": "to=/ui/account", "credential": key.get_json(&options), "stay": true });
+        bob.json("/ui/sign-in/passkey/answer", shown).await.expect(200);
+    })
+    .await;
+
+    bob.password("bob").await.expect(200);
+    let (_, codes) = turn_on(&mut bob).await;
+    verify_continuation(&mut bob, async |bob| {
+        bob.password("bob").await.expect(303);
+        bob.post("/ui/sign-in/second", &[("request", "to=/ui/account"), ("code", &codes[0])]).await.expect(200);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn only_a_successful_sign_in_that_replaces_the_cookie_ends_another_users_session() {
+    let world = world().await;
+    let mut browser = Browser::new(&world);
+    browser.password("bob").await.expect(200);
+    let (tokens, mut bob) = (open_app(&mut browser).await, copy(&browser));
+    browser.post("/ui/sign-in", &[("username", "alice"), ("password", "mistyped")]).await.expect(400);
+    browser.json("/api/login", credentials("alice")).await.expect(200);
+    assert!(is_signed_in(&mut bob).await && refreshes(&world, &tokens).await);
+    browser.password("alice").await.expect(200);
+    assert!(!is_signed_in(&mut bob).await && !refreshes(&world, &tokens).await);
+    assert_eq!(browser.get("/api/auth/session").await.expect(200).json()["user"], "alice");
+}
+
+#[tokio::test]
+async fn password_tokens_end_with_the_session_whose_cookie_came_with_them() {
+    let world = world().await;
+    let mut bob = Browser::new(&world);
+    bob.password("bob").await.expect(200);
+    let tied = bob.json("/api/login", credentials("bob")).await.expect(200).json();
+    let separate = Browser::new(&world).json("/api/login", credentials("bob")).await.expect(200).json();
+    bob.post("/ui/sign-out", &[]).await.expect(200);
+    for (tokens, status) in [(tied, 401), (separate, 200)] {
+        bob.json("/api/refresh", json!({ "refresh": tokens["refresh"] })).await.expect(status);
+    }
+}
+
+#[tokio::test]
+async fn a_rejected_post_logout_uri_is_audited_and_can_be_allowed_in_the_console() {
+    let world = world().await;
+    let (mut alice, mut bob) = (Browser::new(&world), Browser::new(&world));
+    alice.password("alice").await.expect(200);
+    bob.password("bob").await.expect(200);
+    let (tokens, offered) = (open_app(&mut bob).await, format!("{BYE}/"));
+    let hint = tokens["id_token"].as_str().expect("an ID token");
+    let request = format!("/ui/sign-out?id_token_hint={hint}&post_logout_redirect_uri={offered}");
+    bob.get(&request).await.expect(200);
+
+    let audited = async {
+        loop {
+            let lines = world.json("GET", "/api/admin/audit", None).await.expect(200).json()["lines"].clone();
+            match lines.as_array().expect("lines").iter().find(|line| line["action"] == "post_logout_redirect") {
+                Some(line) => return line.clone(),
+                None => tokio::time::sleep(Duration::from_millis(20)).await,
+            }
+        }
+    };
+    let line = tokio::time::timeout(PATIENCE, audited).await.expect("the rejection is audited");
+    assert_eq!(line["subject"], "wiki");
+    assert_eq!(line["details"]["message"]["id"], "post_logout_redirect_uri_not_registered");
+    assert!(line["refused"].as_str().is_some_and(|why| why.contains(&offered)), "{line}");
+
+    let (trial, button) = ("/ui/apps/wiki/trial", format!("name=\"after_sign_out\" value=\"{offered}\""));
+    let page = html(&alice.get(trial).await.expect(200));
+    assert!(page.contains(&button) && !page.contains("name=\"address\""), "{page}");
+    alice.post(trial, &[("after_sign_out", &offered)]).await.expect(303);
+    assert!(!html(&alice.get(trial).await.expect(200)).contains(&button));
+    let profile = world.json("GET", "/api/admin/clients/wiki", None).await.expect(200).json();
+    assert_eq!(profile["post_logout_redirect_uris"], json!([BYE, offered]));
+    assert_eq!(bob.get(&request).await.header("location"), offered);
+}
