@@ -14,8 +14,10 @@ use super::*;
 use crate::worlds::simulated;
 
 pub(super) const SESSION_S: u64 = 8 * HOUR_S;
+/// The lifetime of a session with "Stay signed in".
+pub(super) const STAYING_S: u64 = 29 * DAY_S;
 
-/// A browser in which somebody has signed in.
+/// A browser in which somebody has signed in, with one cookie of its session.
 #[derive(Clone)]
 pub(super) struct SignedIn {
     /// The number of the cookie in the ledger.
@@ -27,13 +29,31 @@ pub(super) struct SignedIn {
     pub since_s: u64,
     lifetime_s: u64,
     pub factors: u8,
-    /// The ID tokens that apps got in this browser's session.
+    /// The ID tokens that apps got with this cookie.
     pub id_tokens: Vec<(App, String)>,
 }
 
 impl SignedIn {
     pub fn expires_s(&self) -> u64 {
         self.since_s + self.lifetime_s
+    }
+}
+
+impl Ledger {
+    /// All cookies of a browser's session, the first one first.
+    pub(super) fn cookies_of(&self, browser: &SignedIn) -> Vec<&SignedIn> {
+        self.sessions.iter().filter(|other| other.session.sid == browser.session.sid).collect()
+    }
+
+    /// The ID tokens that apps got with any cookie of a browser's session.
+    pub(super) fn id_tokens_of(&self, browser: &SignedIn) -> Vec<(App, String)> {
+        self.cookies_of(browser).into_iter().flat_map(|cookie| cookie.id_tokens.clone()).collect()
+    }
+
+    /// Ends all cookies of a browser's session, and the codes and tokens that depend on them.
+    pub(super) fn end_session(&mut self, browser: &SignedIn, why: &'static str) {
+        let numbers: Vec<usize> = self.cookies_of(browser).iter().map(|cookie| cookie.number).collect();
+        numbers.into_iter().for_each(|number| self.end(Tie::Credential(number), why));
     }
 }
 
@@ -72,6 +92,18 @@ impl Caller {
     }
 
     pub fn hold_session(&mut self, logged_in: LoggedIn, factors: u8, since_s: u64) -> Result<SignedIn> {
+        let LoggedIn { cookie, session } = &logged_in;
+        let lifetime_s = self.replica.http().map_or(SESSION_S, |node| node.adopt_session(cookie, session));
+        self.hold_cookie(logged_in, factors, since_s, lifetime_s)
+    }
+
+    pub fn hold_cookie(
+        &mut self,
+        logged_in: LoggedIn,
+        factors: u8,
+        since_s: u64,
+        lifetime_s: u64,
+    ) -> Result<SignedIn> {
         let (who, LoggedIn { cookie, session }) = (self.who, logged_in);
         ensure!(
             session.user == self.name() && session.sub == self.account().sub,
@@ -85,16 +117,19 @@ impl Caller {
         let credential = Credential::new(format!("{who}'s session"), move |probe, _| {
             Ok(probe.ask(OpenSession { cookie: held.clone() }).is_ok())
         });
-        let lifetime_s = self.replica.http().map_or(SESSION_S, |node| node.adopt_session(&cookie, &session));
         let number = self.hold(credential.of(who).until(since_s + lifetime_s))?;
         let browser = SignedIn { number, who, cookie, session, since_s, lifetime_s, factors, id_tokens: Vec::new() };
         self.ledger.sessions.push(browser.clone());
         Ok(browser)
     }
 
-    /// The latest open session of this person.
+    /// The latest open session of this person. A browser keeps only the latest cookie of its session.
     pub fn open_session(&self, who: Who) -> Option<SignedIn> {
-        self.ledger.sessions.iter().rfind(|browser| browser.who == who && self.is_good(browser.number)).cloned()
+        let is_latest =
+            |browser: &&SignedIn| self.ledger.cookies_of(browser).iter().all(|other| other.number <= browser.number);
+        let mut open =
+            self.ledger.sessions.iter().rev().filter(|browser| browser.who == who && self.is_good(browser.number));
+        open.find(is_latest).cloned()
     }
 
     /// A browser in which the person is signed in. If they have no open session, they sign in first.
@@ -150,13 +185,13 @@ impl Caller {
             }
             self.ask(EndSession { sid, expires }).await?;
         }
-        self.ledger.end(Tie::Credential(browser.number), "the user signed out");
+        self.ledger.end_session(&browser, "the user signed out");
         self.expect_logout_tokens(&browser).await
     }
 
     /// Over HTTP the node must send the logout tokens by itself. A bare replica must be ready to send them.
-    async fn expect_logout_tokens(&self, browser: &SignedIn) -> Result<()> {
-        for (app, id_token) in &browser.id_tokens {
+    pub async fn expect_logout_tokens(&self, browser: &SignedIn) -> Result<()> {
+        for (app, id_token) in &self.ledger.id_tokens_of(browser) {
             let known = claims_of(id_token);
             let fits = |token: &Value| ["iss", "aud", "sub", "sid"].iter().all(|name| token[name] == known[name]);
             let is_notified = match self.replica.http() {
@@ -173,7 +208,8 @@ impl Caller {
     pub async fn sign_out_at_app(&mut self) -> Result<()> {
         self.redeem().await?;
         let Some(browser) = self.open_session(self.who) else { return Ok(()) };
-        let Some((app, id_token)) = browser.id_tokens.last() else { return Ok(()) };
+        let id_tokens = self.ledger.id_tokens_of(&browser);
+        let Some((app, id_token)) = id_tokens.last() else { return Ok(()) };
         let back = "post_logout_redirect_uri";
         let request = Request::default().with("id_token_hint", id_token).with(back, app.address("bye"));
         let probe = self.probe();
@@ -192,7 +228,7 @@ impl Caller {
             let is_sent = matches!(leave(&request, None), Leaving::AtOnce(_, Some(_)));
             ensure!(is_asked && !is_sent, "{app} signed a user out {flaw}");
         }
-        for other in self.ledger.sessions.iter().filter(|other| other.number != browser.number) {
+        for other in self.ledger.sessions.iter().filter(|other| other.session.sid != browser.session.sid) {
             let is_ended = matches!(leave(&request, Some(other)), Leaving::AtOnce(Some(_), _));
             ensure!(!is_ended, "{app} ended a session with another session's ID token");
         }

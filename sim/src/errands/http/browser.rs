@@ -11,7 +11,7 @@ pub(super) const KNOWN: &str = "symbolon_browser";
 pub(super) const LINK: &str = "symbolon_link";
 
 /// Every cookie that a node may set: its name, its `SameSite` attribute, and its lifetime. The session cookie lasts as
-/// long as its session.
+/// long as its session, or until the browser closes.
 const COOKIES: [(&str, &str, Option<u64>); 7] = [
     (SESSION, "Lax", None),
     (TICKET, "Strict", Some(5 * MINUTE_S)),
@@ -31,7 +31,7 @@ const SAME_ORIGIN: [&[(&str, &str)]; 3] = [
 
 #[derive(Clone, Default)]
 pub(super) struct Browser {
-    /// The value and the expiry time of each cookie, by name.
+    /// The value and the expiry time of each cookie, by name. `u64::MAX` stands for the end of the browser.
     cookies: BTreeMap<String, (String, u64)>,
     /// Whether the user ticked "Stay signed in" at the latest sign-in.
     pub stays: bool,
@@ -43,7 +43,8 @@ pub(super) struct Browser {
 pub(super) struct SetCookie<'a> {
     name: &'a str,
     value: &'a str,
-    max_age_s: u64,
+    /// `None` if the cookie ends with the browser.
+    max_age_s: Option<u64>,
     attributes: Vec<&'a str>,
 }
 
@@ -57,12 +58,11 @@ impl<'a> SetCookie<'a> {
         let (name, value) = parts.next().and_then(|pair| pair.split_once('=')).context("a cookie has no name")?;
         let attributes: Vec<&str> = parts.collect();
         let max_age_s = attributes.iter().find_map(|attribute| attribute.strip_prefix("Max-Age=")?.parse().ok());
-        Ok(SetCookie {
-            name,
-            value,
-            max_age_s: max_age_s.with_context(|| format!("{name} has no Max-Age"))?,
-            attributes,
-        })
+        ensure!(
+            !attributes.iter().any(|one| one.starts_with("Expires=")),
+            "the cookie {name} has an Expires attribute"
+        );
+        Ok(SetCookie { name, value, max_age_s, attributes })
     }
 
     pub fn check(&self, probe: &Probe) -> Result<()> {
@@ -83,6 +83,10 @@ impl<'a> SetCookie<'a> {
                 let session = probe.ask(OpenLinkSession(OpenSession { cookie: (*value).to_owned().into() }));
                 session.context("a new session cookie is invalid")?.expires.seconds().saturating_sub(probe.now_s())
             }
+        };
+        let Some(max_age_s) = max_age_s else {
+            ensure!(*name == SESSION && !value.is_empty(), "the cookie {name} has no Max-Age");
+            return Ok(());
         };
         ensure!(max_age_s.abs_diff(expected_s) <= 2, "the cookie {name} lasts {max_age_s} s, not {expected_s} s");
         Ok(())
@@ -107,6 +111,11 @@ impl Browser {
 
     pub fn cookie(&self, name: &str) -> Option<&str> {
         self.cookies.get(name).map(|(value, _)| value.as_str())
+    }
+
+    /// Whether the browser keeps its session cookie when it closes.
+    pub fn keeps_session_after_closing(&self) -> bool {
+        self.cookies.get(SESSION).is_some_and(|(_, expires_s)| *expires_s != u64::MAX)
     }
 
     /// The session in the browser's cookie, if the node accepts it.
@@ -140,9 +149,10 @@ impl HttpNode {
         }
         let page = self.send(request).await?;
         for SetCookie { name, value, max_age_s, .. } in SetCookie::all(&page)? {
+            let expires_s = max_age_s.map_or(u64::MAX, |max_age_s| self.now_s() + max_age_s);
             match max_age_s {
-                0 => browser.cookies.remove(name),
-                _ => browser.cookies.insert(name.to_owned(), (value.to_owned(), self.now_s() + max_age_s)),
+                Some(0) => browser.cookies.remove(name),
+                _ => browser.cookies.insert(name.to_owned(), (value.to_owned(), expires_s)),
             };
         }
         Ok(page)

@@ -8,10 +8,8 @@ use zeroize::Zeroizing;
 use super::browser::{LINK, SESSION, TICKET, TRUSTED};
 use super::*;
 use crate::errands::keys::base64url;
-use crate::errands::sessions::SESSION_S;
+use crate::errands::sessions::{SESSION_S, STAYING_S};
 
-/// The lifetime of a session with "Stay signed in".
-const STAYING_S: u64 = 29 * DAY_S;
 pub(super) const SIGN_IN: &str = "/ui/sign-in";
 pub(super) const SECOND_STEP: &str = "/ui/sign-in/second";
 
@@ -83,6 +81,11 @@ impl HttpNode {
     pub(super) fn keep_session(&self, browser: &Browser) -> Result<LoggedIn> {
         let session = browser.session(&self.probe()).or_else(|| browser.link_session(&self.probe()));
         let session = session.context("the browser did not receive a valid session cookie")?;
+        match (browser.stays, browser.keeps_session_after_closing()) {
+            (false, true) => bail!("the session cookie outlives the browser without \"Stay signed in\""),
+            (true, false) => bail!("the session cookie ends with the browser despite \"Stay signed in\""),
+            _ => {}
+        }
         let mut browsers = self.browsers.borrow_mut();
         browsers.signed_in.insert(session.sid, browser.clone());
         browsers.latest = browser.clone();
@@ -105,17 +108,33 @@ impl HttpNode {
             .context("the operation's session does not belong to any browser")
     }
 
-    /// The ticket of a browser that was sent to the second-factor page.
-    fn keep_ticket(&self, browser: Browser) -> Result<Ticket> {
-        ensure!(browser.cookie(SESSION).is_none(), "a session cookie was set before the second factor was verified");
+    /// The ticket of a browser that was sent to the second-factor page, and had the session cookie `former` before.
+    fn keep_ticket(&self, browser: Browser, former: Option<&str>) -> Result<Ticket> {
+        ensure!(browser.cookie(SESSION) == former, "a session cookie was set before the second factor was verified");
         let ticket = browser.cookie(TICKET).context("the browser did not receive a second-factor ticket")?.to_owned();
         self.browsers.borrow_mut().half_way.insert(ticket.clone(), browser);
         Ok(Ticket(ticket.into()))
     }
 
     pub(super) async fn log_in(&self, question: &LogIn) -> AnswerOf<LogIn> {
+        self.log_in_with(self.any_client(), question).await
+    }
+
+    /// Submits a correct password from a browser or script that has this session cookie.
+    pub(in crate::errands) async fn log_in_again(
+        &self,
+        question: &LogIn,
+        cookie: &str,
+        stays: bool,
+    ) -> Result<Passed> {
+        let mut browser = Browser::default().with_cookie(SESSION, cookie);
+        (browser.stays, browser.is_script) = (stays, !stays && self.once_in(4));
+        Ok(Box::pin(self.log_in_with(browser, question)).await??)
+    }
+
+    async fn log_in_with(&self, mut browser: Browser, question: &LogIn) -> AnswerOf<LogIn> {
         let credentials = (question.username.as_str(), question.password.as_str());
-        let mut browser = self.any_client();
+        let former = browser.cookie(SESSION).map(str::to_owned);
         let send = async {
             let mut page = self.enter_password(&mut browser, "", credentials).await?;
             if page.text.contains("\"second_factor_required\"") {
@@ -123,10 +142,10 @@ impl HttpNode {
                 page = self.enter_password(&mut browser, "", credentials).await?;
             }
             if page.leads_to(SECOND_STEP) {
-                return Ok(Some(Passed::Half(self.keep_ticket(browser)?)));
+                return Ok(Some(Passed::Half(self.keep_ticket(browser, former.as_deref())?)));
             }
             ensure!(
-                page.is_success() || browser.cookie(SESSION).is_none(),
+                page.is_success() || browser.cookie(SESSION) == former.as_deref(),
                 "a session cookie was set after a failed sign-in"
             );
             page.is_success().then(|| self.new_session(&browser).map(Passed::In)).transpose()
@@ -226,7 +245,7 @@ impl HttpNode {
         let mut ticket = None;
         let send = async {
             let page = self.open_link(&mut browser, &question.link).await?;
-            ticket = page.leads_to(SECOND_STEP).then(|| self.keep_ticket(browser)).transpose()?;
+            ticket = page.leads_to(SECOND_STEP).then(|| self.keep_ticket(browser, None)).transpose()?;
             Ok(page.status < 400)
         };
         Ok(self.compare(question, send).await?.map(|opened| Opened { ticket, ..opened }))

@@ -1,0 +1,82 @@
+//! The errand that replaces a signing key. An ID token must serve as a logout hint for as long as its session lasts,
+//! unless its key is withdrawn.
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use symbolon_core::admin::{RotateSigningKey, WithdrawSigningKey};
+use symbolon_core::login::OpenSession;
+use symbolon_core::oauth::{Leaving, SignOut, jwks};
+use zeroize::Zeroizing;
+
+use super::request::Request;
+use super::sessions::SignedIn;
+use super::*;
+
+/// Nodes in turmoil mode run for this long after a rotation, so that the new key can take over before they are stopped.
+const TAKEOVER_MS: u64 = 4000;
+
+fn kid_of(token: &str) -> Option<String> {
+    let header: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').next()?).ok()?).ok()?;
+    Some(header["kid"].as_str()?.to_owned())
+}
+
+impl Probe {
+    /// Whether a logout request with this hint returns to the app without a confirmation page.
+    fn accepts_hint(&self, app: App, id_token: &str, cookie: Option<Zeroizing<String>>) -> bool {
+        let request = Request::default().with("id_token_hint", id_token);
+        let query = request.with("post_logout_redirect_uri", app.address("bye")).query();
+        matches!(self.ask(SignOut { query, cookie }), Leaving::AtOnce(_, Some(_)))
+    }
+}
+
+impl Caller {
+    /// Gets an ID token in a session that lasts for weeks, and then rotates the key that signed it.
+    pub async fn rotate_key(&mut self) -> Result<()> {
+        self.withdraw_retired_key().await?;
+        let Some(former) = self.browser().await? else { return Ok(()) };
+        let Some(browser) = self.sign_in_over(&former, true).await? else { return Ok(()) };
+        self.redeem().await?;
+        if let Some((app, id_token)) = self.ledger.id_tokens_of(&browser).pop() {
+            self.hold_hint(&browser, app, id_token)?;
+        }
+        self.ask(RotateSigningKey).await?;
+        if let Some(node) = self.replica.http() {
+            node.gateway.sleep(TAKEOVER_MS).await;
+        }
+        Ok(())
+    }
+
+    fn hold_hint(&mut self, browser: &SignedIn, app: App, id_token: String) -> Result<()> {
+        let (who, cookie) = (browser.who, browser.cookie.clone());
+        let credential = Credential::new(format!("{who}'s ID token for {app}"), move |probe, ledger| {
+            let is_open = probe.ask(OpenSession { cookie: cookie.clone() }).is_ok();
+            let is_due = is_open && ledger.secrets.contains_key(&app);
+            ensure!(
+                !is_due || probe.accepts_hint(app, &id_token, Some(cookie.clone())),
+                "it is rejected as a logout hint, although its session is still open"
+            );
+            Ok(is_open)
+        });
+        let credential = credential.of(who).ends_with([Tie::Credential(browser.number)]);
+        self.hold(credential.until(browser.expires_s())).map(drop)
+    }
+
+    /// Withdraws a key that has left the JWK Set and still verifies a hint, if there is one. The ledger does not know
+    /// which refresh tokens the key signed, so the administrator also revokes everything.
+    async fn withdraw_retired_key(&mut self) -> Result<()> {
+        let view = self.replica.view().context("the node stopped during the operation")?;
+        let (published, probe) = (jwks(&view, self.replica.now().wall), self.probe());
+        let is_published =
+            |kid: &str| published["keys"].as_array().into_iter().flatten().any(|key| key["kid"] == kid);
+        let retired = self.ledger.sessions.iter().flat_map(|browser| &browser.id_tokens).find_map(|(app, token)| {
+            let kid = kid_of(token).filter(|kid| !is_published(kid))?;
+            probe.later(MINUTE_S).accepts_hint(*app, token, None).then(|| (*app, token.clone(), kid))
+        });
+        let Some((app, id_token, kid)) = retired else { return Ok(()) };
+        self.ask(WithdrawSigningKey { kid }).await?;
+        ensure!(!self.probe().accepts_hint(app, &id_token, None), "a withdrawn key still verifies a logout hint");
+        self.end_everything().await?;
+        self.replica.await_agreement().await;
+        Ok(())
+    }
+}
