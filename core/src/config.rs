@@ -58,6 +58,11 @@ pub const CUTOFF_TTL: Duration = Duration::from_secs(30 * 24 * 3600);
 /// The longest time for which people stay signed in. It is a day less than [`CUTOFF_TTL`], so that a cutoff outlives the
 /// last access token of a session, and sessions that a node opened before the cutoff reached it.
 pub const MAX_STAY_TTL: Duration = Duration::from_secs(29 * 24 * 3600);
+/// No cookie of a session is valid for longer than this after the session's first sign-in, however often the user
+/// signs in again. Sign-outs and retired signing keys are therefore kept for this long.
+pub const MAX_SESSION_AGE: Duration = Duration::from_secs(60 * 24 * 3600);
+/// The most earlier sign-ins that a session cookie records.
+pub const MAX_EARLIER_SIGN_INS: usize = 16;
 /// The most single revocations per day for one owner, such as of the tokens that one client holds for one person. One
 /// more revokes everything of this owner, with a cutoff.
 pub const MAX_VOIDED: u32 = 1024;

@@ -85,6 +85,8 @@ pub enum Mutant {
     // Keys.
     KidReused,
     KeyForgottenEarly,
+    RetiredKeyHintRejected,
+    WithdrawnKeyHintTrusted,
     SignBeforePublish,
     RetiredKeyRevived,
     LaterIncarnationUnheard,
@@ -151,6 +153,7 @@ pub enum Mutant {
     FactorOutlivesReset,
     // The node's HTTP interface.
     SessionAlwaysPersistent,
+    CookieOutlivesBrowser,
     CookieInsecureBehindProxy,
     HelpDeskResetsFactors,
     ConsoleDenyAllAllowsAll,
@@ -162,6 +165,10 @@ pub enum Mutant {
     // Credentials, and what ends them.
     OfflineOutlivesCutoff,
     EndedSessionReturns,
+    SessionNotContinued,
+    OtherUsersSessionContinued,
+    SignOutExpiresWithCookie,
+    RenewedSessionForgetsApps,
     CodeUnjudged,
     SubFromName,
     OtherPasswordOpens,

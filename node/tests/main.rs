@@ -65,6 +65,7 @@ mod saved_files;
 mod service;
 mod sessions;
 mod sign_in;
+mod sign_out;
 mod store;
 mod store_trail;
 mod terminal;

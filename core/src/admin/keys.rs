@@ -44,7 +44,9 @@ impl Decision for WithdrawSigningKey {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided {
-        match on.state.token_keys.contains_key(self.kid.as_str()) {
+        let is_retired =
+            on.state.retired_key(&self.kid, on.now.wall).is_some() && !on.state.key_is_withdrawn(&self.kid);
+        match is_retired || on.state.token_keys.contains_key(self.kid.as_str()) {
             true => Ok(((), vec![Change::deny(status::KEYS, &self.kid)])),
             false => Err(Refusal::not_found("signing key", self.kid.as_str()).into()),
         }

@@ -10,6 +10,7 @@ mod listing;
 pub mod operator;
 mod passkey;
 mod password;
+mod renewal;
 pub(crate) mod sealed;
 mod second;
 pub mod session;
@@ -32,6 +33,7 @@ pub use link::{
 pub use listing::ListSession;
 pub use passkey::{AskForPasskey, LogInWithPasskey};
 pub use password::{LogIn, LoggedIn, LoginFault};
+pub use renewal::{RenewSession, Renewed};
 pub use second::{
     Awaited, FactorProof, Passed, ReadTicket, ShowSecondFactor, TRUST_TTL_MS, Ticket, TrustBrowser, admit,
 };

@@ -9,7 +9,10 @@ use serde_json::Value;
 use super::OAuthError;
 use super::jwt::{self, MAX_TOKEN_BYTES};
 use super::verify::{Flaw, is_retired};
+use crate::ask::Context;
 use crate::crypto::JwsAlgorithm;
+use crate::keys::thumbprint;
+use crate::mutants::{self, Mutant};
 use crate::state::{Client, JwsSigner, View};
 use crate::time::Wall;
 
@@ -59,7 +62,7 @@ impl UnsignedJwt {
 impl View {
     /// The claims of a token of this `typ` that a node of the cluster signed for a client. Keys that no longer sign
     /// count until the last access token of their time has expired, which is a day. The caller checks all claims,
-    /// including the expiry: an `id_token_hint` is valid long after it has expired.
+    /// including the expiry.
     ///
     /// # Errors
     /// Why the token is refused. After [`Flaw::UnknownKey`] a peer may have the key.
@@ -77,6 +80,21 @@ impl View {
         }
         if key.verify(algorithm, signed, &signature) { Ok(claims) } else { Err(Flaw::BadSignature) }
     }
+}
+
+/// The claims of an ID token that is presented as a hint. Unlike [`View::verify_jws`], this accepts a retired key for
+/// as long as a session of its time can last. A hint grants no access, and the caller checks all claims.
+pub(super) fn verify_hint(on: &Context<'_>, token: &str) -> Result<Value, Flaw> {
+    let (view, now) = (on.state, on.now.wall);
+    let flaw = match view.verify_jws("JWT", token, now) {
+        Err(flaw @ (Flaw::RetiredKey | Flaw::UnknownKey(_))) if !mutants::on(Mutant::RetiredKeyHintRejected) => flaw,
+        Err(flaw @ Flaw::WithdrawnKey) if mutants::on(Mutant::WithdrawnKeyHintTrusted) => flaw,
+        verdict => return verdict,
+    };
+    let Parts { algorithm, kid, claims, signed, signature } = Parts::read("JWT", token).ok_or(Flaw::Malformed)?;
+    let public = view.retired_key(&kid, now).filter(|public| thumbprint(public) == kid).ok_or(flaw)?;
+    let verifier = on.crypto.jws_verifier(&public).filter(|_| public.algorithm() == algorithm);
+    if verifier.is_some_and(|key| key.verify(signed, &signature)) { Ok(claims) } else { Err(Flaw::BadSignature) }
 }
 
 /// A parsed JWT, not verified yet.

@@ -64,7 +64,7 @@ pub use logout_schedule::LogoutSchedule;
 pub use password_login::{ClaimWish, IssueForLogin, RenewLogin};
 pub use pkeys::pkeys;
 pub use revoke::Revoke;
-pub use rp_logout::{FindLogoutRedirect, Leaving, LogoutRedirect, SignOut};
+pub use rp_logout::{CheckLogoutRedirect, FindLogoutRedirect, Leaving, LogoutRedirect, RejectedRedirect, SignOut};
 pub use token::{IssueToken, Issued, TokenReply};
 pub use upstream::{ComeBack, LeaveFor, Left, Returned};
 pub use userinfo::{BearerError, UserInfo, UserInfoReply};

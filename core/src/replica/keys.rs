@@ -59,6 +59,10 @@ impl Replica {
     /// Takes the steps that are due in the life cycle of the signing keys.
     pub(super) fn advance_keys(&mut self) {
         self.settle_in();
+        // This comes first, because the steps below drop keys.
+        for (expiry, entry, key) in self.journal.head().unrecorded_retired_keys(self.clock.wall()) {
+            self.journal.add_entry(expiry, entry, key, true);
+        }
         for algorithm in JwsAlgorithm::ALL {
             if self.signing.is_rotating(algorithm) {
                 self.rotate(algorithm);

@@ -16,8 +16,11 @@ impl Capability {
     /// The node redeems authorization codes whose arbiter is the issuing node.
     pub const ISSUER_ARBITER: Capability = Capability(2);
 
+    /// The node keeps a sign-out for the maximum age of a session, and not only until one of its cookies expires.
+    pub const SESSION_RENEWAL: Capability = Capability(5);
+
     /// All capabilities of this build.
-    pub const ALL: &[Capability] = &[Self::RECOVERY_MARK, Self::ISSUER_ARBITER];
+    pub const ALL: &[Capability] = &[Self::RECOVERY_MARK, Self::ISSUER_ARBITER, Self::SESSION_RENEWAL];
 }
 
 impl View {

@@ -45,6 +45,8 @@ impl EntryKind {
     pub const INVITATION: EntryKind = EntryKind(11);
     /// The open sessions and connected apps of a person, for the lists that they see. The id is their subject identifier.
     pub const LISTED: EntryKind = EntryKind(12);
+    /// The public half of a retired signing key, which still verifies ID token hints. The id is a hash of its kid.
+    pub const RETIRED_KEY: EntryKind = EntryKind(15);
     /// All kinds that this build knows.
     pub const ALL: &[EntryKind] = &[
         EntryKind::TOKEN,
@@ -59,6 +61,7 @@ impl EntryKind {
         EntryKind::STATEMENT,
         EntryKind::INVITATION,
         EntryKind::LISTED,
+        EntryKind::RETIRED_KEY,
     ];
 }
 
@@ -149,6 +152,7 @@ impl fmt::Debug for EntryId {
             EntryKind::STATEMENT => f.write_str("statement/")?,
             EntryKind::INVITATION => f.write_str("invitation/")?,
             EntryKind::LISTED => f.write_str("listed/")?,
+            EntryKind::RETIRED_KEY => f.write_str("retired/")?,
             EntryKind(kind) => write!(f, "kind {kind}/")?,
         }
         write_hex(&self.id, f)
@@ -187,8 +191,8 @@ impl Entry for EntryId {
             EntryKind::SESSION_CLIENTS => session_clients::join(one, other),
             EntryKind::LISTED => listed::join(one, other),
             EntryKind::STATEMENT => roster::join(self.id, one, other),
-            // The other kinds have no values. If a newer build gave them one, the greater value wins, so that all nodes keep the
-            // same.
+            // The other kinds have no values, or the same value on every node. If a newer build gave them another one, the
+            // greater value wins, so that all nodes keep the same.
             _ => if one.bytes() >= other.bytes() { one } else { other }.clone(),
         }
     }

@@ -28,6 +28,7 @@ mod people_index;
 mod read;
 mod recovery;
 mod replay_cache;
+mod retired_key;
 mod roster;
 mod rotation;
 mod scope;

@@ -56,6 +56,7 @@ impl Caller {
         let id_token = reply.id_token.clone().context("the response contains no ID token")?;
         let claims = claims_of(&id_token);
         ensure!(claims["nonce"] == code.nonce, "the ID token lacks the nonce from the authorization request");
+        ensure!(json!(reply.session_state) == claims["sid"], "session_state differs from the ID token's sid");
         for browser in self.ledger.sessions.iter_mut().filter(|browser| browser.number == code.terms.browser.number) {
             let is_shared =
                 |(other, token): &(App, String)| *other != app && claims_of(token)["sid"] == claims["sid"];

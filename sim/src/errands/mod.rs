@@ -19,6 +19,7 @@ mod codes;
 mod devices;
 mod factors;
 mod grants;
+mod hints;
 mod http;
 mod isolation;
 mod keys;
@@ -29,6 +30,7 @@ mod passkeys;
 mod providers;
 mod races;
 mod registration;
+mod renewals;
 mod request;
 mod services;
 mod sessions;
@@ -85,7 +87,9 @@ macro_rules! tasks {
 tasks! {
     Look look 0 "verify all issued credentials",
     SignIn sign_in 3 "PERSON signs in",
+    SignInAgain sign_in_again 3 "PERSON signs in where a session already exists",
     SignOut sign_out 3 "PERSON signs out",
+    SignOutDuringSignIn sign_out_during_sign_in 1 "PERSON signs out and signs in again on two sides of a partition",
     SignOutAtApp sign_out_at_app 1 "APP signs PERSON out",
     SignInElsewhere sign_in_elsewhere 1 "a user with the same name as PERSON signs in through an upstream provider",
     SignInByDirectory sign_in_by_directory 1 "a directory user signs in with a password",
@@ -123,6 +127,7 @@ tasks! {
     ServiceToken service_token 2 "APP gets a token for itself",
     OutsideToken outside_token 1 "a program presents a token from another issuer",
     RotateSecret rotate_secret 1 "rotate the secret of APP",
+    RotateKey rotate_key 1 "rotate the key that signed PERSON's ID token for APP",
     DeleteApp delete_app 1 "delete APP",
     Register register 1 "an app registers itself and requests authorization from PERSON",
     Race race 3 "two nodes change PERSON or APP concurrently",

@@ -153,6 +153,12 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("key-forgotten-early", Core(KeyForgottenEarly), BySeeds(3))
         .does("A retired key is removed immediately, before its last token expires.")
         .breaks("design: tokens and keys"),
+    bug("retired-key-hint-rejected", Core(RetiredKeyHintRejected), BySeeds(0))
+        .does("An ID token stops serving as a logout hint when its key leaves the JWK Set.")
+        .breaks("guarantee: an ID token is a valid hint for as long as its session lasts"),
+    bug("withdrawn-key-hint-trusted", Core(WithdrawnKeyHintTrusted), BySeeds(0))
+        .does("A retired key still verifies logout hints after it was withdrawn.")
+        .breaks("guarantee: a withdrawn key verifies nothing"),
     bug("sign-before-publish", Core(SignBeforePublish), BySeeds(1))
         .does("A new key is used for signing before caches have had time to fetch it.")
         .breaks("design: tokens and keys"),
@@ -195,6 +201,18 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("ended-session-served", Core(EndedSessionServed), BySeeds(4))
         .does("Codes are issued for a session that has ended.")
         .breaks("guarantee: a signed-out browser gets no more codes or tokens"),
+    bug("session-not-continued", Core(SessionNotContinued), ByTurmoilSeeds(0))
+        .does("Signing in again starts a new session, and leaves the former one open.")
+        .breaks("guarantee: one sign-out reaches every app of a browser"),
+    bug("other-users-session-continued", Core(OtherUsersSessionContinued), ByTurmoilSeeds(0))
+        .does("A sign-in continues the browser's session even if it belongs to another user.")
+        .breaks("guarantee: a session belongs to one user"),
+    bug("sign-out-expires-with-cookie", Core(SignOutExpiresWithCookie), BySeeds(0))
+        .does("A sign-out is forgotten when the presented cookie expires, although a renewed cookie lasts longer.")
+        .breaks("guarantee: a sign-out outlives every cookie of the session"),
+    bug("renewed-session-forgets-apps", Core(RenewedSessionForgetsApps), BySeeds(0))
+        .does("The record of a session's apps expires with the session's first cookie.")
+        .breaks("guarantee: one sign-out reaches every app of a browser"),
     bug("disabled-user-served", Core(DisabledUserServed), BySeeds(145))
         .does("A disabled user can sign in.")
         .breaks("guarantee: a disabled user cannot sign in"),
@@ -294,6 +312,9 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("session-always-persistent", Core(SessionAlwaysPersistent), ByTurmoilSeeds(5))
         .does("Every browser session lasts as long as one with \"Stay signed in\".")
         .breaks("guarantee: sessions last 8 hours unless the user chooses otherwise"),
+    bug("cookie-outlives-browser", Core(CookieOutlivesBrowser), ByTurmoilSeeds(0))
+        .does("The session cookie has a Max-Age even without \"Stay signed in\".")
+        .breaks("guarantee: closing the browser discards the session unless the user chooses otherwise"),
     bug("cookie-insecure-behind-proxy", Core(CookieInsecureBehindProxy), ByTurmoilSeeds(5))
         .does("Cookies lack the Secure attribute where a proxy terminates TLS.")
         .breaks("guarantee: cookies are Secure under an https issuer"),

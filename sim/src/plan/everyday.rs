@@ -48,6 +48,7 @@ pub fn draw_everyday(seed: u64) -> Plan {
         acts: steps.into_iter().map(|step| Act { line: 0, scene: None, what: What::Step(step) }).collect(),
         ..Plan::of(nodes as usize)
     };
+    plan.tokens.jwks_max_age = Some(Span::of_ms(1000));
     plan.tokens.codes = pick(chance.at(5), &[Codes::Eventual, Codes::Eventual, Codes::Strict]);
     plan
 }

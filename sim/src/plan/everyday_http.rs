@@ -45,6 +45,7 @@ pub fn draw_everyday_http(seed: u64) -> Plan {
         ..Plan::of(nodes as usize)
     };
     (plan.gossip.interval, plan.gossip.heartbeat) = (Some(Span::of_ms(100)), Some(Span::of_ms(1000)));
+    plan.tokens.jwks_max_age = Some(Span::of_ms(1000));
     plan.tokens.codes = pick(chance.at(5), &[Codes::Eventual, Codes::Eventual, Codes::Strict]);
     plan
 }

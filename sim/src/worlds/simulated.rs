@@ -60,6 +60,7 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
     if !plan.is_current(place) {
         without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
         without.collections.insert(FactorResets::COLLECTION.0);
+        without.entries.insert(EntryKind::RETIRED_KEY.0);
     }
     if plan.is_older(place) {
         without.collections.extend(RESTRICTIONS.iter().map(|collection| collection.0));

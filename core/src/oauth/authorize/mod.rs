@@ -37,6 +37,7 @@ use crate::time::Wall;
 
 pub(super) use self::fresh::Reauthentication;
 pub(super) use self::params::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, granted};
+pub(super) use self::redirect::is_same;
 
 /// An authorization code is valid for this long.
 const CODE_TTL_MS: u64 = 50_000;

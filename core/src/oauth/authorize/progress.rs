@@ -38,6 +38,10 @@ pub(super) struct Progress {
     /// Whether the person allowed what the consent page showed.
     #[n(5)]
     allowed: bool,
+    /// When the user authenticated for this request. A continued session keeps its id, so this distinguishes its
+    /// cookies. Older builds omit it.
+    #[n(6)]
+    authenticated: Option<Wall>,
 }
 
 /// Adds to a request the proof that a person signed in for it.
@@ -76,7 +80,15 @@ impl Progress {
     /// The progress of a request that has only begun.
     pub fn begun(on: &Context<'_>, query: &str) -> Progress {
         let expires = Wall(on.now.wall.0.saturating_add(UNDER_WAY_MS));
-        Progress { query: hash(query), expires, sid: [0; 16], signed_in: false, asked: false, allowed: false }
+        Progress {
+            query: hash(query),
+            expires,
+            sid: [0; 16],
+            signed_in: false,
+            asked: false,
+            allowed: false,
+            authenticated: None,
+        }
     }
 
     /// Opens a sealed progress. `None` if it is not genuine, belongs to another query, or has expired.
@@ -103,9 +115,9 @@ impl Progress {
         Progress { allowed: true, ..self }
     }
 
-    /// Whether this session was opened for the request.
+    /// Whether this cookie of the session was issued for the request.
     pub fn is_sign_in_of(&self, session: &Session) -> bool {
-        self.signed_in && self.sid == session.sid
+        self.signed_in && self.sid == session.sid && self.authenticated.is_none_or(|at| at == session.authenticated)
     }
 
     /// Whether the person of this session saw the page that asks for their consent.
@@ -127,7 +139,8 @@ impl Question for ConfirmSignIn {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
         let query = split(&self.query).0;
-        let progress = Progress { sid: self.session.sid, signed_in: true, ..Progress::begun(on, query) };
+        let (sid, authenticated) = (self.session.sid, Some(self.session.authenticated));
+        let progress = Progress { sid, signed_in: true, authenticated, ..Progress::begun(on, query) };
         Outcome::answer(progress.mark(on, query))
     }
 }

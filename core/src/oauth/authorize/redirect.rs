@@ -130,7 +130,7 @@ impl Redirect<'_> {
 
 /// Whether a redirect URI is the registered one, compared character by character. On the person's own machine an app may use any port (RFC 8252,
 /// section 7.3). Many apps call that machine `localhost`, which `fapi2` does not allow, since a name can lead elsewhere.
-fn is_same(client: &Client, known: &str, named: &str) -> bool {
+pub(in crate::oauth) fn is_same(client: &Client, known: &str, named: &str) -> bool {
     let hosts = ["http://127.0.0.1", "http://[::1]", "http://localhost"];
     let hosts = &hosts[..if client.fapi2 == Some(true) { 2 } else { 3 }];
     let without_port = |address| hosts.iter().find_map(|host| Some((*host, uri::after_any_port(address, host)?)));

@@ -170,6 +170,7 @@ pub(super) fn issue_within(
         more: BTreeMap::new(),
         signer: (*signer).clone(),
         id_token: None,
+        session_state: None,
         lacks_groups: None,
         refresh_token: None,
         issued_token_type: None,

@@ -160,6 +160,8 @@ impl SignIn {
         if scope.split(' ').any(|name| name == "openid") {
             let (told, is_complete) = self.told_in_id_token(request, scope);
             issued.id_token = Some(self.id_token(request, &sub, nonce, issued.expires_in(), told)?);
+            let logout_uri = request.caller.client.backchannel_logout_uri.as_ref();
+            issued.session_state = logout_uri.map(|_| session_at(self.sid, &request.caller.id));
             issued.lacks_groups = (!is_complete).then(|| request.caller.id.to_string());
         }
         Ok(issued)

@@ -37,7 +37,7 @@ impl RestoredKeys {
     pub fn of(view: &View) -> RestoredKeys {
         RestoredKeys {
             acceptances: view.cutoffs(&[Subject::Acceptance]),
-            signing: view.token_keys.keys().cloned().collect(),
+            signing: view.token_keys.keys().cloned().chain(view.retired_kids()).collect(),
             wrapping: view.wrapping_keys().map(|(id, _)| id).collect(),
         }
     }

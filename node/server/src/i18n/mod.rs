@@ -313,7 +313,7 @@ texts! {
         in_no_group, out_of_use, pages, latest, older, today, export, lines, somebody, unknown(number), some_app, operator
     }
     actions: Actions {
-        signed_in(person), signed_out(person), session_ended(person), sessions_ended(person),
+        signed_in(person), signed_out(person), session_extended(person), session_ended(person), sessions_ended(person),
         everything_ended, link_made(person), link_used(person), passkey_by_link(person),
         password_changed(person), password_forgotten(person), authenticator_added(person), codes_made(person),
         second_step_ended(person), passkey_added(person), passkey_removed(person), account_added(person),
@@ -337,7 +337,7 @@ texts! {
         account_added(person), account_removed(person), person_added(person), person_changed(person),
         person_deleted(person), factors_reset(person), joined(person, group), left(person, group),
         let_in(person, app), app_allowed(person, app), access_removed(person, app), app_added(app),
-        app_changed(app), app_deleted(app), new_secret(app), app_opened(app), token_issued(app),
+        app_changed(app), app_deleted(app), new_secret(app), app_opened(app), logout_redirect(app), token_issued(app),
         token_judged(app), token_revoked(app), device_asked(app), device_answered(app), group_changed(group),
         group_deleted(group), scope_changed(scope), scope_deleted(scope), node_invited, node_joined(node),
         node_left(node), cluster_founded, roster_changed, key_replaced, key_withdrawn, session_key_added,
@@ -372,6 +372,7 @@ texts! {
     app_trouble: AppTrouble {
         failed(app), failed_lead(time), stray(time), worked_before(time), exact, secret(app), no_secret(app), key(app),
         address(app, address), address_own, address_else(app), address_far(place), allow, some_address(app), no_address(app),
+        sign_out_on(time), sign_out_address(app, address), sign_out_own, allow_sign_out, some_sign_out_address(app),
         other_id(named, app, id), no_id(app, id), scope(app, scopes), pkce(app), pkce_or, without_pkce, verifier(app),
         other_address(app), code(app), flow(app), signed_out(app), not_ready(app), unclear(app), allowed,
         unheard(app, issuer)

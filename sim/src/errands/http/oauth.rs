@@ -46,6 +46,7 @@ impl HttpNode {
             expires_in: reply["expires_in"].as_u64().context("the response has no expires_in")?,
             scope: text_in(&reply, "scope").ok(),
             id_token: text_in(&reply, "id_token").ok(),
+            session_state: text_in(&reply, "session_state").ok(),
             refresh_token: text_in(&reply, "refresh_token").ok(),
             authorization_details: reply["authorization_details"].as_array().cloned().unwrap_or_default(),
         })

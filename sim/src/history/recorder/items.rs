@@ -170,6 +170,7 @@ impl Recorder {
             EntryKind::ROTATION => return self.names.subject("a used refresh token"),
             EntryKind::USER_CODE => return self.names.subject("a device code"),
             EntryKind::SESSION_CLIENTS => return self.names.subject("the apps of a session"),
+            EntryKind::RETIRED_KEY => return self.names.subject("a retired signing key"),
             EntryKind::PUSHED => return self.names.subject("a pushed request"),
             EntryKind::USED_FACTOR => return self.names.subject("a used factor"),
             EntryKind::LISTED => return self.names.subject("a list of sessions"),

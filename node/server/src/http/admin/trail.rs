@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use symbolon_api::audit::{AuditLog, AuditQuery};
 use symbolon_core::ask::{Actor, Question, Receipt, Unavailable};
 use symbolon_core::login::{Session, client_in_trail};
-use symbolon_core::oauth::{Authorization, Authorize};
+use symbolon_core::oauth::{Authorization, Authorize, CheckLogoutRedirect, RejectedRedirect};
 use symbolon_core::time::Tick;
 use symbolon_core::wire::audit::AuditEntry;
 
@@ -165,6 +165,19 @@ impl App {
             &AuditEntry { actor, action: action.into(), subject, refused, details, ..AuditEntry::default() },
             self.now(),
         );
+    }
+
+    /// Records in the log and the audit log that the post-logout redirect URI of this logout request was rejected, if it was.
+    pub(in crate::http) async fn note_rejected_logout_redirect(&self, address: IpAddr, query: &str) {
+        let (actor, question) =
+            (Actor::Anonymous(address.to_string()), CheckLogoutRedirect { query: query.to_owned() });
+        if let Ok((Some(RejectedRedirect { client, why }), _)) = self.ask(actor.clone(), question, None).await
+            && let Some(left_out) = self.refusals.requests.admit(self.clock.now().tick)
+        {
+            let client = client_in_trail(&self.handle.view(), &client);
+            tracing::warn!(client, why, left_out, "rejected a post-logout redirect URI");
+            self.write_refusal(left_out, &actor, CheckLogoutRedirect::NAME, client, &why);
+        }
     }
 
     /// Answers an authorization request. One that is refused leaves a line in the log, too: apps show people little of the reason.

@@ -7,7 +7,7 @@ use axum::response::Response;
 use serde_json::{Value, json};
 use symbolon_core::admin::EditClient;
 use symbolon_core::ask::Question;
-use symbolon_core::oauth::{Authorize, AuthorizeDevice, IssueToken, PushRequest};
+use symbolon_core::oauth::{Authorize, AuthorizeDevice, CheckLogoutRedirect, IssueToken, PushRequest};
 use symbolon_core::state::Client;
 use symbolon_core::time::Wall;
 
@@ -53,6 +53,8 @@ struct TrialPage<'a> {
     failed: Option<FailedTrial<'a>>,
     /// A later attempt that used an unknown client id.
     stray: Option<FailedTrial<'a>>,
+    /// The last sign-out, if its post-logout redirect URI is not registered.
+    sign_out: Option<FailedTrial<'a>>,
     /// The reasons why the app may refuse the administrator who tests it.
     lacks: Vec<Words<'static>>,
 }
@@ -82,6 +84,7 @@ async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> 
     let mut lines = lines(&console, Some(&id), since).await;
     // The search matches substrings, and one app's id may be part of another's.
     lines.retain(|line| line["subject"] == id);
+    let (sign_outs, lines): (Vec<Value>, Vec<Value>) = lines.into_iter().partition(is_sign_out);
     let worked =
         lines.iter().find(|line| line["action"] == IssueToken::NAME && line["refused"].is_null()).map(moment);
     let refused = lines.iter().find(|line| line["refused"].is_string());
@@ -96,6 +99,10 @@ async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> 
         Some(line) => stranger(&console, (&id, client), Wall(moment(line).0 + 1), &frame).await,
         None => None,
     };
+    let sign_out = match sign_outs.iter().find(|line| line["refused"].is_string()) {
+        Some(line) => explain(&console, (&id, client), line, &frame).await,
+        None => None,
+    };
     render(&TrialPage {
         app: &segment(&id),
         name: &client.name,
@@ -106,6 +113,7 @@ async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> 
         worked: worked.map(|at| frame.time(at)),
         failed,
         stray,
+        sign_out,
         lacks: lacks(&console, client),
         frame,
     })
@@ -149,7 +157,7 @@ async fn stranger<'a>(
     let (view, lines) = (console.view(), lines(console, None, since).await);
     let line = lines.iter().find(|line| {
         let is_known = line["subject"].as_str().is_some_and(|id| view.get::<Client>(id).is_some());
-        line["refused"].is_string() && !is_known
+        line["refused"].is_string() && !is_known && !is_sign_out(line)
     })?;
     let named = line["subject"].as_str().unwrap_or_default();
     let trouble = Trouble::unknown_id(console, app, named);
@@ -157,13 +165,17 @@ async fn stranger<'a>(
     Some(FailedTrial { at: frame.time(moment(line)), trouble, exact, is_own: false })
 }
 
-/// The audit lines of all nodes about sign-ins at this app, or at all apps, the latest first.
+/// The audit lines of all nodes about sign-ins and sign-outs at this app, or at all apps, the latest first.
 async fn lines(console: &Console, id: Option<&str>, since: Wall) -> Vec<Value> {
     let since_ms = i64::try_from(since.0).unwrap_or(i64::MAX);
     let wanted = TrailRequest { since_ms, subject: id.map(str::to_owned), limit: LINES, ..TrailRequest::default() };
     let mut lines = trails::all(&console.app, wanted).await.lines;
-    lines.retain(|line| line["action"].as_str().is_some_and(|action| STEPS.contains(&action)));
+    lines.retain(|line| line["action"].as_str().is_some_and(|action| STEPS.contains(&action)) || is_sign_out(line));
     lines
+}
+
+fn is_sign_out(line: &Value) -> bool {
+    line["action"] == CheckLogoutRedirect::NAME
 }
 
 fn moment(line: &Value) -> Wall {
@@ -177,13 +189,16 @@ async fn mend(console: Console, Named(id): Named, request: Request) -> Result<Re
     let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
     let segment = segment(&id);
     let page = format!("/ui/apps/{segment}/trial");
-    let profile = match (form.get("address"), form.get("without")) {
-        (Some(address), _) => {
-            let known = client.redirect_uris.iter().map(String::as_str).filter(|known| *known != address);
-            json!({ "redirect_uris": known.chain([address]).collect::<Vec<_>>() })
+    let with = |known: &[String], address: &str| {
+        json!(known.iter().map(String::as_str).filter(|known| *known != address).chain([address]).collect::<Vec<_>>())
+    };
+    let profile = match (form.get("address"), form.get("after_sign_out"), form.get("without")) {
+        (Some(address), ..) => json!({ "redirect_uris": with(&client.redirect_uris, address) }),
+        (None, Some(address), _) => {
+            json!({ "post_logout_redirect_uris": with(&client.post_logout_redirect_uris, address) })
         }
-        (None, Some("pkce")) => json!({ "pkce_optional": true }),
-        (None, _) => return Ok(go(&console.app.site().at(&page))),
+        (None, None, Some("pkce")) => json!({ "pkce_optional": true }),
+        (None, None, _) => return Ok(go(&console.app.site().at(&page))),
     };
     Ok(match console.change(EditClient { id: id.clone(), profile }, &Wait::default()).await {
         Ok((_, receipt)) => console.done(&page, "allowed", &receipt),

@@ -32,6 +32,7 @@ impl Teller<'_> {
             },
             "introspect" => [done.token_judged(app), not.token_judged(app)],
             "revoke" => [done.token_revoked(app), not.token_revoked(app)],
+            "post_logout_redirect" => [not.logout_redirect(app), not.logout_redirect(app)],
             "tell_apps" => [done.apps_told(), not.saved(app)],
             "authorize_device" => [done.device_asked(app), not.device_asked(app)],
             "answer_device" | "find_device" => [done.device_answered(app), not.device_answered(app)],

@@ -117,6 +117,7 @@ impl Teller<'_> {
             | "renew_login"
             | "use_link"
             | "add_passkey_by_link" => [done.signed_in(who), not.signed_in(who)],
+            "renew_session" => [done.session_extended(who), not.signed_in(who)],
             "sign_out" => [done.signed_out(who), not.signed_out(who)],
             "end_session" => [done.session_ended(who), not.session_ended(who)],
             "end_sessions" => [done.sessions_ended(who), not.session_ended(who)],
