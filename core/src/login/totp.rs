@@ -4,6 +4,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha1::Sha1;
 
 use crate::time::Wall;
+use crate::uri;
 
 /// An authenticator app displays a new code after this many seconds.
 pub const STEP_S: u64 = 30;
@@ -23,6 +24,20 @@ pub fn number(secret: &[u8], step: u64) -> u32 {
 /// The code that an app shows at this time.
 pub fn code(secret: &[u8], now: Wall) -> String {
     code_of(secret, now.seconds() / STEP_S)
+}
+
+/// The `otpauth` URI from which authenticator apps read an account (the "Key Uri Format" that all of them share).
+/// `site` names this server in the app, and `secret` is in base32.
+pub fn key_uri(site: &str, user: &str, secret: &str) -> String {
+    let (site, user) = (label_part(site), label_part(user));
+    format!("otpauth://totp/{site}:{user}?secret={secret}&issuer={site}")
+}
+
+/// Encodes one half of the label. Apps split the decoded label at colons, so each colon becomes a space.
+fn label_part(name: &str) -> String {
+    let words: Vec<&str> = name.split(':').map(str::trim).filter(|word| !word.is_empty()).collect();
+    // Authenticator apps do not read a plus sign as a space, so form encoding would be wrong.
+    if words.is_empty() { "_".to_owned() } else { uri::encode(&words.join(" ")) }
 }
 
 /// The time step of a code, if the code is accepted now.
