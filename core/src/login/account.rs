@@ -1,6 +1,6 @@
 //! What users change about their own sign-in: password, authenticator app, passkeys, recovery codes. A change requires
-//! a full sign-in within the last minutes. Each change ends the user's other sessions and tokens, and the browser that
-//! made it goes on with a session of its own.
+//! a full sign-in within the last minutes. Each change except a new passkey ends the user's other sessions and tokens,
+//! and the browser that made it goes on with a session of its own.
 
 use data_encoding::BASE32_NOPAD;
 use minicbor::{Decode, Encode};
@@ -12,7 +12,8 @@ use super::password::{LoggedIn, LoginFault};
 use super::sealed;
 use super::second::use_code;
 use super::session::{self, Session, amr};
-use super::webauthn::{self, Answer};
+use super::totp;
+use super::webauthn::{self, Answer, Made};
 use crate::ask::{Change, Context, Decided, Decision, Stop, Work};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -102,7 +103,7 @@ pub struct NewPasskey {
     pub session: Session,
 }
 
-/// Adds a passkey that a browser made.
+/// Adds a passkey that a browser made. Other sessions continue, because the methods that opened them are still valid.
 pub struct AddPasskey {
     /// The session of the user.
     pub session: Session,
@@ -181,7 +182,7 @@ impl Session {
     }
 
     /// Adds to `changes` the changes that end all sessions and tokens of the user.
-    fn and_end_all(&self, on: &Context<'_>, mut changes: Vec<Change>) -> Vec<Change> {
+    pub(super) fn and_end_all(&self, on: &Context<'_>, mut changes: Vec<Change>) -> Vec<Change> {
         let ends = Change::end_all_of(&self.user, on.state).into_iter();
         changes.extend(ends.filter(|_| !mutants::on(Mutant::NewPasswordEndsNothing)));
         changes
@@ -195,7 +196,7 @@ fn another_way(state: &View, user: &str, what: &'static str) -> Result<(), Inval
         |account: &UpstreamIdentity| config.upstreams.iter().any(|upstream| upstream.issuer == account.issuer);
     let accounts = state.upstream_identities(user).into_iter().filter(|(_, account)| leads_in(account));
     let has_password = |one: &Credential| !one.is_in_directory() || config.directory.is_some();
-    if state.passkeys(user).len() + accounts.count() > 1 || state.credential(user).is_some_and(has_password) {
+    if state.usable_passkeys(user).len() + accounts.count() > 1 || state.credential(user).is_some_and(has_password) {
         return Ok(());
     }
     Err(Invalid::new(what, "you cannot remove your only sign-in method: set a password or add a passkey first"))
@@ -252,16 +253,9 @@ impl Decision for SetUpAuthenticator {
         let set_up = SetUp { sub: *sub, secret: *secret, expires };
         let hidden = sealed::hide_value(on, SET_UP, &set_up).ok_or(LoginFault::NotReady)?;
         let secret = Zeroizing::new(BASE32_NOPAD.encode(&*secret));
-        let address = Zeroizing::new(address(&on.state.config.issuer, user, &secret));
+        let address = Zeroizing::new(totp::key_uri(uri::without_scheme(&on.state.config.issuer), user, &secret));
         Ok((SetUpStarted { secret, address, hidden }, Vec::new()))
     }
-}
-
-/// The `otpauth` URI from which authenticator apps read an account (the "Key Uri Format" that all of them share).
-fn address(issuer: &str, user: &str, secret: &str) -> String {
-    // Authenticator apps do not read a plus sign as a space, so form encoding would be wrong.
-    let (issuer, user) = (uri::encode(uri::without_scheme(issuer)), uri::encode(user));
-    format!("otpauth://totp/{issuer}:{user}?secret={secret}&issuer={issuer}")
 }
 
 impl Decision for NewAuthenticator {
@@ -319,7 +313,7 @@ impl Decision for NewRecoveryCodes {
     fn judge(&self, on: &Context<'_>) -> Decided<Codes, AccountFault> {
         self.session.permit(on)?;
         let user = &self.session.user;
-        if on.state.authenticator(user).is_none() && on.state.passkeys(user).is_empty() {
+        if on.state.authenticator(user).is_none() && on.state.usable_passkeys(user).is_empty() {
             let right = "recovery codes require a second factor: add an authenticator app or a passkey first";
             return Err(Invalid::new("codes", right).into());
         }
@@ -364,7 +358,7 @@ impl Decision for NewPasskey {
             "challenge": *passkey::challenge(on, Ceremony::Register, sid)?,
             "pubKeyCredParams": webauthn::ALGORITHMS.map(|number| json!({ "type": "public-key", "alg": number })),
             "timeout": FRESH_MS,
-            "excludeCredentials": passkey::descriptors(&on.state.passkeys(user)),
+            "excludeCredentials": passkey::descriptors(&on.state.usable_passkeys(user)),
             "authenticatorSelection": { "residentKey": "preferred", "userVerification": "preferred" },
             "attestation": "none",
         });
@@ -383,6 +377,13 @@ impl Decision for AddPasskey {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
+        self.register(on).map(|(_, changes)| ((), changes))
+    }
+}
+
+impl AddPasskey {
+    /// Verifies the browser's answer, and stores the passkey.
+    pub(super) fn register(&self, on: &Context<'_>) -> Decided<Made, AccountFault> {
         self.session.permit(on)?;
         let Session { sid, user, sub, .. } = &self.session;
         let answered = passkey::answered(on, Ceremony::Register, sid, &self.answer);
@@ -407,17 +408,18 @@ impl Decision for AddPasskey {
             owner: user.clone(),
             sub: *sub,
             credential: self.answer.id.clone(),
-            key: made.key,
+            key: made.key.clone(),
             name: name.to_owned(),
             added: on.now.wall,
             is_synced: made.is_synced,
             resets: on.state.known_resets(user, *sub),
+            rp_id: Some(party.id),
         };
-        let mut changes = self.session.and_end_all(on, vec![answered]);
+        let mut changes = vec![answered];
         for cell in passkey.cells() {
             changes.push(Change::put(cell.id, &passkey)?);
         }
-        Ok(((), changes))
+        Ok((made, changes))
     }
 }
 
@@ -438,11 +440,15 @@ impl Decision for RemovePasskey {
         let Some(passkey) = own.iter().find(|passkey| passkey.credential == self.credential) else {
             return Ok(((), Vec::new()));
         };
-        another_way(on.state, user, "passkey")?;
         let mut changes = self.session.and_end_all(on, Vec::new());
         changes.extend(passkey.cells().map(Change::Remove));
+        // A user who clears away a passkey for another host name does not mean to turn two-factor authentication off.
+        if !on.state.is_usable_passkey(passkey) {
+            return Ok(((), changes));
+        }
+        another_way(on.state, user, "passkey")?;
         // Recovery codes alone are no second factor. They go with the last passkey, unless there is an authenticator app.
-        if own.len() == 1 && on.state.authenticator(user).is_none() {
+        if on.state.usable_passkeys(user).len() == 1 && on.state.authenticator(user).is_none() {
             changes.push(Change::remove::<RecoveryCodes>(user));
         }
         Ok(((), changes))

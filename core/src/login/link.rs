@@ -3,21 +3,25 @@
 //! the user, which voids this link and all others that they had.
 
 mod dependencies;
+mod forgotten;
 
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
-use serde_json::Value;
+use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
 use self::dependencies::Dependencies;
+use self::forgotten::may_help_themselves;
+pub use self::forgotten::{ForgotPassword, ForgotPasswordForApp, Forgotten};
 use super::account::{AccountFault, AddPasskey, NewPasskey, set_password};
+use super::passkey;
 use super::password::LoginFault;
 use super::sealed::{self, UnsealFault};
 use super::second::{self, Passed, Ticket};
 use super::session::{Session, amr};
 use super::webauthn::Answer;
-use crate::ask::{Actor, Change, Context, Decided, Decision, Outcome, Question, Refusal, Stop};
+use crate::ask::{Actor, Change, Context, Decided, Decision, Refusal, Stop};
 use crate::codec;
 use crate::mutants::{self, Mutant};
 use crate::state::{Credential, DataKey, KnownCutoffs, Names, Profile, Sub, Subject, View};
@@ -71,6 +75,9 @@ struct Letter {
     /// `None` in links from older builds.
     #[n(7)]
     dependencies: Option<Dependencies>,
+    /// The client ID of the app to which the user was signing in when they requested the link.
+    #[n(8)]
+    app: Option<String>,
 }
 
 /// Who made a link.
@@ -113,25 +120,6 @@ pub struct MakeMailedLink {
     pub address: String,
 }
 
-/// Makes a link for a user who forgot their password, if they may help themselves: they have a verified address, and a password here or no way to
-/// sign in yet. Administrators need the help of another administrator, and users of a directory or another provider have no password here.
-///
-/// The answer of the server must not reveal whether there was a link.
-pub struct ForgotPassword {
-    /// The login name or e-mail address, as it was typed.
-    pub typed: String,
-}
-
-/// A link for somebody who forgot their password.
-pub struct Forgotten {
-    /// The login name.
-    pub user: String,
-    /// The user's e-mail address, as it is stored.
-    pub email: String,
-    /// The link.
-    pub link: Link,
-}
-
 /// Asks which user a link is for. The link stays valid.
 pub struct ReadLink {
     /// The hidden value.
@@ -152,6 +140,8 @@ pub struct Opened {
     /// The ticket for the second factor, if the user has to present that factor first. It leads to a session that
     /// [is only for the link](Session::is_only_for_link).
     pub ticket: Option<Ticket>,
+    /// The client ID of the app to which the user was signing in when they requested the link.
+    pub app: Option<String>,
 }
 
 /// Sets a new password by a link.
@@ -177,7 +167,7 @@ pub struct NewPasskeyByLink {
     pub session: Option<Session>,
 }
 
-/// Adds a passkey that a browser made by a link.
+/// Adds a passkey that a browser made by a link. It has to verify its owner, because it will be their only factor.
 pub struct AddPasskeyByLink {
     /// The hidden value.
     pub link: Zeroizing<String>,
@@ -225,25 +215,30 @@ impl LinkPurpose {
 }
 
 impl Letter {
-    /// A link for this user, which may go to their address alone. `None` while there is no wrapping key.
-    fn write(
+    /// A link for this user, which may go to their address alone.
+    fn new(
         on: &Context<'_>,
         user: &str,
         sub: Sub,
         purpose: LinkPurpose,
         maker: Maker,
         mailed_to: Option<&str>,
-    ) -> Option<Link> {
+    ) -> Letter {
         let subjects = [Subject::Everybody, Subject::User(user)];
         let known = on.state.cutoffs(&subjects[..2 - usize::from(mutants::on(Mutant::LinkWithoutCutoffs))]);
         let known = [0, 1].map(|place| known.0.get(place).map(Names::to_bytes).unwrap_or_default().into());
         let (user, mailed_to) = (user.to_owned(), mailed_to.map(str::to_owned));
         let mut letter =
-            Letter { user, sub, purpose, made: on.now.wall, maker, known, mailed_to, dependencies: None };
+            Letter { user, sub, purpose, made: on.now.wall, maker, known, mailed_to, dependencies: None, app: None };
         letter.dependencies = Some(Dependencies::of(on.state, &letter));
-        let (value, issuer) = (sealed::hide_value(on, LABEL, &letter)?, &on.state.config.issuer);
+        letter
+    }
+
+    /// Encrypts the letter into a URL. `None` while there is no wrapping key.
+    fn seal(&self, on: &Context<'_>) -> Option<Link> {
+        let (value, issuer) = (sealed::hide_value(on, LABEL, self)?, &on.state.config.issuer);
         let address = format!("{}/ui/link/{}", issuer.trim_end_matches('/'), *value);
-        Some(Link { address: address.into(), expires: letter.expires() })
+        Some(Link { address: address.into(), expires: self.expires() })
     }
 
     fn expires(&self) -> Wall {
@@ -254,7 +249,7 @@ impl Letter {
     /// to it.
     fn sid(&self) -> [u8; 16] {
         // Nodes of older builds do not read these fields, and have to find the same id.
-        let read_by_all = Letter { mailed_to: None, dependencies: None, ..self.clone() };
+        let read_by_all = Letter { mailed_to: None, dependencies: None, app: None, ..self.clone() };
         let hash = Sha256::digest(codec::bytes_of(&read_by_all));
         std::array::from_fn(|at| hash[at])
     }
@@ -353,16 +348,6 @@ fn is_still(view: &View, user: &str, sub: Sub) -> bool {
     view.user(user).is_some_and(|user| user.sub == sub && !user.is_disabled)
 }
 
-/// Whether a user has any way to sign in.
-fn has_a_way_in(view: &View, user: &str) -> bool {
-    view.credential(user).is_some() || !view.passkeys(user).is_empty() || !view.upstream_identities(user).is_empty()
-}
-
-fn may_help_themselves(view: &View, user: &str) -> bool {
-    let has_password = view.credential(user).is_some_and(|credential| !credential.is_in_directory());
-    !view.is_admin(user) && (has_password || !has_a_way_in(view, user))
-}
-
 impl MakeLink {
     fn make(&self, on: &Context<'_>, mailed_to: Option<&str>) -> Decided<Option<Link>, Refusal> {
         let (view, name) = (on.state, self.user.as_str());
@@ -373,7 +358,7 @@ impl MakeLink {
         if user.is_disabled {
             return refused(format!("{name} is disabled: enable the user first"));
         }
-        if self.purpose == LinkPurpose::Invitation && has_a_way_in(view, name) {
+        if self.purpose == LinkPurpose::Invitation && view.has_sign_in_method(name) {
             return refused(format!(
                 "{name} already has a sign-in method; to reset the password, run: symbolon user reset {name}"
             ));
@@ -390,7 +375,7 @@ impl MakeLink {
             Actor::Anonymous(_) | Actor::Client(_) => None,
         };
         match maker {
-            Some(maker) => Ok((Letter::write(on, name, user.sub, self.purpose, maker, mailed_to), Vec::new())),
+            Some(maker) => Ok((Letter::new(on, name, user.sub, self.purpose, maker, mailed_to).seal(on), Vec::new())),
             None => refused(format!("only an administrator can create a link for {name}")),
         }
     }
@@ -430,25 +415,6 @@ impl Decision for MakeMailedLink {
     }
 }
 
-impl Question for ForgotPassword {
-    type Answer = Option<Forgotten>;
-
-    const NAME: &'static str = "forgot_password";
-
-    /// No peer is asked: the delay would reveal whether a user exists.
-    fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        let view = on.state;
-        let forgotten = || {
-            let name = view.find_user(&self.typed)?;
-            let user = view.user(&name).filter(|user| !user.is_disabled && may_help_themselves(view, &name))?;
-            let email = user.profile.verified_address()?.to_owned();
-            let link = Letter::write(on, &name, user.sub, LinkPurpose::Reset, Maker::Forgotten, Some(&email))?;
-            Some(Forgotten { user: name.to_string(), email, link })
-        };
-        Outcome::answer(forgotten())
-    }
-}
-
 impl Decision for ReadLink {
     type Value = Opened;
     type Fault = LinkFault;
@@ -459,7 +425,7 @@ impl Decision for ReadLink {
         let letter = Letter::read(on, &self.link)?;
         let ticket = letter.admit(on, self.session.as_ref())?.err();
         let (expires, purpose) = (letter.expires(), letter.purpose);
-        Ok((Opened { user: letter.user, purpose, expires, ticket }, Vec::new()))
+        Ok((Opened { user: letter.user, purpose, expires, ticket, app: letter.app }, Vec::new()))
     }
 }
 
@@ -490,8 +456,11 @@ impl Decision for NewPasskeyByLink {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Value, LinkFault> {
         let ask = |session: &Session| NewPasskey { session: session.clone() }.judge(on);
-        let ((_, options), changes) =
+        let ((_, mut options), changes) =
             by_link(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), ask)?;
+        // Without a password, the browser has to find the passkey by itself, and the passkey has to verify its owner.
+        options["authenticatorSelection"] =
+            json!({ "residentKey": "required", "requireResidentKey": true, "userVerification": "required" });
         Ok((options, changes))
     }
 }
@@ -510,11 +479,15 @@ impl Decision for AddPasskeyByLink {
     fn judge(&self, on: &Context<'_>) -> Decided<Session, LinkFault> {
         let add = |session: &Session| {
             let (name, answer) = (self.name.clone(), self.answer.clone());
-            AddPasskey { session: session.clone(), name, answer }.judge(on)
+            let (made, changes) = AddPasskey { session: session.clone(), name, answer }.register(on)?;
+            if !made.is_verified {
+                return Err(passkey::UNVERIFIED.into());
+            }
+            Ok((passkey::method_of(made.is_synced), session.and_end_all(on, changes)))
         };
-        let ((session, ()), changes) =
+        let ((session, method), changes) =
             by_link(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), add)?;
-        Ok((session, changes))
+        Ok((Session { amr: vec![method.to_owned(), amr::SEVERAL.to_owned()], ..session }, changes))
     }
 }
 

@@ -20,6 +20,9 @@ use crate::time::Wall;
 
 /// A challenge may be answered for this long.
 const CHALLENGE_TTL_MS: u64 = 5 * 60 * 1000;
+/// The refusal of a passkey that is the only factor, and did not verify its owner.
+pub(super) const UNVERIFIED: LoginFault =
+    LoginFault::Passkey("the authenticator did not verify your identity with a PIN or biometrics");
 
 /// Asks a browser for a passkey: for any one, or after a password for one of that user.
 pub struct AskForPasskey {
@@ -104,6 +107,11 @@ pub(super) fn party(on: &Context<'_>) -> Result<RelyingParty, LoginFault> {
     RelyingParty::of(&on.state.config.issuer).ok_or(LoginFault::Passkey(why))
 }
 
+/// The authentication method (RFC 8176) of a passkey.
+pub(super) fn method_of(is_synced: bool) -> &'static str {
+    if is_synced { amr::SOFTWARE_KEY } else { amr::HARDWARE_KEY }
+}
+
 /// Encodes bytes as base64url, as WebAuthn in browsers expects.
 pub(super) fn text(bytes: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
@@ -124,7 +132,7 @@ impl Decision for AskForPasskey {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Value, LoginFault> {
         let ticket = Halfway::read(on, &self.browser).ok();
-        let own = ticket.as_ref().map(|halfway| on.state.passkeys(&halfway.user)).unwrap_or_default();
+        let own = ticket.as_ref().map(|halfway| on.state.usable_passkeys(&halfway.user)).unwrap_or_default();
         let options = json!({
             "challenge": *challenge(on, Ceremony::SignIn, self.browser.as_bytes())?,
             "rpId": party(on)?.id,
@@ -179,16 +187,14 @@ impl LogInWithPasskey {
         if !handle.is_empty() && *handle != sub.0 || on.state.user(owner).is_none_or(|user| user.is_disabled) {
             return Err(refused("it is not registered to an active user").into());
         }
-        let way = if *is_synced { amr::SOFTWARE_KEY } else { amr::HARDWARE_KEY };
+        let way = method_of(*is_synced);
         let opened = match Halfway::read(on, &self.browser) {
             Ok(halfway) if halfway.user != *owner => return Err(refused("it belongs to another user").into()),
             Ok(halfway) => second::open(on, owner, *sub, &[&halfway.first, way, amr::SEVERAL])?,
             // A passkey alone counts as two factors: the device, and the PIN or fingerprint that its owner presented to
             // it.
             Err(_) if shown.is_verified => second::open(on, owner, *sub, &[way, amr::SEVERAL])?,
-            Err(_) => {
-                return Err(refused("the authenticator did not verify your identity with a PIN or biometrics").into());
-            }
+            Err(_) => return Err(UNVERIFIED.into()),
         };
         Ok((opened, vec![answered]))
     }

@@ -112,7 +112,7 @@ pub struct Awaited {
     pub user: String,
     /// Whether the user has an authenticator app.
     pub has_app: bool,
-    /// Whether they have a passkey.
+    /// Whether they have a passkey that works at the issuer URL.
     pub has_passkey: bool,
 }
 
@@ -257,7 +257,7 @@ impl Decision for ReadTicket {
     fn judge(&self, on: &Context<'_>) -> Decided<Awaited, LoginFault> {
         let Halfway { user, .. } = Halfway::read(on, &self.ticket)?;
         let has_app = on.state.authenticator(&user).is_some();
-        let has_passkey = !on.state.passkeys(&user).is_empty();
+        let has_passkey = !on.state.usable_passkeys(&user).is_empty();
         Ok((Awaited { user, has_app, has_passkey }, Vec::new()))
     }
 }

@@ -65,6 +65,8 @@ struct ClientData {
 pub(super) struct Made {
     pub key: JwsPublicKey,
     pub is_synced: bool,
+    /// Whether the authenticator verified its owner.
+    pub is_verified: bool,
 }
 
 /// The authenticator data of a signed WebAuthn response.
@@ -119,7 +121,7 @@ impl RelyingParty {
             .get(end..)
             .and_then(public_key)
             .ok_or("its key must use ES256, EdDSA (Ed25519) or RS256 (2048 to 4096 bits)")?;
-        Ok(Made { key, is_synced: flags & BACKUP_ELIGIBLE != 0 })
+        Ok(Made { key, is_synced: flags & BACKUP_ELIGIBLE != 0, is_verified: flags & VERIFIED != 0 })
     }
 
     /// Verifies the answer to [`super::AskForPasskey`].

@@ -81,6 +81,9 @@ pub struct Passkey {
     /// The resets of the user's factors that were known when this was written. Older builds omit it.
     #[n(7)]
     pub resets: Option<ResetCounts>,
+    /// The relying party ID, which is the issuer's host name at the time of registration. Older builds omit it.
+    #[n(8)]
+    pub rp_id: Option<String>,
 }
 
 /// The unused recovery codes of a person. The id of the cell is the login name. While the cell exists, a password alone is not enough to
@@ -165,6 +168,7 @@ impl Member for Passkey {
 
     fn check(&self) -> Result<(), Invalid> {
         check_text("name", &self.name, 64)?;
+        check_text("rp_id", self.rp_id.as_deref().unwrap_or_default(), 256)?;
         match (1..=MAX_CREDENTIAL_BYTES).contains(&self.credential.len()) {
             true => Ok(()),
             false => Err(Invalid::new("credential", format!("must be 1 to {MAX_CREDENTIAL_BYTES} bytes long"))),

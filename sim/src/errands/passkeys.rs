@@ -95,7 +95,18 @@ impl Caller {
             let taken = Ceremony { credential: others.point().to_vec(), ..made.clone() };
             ensure!(self.probe().ask(add(&taken)).is_err(), "{who} can register the ID of another user's passkey");
         }
-        self.change_account(|| add(&made)).await?;
+        let later = self.probe().later(4 * MINUTE_S);
+        if let Ok(options) = later.ask(NewPasskey { session: browser.session.clone() }) {
+            // This challenge is still valid when the sign-in is too old.
+            let late = Ceremony { challenge: options["challenge"].clone(), ..made.clone() };
+            ensure!(
+                later.later(2 * MINUTE_S).ask(add(&late)).is_err(),
+                "a passkey can be added six minutes after sign-in"
+            );
+        }
+        // A new passkey ends nothing, so the ledger expects all sessions and tokens to stay valid.
+        self.ask(add(&made)).await?;
+        ensure!(self.probe().ask(add(&made)).is_err(), "the same passkey registration is accepted twice");
         self.account().passkey = Some(key);
         let credential = Credential::new(format!("{who}'s passkey"), move |probe, _| {
             Ok(probe.ask(Ceremony::begin(probe, key, "own")?.log_in()).is_ok())

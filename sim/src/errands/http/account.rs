@@ -85,8 +85,11 @@ impl HttpNode {
     pub(super) async fn add_passkey(&self, question: &AddPasskey) -> Result<bool> {
         let body = json!({ "name": MARKUP, "credential": credential_json(&question.answer) });
         let request = with_json(Method::POST, "/ui/account/passkeys/answer", &body);
-        let Some(page) = self.change_account(&question.session, request).await? else { return Ok(false) };
-        let mut browser = self.browsers.borrow().latest.clone();
+        let mut browser = self.browser_of(question.session.sid)?;
+        let page = self.browse(&mut browser, request).await?;
+        if !page.is_success() {
+            return Ok(false);
+        }
         self.browse(&mut browser, get(&text_in(&page.json()?, "next")?)).await?.expect(200).map(|_| true)
     }
 

@@ -1,0 +1,70 @@
+//! Reset links that users request themselves, on the page "Forgot your password?".
+
+use super::{Letter, Link, LinkPurpose, Maker};
+use crate::ask::{Context, Outcome, Question};
+use crate::state::{Client, View};
+
+/// Makes a link for a user who forgot their password, if they may help themselves: they have a verified address, and a password here or no way to
+/// sign in yet. Administrators need the help of another administrator, and users of a directory or another provider have no password here.
+///
+/// The answer of the server must not reveal whether there was a link.
+pub struct ForgotPassword {
+    /// The login name or e-mail address, as it was typed.
+    pub typed: String,
+}
+
+/// A link for somebody who forgot their password.
+pub struct Forgotten {
+    /// The login name.
+    pub user: String,
+    /// The user's e-mail address, as it is stored.
+    pub email: String,
+    /// The link.
+    pub link: Link,
+}
+
+/// Like [`ForgotPassword`], for a user who was signing in to an app. The link records the app, so that any browser can
+/// offer the way back to it.
+pub struct ForgotPasswordForApp {
+    /// The login name or email address, as it was typed.
+    pub typed: String,
+    /// The app's client ID. It is ignored if no such app exists.
+    pub app: Option<String>,
+}
+
+pub(super) fn may_help_themselves(view: &View, user: &str) -> bool {
+    let has_password = view.credential(user).is_some_and(|credential| !credential.is_in_directory());
+    !view.is_admin(user) && (has_password || !view.has_sign_in_method(user))
+}
+
+/// No peer is asked: the delay would reveal whether a user exists.
+fn link_for(on: &Context<'_>, typed: &str, app: Option<&str>) -> Option<Forgotten> {
+    let view = on.state;
+    let name = view.find_user(typed)?;
+    let user = view.user(&name).filter(|user| !user.is_disabled && may_help_themselves(view, &name))?;
+    let email = user.profile.verified_address()?.to_owned();
+    let app = app.filter(|id| view.get::<Client>(id).is_some()).map(str::to_owned);
+    let letter = Letter::new(on, &name, user.sub, LinkPurpose::Reset, Maker::Forgotten, Some(&email));
+    let link = Letter { app, ..letter }.seal(on)?;
+    Some(Forgotten { user: name.to_string(), email, link })
+}
+
+impl Question for ForgotPassword {
+    type Answer = Option<Forgotten>;
+
+    const NAME: &'static str = "forgot_password";
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
+        Outcome::answer(link_for(on, &self.typed, None))
+    }
+}
+
+impl Question for ForgotPasswordForApp {
+    type Answer = Option<Forgotten>;
+
+    const NAME: &'static str = ForgotPassword::NAME;
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
+        Outcome::answer(link_for(on, &self.typed, self.app.as_deref()))
+    }
+}
