@@ -35,12 +35,15 @@
     return { id, rawId: id, type: 'public-key', response, clientExtensionResults: {} };
   };
 
+  // Another tab may have changed the cookies, so each request names the user or the link that this page is for.
+  const page = new URLSearchParams(all('[name=shown_user], [name=link]').slice(0, 1).map(field => [field.name, field.value]));
   const post = async (url, body = {}) => {
-    const answer = await fetch(url, { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) });
-    if (!answer.ok) throw new Error((await answer.json()).message);
+    const answer = await fetch(`${url}?${page}`, { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) });
+    if (!answer.ok) throw Object.assign(new Error(), await answer.json());
     return answer.json();
   };
-  const fail = (button, text) => {
+  const fail = (button, texts, problem) => {
+    const text = problem.error === 'other_user' ? texts.otherUser : texts.failed;
     const note = button.nextElementSibling?.matches('.err') ? button.nextElementSibling : document.createElement('p');
     note.className = 'err';
     note.textContent = text;
@@ -73,7 +76,7 @@
   if (window.PublicKeyCredential && navigator.credentials) {
     for (const button of all('[data-passkey]')) {
       const url = button.dataset.passkey;
-      const failed = problem => { if (problem.name !== 'AbortError') fail(button, button.dataset.failed); };
+      const failed = problem => { if (problem.name !== 'AbortError') fail(button, button.dataset, problem); };
       let stop = () => {};
       if (one('[autocomplete~=webauthn]')) {
         PublicKeyCredential.isConditionalMediationAvailable?.().then(can => { if (can) stop = offer(url, failed); }, () => {});
@@ -92,8 +95,8 @@
         try {
           const credential = await navigator.credentials.create({ publicKey: read(await post(url)) });
           location = (await post(url + '/answer', { name: one('[name=name]', form).value, credential: write(credential) })).next;
-        } catch {
-          fail(button, form.dataset.failed);
+        } catch (problem) {
+          fail(button, form.dataset, problem);
         }
       };
     }

@@ -1,13 +1,14 @@
 //! The page on which people look after their own account: sessions, passkeys, password, second step. Each part has its own template in
-//! `templates/account/`. A change of password or factors ends all sessions, and this browser gets a new one.
+//! `templates/account/`. A change of password or factors, other than a new passkey, ends all sessions, and this browser gets a new one.
 
+mod form;
 pub(super) mod ways_in;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use askama::Template;
-use axum::extract::{ConnectInfo, RawQuery, Request, State};
+use axum::extract::{ConnectInfo, RawQuery, State};
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -23,7 +24,7 @@ use symbolon_core::config::Upstream;
 use symbolon_core::login::webauthn::Answer;
 use symbolon_core::login::{
     AccountFault, AddPasskey, ChangePassword, Codes, ContinueSession, MIN_PASSWORD_CHARS, NewAuthenticator,
-    NewPasskey, NewRecoveryCodes, RemovePasskey, Session, SetUpAuthenticator, StopSecondFactor, UntieUpstream,
+    NewPasskey, NewRecoveryCodes, RemovePasskey, Session, SetUpAuthenticator, StopSecondFactor, UntieUpstream, totp,
 };
 use symbolon_core::oauth::{Form, TakeBack};
 use symbolon_core::state::{Credential, ListedApp, ListedSession, Passkey, Scope, View};
@@ -31,17 +32,20 @@ use symbolon_core::time::Wall;
 use time::Month;
 use zeroize::Zeroizing;
 
+use self::form::AccountForm;
 use super::pages::{Pages, Site};
 use super::{ApiError, App};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::date;
 use crate::http::login::browsers::{self, SignInSource};
 use crate::http::login::consent::{place_of, words_of};
-use crate::http::login::people::{MAX_BYTES, first_step, go, go_on, leave, not_now, render};
-use crate::http::login::session::{SameOrigin, Signed, open, session_id};
+use crate::http::login::pending::Onward;
+use crate::http::login::people::{first_step, go, go_on, leave, not_now, render};
+use crate::http::login::session::{Signed, open, session_id};
+use crate::http::login::shown_user;
 use crate::http::login::sign_in::Cookies;
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{self, Json, soon};
+use crate::http::middleware::read::{Json, soon};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::i18n::{Texts, Words};
 
@@ -85,6 +89,10 @@ struct AccountPage<'a> {
     sessions: Vec<ShownSession<'a>>,
     apps: Vec<ShownApp<'a>>,
     passkeys: Vec<ShownPasskey<'a>>,
+    /// How many of the passkeys work at the issuer URL.
+    usable_passkeys: usize,
+    /// Whether passkeys are the user's only sign-in method.
+    is_passkey_only: bool,
     password_changed: Option<Words<'a>>,
     /// Whether the password is that of the organisation's directory, where people also change it.
     has_directory_password: bool,
@@ -128,12 +136,15 @@ struct ShownPasskey<'a> {
     name: String,
     added: Words<'a>,
     is_synced: bool,
+    is_usable: bool,
 }
 
 #[derive(Template)]
 #[template(path = "authenticator.html")]
 struct AuthenticatorPage<'a> {
     site: Site,
+    /// The login name.
+    user: &'a str,
     start: Option<AuthenticatorSecret>,
     hidden: &'a str,
     /// The authorization request of an app that requires a second factor, with which the person goes on afterwards. Empty if no app sent them.
@@ -185,8 +196,8 @@ impl Person {
         }
     }
 
-    /// Changes how the person signs in. That ends all their sessions, so this browser gets new cookies with the answer.
-    async fn change<Q, T>(&self, question: Q) -> Result<(T, Cookies), ApiError>
+    /// Changes how the person signs in, and writes a refusal to the audit log.
+    async fn apply<Q, T>(&self, question: Q) -> Result<T, ApiError>
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
@@ -195,7 +206,15 @@ impl Person {
         if let Err(fault) = &answer {
             self.app.note_refusal(&actor, Q::NAME, self.session.user.clone(), &fault.to_string());
         }
-        let answer = answer?;
+        Ok(answer?)
+    }
+
+    /// Changes how the person signs in. That ends all their sessions, so this browser gets new cookies with the answer.
+    async fn change<Q, T>(&self, question: Q) -> Result<(T, Cookies), ApiError>
+    where
+        Q: Question<Answer = Result<T, AccountFault>>,
+    {
+        let (answer, actor) = (self.apply(question).await?, Actor::User(self.session.user.clone()));
         let next = self.app.ask(actor, ContinueSession { session: self.session.clone() }, None).await?.0?;
         self.app.list_session(&next.session, self.place);
         let left_s = next.session.expires.seconds().saturating_sub(self.app.now().seconds());
@@ -204,13 +223,18 @@ impl Person {
         Ok((answer, cookies))
     }
 
-    /// Makes a change, and shows the account again with what was done.
-    async fn change_and_show<Q>(&self, question: Q, done: &str) -> Response
+    /// Makes a change, and shows the account again with what was done. A user who is on the way to an app returns to the
+    /// list of their sign-in methods instead, which leads on to the app.
+    async fn change_and_show<Q>(&self, question: Q, form: &Form, done: &str) -> Response
     where
         Q: Question<Answer = Result<(), AccountFault>>,
     {
+        let next = match form.get("onward").and_then(Onward::parse) {
+            Some(onward) => ways_in::redirect(&self.app, Some(onward)),
+            None => go(&format!("{}/ui/account?done={done}", self.app.site().root)),
+        };
         match self.change(question).await {
-            Ok(((), cookie)) => with(go(&format!("{}/ui/account?done={done}", self.app.site().root)), cookie),
+            Ok(((), cookie)) => with(next, cookie),
             Err(error) => self.refuse(&error),
         }
     }
@@ -239,6 +263,7 @@ impl Person {
             name: key.name.clone(),
             added: shown_day(text, key.added),
             is_synced: key.is_synced,
+            is_usable: view.is_usable_passkey(key),
         };
         render(&AccountPage {
             site: self.app.site(),
@@ -255,6 +280,8 @@ impl Person {
             sessions: self.sessions(&view, now),
             apps: apps(text, &view, user, now),
             passkeys: view.passkeys(user).iter().map(shown).collect(),
+            usable_passkeys: view.usable_passkeys(user).len(),
+            is_passkey_only: view.is_passkey_only(user),
             password_changed: credential.map(|credential| shown_day(text, credential.changed)),
             has_directory_password: credential.is_some_and(Credential::is_in_directory),
             upstreams: &view.config.upstreams,
@@ -326,15 +353,20 @@ fn done<'a>(app: &'a Pages, what: &str) -> Option<Words<'a>> {
     let text = &app.text;
     Some(match what {
         "password" => text.password.changed(),
-        "app" => text.second_steps.app_is_on(),
-        "second-step" => text.second_steps.is_off(),
+        "app" => and_signed_out(text, text.second_steps.app_is_on()),
+        "second-step" => and_signed_out(text, text.second_steps.is_off()),
         "passkey" => text.passkeys.added(),
         "session-ended" => text.sessions.ended(),
         "app-removed" => text.apps.removed(),
-        "passkey-removed" => text.passkeys.removed(),
-        "account-removed" => text.upstreams.removed(),
+        "passkey-removed" => and_signed_out(text, text.passkeys.removed()),
+        "account-removed" => and_signed_out(text, text.upstreams.removed()),
         _ => return None,
     })
+}
+
+/// The confirmation of a change that also ended the user's other sessions.
+fn and_signed_out(text: &Texts, done: Words<'_>) -> Words<'static> {
+    Words::joined([done, text.account.sessions_ended()], " ")
 }
 
 fn sign_in_again(app: &Pages) -> Response {
@@ -381,12 +413,6 @@ pub(super) fn day(text: &Texts, at: Wall) -> Words<'_> {
     text.day(date.day().to_string(), month, date.year().to_string())
 }
 
-/// A form that one of our pages sent.
-async fn form(request: Request) -> Result<Form, ApiError> {
-    let form = Form::parse(&read::body(request.into_body(), MAX_BYTES).await?);
-    form.map_err(|error| ApiError::new(400, "invalid", error.description))
-}
-
 async fn show(
     app: Pages,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
@@ -396,13 +422,7 @@ async fn show(
     Ok(Person::find(app, peer, &headers).await?.page(&query.unwrap_or_default(), None))
 }
 
-async fn sign_out_everywhere(
-    app: Pages,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    _: SameOrigin,
-    headers: HeaderMap,
-) -> Result<Response, Instead> {
-    let Person { app, session, .. } = Person::find(app, peer, &headers).await?;
+async fn sign_out_everywhere(AccountForm(Person { app, session, .. }, _): AccountForm) -> Result<Response, Instead> {
     let question = EndSessions { user: session.user.clone() };
     match app.ask(Actor::User(session.user.clone()), question, Some(soon())).await {
         Ok((Ok(()), _)) => {
@@ -415,15 +435,7 @@ async fn sign_out_everywhere(
 }
 
 /// Signs another browser out. That takes no fresh sign-in, because people who lost a device are in a hurry.
-async fn end_session(
-    app: Pages,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    _: SameOrigin,
-    headers: HeaderMap,
-    request: Request,
-) -> Result<Response, Instead> {
-    let person = Person::find(app, peer, &headers).await?;
-    let form = form(request).await.map_err(IntoResponse::into_response)?;
+async fn end_session(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
     let (app, user) = (&person.app, &person.session.user);
     let over = || person.again(app.text.sessions.already_over());
     let sid = session_id(form.get("end").unwrap_or_default()).ok_or_else(over)?;
@@ -439,15 +451,7 @@ async fn end_session(
 }
 
 /// Takes away an app's access to the account. That takes no fresh sign-in, since nobody gains anything by it.
-async fn remove_app(
-    app: Pages,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    _: SameOrigin,
-    headers: HeaderMap,
-    request: Request,
-) -> Result<Response, Instead> {
-    let Person { app, session, .. } = Person::find(app, peer, &headers).await?;
-    let form = form(request).await.map_err(IntoResponse::into_response)?;
+async fn remove_app(AccountForm(Person { app, session, .. }, form): AccountForm) -> Result<Response, Instead> {
     let question = TakeBack { user: session.user.clone(), client: form.get("remove").unwrap_or_default().to_owned() };
     match app.ask(Actor::User(session.user), question, Some(soon())).await {
         Ok(_) => Ok(go(&format!("{}/ui/account?done=app-removed", app.site().root))),
@@ -455,15 +459,7 @@ async fn remove_app(
     }
 }
 
-async fn change_password(
-    app: Pages,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    _: SameOrigin,
-    headers: HeaderMap,
-    request: Request,
-) -> Result<Response, Instead> {
-    let person = Person::find(app, peer, &headers).await?;
-    let form = form(request).await.map_err(IntoResponse::into_response)?;
+async fn change_password(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
     let password = Zeroizing::new(form.get("new").unwrap_or_default().to_owned());
     let refused = || person.again(person.app.text.password.refused(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES));
     if password.len() > MAX_PASSWORD_BYTES {
@@ -478,15 +474,7 @@ async fn change_password(
 }
 
 /// Shows the secret for an authenticator app. Nothing is turned on before the person enters a code from it.
-async fn set_up_app(
-    app: Pages,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    _: SameOrigin,
-    headers: HeaderMap,
-    request: Request,
-) -> Result<Response, Instead> {
-    let person = Person::find(app, peer, &headers).await?;
-    let form = form(request).await.map_err(IntoResponse::into_response)?;
+async fn set_up_app(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
     let request = form.get("request").unwrap_or_default();
     let (app, session) = (&person.app, person.session.clone());
     let answer = app.ask(Actor::User(session.user.clone()), SetUpAuthenticator { session }, None).await;
@@ -496,24 +484,21 @@ async fn set_up_app(
         Ok((Err(fault), _)) => return Err(person.refuse(&fault.into())),
         Err(unavailable) => return Err(not_now(app, &unavailable.to_string())),
     };
-    let picture = QrCode::new(started.address.as_bytes()).map(|code| code.render::<svg::Color<'_>>().build());
+    let (site, user) = (app.site(), &person.session.user);
+    let address = match site.name == site.host {
+        true => started.address.clone(),
+        false => Zeroizing::new(totp::key_uri(&site.name, user, &started.secret)),
+    };
+    let picture = QrCode::new(address.as_bytes()).map(|code| code.render::<svg::Color<'_>>().build());
     let picture = picture.unwrap_or_default();
     // An XML declaration is not allowed inside an HTML page.
     let picture = picture.split_once("?>").map_or(picture.as_str(), |(_, picture)| picture).to_owned();
     let secret: Vec<&str> = (0..started.secret.len()).step_by(4).map(|at| &started.secret[at..at + 4]).collect();
-    let start = Some(AuthenticatorSecret { picture, secret: secret.join(" "), address: started.address.clone() });
-    Ok(render(&AuthenticatorPage { site: app.site(), start, hidden: &started.hidden, request, problem: None }))
+    let start = Some(AuthenticatorSecret { picture, secret: secret.join(" "), address });
+    Ok(render(&AuthenticatorPage { site, user, start, hidden: &started.hidden, request, problem: None }))
 }
 
-async fn confirm_app(
-    app: Pages,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    _: SameOrigin,
-    headers: HeaderMap,
-    request: Request,
-) -> Result<Response, Instead> {
-    let person = Person::find(app, peer, &headers).await?;
-    let form = form(request).await.map_err(IntoResponse::into_response)?;
+async fn confirm_app(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
     let hidden = Zeroizing::new(form.get("hidden").unwrap_or_default().to_owned());
     let code = form.get("code").unwrap_or_default().to_owned();
     let question = NewAuthenticator { session: person.session.clone(), hidden: hidden.clone(), code };
@@ -524,12 +509,20 @@ async fn confirm_app(
             Ok(with(go(&format!("{next}?done=app")), cookie))
         }
         Ok((codes, cookie)) if codes.is_empty() => {
-            Ok(with(go_on(&person.app, person.app.text.second_steps.app_is_on(), next), cookie))
+            let text = &person.app.text;
+            Ok(with(go_on(&person.app, and_signed_out(text, text.second_steps.app_is_on()), next), cookie))
         }
         Ok((codes, cookie)) => Ok(with(render(&RecoveryCodesPage { site, codes, next }), cookie)),
         Err(error) if error.error == "bad_code" => {
             let problem = Some(person.app.text.authenticator.wrong());
-            let page = AuthenticatorPage { site, start: None, hidden: &hidden, request, problem };
+            let page = AuthenticatorPage {
+                site,
+                user: &person.session.user,
+                start: None,
+                hidden: &hidden,
+                request,
+                problem,
+            };
             Ok((StatusCode::BAD_REQUEST, render(&page)).into_response())
         }
         Err(error) => Err(person.refuse(&error)),
@@ -545,15 +538,7 @@ fn after_factor(site: &Site, request: &str) -> String {
 }
 
 /// Makes recovery codes. The first ones turn the second step on; people without an authenticator app then use a passkey for it.
-async fn make_codes(
-    app: Pages,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    _: SameOrigin,
-    headers: HeaderMap,
-    request: Request,
-) -> Result<Response, Instead> {
-    let person = Person::find(app, peer, &headers).await?;
-    let form = form(request).await.map_err(IntoResponse::into_response)?;
+async fn make_codes(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
     let request = form.get("request").unwrap_or_default();
     let question = NewRecoveryCodes { session: person.session.clone() };
     let (codes, cookie) = person.change(question).await.map_err(|error| match error.status {
@@ -565,19 +550,18 @@ async fn make_codes(
     Ok(with(render(&RecoveryCodesPage { site, codes, next }), cookie))
 }
 
-async fn stop_second_step(
-    app: Pages,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    _: SameOrigin,
-    headers: HeaderMap,
-) -> Result<Response, Instead> {
-    let person = Person::find(app, peer, &headers).await?;
+async fn stop_second_step(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
     let question = StopSecondFactor { session: person.session.clone() };
-    Ok(person.change_and_show(question, "second-step").await)
+    Ok(person.change_and_show(question, &form, "second-step").await)
 }
 
 /// Options for `navigator.credentials.create()`.
-async fn ask_for_new_passkey(State(app): State<Arc<App>>, Signed(session): Signed) -> Result<Response, ApiError> {
+async fn ask_for_new_passkey(
+    State(app): State<Arc<App>>,
+    Signed(session): Signed,
+    RawQuery(query): RawQuery,
+) -> Result<Response, ApiError> {
+    shown_user::check_query(query.as_deref(), &session.user)?;
     let options = app.ask(Actor::User(session.user.clone()), NewPasskey { session }, None).await?.0?;
     let mut response = axum::Json(options).into_response();
     no_store(response.headers_mut());
@@ -595,43 +579,29 @@ async fn add_passkey(
     app: Pages,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     Signed(session): Signed,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
     Json(MadePasskey { name, credential }): Json<MadePasskey>,
 ) -> Result<Response, ApiError> {
+    shown_user::check_query(query.as_deref(), &session.user)?;
     let person = Person { place: app.place_of(peer.ip(), &headers), app, session };
     let question = AddPasskey { session: person.session.clone(), name, answer: credential };
-    let ((), cookie) = person.change(question).await?;
+    person.apply(question).await?;
     let next = format!("{}/ui/account?done=passkey", person.app.site().root);
-    let mut response = with(axum::Json(json!({ "next": next })).into_response(), cookie);
+    let mut response = axum::Json(json!({ "next": next })).into_response();
     no_store(response.headers_mut());
     Ok(response)
 }
 
-async fn remove_passkey(
-    app: Pages,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    _: SameOrigin,
-    headers: HeaderMap,
-    request: Request,
-) -> Result<Response, Instead> {
-    let person = Person::find(app, peer, &headers).await?;
-    let form = form(request).await.map_err(IntoResponse::into_response)?;
+async fn remove_passkey(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
     let credential = URL_SAFE_NO_PAD.decode(form.get("remove").unwrap_or_default()).unwrap_or_default();
     let question = RemovePasskey { session: person.session.clone(), credential };
-    Ok(person.change_and_show(question, "passkey-removed").await)
+    Ok(person.change_and_show(question, &form, "passkey-removed").await)
 }
 
 /// Removes an account at another provider from the ways in which the person signs in.
-async fn remove_account(
-    app: Pages,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    _: SameOrigin,
-    headers: HeaderMap,
-    request: Request,
-) -> Result<Response, Instead> {
-    let person = Person::find(app, peer, &headers).await?;
-    let form = form(request).await.map_err(IntoResponse::into_response)?;
+async fn remove_account(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
     let account = form.get("remove").unwrap_or_default().to_owned();
     let question = UntieUpstream { session: person.session.clone(), account };
-    Ok(person.change_and_show(question, "account-removed").await)
+    Ok(person.change_and_show(question, &form, "account-removed").await)
 }

@@ -1,30 +1,44 @@
 //! The page after a new password was set with a reset link. It lists the other ways to sign in to the account, since somebody else may have added
-//! one.
+//! one. It also leads back to the app to which the user was signing in.
 
 use std::net::SocketAddr;
 
 use askama::Template;
-use axum::extract::ConnectInfo;
+use axum::extract::{ConnectInfo, RawQuery};
 use axum::response::Response;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::header::HeaderMap;
 
 use crate::http::account::{Person, ShownAccount, accounts, shown_day};
-use crate::http::login::people::{go, render};
+use crate::http::login::pending::{AppLink, Onward};
+use crate::http::login::people::{go, go_on, render};
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::{Pages, Site};
 use crate::i18n::Words;
 
+const PAGE: &str = "/ui/account/ways-in";
+
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/ui/account/ways-in", get(show))
+    Routes::new().route(PAGE, get(show))
+}
+
+/// Redirects to this page.
+pub(in crate::http) fn redirect(app: &Pages, onward: Option<Onward>) -> Response {
+    let query = onward.map(|onward| format!("?{}", onward.query())).unwrap_or_default();
+    go(&app.site().at(&format!("{PAGE}{query}")))
 }
 
 #[derive(Template)]
 #[template(path = "ways-in.html")]
 struct WaysInPage<'a> {
     site: Site,
+    /// The login name.
+    user: &'a str,
     ways: Vec<CredentialRow<'a>>,
+    app: Option<AppLink>,
+    /// The query string of this page, to which its form returns if there is an app.
+    query: &'a str,
 }
 
 /// A way to sign in beside the password.
@@ -38,7 +52,8 @@ struct CredentialRow<'a> {
 }
 
 enum CredentialKind {
-    Passkey,
+    /// A passkey, and whether it works at the issuer URL.
+    Passkey(bool),
     /// An account at this provider.
     Account(String),
     Authenticator,
@@ -47,12 +62,13 @@ enum CredentialKind {
 async fn show(
     app: Pages,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Result<Response, Response> {
     let Person { app, session, .. } = Person::find(app, peer, &headers).await?;
     let (view, text, user) = (app.handle.view(), &*app.text, &session.user);
     let passkeys = view.passkeys(user).into_iter().map(|key| CredentialRow {
-        kind: CredentialKind::Passkey,
+        kind: CredentialKind::Passkey(view.is_usable_passkey(key)),
         name: key.name.clone(),
         added: shown_day(text, key.added),
         id: URL_SAFE_NO_PAD.encode(&key.credential),
@@ -71,8 +87,15 @@ async fn show(
         id: String::new(),
     });
     let ways: Vec<CredentialRow<'_>> = passkeys.chain(accounts).chain(authenticator).collect();
-    Ok(match ways.is_empty() {
-        true => go(&app.site().at("/ui/account?done=password")),
-        false => render(&WaysInPage { site: app.site(), ways }),
+    let (site, query) = (app.site(), query.unwrap_or_default());
+    let onward = Onward::parse(&query);
+    let link = onward.as_ref().and_then(|onward| onward.link(&site, &view, user));
+    Ok(match (link, onward) {
+        (None, _) if ways.is_empty() => go(&site.at("/ui/account?done=password")),
+        // A redirect would still count as part of the password form, which browsers do not let reach the app.
+        (Some(link), Some(Onward::Request(_))) if ways.is_empty() => {
+            go_on(&app, text.ways_in.headline(), link.address)
+        }
+        (app, _) => render(&WaysInPage { site, user, ways, app, query: &query }),
     })
 }

@@ -10,7 +10,8 @@ use symbolon_core::ask::Actor;
 use symbolon_core::oauth::{Allow, Asking, Authorization, Authorize};
 
 use super::people::{back, go, go_on, in_a_moment, letter_of, not_now, render, with_logo};
-use super::session::{SameOrigin, cookie_of};
+use super::session::{SameOrigin, cookie_of, open};
+use super::shown_user;
 use crate::http::ApiError;
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
@@ -71,6 +72,13 @@ async fn answer(
     let root = app.site().root;
     let next = match (form.get("answer"), cookie_of(&app, &headers)) {
         (Some("allow"), Some(cookie)) => {
+            // The core accepts the consent only from the session that saw the page. But the request would then start
+            // again, and might sign another user in to the app without showing any page.
+            if let Ok(session) = open(&app, &headers, peer.ip().to_string()).await
+                && let Some(refusal) = shown_user::refusal(&app, form.get(shown_user::FIELD), &session.user)
+            {
+                return Ok(refusal);
+            }
             let question = Allow { request: request.clone(), cookie };
             match app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await {
                 Ok((next, _)) => next,

@@ -15,10 +15,12 @@ use symbolon_core::login::{AskForPasskey, Awaited, LoginFault};
 use symbolon_core::state::Client;
 use zeroize::Zeroizing;
 
+use super::pending::client_of;
 use super::people::{again, begin_anew, first_step, go, letter_of, next, not_now, render, signed_in};
 use super::session::SameOrigin;
+use super::shown_user;
 use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
-use crate::http::middleware::read::{self, FormFields, Json};
+use crate::http::middleware::read::{self, Json};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::pages::{Pages, Site};
 use crate::http::{ApiError, App};
@@ -42,6 +44,8 @@ struct SecondFactorPage<'a> {
     request: &'a str,
     /// Whether a recovery code is asked for.
     recovers: bool,
+    /// Whether recovery codes are all that the user has left, because their passkeys are for another host name.
+    has_only_codes: bool,
     problem: Option<Words<'a>>,
 }
 
@@ -88,7 +92,9 @@ async fn page(
     match visitor.read_ticket(ticket).await {
         Ok(Ok(awaited)) => {
             let letters = sender(app, query).map(|app| [letter_of(&app), letter_of(&awaited.user)]);
-            let page = SecondFactorPage { site: app.site(), letters, awaited, request: query, recovers, problem };
+            let has_only_codes = !awaited.has_app && !awaited.has_passkey;
+            let (site, recovers) = (app.site(), recovers || has_only_codes);
+            let page = SecondFactorPage { site, letters, awaited, request: query, recovers, has_only_codes, problem };
             if page.problem.is_some() { again(&page) } else { render(&page) }
         }
         Ok(Err(LoginFault::NotReady)) => not_now(app, &LoginFault::NotReady.to_string()),
@@ -99,8 +105,12 @@ async fn page(
 
 /// The name of the app that sent somebody to sign in.
 fn sender(app: &Pages, query: &str) -> Option<String> {
-    let asked = FormFields::parse(query.as_bytes()).ok()?;
-    Some(app.handle.view().get::<Client>(asked.get("client_id")?)?.name.clone())
+    Some(app.handle.view().get::<Client>(&client_of(query)?)?.name.clone())
+}
+
+/// The user whose first factor this browser presented last. `None` without a valid ticket.
+async fn awaited_user(visitor: Visitor<'_>) -> Option<String> {
+    Some(visitor.read_ticket(visitor.own_cookie(TICKET)?).await.ok()?.ok()?.user)
 }
 
 async fn take_code(
@@ -115,6 +125,11 @@ async fn take_code(
     let (query, recovers) = (field("request"), form.get("recovers").is_some());
     let app = app.for_request(query);
     let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
+    if let Some(user) = awaited_user(visitor).await
+        && let Some(refusal) = shown_user::refusal(&app, form.get(shown_user::FIELD), &user)
+    {
+        return Ok(refusal);
+    }
     let ticket = visitor.own_cookie(TICKET).unwrap_or_default();
     let text = &app.text.second_step;
     let wrong = if recovers { text.wrong_recovery_code() } else { text.wrong_code() };
@@ -146,9 +161,13 @@ async fn ask_for_passkey(
     State(app): State<Arc<App>>,
     peer: ConnectInfo<SocketAddr>,
     _: SameOrigin,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
+    if let Some(user) = awaited_user(visitor).await {
+        shown_user::check_query(query.as_deref(), &user)?;
+    }
     let kept = visitor.own_cookie(TICKET).filter(|cookie| !cookie.is_empty());
     let browser =
         kept.unwrap_or_else(|| Zeroizing::new(format!("{:032x}", u128::from_ne_bytes(*app.crypto.bytes()))));
@@ -175,10 +194,15 @@ async fn take_passkey(
     app: Pages,
     peer: ConnectInfo<SocketAddr>,
     _: SameOrigin,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
     Json(PasskeyAnswer { request, credential, stay }): Json<PasskeyAnswer>,
 ) -> Result<Response, ApiError> {
     let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
+    // Once the ticket has expired, a passkey signs its owner in by itself.
+    let owner = || app.handle.view().passkey(&credential.id).map(|passkey| passkey.owner.clone());
+    let user = awaited_user(visitor).await.or_else(owner).unwrap_or_default();
+    shown_user::check_query(query.as_deref(), &user)?;
     let visitor = visitor.staying(stay || visitor.ticked_before());
     let SignInStep::In(session, cookies) = visitor.use_passkey(credential).await?? else {
         return Err(LoginFault::TooLate.into());

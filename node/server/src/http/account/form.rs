@@ -1,0 +1,38 @@
+//! A form of the account pages, with the signed-in user whom it acts on.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, FromRequest, FromRequestParts, Request};
+use axum::response::{IntoResponse, Response};
+use symbolon_core::oauth::Form;
+
+use super::Person;
+use crate::http::login::people::MAX_BYTES;
+use crate::http::login::session::SameOrigin;
+use crate::http::login::shown_user;
+use crate::http::middleware::read;
+use crate::http::pages::Pages;
+use crate::http::{ApiError, App};
+
+/// A form from one of this server's pages that was shown to the user who is signed in now.
+pub(super) struct AccountForm(pub(super) Person, pub(super) Form);
+
+impl FromRequest<Arc<App>> for AccountForm {
+    type Rejection = Response;
+
+    async fn from_request(request: Request, app: &Arc<App>) -> Result<AccountForm, Response> {
+        let (mut parts, body) = request.into_parts();
+        let peer = ConnectInfo::<SocketAddr>::from_request_parts(&mut parts, app).await;
+        let ConnectInfo(peer) = peer.map_err(IntoResponse::into_response)?;
+        SameOrigin::from_request_parts(&mut parts, app).await.map_err(IntoResponse::into_response)?;
+        let person = Person::find(Pages::new(app, &parts.headers, &parts.uri), peer, &parts.headers).await?;
+        let body = read::body(body, MAX_BYTES).await.map_err(|unread| ApiError::from(unread).into_response())?;
+        let form = Form::parse(&body);
+        let form = form.map_err(|error| ApiError::new(400, "invalid", error.description).into_response())?;
+        match shown_user::refusal(&person.app, form.get(shown_user::FIELD), &person.session.user) {
+            Some(refusal) => Err(refusal),
+            None => Ok(AccountForm(person, form)),
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! The pages for users who rely on passkeys, and the notices about changes that end other sessions.
+
+use serde_json::json;
+
+use crate::common::browser::{Browser, html};
+use crate::common::{World, directory};
+use crate::factors::turn_on;
+use crate::link_journeys::request;
+use crate::shared_browser::{OPTIONS, create_passkey, invite, open, world};
+use crate::software_key::SoftwareKey;
+
+#[tokio::test]
+async fn passkey_only_user_opens_an_app_that_requires_two_factors() {
+    let world = world().await;
+    let back = "https://notes.example/back";
+    let app =
+        json!({ "client_id": "notes", "client_name": "Notes", "redirect_uris": [back], "second_factor": "required" });
+    world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
+    let mut browser = Browser::new(&world);
+    open(&mut browser, &invite(&world, "eva").await).await;
+    create_passkey(&mut browser, "/ui/link/passkey", "", &mut SoftwareKey::new(7, "id.example")).await;
+    let redirect = browser.get(&format!("/authorize?{}", request("notes"))).await.expect(303);
+    assert!(redirect.header("location").starts_with(&format!("{back}?code=")), "{redirect:?}");
+    let account = html(&browser.get("/ui/account").await.expect(200));
+    assert!(!account.contains("/ui/account/recovery-codes") && !account.contains("your password"), "{account}");
+}
+
+#[tokio::test]
+async fn pages_name_the_way_to_recover_after_the_host_name_has_changed() {
+    let world = world().await;
+    let mut eva = Browser::new(&world);
+    open(&mut eva, &invite(&world, "eva").await).await;
+    create_passkey(&mut eva, "/ui/link/passkey", "", &mut SoftwareKey::new(7, "id.example")).await;
+    let mut bob = Browser::new(&world);
+    bob.password("bob").await.expect(200);
+    create_passkey(&mut bob, "/ui/account/passkeys", "", &mut SoftwareKey::new(8, "id.example")).await;
+    bob.post("/ui/account/recovery-codes", &[]).await.expect(200);
+
+    let moved = [OPTIONS[0], ("SYMBOLON_CLUSTER__ISSUER", "https://new.example")];
+    let world = World::of(world.stop().await, &moved).await;
+    let mut bob = Browser::new(&world);
+    let redirect = bob.password("bob").await.expect(303);
+    let page = html(&bob.get(redirect.header("location")).await.expect(200));
+    assert!(page.contains("name=\"recovers\"") && !page.contains("data-passkey"), "{page}");
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await.expect(200);
+    for (user, remedy) in [("eva", "link"), ("bob", "factors")] {
+        let why = html(&alice.get(&format!("/ui/people/{user}/why")).await.expect(200));
+        assert!(why.contains("another host name") && why.contains(&format!("/ui/people/{user}/{remedy}")), "{why}");
+    }
+    alice.json("/api/admin/users/eva/invitation", json!({})).await.expect(201);
+}
+
+#[tokio::test]
+async fn other_sessions_end_only_with_changes_that_announce_it() {
+    let (before, after) = ("signs out your other sessions", "other sessions were signed out");
+    let world = World::of(directory(), &[OPTIONS[0], OPTIONS[1], ("SYMBOLON_PAGES__NAME", "Acme: Staff")]).await;
+    let (mut own, mut other) = (Browser::new(&world), Browser::new(&world));
+    own.password("bob").await.expect(200);
+    other.password("bob").await.expect(200);
+    let next = create_passkey(&mut own, "/ui/account/passkeys", "", &mut SoftwareKey::new(7, "id.example")).await;
+    assert!(!html(&own.get(&next).await.expect(200)).contains(after));
+    other.get("/ui/account").await.expect(200);
+
+    let set_up = html(&own.post("/ui/account/authenticator", &[]).await.expect(200));
+    assert!(set_up.contains(before) && set_up.contains("otpauth://totp/Acme%20Staff:bob?"), "{set_up}");
+    turn_on(&mut own).await;
+    other.get("/ui/account").await.expect(303);
+    for done in ["password", "app", "second-step", "passkey-removed", "account-removed"] {
+        let page = html(&own.get(&format!("/ui/account?done={done}")).await.expect(200));
+        assert!(page.contains(before) && page.contains(after), "{done}: {page}");
+    }
+}
