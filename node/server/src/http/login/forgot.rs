@@ -9,8 +9,9 @@ use axum::extract::{ConnectInfo, RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use symbolon_core::ask::{Actor, Question};
-use symbolon_core::login::{ForgotPassword, Forgotten};
+use symbolon_core::login::{ForgotPassword, ForgotPasswordForApp, Forgotten};
 
+use super::pending;
 use super::people::{after_form, again, go, or_account, render};
 use super::session::{MAX_USERNAME_BYTES, SameOrigin};
 use crate::http::middleware::limit::{LimitKey, Limiter};
@@ -70,7 +71,7 @@ async fn show(app: Pages, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let request = or_account(&query);
     match app.mailer.is_there() {
-        true => render(&ForgotPage { site: app.site(), request, problem: None }),
+        true => pending::remember(&app, request, render(&ForgotPage { site: app.site(), request, problem: None })),
         // The sign-in page says whom to ask.
         false => go(&format!("{}/ui/sign-in?{request}", app.site().root)),
     }
@@ -101,16 +102,21 @@ async fn ask(
         return Ok((StatusCode::TOO_MANY_REQUESTS, wrong(app.text.forgot.too_many())).into_response());
     }
     let page = after_form(&SentPage { site: app.site(), request: query, typed });
-    task::spawn(remind((*app).clone(), peer.ip(), typed.to_owned(), app.accepted.clone()));
+    let question = ForgotPasswordForApp { typed: typed.to_owned(), app: pending::client_of(query) };
+    task::spawn(remind((*app).clone(), peer.ip(), question, app.accepted.clone()));
     Ok(page)
 }
 
 /// Sends the mail, if there is one to send. If not, the audit trail says why, but does not repeat a name that nobody has.
-async fn remind(app: Arc<App>, address: IpAddr, typed: String, accepted: String) {
+async fn remind(app: Arc<App>, address: IpAddr, question: ForgotPasswordForApp, accepted: String) {
     let actor = Actor::Anonymous(address.to_string());
-    let known = app.handle.view().find_user(&typed).map(|name| name.to_string()).unwrap_or_default();
+    let known = {
+        let (view, typed) = (app.handle.view(), &question.typed);
+        let user = view.find_user(typed).or_else(|| view.find_by_unverified_address(typed));
+        user.map(|name| name.to_string()).unwrap_or_default()
+    };
     let refuse = |why: &str| app.note_refusal(&actor, ForgotPassword::NAME, known.clone(), why);
-    let found = match app.ask(actor.clone(), ForgotPassword { typed }, None).await {
+    let found = match app.ask(actor.clone(), question, None).await {
         Ok((found, _)) => found,
         Err(unavailable) => return refuse(&unavailable.to_string()),
     };

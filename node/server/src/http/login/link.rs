@@ -1,30 +1,35 @@
 //! The pages behind invitations and password-reset links. Opening a link does not use it up, because programs that scan e-mails open each link, some
 //! of them twice. The hidden value of the link moves into a cookie, so that the page's address does not have it.
 
+mod cookies;
+
 use std::net::SocketAddr;
 
 use askama::Template;
-use axum::extract::{ConnectInfo, Request};
+use axum::extract::{ConnectInfo, RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use hyper::header::{HeaderMap, SET_COOKIE};
+use hyper::header::HeaderMap;
 use serde_json::json;
 use symbolon_core::ask::Question;
 use symbolon_core::login::{
     AccountFault, AddPasskeyByLink, ContinueSession, LinkFault, LinkPurpose, MIN_PASSWORD_CHARS, NewPasskeyByLink,
     OpenLinkSession, OpenSession, Opened, ReadLink, Session, UseLink,
 };
+use symbolon_core::mutants::{self, Mutant};
 use zeroize::Zeroizing;
 
-use super::people::{again, go, in_a_moment, not_now, render, stop};
-use super::second_step;
+use self::cookies::{OpenedLinks, id_of, is_link, is_link_char};
+use super::pending::{self, Onward};
+use super::people::{again, go, go_on, in_a_moment, not_now, render, stop};
 use super::session::{SameOrigin, cookie_of};
 use super::sign_in::{SignInStep, Visitor};
+use super::{second_step, shown_user};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::http::ApiError;
-use crate::http::account::MadePasskey;
+use crate::http::account::{MadePasskey, ways_in};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{self, Json, Named, soon};
+use crate::http::middleware::read::{self, FormFields, Json, Named, soon};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::pages::{Pages, Site};
 use crate::i18n::Words;
@@ -32,11 +37,8 @@ use crate::telemetry::SignInMethod;
 
 /// The page to which an opened link redirects.
 pub(in crate::http) const PAGE: &str = "/ui/link";
-/// The cookie that holds the hidden value, and how long it stays. The link itself can be opened again.
-const LINK: &str = "symbolon_link";
-const LINK_MAX_AGE_S: u64 = 3600;
-/// The most characters of a link's hidden value that fit into a cookie.
-const MAX_LINK_CHARS: usize = 3800;
+/// The form field in which a page names its link. The page's script copies it into the query string.
+const LINK_FIELD: &str = "link";
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
@@ -50,6 +52,7 @@ pub(in crate::http) fn routes() -> Routes {
 #[template(path = "link.html")]
 struct LinkPage<'a> {
     site: Site,
+    link_id: String,
     /// The login name.
     user: &'a str,
     /// The given name, or another name of the person.
@@ -64,31 +67,35 @@ struct LinkPage<'a> {
 struct Holder<'a> {
     app: &'a Pages,
     visitor: Visitor<'a>,
+    links: OpenedLinks,
     link: Zeroizing<String>,
     session: Option<Session>,
     opened: Opened,
 }
 
 /// Moves the hidden value of the link into a cookie.
-async fn take(app: Pages, Named(value): Named) -> Response {
-    let is_part = |char: char| char.is_ascii_alphanumeric() || char == '-' || char == '_';
+async fn take(app: Pages, Named(value): Named, headers: HeaderMap) -> Response {
     // Some mail programs take the full stop or the bracket behind an address for a part of it.
-    let value = value.trim_matches(|char| !is_part(char));
-    if value.is_empty() || value.len() > MAX_LINK_CHARS || !value.chars().all(is_part) {
+    let value = value.trim_matches(|char| !is_link_char(char));
+    if !is_link(value) {
         return closed(&app, &LinkFault::Damaged);
     }
     let mut response = go(&app.site().at(PAGE));
-    // People may come from a page for e-mails at another site, and browsers would not send a `Strict` cookie with this redirect.
-    let cookie = app.set_cookie(&app.own_name(LINK), value, "Lax", LINK_MAX_AGE_S);
-    response.headers_mut().append(SET_COOKIE, cookie);
+    OpenedLinks::read(&app, &headers).put_first(&app, value, response.headers_mut());
     response
 }
 
 impl<'a> Holder<'a> {
-    /// Reads the link in the cookie. People with a second factor are sent to present it first, and come back.
-    async fn find(app: &'a Pages, visitor: Visitor<'a>) -> Result<Holder<'a>, Response> {
-        let link = visitor.own_cookie(LINK).filter(|link| !link.is_empty());
-        let Some(link) = link else {
+    /// Reads the link that a form names, or the latest link if there is no form. People with a second factor are sent
+    /// to present it first, and come back.
+    async fn find(app: &'a Pages, visitor: Visitor<'a>, form: Option<&FormFields>) -> Result<Holder<'a>, Response> {
+        let links = OpenedLinks::read(app, visitor.headers);
+        let id = form.and_then(|form| form.get(LINK_FIELD));
+        // Pages from older builds name at most their user. A form that names neither may belong to any open link.
+        let shown = form.and_then(|form| form.get("username")).filter(|_| id.is_none());
+        let is_ambiguous = form.is_some() && id.is_none() && shown.is_none() && links.has_earlier();
+        let link = links.find(id.filter(|_| !mutants::on(Mutant::LinkFormUsesLatestLink)));
+        let Some(link) = link.filter(|_| !is_ambiguous) else {
             return Err(stop(app, StatusCode::BAD_REQUEST, app.text.link.missing(), app.text.link.missing_lead()));
         };
         let session = match cookie_of(app, visitor.headers) {
@@ -97,14 +104,31 @@ impl<'a> Holder<'a> {
         };
         let session = session.and_then(|(opened, _)| opened.ok());
         let question = ReadLink { link: link.clone(), session: session.clone() };
-        match app.ask(visitor.actor(), question, None).await {
-            Ok((Ok(Opened { ticket: Some(ticket), .. }), _)) => {
-                Err(second_step::begin(app, &format!("to={PAGE}"), &ticket.0, false))
-            }
-            Ok((Ok(opened), _)) => Ok(Holder { app, visitor, link, session, opened }),
-            Ok((Err(fault), _)) => Err(closed(app, &fault)),
-            Err(unavailable) => Err(in_a_moment(app, &unavailable.to_string())),
+        let opened = match app.ask(visitor.actor(), question, None).await {
+            Ok((Ok(opened), _)) => opened,
+            Ok((Err(fault), _)) => return Err(closed(app, &fault)),
+            Err(unavailable) => return Err(in_a_moment(app, &unavailable.to_string())),
+        };
+        if let Some(refusal) = shown_user::refusal(app, shown, &opened.user) {
+            return Err(refusal);
         }
+        let holder = Holder { app, visitor, links, link, session, opened };
+        match &holder.opened.ticket {
+            Some(ticket) => Err(holder.come_back(second_step::begin(app, &format!("to={PAGE}"), &ticket.0, false))),
+            None => Ok(holder),
+        }
+    }
+
+    /// Like [`Holder::find`], for a request of the page's script.
+    async fn of_script(app: &'a Pages, visitor: Visitor<'a>, query: Option<String>) -> Result<Holder<'a>, ApiError> {
+        let fields = FormFields::parse(query.unwrap_or_default().as_bytes())?;
+        Holder::find(app, visitor, Some(&fields)).await.map_err(|_| LinkFault::Void.into())
+    }
+
+    /// Makes this link the one that the page shows when the browser returns from a redirect.
+    fn come_back(&self, mut redirect: Response) -> Response {
+        self.links.put_first(self.app, &self.link, redirect.headers_mut());
+        redirect
     }
 
     fn page(&self, problem: Option<Words<'_>>) -> Response {
@@ -114,6 +138,7 @@ impl<'a> Holder<'a> {
             view.user(user).and_then(|user| user.profile.given_name.as_deref().or(user.profile.name.as_deref()));
         let page = LinkPage {
             site: self.app.site(),
+            link_id: id_of(&self.link),
             user,
             name: name.unwrap_or(user),
             is_new: self.opened.purpose == LinkPurpose::Invitation,
@@ -139,18 +164,24 @@ impl<'a> Holder<'a> {
             }
         };
         let logged_in = app.ask(self.visitor.actor(), ContinueSession { session }, None).await?.0?;
-        let SignInStep::In(_, cookies) = self.visitor.welcome(logged_in, Q::NAME).await? else {
+        let SignInStep::In(session, cookies) = self.visitor.welcome(logged_in, Q::NAME).await? else {
             return Err(LinkFault::NotReady.into());
         };
-        let mut response = next(&app.site());
+        let mut response = next(app, pending::resume(self.visitor, session, self.opened.app.clone()).await);
         cookies.set(response.headers_mut());
-        response.headers_mut().append(SET_COOKIE, app.set_cookie(&app.own_name(LINK), "", "Lax", 0));
-        Ok(response)
+        self.links.remove(app, &self.link, response.headers_mut());
+        Ok(pending::forget(app, self.visitor.headers, response))
     }
 }
 
 /// Makes the answer after a password or a passkey was set.
-type NextResponse = fn(&Site) -> Response;
+type NextResponse = fn(&Pages, Option<Onward>) -> Response;
+
+/// The address that continues an app's request. Without one, a new user finds the app on the page of their apps.
+fn request_address(app: &Pages, onward: Option<Onward>) -> Option<String> {
+    let Onward::Request(request) = onward? else { return None };
+    Some(app.site().at(&format!("/authorize?{request}")))
+}
 
 /// The page for a link that is not valid, with what its holder can do.
 fn closed(app: &Pages, fault: &LinkFault) -> Response {
@@ -167,7 +198,7 @@ fn closed(app: &Pages, fault: &LinkFault) -> Response {
 
 async fn show(app: Pages, ConnectInfo(peer): ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
     let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
-    match Holder::find(&app, visitor).await {
+    match Holder::find(&app, visitor, None).await {
         Ok(holder) => holder.page(None),
         Err(instead) => instead,
     }
@@ -183,21 +214,24 @@ async fn set_password(
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let password = Zeroizing::new(form.get("new").unwrap_or_default().to_owned());
     let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
-    let holder = Holder::find(&app, visitor).await?;
+    let holder = Holder::find(&app, visitor, Some(&form)).await?;
     let refused = || holder.page(Some(app.text.password.refused(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES)));
     if password.len() > MAX_PASSWORD_BYTES {
         return Err(refused());
     }
     let (link, session, user) = (holder.link.clone(), holder.session.clone(), holder.opened.user.clone());
     let next: NextResponse = match holder.opened.purpose {
-        LinkPurpose::Invitation => |site| go(&site.at("/ui/my-apps?done=password")),
-        LinkPurpose::Reset => |site| go(&site.at("/ui/account/ways-in")),
+        LinkPurpose::Invitation => |app, onward| match request_address(app, onward) {
+            Some(address) => go_on(app, app.text.sign_in.done(), address),
+            None => go(&app.site().at("/ui/my-apps?done=password")),
+        },
+        LinkPurpose::Reset => |app, onward| ways_in::redirect(app, onward),
     };
     holder.act(UseLink { link, user, session, password }, next).await.map_err(|error| match error.error {
         "invalid" => refused(),
         "link_void" => closed(&app, &LinkFault::Void),
         // The second factor was presented too long ago.
-        "sign_in_again" => go(&app.site().at(PAGE)),
+        "sign_in_again" => holder.come_back(go(&app.site().at(PAGE))),
         _ => not_now(&app, &error.message),
     })
 }
@@ -207,10 +241,11 @@ async fn ask_for_passkey(
     app: Pages,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     _: SameOrigin,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
-    let Holder { link, session, opened, .. } = Holder::find(&app, visitor).await.map_err(|_| LinkFault::Void)?;
+    let Holder { link, session, opened, .. } = Holder::of_script(&app, visitor, query).await?;
     let question = NewPasskeyByLink { link, session, user: opened.user };
     let options = app.ask(visitor.actor(), question, None).await?.0?;
     let mut response = axum::Json(options).into_response();
@@ -222,15 +257,17 @@ async fn take_passkey(
     app: Pages,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     _: SameOrigin,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
     Json(MadePasskey { name, credential }): Json<MadePasskey>,
 ) -> Result<Response, ApiError> {
     let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
-    let holder = Holder::find(&app, visitor).await.map_err(|_| LinkFault::Void)?;
+    let holder = Holder::of_script(&app, visitor, query).await?;
     let (link, session, user) = (holder.link.clone(), holder.session.clone(), holder.opened.user.clone());
     let question = AddPasskeyByLink { link, user, session, name, answer: credential };
-    let next: NextResponse = |site| {
-        let mut response = axum::Json(json!({ "next": site.at("/ui/my-apps?done=passkey") })).into_response();
+    let next: NextResponse = |app, onward| {
+        let next = request_address(app, onward).unwrap_or_else(|| app.site().at("/ui/my-apps?done=passkey"));
+        let mut response = axum::Json(json!({ "next": next })).into_response();
         no_store(response.headers_mut());
         response
     };
