@@ -1,0 +1,66 @@
+//! Attributes sign-ins to users in the audit log. A caller is anonymous until the sign-in succeeds, so these entries
+//! have the caller's address as their actor, and the user as their subject.
+
+use serde_json::Value;
+use symbolon_core::ask::{Actor, Context, Details, Outcome, Question};
+use symbolon_core::login::{AddPasskeyByLink, LogInWithPasskey, LoginFault, ShowSecondFactor, UseLink};
+use symbolon_core::state::View;
+
+/// The actions, other than opening a session, in which an anonymous caller authenticates as the entry's subject.
+const AS_SUBJECT: [&str; 4] = [UseLink::NAME, AddPasskeyByLink::NAME, ShowSecondFactor::NAME, LogInWithPasskey::NAME];
+
+/// A sign-in step with the login name of its user, which the step itself has only in encrypted or indirect form.
+pub(in crate::http) struct ForUser<Q>(pub(in crate::http) String, pub(in crate::http) Q);
+
+impl<Q: Question> Question for ForUser<Q> {
+    type Answer = Q::Answer;
+
+    const NAME: &'static str = Q::NAME;
+
+    fn subject(&self) -> String {
+        self.0.clone()
+    }
+
+    fn details(&self, before: &View) -> Details {
+        self.1.details(before)
+    }
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
+        self.1.decide(on)
+    }
+}
+
+/// The reason that the audit log gives for a failed sign-in under this name. It may reveal more than the response.
+pub(in crate::http) fn reason(view: &View, typed: &str, fault: LoginFault) -> String {
+    let is_unverified = || view.find_user(typed).is_none() && view.find_by_unverified_address(typed).is_some();
+    match fault {
+        LoginFault::BadCredentials if is_unverified() => {
+            "the user entered an unverified email address, which does not work as a username".to_owned()
+        }
+        fault => fault.to_string(),
+    }
+}
+
+/// The actor to search for, and the login name if the actor is a user. A user's name alone stands for `user NAME`.
+pub(in crate::http) fn actor_filter(view: &View, actor: Option<String>) -> (Option<String>, Option<String>) {
+    let user = actor.as_deref().and_then(|actor| match actor.strip_prefix("user ") {
+        Some(name) => Some(name.to_owned()),
+        None if actor == Actor::Operator.to_string() => None,
+        None => view.find_user(actor).map(|name| name.to_string()),
+    });
+    (user.clone().map(|name| Actor::User(name).to_string()).or(actor), user)
+}
+
+/// Adds `authenticated_as` to the audit entries in which an anonymous caller proved to be a user.
+pub(in crate::http) fn name_users(mut lines: Vec<Value>) -> Vec<Value> {
+    for line in &mut lines {
+        let word = |name: &str| line[name].as_str().unwrap_or_default();
+        let authenticates = line["session"].is_string() || AS_SUBJECT.contains(&word("action"));
+        let is_named = word("actor").starts_with("anonymous ") && !word("subject").is_empty();
+        if authenticates && is_named && line["refused"].is_null() {
+            let user = Actor::User(word("subject").to_owned());
+            line["authenticated_as"] = user.to_string().into();
+        }
+    }
+    lines
+}
