@@ -7,7 +7,7 @@ use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use symbolon_core::admin::Why;
 use symbolon_core::ask::Actor;
-use symbolon_core::state::{Client, DenialReason, View};
+use symbolon_core::state::{Client, DenialReason, PasskeyLockout, View};
 
 use super::super::apps::{closed_to, set_denial};
 use super::super::cluster::clock;
@@ -65,6 +65,40 @@ impl<'a> AccessRemedy<'a> {
     }
 }
 
+impl<'a> AccessVerdict<'a> {
+    /// Adds the problems that make a sign-in fail although the user has a way around them.
+    fn with_pitfalls(mut self, console: &'a Console, view: &View, name: &str) -> AccessVerdict<'a> {
+        let (text, at) = (&console.app.text, |page: &str| console.app.site().at(&format!("{}/{page}", below(name))));
+        let mut remedies = Vec::new();
+        if let Some(address) = unverified_address(view, name) {
+            self.reasons.push(text.why.unverified_address(address, name));
+            remedies.push(AccessRemedy::page(text.why.verify_address(), at("edit")));
+        }
+        if lacks_second_factor(view, name) {
+            self.reasons.push(text.why.unusable_second_factor(recovery_codes_left(view, name)));
+            remedies.push(AccessRemedy::page(text.person.reset_factors(), at("factors")));
+        }
+        self.mends.extend(remedies.into_iter().filter(|_| console.is_admin()));
+        self
+    }
+}
+
+/// The email address that the user may enter with their password, but that does not work as a user name.
+fn unverified_address<'a>(view: &'a View, name: &str) -> Option<&'a str> {
+    let profile = view.user(name)?.profile;
+    let has_password = view.credential(name).is_some() && !is_in_directory(view, name);
+    profile.email.as_deref().filter(|_| has_password && profile.verified_address().is_none())
+}
+
+/// Whether two-factor authentication is on, but neither an authenticator app nor a usable passkey is left.
+fn lacks_second_factor(view: &View, name: &str) -> bool {
+    matches!(view.passkey_lockout(name), Some(PasskeyLockout::SecondFactor | PasskeyLockout::Both))
+}
+
+fn recovery_codes_left(view: &View, name: &str) -> usize {
+    view.recovery_codes(name).map_or(0, |codes| codes.len())
+}
+
 /// Ids and names of the first apps.
 pub(super) fn apps(view: &View) -> Vec<(&str, &str)> {
     view.all::<Client>("").take(PROPOSED_APPS).map(|(id, client)| (&**id, client.name.as_str())).collect()
@@ -89,14 +123,15 @@ pub(super) async fn show(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Response> {
     let (view, query) = (console.view(), query.unwrap_or_default());
-    // Any name with which the person can sign in is accepted here too.
-    let name = view.find_user(&name).map_or(name, |user| user.to_string());
+    // Any name with which the person can sign in, or may have tried to, is accepted here too.
+    let found = view.find_user(&name).or_else(|| view.find_by_unverified_address(&name));
+    let name = found.map_or(name, |user| user.to_string());
     let typed = parameter(&query, "app").map(|typed| typed.trim().to_owned());
     let typed = typed.filter(|typed| !typed.is_empty() && console.is_admin());
     let app = typed.as_deref().and_then(|typed| find_app(&view, typed));
     let is_here = view.user(&name).is_some();
     let AccessVerdict { headline, reasons, mends } = match is_here {
-        true => of_user(&console, &view, &name, app).await?,
+        true => of_user(&console, &view, &name, app).await?.with_pitfalls(&console, &view, &name),
         false => of_newcomer(&console, &view, &name, app).await?,
     };
     let unknown_app = typed.filter(|_| app.is_none()).map(|typed| console.app.text.why.no_app(typed));
@@ -137,6 +172,9 @@ async fn of_user<'a>(
             Some(barred) => (text.no_to_app(shown, app), explain(console, view, name, id, barred)),
         },
         (None, None) => match closed_apps(console, view, name) {
+            None if unverified_address(view, name).is_some() || lacks_second_factor(view, name) => {
+                (text.yes(shown), (text.else_forgotten(), new_link(console, view, name)))
+            }
             None => (text.yes(shown), (text.nothing_known(), new_link(console, view, name))),
             Some(apps) => {
                 let reasons = vec![text.closed_apps(apps), text.else_forgotten()];
@@ -234,7 +272,8 @@ async fn has_ended(console: &Console, view: &View, name: &str) -> bool {
 
 /// One sentence on why a person can no longer sign in; `None` if no reason is found.
 pub(super) async fn locked_out<'a>(console: &'a Console, view: &View, name: &str) -> Option<Words<'a>> {
-    let could = !ways_in(console, view, name).is_empty() && view.user(name).is_some_and(|user| !user.is_disabled);
+    let had_method = !ways_in(console, view, name).is_empty() || view.passkey_lockout(name).is_some();
+    let could = had_method && view.user(name).is_some_and(|user| !user.is_disabled);
     if could { Some(against(console, view, name).await?.0) } else { None }
 }
 
@@ -247,6 +286,12 @@ fn against_here<'a>(console: &'a Console, view: &View, name: &str) -> Option<(Wo
         let address = console.app.site().at(&format!("{}/enable", below(name)));
         let enable = AccessRemedy::page(console.app.text.person_questions.enable_now(), address);
         return Some((text.disabled(), vec![enable]));
+    }
+    if matches!(view.passkey_lockout(name), Some(PasskeyLockout::SignInMethod | PasskeyLockout::Both)) {
+        return Some((text.unusable_passkeys(), new_link(console, view, name)));
+    }
+    if lacks_second_factor(view, name) && recovery_codes_left(view, name) == 0 {
+        return Some((text.no_factor_left(), Vec::new()));
     }
     if ways_in(console, view, name).is_empty() {
         return Some((text.no_password(), new_link(console, view, name)));
@@ -297,7 +342,7 @@ fn explain<'a>(
             let mends = groups.iter().take(proposed).map(join).chain([change_app()]).collect();
             (text.in_no_group(all.join(", ")), mends)
         }
-        DenialReason::NoSecondFactor if can_use_passkey(&site, view, name) => (text.passkey_unasked(), Vec::new()),
+        DenialReason::NoSecondFactor if can_use_passkey(view, name) => (text.passkey_unasked(), Vec::new()),
         DenialReason::NoSecondFactor => (text.no_second_step(), Vec::new()),
     }
 }
