@@ -145,6 +145,7 @@ pub enum Mutant {
     NewAddressStaysVerified,
     NewPasswordEndsNothing,
     SecondFactorUnasked,
+    AnyPasskeyIsTwoFactors,
     // Concurrent changes to one account.
     LaterPasswordWins,
     LaterAddressWins,
@@ -153,6 +154,8 @@ pub enum Mutant {
     SessionAlwaysPersistent,
     CookieInsecureBehindProxy,
     HelpDeskResetsFactors,
+    ShownUserUnchecked,
+    LinkFormUsesLatestLink,
     ConsoleDenyAllAllowsAll,
     // Groups of people.
     GroupsToldToAll,

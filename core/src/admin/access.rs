@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
 use crate::login::{Newcomer, newcomer};
-use crate::state::{AppDenial, AppRule, Client, DenialReason, Member, Subject, View};
+use crate::state::{AppDenial, AppRule, Client, DenialReason, Member, PasskeyLockout, Subject, View};
 
 /// Fields of an access rule, which requests send among those of the app.
 const FIELDS: [&str; 2] = ["for", "second_factor"];
@@ -41,6 +41,8 @@ pub struct Verdict {
     pub client: String,
     /// The first reason why the user may not use the app; `None` if they may.
     pub barred: Option<DenialReason>,
+    /// What the user lacks to sign in, if their passkeys are for another host name.
+    pub lockout: Option<PasskeyLockout>,
 }
 
 /// Takes the fields of the access rule out of the fields of an app.
@@ -164,7 +166,8 @@ impl Decision for Why {
             return Err(Refusal::not_found("client", client).into());
         }
         let verdict = |user: &str, may_use: Result<(), DenialReason>| {
-            Ok((Verdict { user: user.to_owned(), client: client.clone(), barred: may_use.err() }, Vec::new()))
+            let (barred, lockout) = (may_use.err(), on.state.passkey_lockout(user));
+            Ok((Verdict { user: user.to_owned(), client: client.clone(), barred, lockout }, Vec::new()))
         };
         if let Some(user) = on.state.find_user(&self.user) {
             return verdict(&user, on.state.may_use(&user, &client));
@@ -182,7 +185,10 @@ impl Decision for Why {
 impl Verdict {
     /// Yes or no with the reason, and what would change it: a sentence or two for administrators.
     pub fn sentence(&self) -> String {
-        let Verdict { user, client, barred } = self;
+        let Verdict { user, client, barred, lockout } = self;
+        if let (None | Some(DenialReason::NoSecondFactor), Some(lockout)) = (barred, lockout) {
+            return lockout.explain(user, client, barred.is_none());
+        }
         let Some(barred) = barred else { return format!("yes: {user} may use {client}") };
         match barred {
             DenialReason::Unknown => format!("no: user {user} does not exist"),
@@ -220,6 +226,31 @@ impl Verdict {
             DenialReason::NoSecondFactor => format!(
                 "no: {client} requires two-factor authentication, and {user} has no second factor; {user} can set one \
                  up when signing in to the app"
+            ),
+        }
+    }
+}
+
+impl PasskeyLockout {
+    /// The verdict for a user whose passkeys are unusable, with the way to recover.
+    fn explain(self, user: &str, client: &str, may_use: bool) -> String {
+        match (self, may_use) {
+            (PasskeyLockout::SignInMethod, false) => format!(
+                "no: {client} requires two-factor authentication, and the passkeys of {user} are for another host \
+                 name; to let the user add a new one, run `symbolon user invite {user}`"
+            ),
+            (PasskeyLockout::SignInMethod, true) => format!(
+                "yes: {user} may use {client}, but cannot sign in because their passkeys are for another host name; \
+                 run `symbolon user invite {user}`"
+            ),
+            (PasskeyLockout::SecondFactor, _) => format!(
+                "yes: {user} may use {client}, but their second factor is a passkey for another host name; they must \
+                 enter a recovery code, or you can run `symbolon user reset-factors {user}`"
+            ),
+            (PasskeyLockout::Both, _) => format!(
+                "yes: {user} may use {client}, but cannot sign in because their passkeys are for another host name; \
+                 run `symbolon user invite {user}`, after `symbolon user reset-factors {user}` if they have no \
+                 recovery code"
             ),
         }
     }

@@ -7,8 +7,8 @@ use crate::crdt::NodeId;
 use crate::crypto::Secret32;
 use crate::fault::Invalid;
 use crate::state::{
-    CellId, Collection, Consent, EntryId, EntryValue, GrantId, Member, PinnedPeer, Profile, Statement, StatementKind,
-    Subject, Value, View, status,
+    CellId, Collection, Consent, EntryId, EntryKind, EntryValue, GrantId, Member, PinnedPeer, Profile, Statement,
+    StatementKind, Subject, Value, View, status,
 };
 use crate::time::Wall;
 
@@ -130,6 +130,11 @@ impl Change {
     /// Whether this change ends a grant, with all its tokens.
     pub(crate) fn ends_grant(&self) -> bool {
         matches!(self, Change::Enter { value, .. } if *value == GrantId::over())
+    }
+
+    /// Whether this change only records that a TOTP code or a passkey challenge was used.
+    pub(crate) fn spends_factor(&self) -> bool {
+        matches!(self, Change::Void { entry, .. } if entry.kind == EntryKind::USED_FACTOR)
     }
 
     /// Ends all sessions and tokens of this subject, with a cutoff.

@@ -26,8 +26,8 @@ pub use browser::KeepInBrowser;
 pub use directory::HasEnded;
 pub(crate) use directory::{Newcomer, newcomer};
 pub use link::{
-    AddPasskeyByLink, ForgotPassword, Forgotten, Link, LinkFault, LinkPurpose, MakeLink, MakeMailedLink,
-    NewPasskeyByLink, Opened, ReadLink, UseLink,
+    AddPasskeyByLink, ForgotPassword, ForgotPasswordForApp, Forgotten, Link, LinkFault, LinkPurpose, MakeLink,
+    MakeMailedLink, NewPasskeyByLink, Opened, ReadLink, UseLink,
 };
 pub use listing::ListSession;
 pub use passkey::{AskForPasskey, LogInWithPasskey};

@@ -9,7 +9,7 @@ use crate::state::{Client, Member, View, status};
 /// on every node, so that repeated attempts can be recognised, and it reveals nothing about the text without a wrapping
 /// key of the cluster.
 pub fn name_in_trail(state: &View, typed: &str) -> String {
-    if let Some(user) = state.find_user(typed) {
+    if let Some(user) = state.find_user(typed).or_else(|| state.find_by_unverified_address(typed)) {
         return user.to_string();
     }
     // All spellings of a name have the same fingerprint.

@@ -196,13 +196,17 @@ impl Replica {
         let concern = asked.concern.or(ends_grant.then_some(IN_REACH));
         let mut basis = Basis::default();
         let touched = self.touched_by(asked, &changes);
+        // Spending a single-use factor is part of a sign-in, which has its own audit entry.
+        let is_audited = !changes.iter().all(Change::spends_factor);
         for change in changes {
             self.change(change, &mut basis);
         }
         if basis.changed() && self.recovery.awaited_since().is_some() {
             self.record_imports(); // The request may have created a user whom the users file also names.
         }
-        self.account_for(asked, &basis, touched);
+        if is_audited {
+            self.account_for(asked, &basis, touched);
+        }
         let is_hasty = mutants::on(Mutant::ReadsDoNotWait) && !basis.changed();
         let held = Held::Answer { call, answer: Next::Answer(answer), concern, basis };
         if is_hasty { self.release(held) } else { self.journal.hold(held) }

@@ -208,7 +208,7 @@ impl View {
     }
 
     fn rules_admit(&self, user: &str, client: &str) -> Result<(), DenialReason> {
-        self.obey_rules(client, |group| self.is_member(user, group), || self.has_second_factor(user))
+        self.obey_rules(client, |group| self.is_member(user, group), || self.is_protected_by_two_factors(user))
     }
 
     /// Checks that somebody who never signed in here might use an app, if they belonged to these groups.

@@ -1,7 +1,7 @@
 //! Finds the user whom somebody means by what they typed: by the exact login name, by a login name with the same normalized form, or by a
 //! verified e-mail address that only one user has.
 //!
-//! Login names are looked up among the cells. This index holds the other names: verified e-mail addresses, and the normalized forms of
+//! Login names are looked up among the cells. This index holds the other names: e-mail addresses, verified or not, and the normalized forms of
 //! login names that are not normalized themselves.
 
 use std::fmt;
@@ -36,7 +36,7 @@ impl Aliases {
         let users = cells.range(first..).take_while(|(cell, _)| cell.collection == Profile::COLLECTION);
         let mut listed: Vec<(Shelf, Arc<str>)> = Vec::new();
         for (user, cell) in users {
-            called(&user.id, cell, |name| listed.push((shelf(name), user.id.clone())));
+            indexed(&user.id, cell, |name| listed.push((shelf(name), user.id.clone())));
         }
         listed.sort_unstable();
         listed.dedup();
@@ -53,7 +53,7 @@ impl Aliases {
             return;
         }
         let Some(cell) = cells.get(changed) else { return };
-        called(&changed.id, cell, |name| self.list(cells, shelf(name), &changed.id));
+        indexed(&changed.id, cell, |name| self.list(cells, shelf(name), &changed.id));
     }
 
     fn list(&mut self, cells: &DottedStore<CellId, Value>, at: Shelf, user: &Arc<str>) {
@@ -63,7 +63,7 @@ impl Aliases {
         }
         // Old names are removed only when the length of the list reaches a power of two, so that long lists are seldom checked.
         let is_due = listed.len().is_power_of_two();
-        let stays = |other: &&Arc<str>| !is_due || is_called(cells, other, |name| shelf(name) == at);
+        let stays = |other: &&Arc<str>| !is_due || is_indexed_at(cells, other, at);
         let users = listed.iter().filter(stays).chain([user]).cloned().collect();
         self.0.insert(at, users);
     }
@@ -103,6 +103,16 @@ impl View {
         let candidates = self.aliases.at(&typed).iter();
         let candidates = candidates.filter(|user| is_called(&self.cells, user, |name| name == typed));
         alone(candidates.filter(|user| self.user(user).is_some_and(has_it)))
+    }
+
+    /// The only user who has this email address without having verified it. Such an address never signs a user in, but
+    /// it shows whose sign-in has failed.
+    pub fn find_by_unverified_address(&self, typed: &str) -> Option<Arc<str>> {
+        let typed = is_address(typed).then(|| form(typed))?;
+        let has_it = |User { profile, .. }: User<'_>| {
+            profile.verified_address().is_none() && profile.email.as_deref().is_some_and(|own| form(own) == typed)
+        };
+        alone(self.aliases.at(&typed).iter().filter(|user| self.user(user).is_some_and(has_it)))
     }
 
     /// A user whose login name has the same normalized form as `name`.
@@ -159,9 +169,26 @@ fn called(user: &str, cell: &Cell<Value>, mut tell: impl FnMut(&str)) {
             tell(&name);
         }
     }
-    for address in cell.siblings().filter_map(|sibling| verified_address(sibling.value.raw())) {
-        tell(&form(address));
-    }
+    addresses(cell, true).for_each(|address| tell(&address));
+}
+
+/// Passes every name under which the index lists a user to `list`: those of [`called`], and unverified addresses.
+fn indexed(user: &str, cell: &Cell<Value>, mut list: impl FnMut(&str)) {
+    called(user, cell, &mut list);
+    addresses(cell, false).for_each(|address| list(&address));
+}
+
+fn is_indexed_at(cells: &DottedStore<CellId, Value>, user: &Arc<str>, at: Shelf) -> bool {
+    let mut found = false;
+    let cell = cells.get(&CellId::new(Profile::COLLECTION, user.clone()));
+    cell.into_iter().for_each(|cell| indexed(user, cell, |name| found |= shelf(name) == at));
+    found
+}
+
+/// The normalized email addresses in all concurrent profiles, either the verified ones or the others.
+fn addresses(cell: &Cell<Value>, are_verified: bool) -> impl Iterator<Item = String> {
+    let all = cell.siblings().filter_map(|sibling| address_in(sibling.value.raw()));
+    all.filter(move |(_, is_verified)| *is_verified == are_verified).map(|(address, _)| form(address))
 }
 
 fn is_called(cells: &DottedStore<CellId, Value>, user: &Arc<str>, by: impl Fn(&str) -> bool) -> bool {
@@ -171,19 +198,20 @@ fn is_called(cells: &DottedStore<CellId, Value>, user: &Arc<str>, by: impl Fn(&s
     found
 }
 
-/// The verified e-mail address in the bytes of a profile. Reading the whole profile would keep it in memory, for each user of a million.
-fn verified_address(profile: &[u8]) -> Option<&str> {
+/// The e-mail address in the bytes of a profile, and whether it is verified. Reading the whole profile would keep it in memory, for each
+/// user of a million.
+fn address_in(profile: &[u8]) -> Option<(&str, bool)> {
     let mut reader = Decoder::new(profile);
     let (mut fields, mut address) = (reader.map().ok()??, None);
     while fields > 0 {
         match reader.u32().ok()? {
             EMAIL => address = Some(reader.str().ok()?),
-            EMAIL_VERIFIED => return address.filter(|_| reader.bool().is_ok_and(|is_verified| is_verified)),
+            EMAIL_VERIFIED => return address.zip(Some(reader.bool().unwrap_or(false))),
             _ => reader.skip().ok()?,
         }
         fields -= 1;
     }
-    None
+    address.zip(Some(false))
 }
 
 /// Shows only the size, because the names belong to people.

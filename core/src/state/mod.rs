@@ -16,6 +16,7 @@ mod entry;
 mod exchange;
 mod factor;
 mod factor_resets;
+mod factor_usability;
 mod found;
 mod grant;
 mod group;
@@ -59,6 +60,7 @@ pub use factor::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, MAX_PASSKEYS, MAX_RECOVERY_CODES, Passkey, RecoveryCodes,
 };
 pub use factor_resets::{FactorResets, ResetCounts};
+pub use factor_usability::PasskeyLockout;
 pub use found::Aliases;
 pub use grant::{ClaimStatus, CodeClaim, GrantId, REDEMPTION_BYTES};
 pub use group::{Group, Membership};

@@ -12,7 +12,7 @@ pub struct AuditQuery {
     pub before: Option<i64>,
     /// Returns only entries since this time, in Unix seconds.
     pub since: Option<i64>,
-    /// Returns only entries with this actor.
+    /// Returns only entries with this actor. A user's entries include their sign-ins.
     pub actor: Option<String>,
     /// Returns only entries whose subject contains this text.
     pub subject: Option<String>,
@@ -42,6 +42,9 @@ pub struct AuditLine {
     /// Who acted, such as `user ada`.
     #[schemars(with = "String")]
     pub actor: Option<String>,
+    /// The user who authenticated in this event, such as `user ada` for a sign-in. `actor` then has their address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub authenticated_as: Option<String>,
     /// The action, such as `create_client`.
     #[schemars(with = "String")]
     pub action: Option<String>,

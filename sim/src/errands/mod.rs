@@ -132,13 +132,14 @@ tasks! {
     FillInConsole fill_in_console 3 "an administrator submits forms in the console",
     Guess guess 3 "an attacker guesses credentials until rate limited",
     RequestLinkByMail request_link_by_mail 2 "a user gets a password link by email",
+    ShareBrowser share_browser 3 "two users share a browser, each in their own tab",
 }
 
 impl Task {
     /// Whether the task tests the HTTP interface itself, and so runs only in turmoil mode.
     pub fn needs_http(self) -> bool {
         use Task::*;
-        matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail)
+        matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
     }
 }
 

@@ -300,8 +300,17 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("help-desk-resets-factors", Core(HelpDeskResetsFactors), ByTurmoilSeeds(5))
         .does("The admin API lets the help desk reset a user's second factors.")
         .breaks("guarantee: the help desk can only view users and create links"),
+    bug("shown-user-unchecked", Core(ShownUserUnchecked), ByTurmoilSeeds(0))
+        .does("A form acts on the user who has since signed in from another tab.")
+        .breaks("guarantee: a form acts only on the user whom its page shows"),
+    bug("link-form-uses-latest-link", Core(LinkFormUsesLatestLink), ByTurmoilSeeds(0))
+        .does("The password form of a link uses the link that the browser opened last.")
+        .breaks("guarantee: a form acts only on the user whom its page shows"),
     bug("console-deny-all-allows-all", Core(ConsoleDenyAllAllowsAll), ByTurmoilSeeds(35))
         .does("Denying all users access to an app in the console allows all users instead.")
+        .breaks("guarantee: an app's access rule is enforced"),
+    bug("any-passkey-is-two-factors", Core(AnyPasskeyIsTwoFactors), BySeeds(0))
+        .does("A user who has a passkey meets an app's two-factor requirement, although their password alone works.")
         .breaks("guarantee: an app's access rule is enforced"),
     bug("second-factor-unasked", Core(SecondFactorUnasked), BySeeds(65))
         .does("The second factor is never required.")

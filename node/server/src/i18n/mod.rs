@@ -146,7 +146,7 @@ texts! {
     second_step: SecondStep {
         title, by_app, by_app_lead(user), by_app_help, by_passkey, by_passkey_lead(user), by_recovery,
         by_recovery_lead(user), recovery_code, recovery_code_help, trust, use_app, use_recovery_code, back,
-        wrong_code, wrong_recovery_code
+        wrong_code, wrong_recovery_code, only_codes
     }
     consent: Consent {
         title(app), headline(app), account(user), is_new, promise(link), allow, refuse, back_to(place), thanks
@@ -179,10 +179,11 @@ texts! {
     problem: Problem {
         not_now, not_now_lead, broken_link, broken_link_lead, broken_link_of_app(app), for_makers,
         for_operators, no_page, no_page_lead(link), foreign_form, foreign_form_lead, elsewhere, elsewhere_lead(link, place), failed, failed_lead(link),
-        error, received
+        error, received, other_user, other_user_lead(user)
     }
     account: Account {
-        title, sign_in_first(link), actions, remove(name), too_late, refused(reason), console
+        title, sign_in_first(link), actions, remove(name), too_late, refused(reason), console,
+        removal_ends_sessions, sessions_ended
     }
     sessions: Sessions {
         title, lead(since, until), end_all, caption, browser, this_browser, browser_on(browser, system),
@@ -193,11 +194,11 @@ texts! {
     }
     passkeys: Passkeys {
         title, lead, passkey, added_on, is_synced, is_bound, add, name, name_help, add_now, added, not_added,
-        removed
+        removed, unusable, last_factor
     }
     password: Password {
         title, in_directory, changed_on(date), none, change, new_password, new_password_help(count), changed,
-        refused(least, most)
+        refused(least, most), set, needs_second_factor
     }
     link: Link {
         welcome(name), welcome_lead(user), reset, reset_lead(user), help(count), save, passkey_instead,
@@ -208,7 +209,8 @@ texts! {
     }
     second_steps: SecondSteps {
         title, on_by_app, on_by_app_or_passkey, on_by_passkey, code_left, codes_left(count), off, new_codes,
-        other_app, set_up_app, ask_for_passkey, turn_off, app_is_on, is_off
+        other_app, set_up_app, ask_for_passkey, turn_off, app_is_on, is_off, on, only_codes, off_without_password,
+        passkey_only, ends_sessions
     }
     authenticator: Authenticator {
         title, headline, lead, picture, no_scan, type_this, same_device(link), again, turn_on, cancel, wrong
@@ -263,7 +265,9 @@ texts! {
         title(name), yes(name), no(name), disabled, no_password, two_passwords, too_many_guesses(time), too_many_or_link(time), nothing_known, new_link,
         app, no_app(app), yes_app(name, app), no_to_app(name, app), may_use, in_no_group(groups), add_to(group), for_nobody,
         change_app, kept_out, kept_out_by(who, date), let_in, unreadable, no_second_step, passkey_unasked, newcomer, unknown,
-        ended, directory_silent, yes_but(name), closed_apps(apps), else_forgotten
+        ended, directory_silent, yes_but(name), closed_apps(apps), else_forgotten,
+        unverified_address(address, user), verify_address, unusable_passkeys, unusable_second_factor(count),
+        no_factor_left
     }
     helping: Helping {
         let_in, why, disabled, in_directory, only_administrators, not_by_you(name), not_by_you_lead(link), not_yours_lead(link)
@@ -328,7 +332,7 @@ texts! {
         scope_added(scope), scope_changed(scope), scope_deleted(scope), node_invited, node_joined(node),
         node_left(node), cluster_founded, roster_changed, backup_restored, database_accepted, key_replaced, key_withdrawn,
         session_key_added, administered(page), more_changes(count), more_refusals(count), saved(thing),
-        removed(thing), person_added_to(person, groups)
+        removed(thing), person_added_to(person, groups), code_used(person)
     }
     refusals: Refusals {
         signed_in(person), signed_in_by(person, provider), signed_out(person), session_ended(person), everything_ended, link_made(person),

@@ -23,7 +23,8 @@ const MAX_NEW: u32 = 1000;
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct AuditArgs {
-    /// Show only entries from this actor, such as `user ada`, `operator` or `node n2`.
+    /// Show only entries from this actor, such as `user ada`, `operator` or `node n2`. A user's entries include
+    /// their sign-ins.
     #[arg(long)]
     actor: Option<String>,
     /// Show only entries whose subject contains this text.
@@ -141,6 +142,9 @@ fn key((line, _): &(AuditLine, Value)) -> (u64, [Option<String>; 5]) {
 /// An audit line with its time and outcome formatted for people.
 fn in_words((entry, mut line): (AuditLine, Value)) -> Value {
     line["time"] = date_time(Wall(entry.at_ms)).into();
+    if let Some((user, actor)) = entry.authenticated_as.zip(entry.actor) {
+        line["actor"] = actor.replacen("anonymous", &user, 1).into();
+    }
     let outcome = match (entry.refused, entry.session) {
         (Some(why), _) => format!("refused: {why}"),
         (None, Some(session)) => format!("done, session {session}"),

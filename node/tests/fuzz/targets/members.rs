@@ -86,6 +86,7 @@ pub fn members() -> Vec<Vec<u8>> {
         added: created,
         is_synced: true,
         resets: None,
+        rp_id: Some("id.example".into()),
     };
     let consent = Consent {
         scopes: ["read".to_owned()].into(),

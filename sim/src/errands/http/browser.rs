@@ -12,13 +12,15 @@ pub(super) const LINK: &str = "symbolon_link";
 
 /// Every cookie that a node may set: its name, its `SameSite` attribute, and its lifetime. The session cookie lasts as
 /// long as its session.
-const COOKIES: [(&str, &str, Option<u64>); 7] = [
+const COOKIES: [(&str, &str, Option<u64>); 9] = [
     (SESSION, "Lax", None),
     (TICKET, "Strict", Some(5 * MINUTE_S)),
     ("symbolon_stays", "Strict", Some(5 * MINUTE_S)),
     (TRUSTED, "Strict", Some(30 * DAY_S)),
     (KNOWN, "Lax", Some(365 * DAY_S)),
     (LINK, "Lax", Some(HOUR_S)),
+    ("symbolon_earlier_links", "Lax", Some(HOUR_S)),
+    ("symbolon_pending", "Lax", Some(DAY_S)),
     ("symbolon_journey", "Lax", Some(HOUR_S)),
 ];
 

@@ -18,6 +18,7 @@ mod responses;
 mod roles;
 mod routes;
 mod sign_in;
+mod tabs;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

@@ -108,7 +108,7 @@ impl App {
 }
 
 fn render(verdict: &Verdict) -> AccessVerdict {
-    let Verdict { user, client, barred } = verdict;
+    let Verdict { user, client, barred, .. } = verdict;
     let (groups, by, since) = match barred {
         Some(DenialReason::InNoGroup(groups)) => (Some(groups.iter().cloned().collect()), None, None),
         Some(DenialReason::Denied { by, since }) => (None, Some(by.clone()), Some(since.seconds())),

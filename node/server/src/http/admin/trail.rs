@@ -15,6 +15,7 @@ use symbolon_core::wire::audit::AuditEntry;
 
 use super::trails::{self, TrailRequest};
 use crate::http::admin::Admin;
+use crate::http::login::attribution::{actor_filter, name_users};
 use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::middleware::read::Params;
 use crate::http::middleware::reply::to_json;
@@ -201,19 +202,20 @@ async fn list(
     Params(query): Params<AuditQuery>,
 ) -> Result<Response, ApiError> {
     let AuditQuery { before, since, actor, subject, limit, nodes } = query;
+    let (actor, proven) = actor_filter(&app.handle.view(), actor);
     let limit = limit.unwrap_or(MAX_LINES / 10).min(MAX_LINES);
     let since_ms = since.unwrap_or(0).saturating_mul(1000);
     let Some(nodes) = nodes else {
-        let past = Past { before, since_ms, actor, subject, limit, ..Past::default() };
+        let past = Past { before, since_ms, actor, proven, subject, limit, ..Past::default() };
         let lines = app.lines(past).await.map_err(|problem| ApiError::new(503, "unavailable", problem))?;
-        return Ok(to_json(AuditLog { lines, silent: None }).into_response());
+        return Ok(to_json(AuditLog { lines: name_users(lines), silent: None }).into_response());
     };
     if before.is_some() {
         let why =
             "before: cannot be combined with `nodes`, because each node numbers its audit log entries separately";
         return Err(ApiError::new(400, "invalid", why));
     }
-    let wanted = TrailRequest { since_ms, actor, subject, limit, ..TrailRequest::default() };
+    let wanted = TrailRequest { since_ms, actor, proven, subject, limit, ..TrailRequest::default() };
     let trails = match nodes.as_str() {
         "all" => trails::all(&app, wanted).await,
         name => {
@@ -221,7 +223,7 @@ async fn list(
             trails::one(&app, name, wanted).await.ok_or_else(none)?
         }
     };
-    Ok(to_json(AuditLog { lines: trails.lines, silent: Some(trails.silent) }).into_response())
+    Ok(to_json(AuditLog { lines: name_users(trails.lines), silent: Some(trails.silent) }).into_response())
 }
 
 impl App {

@@ -34,7 +34,7 @@ use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::Session;
-use symbolon_core::state::View;
+use symbolon_core::state::{Client, View};
 
 pub(super) use self::apps::Uses;
 pub(super) use self::cluster::Watch;
@@ -61,6 +61,11 @@ pub(super) fn routes() -> Routes {
         .merge(group::routes())
         .merge(apps::routes())
         .merge(my_apps::routes())
+}
+
+/// The URL at which users open an app. `None` if a browser cannot open it.
+pub(super) fn start_url(client: &Client, issuer: &str) -> Option<String> {
+    apps::start_of(client, issuer)
 }
 
 /// Somebody with a session, on a page that is not for administrators alone.

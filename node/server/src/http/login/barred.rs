@@ -23,14 +23,14 @@ struct BarredPage<'a> {
 }
 
 /// Whether somebody has a passkey that can be their second factor.
-pub(in crate::http) fn can_use_passkey(site: &Site, view: &View, user: &str) -> bool {
-    site.has_passkeys && !view.passkeys(user).is_empty()
+pub(in crate::http) fn can_use_passkey(view: &View, user: &str) -> bool {
+    !view.usable_passkeys(user).is_empty()
 }
 
 /// Renders the refusal page, which names who can help and links back to the app.
 pub(in crate::http) fn page(app: &Pages, turned: &AccessDenied) -> Response {
     let (site, lacks_factor) = (app.site(), turned.why == DenialReason::NoSecondFactor);
-    let has_passkey = can_use_passkey(&site, &app.handle.view(), &turned.user);
+    let has_passkey = can_use_passkey(&app.handle.view(), &turned.user);
     let is_closed = matches!(&turned.why, DenialReason::InNoGroup(groups) if groups.is_empty());
     let page = BarredPage { site, turned, lacks_factor, has_passkey, is_closed };
     (StatusCode::FORBIDDEN, with_logo(render(&page), Some(&turned.app))).into_response()

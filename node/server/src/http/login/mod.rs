@@ -1,13 +1,16 @@
 //! Sign-in and sign-out: pages, sessions, second factors, upstream providers and account links.
 
+pub(super) mod attribution;
 pub(super) mod barred;
 pub(super) mod browsers;
 pub(super) mod consent;
 pub(super) mod forgot;
 pub(super) mod guesses;
 pub(super) mod link;
+pub(super) mod pending;
 pub(super) mod people;
 pub(super) mod second_step;
 pub(super) mod session;
+pub(super) mod shown_user;
 pub(super) mod sign_in;
 pub(super) mod upstream;

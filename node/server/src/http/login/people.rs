@@ -24,7 +24,7 @@ use zeroize::Zeroizing;
 
 use super::session::{MAX_USERNAME_BYTES, SameOrigin, cookie_of, session_cookie};
 use super::sign_in::{Cookies, SignInStep, Visitor};
-use super::{barred, link, second_step, session};
+use super::{barred, link, pending, second_step, session};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::http::ApiError;
 use crate::http::middleware::error::ErrorContent;
@@ -133,10 +133,10 @@ async fn authorize(
     let query = query.unwrap_or_default();
     let question = Authorize::new(&query, cookie_of(&app, &headers));
     match app.authorize(peer.ip(), question).await {
-        Ok((Authorization::SignIn { request, .. }, _)) => go(&format!("{}/ui/sign-in?{request}", app.site().root)),
+        Ok((Authorization::SignIn { request, .. }, _)) => pending::sign_in_first(&app, &request),
         Ok((Authorization::Consent(asking), _)) => go(&format!("{}/ui/consent?{}", app.site().root, asking.request)),
         Ok((Authorization::NotNow(why), _)) => in_a_moment(&app, why),
-        Ok((other, _)) => back(&app, &other),
+        Ok((other, _)) => pending::forget(&app, &headers, back(&app, &other)),
         Err(unavailable) => in_a_moment(&app, &unavailable.to_string()),
     }
 }

@@ -18,6 +18,7 @@ use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
 use symbolon_core::state::DenialReason;
 use zeroize::Zeroizing;
 
+use super::attribution::{self, ForUser};
 use super::guesses::Attempt;
 use super::session::{cookie, session_cookie};
 use crate::http::middleware::read::soon;
@@ -139,7 +140,7 @@ impl Visitor<'_> {
         let proof = FactorProof::Code(code);
         let kind = proof.kind();
         // Replicate that the code was used before the person is signed in.
-        let answer = self.guess(&user, ShowSecondFactor { ticket, proof }, Some(soon())).await;
+        let answer = self.guess(&user, ForUser(user.clone(), ShowSecondFactor { ticket, proof }), Some(soon())).await;
         self.app.meters.second_factor(kind, cause(&answer).unwrap_or(telemetry::OK));
         Ok(match answer? {
             Ok(logged_in) => Ok(self.welcome(logged_in, ShowSecondFactor::NAME).await?),
@@ -164,7 +165,8 @@ impl Visitor<'_> {
     /// Checks the answer of a passkey, and signs its owner in.
     pub(in crate::http) async fn use_passkey(self, answer: Answer) -> SignInResult<SignInStep> {
         let browser = self.own_cookie(TICKET).unwrap_or_default();
-        let question = LogInWithPasskey { browser, answer };
+        let owner = self.app.handle.view().passkey(&answer.id).map(|key| key.owner.clone()).unwrap_or_default();
+        let question = ForUser(owner.clone(), LogInWithPasskey { browser, answer });
         let answer = self.app.ask(self.actor(), question, Some(soon())).await.map(|(answer, _)| answer);
         let answer = answer.map_err(ApiError::from);
         if let Some(cause) = cause(&answer) {
@@ -178,7 +180,7 @@ impl Visitor<'_> {
                 Ok(Ok(self.welcome(logged_in, LogInWithPasskey::NAME).await?))
             }
             Err(fault) => {
-                self.app.note_refusal(&self.actor(), LogInWithPasskey::NAME, String::new(), &fault.to_string());
+                self.app.note_refusal(&self.actor(), LogInWithPasskey::NAME, owner, &fault.to_string());
                 Ok(Err(fault))
             }
         }
@@ -225,7 +227,11 @@ impl Visitor<'_> {
             // The caller does not learn that an account is disabled, but administrators see it in the audit trail.
             let is_disabled =
                 *fault == LoginFault::BadCredentials && view.user(&name).is_some_and(|user| user.is_disabled);
-            let why = if is_disabled { DenialReason::Disabled.name().to_owned() } else { fault.to_string() };
+            let why = if is_disabled {
+                DenialReason::Disabled.name().to_owned()
+            } else {
+                attribution::reason(&view, user, *fault)
+            };
             app.note_refusal(&self.actor(), Q::NAME, name, &why);
         }
         Ok(answer)

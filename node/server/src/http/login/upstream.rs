@@ -12,9 +12,11 @@ use symbolon_core::login::{
     LogInFromUpstream, LoggedIn, MAX_ACCOUNTS, Passed, Session, TieUpstream, UpstreamFault, Vouched,
 };
 use symbolon_core::oauth::{ComeBack, Form, LeaveFor, Left, Returned};
+use symbolon_core::uri;
 
 use super::people::{go, go_on, not_now, or_account, own_page, page, render, sign_in_for, signed_in};
 use super::session::{Signed, open};
+use super::shown_user;
 use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::{Pages, Site};
@@ -177,12 +179,21 @@ async fn ask_to_tie(
     };
     let (site, text) = (app.site(), &app.text.upstreams);
     let lead = text.confirm_lead(upstream.label(), &session.user);
-    let action = Some(format!("{}/ui/upstream/{name}/tie", site.root));
+    let action =
+        Some(format!("{}/ui/upstream/{name}/tie?{}={}", site.root, shown_user::FIELD, uri::encode(&session.user)));
     render(&UpstreamPage { site, headline: text.confirm(), lead, action })
 }
 
 /// Accepts the person's confirmation, and redirects to the provider.
-async fn tie(app: Pages, Path(upstream): Path<String>, Signed(session): Signed) -> Response {
+async fn tie(
+    app: Pages,
+    Path(upstream): Path<String>,
+    Signed(session): Signed,
+    RawQuery(query): RawQuery,
+) -> Response {
+    if let Err(refused) = shown_user::check_query(query.as_deref(), &session.user) {
+        return refused.into_response();
+    }
     let actor = Actor::User(session.user.clone());
     match app.ask(actor, LeaveFor { upstream, request: String::new(), ties: Some(session) }, None).await {
         Ok((Ok(Left { address, cookie }), _)) => {

@@ -20,6 +20,7 @@ use super::public;
 use crate::http::login::consent::{place_of, words_of};
 use crate::http::login::people::{after_form, again, letter_of, not_now, render, sign_in_for};
 use crate::http::login::session::{SameOrigin, open};
+use crate::http::login::shown_user;
 use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get, post};
@@ -142,6 +143,9 @@ async fn confirm(
     };
     let form = Form::parse(&read::body(request.into_body(), MAX_FORM_BYTES).await?);
     let form = form.map_err(|error| ApiError::new(400, "invalid", error.description))?;
+    if let Some(refusal) = shown_user::refusal(&app, form.get(shown_user::FIELD), &session.user) {
+        return Ok(refusal);
+    }
     let typed = form.get("user_code").unwrap_or_default();
     let device = match find(&app, &session, peer.ip(), typed).await {
         Ok(Ok(device)) => device,

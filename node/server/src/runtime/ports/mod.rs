@@ -126,8 +126,16 @@ pub struct DiskSpace {
 
 /// Audit actions in which an anonymous caller authenticates, other than those that open a session. The audit line names
 /// the caller as its subject.
-pub const BY_SUBJECT: [&str; 6] =
-    ["use_link", "add_passkey_by_link", "token", "push_request", "introspect", "revoke"];
+pub const BY_SUBJECT: [&str; 8] = [
+    "use_link",
+    "add_passkey_by_link",
+    "second_factor",
+    "passkey_login",
+    "token",
+    "push_request",
+    "introspect",
+    "revoke",
+];
 
 /// Which lines of the audit trail are wanted.
 #[derive(Clone, Debug, Default)]

@@ -109,6 +109,9 @@ impl Teller<'_> {
             // Using a link leaves two audit lines: one for the new credential, one for the sign-in.
             "use_link" if !deed.opened_session => [done.link_used(who), not.link_used(who)],
             "add_passkey_by_link" if !deed.opened_session => [done.passkey_by_link(who), not.link_used(who)],
+            // A sign-in has a second entry if it changes the account.
+            "second_factor" if deed.entry.starts_with("recovery_codes/") => [done.code_used(who), not.signed_in(who)],
+            "passkey_login" if !deed.entry.is_empty() => [done.person_changed(who), not.signed_in(who)],
             "login"
             | "passkey_login"
             | "login_upstream"
@@ -153,8 +156,14 @@ impl Teller<'_> {
         told.into_owned()
     }
 
-    /// The page that says why somebody may not use an app, if the line is about that.
+    /// The page that says why somebody cannot sign in or use an app, if the line is about that.
     fn why_page(&self, deed: &Deed<'_>) -> Option<String> {
+        if deed.action == "login" {
+            return self
+                .view
+                .user(deed.subject)
+                .map(|_| format!("{}/ui/people/{}/why", self.root, url_safe(deed.subject)));
+        }
         let user = deed.actor.strip_prefix("user ").filter(|_| deed.action == "authorize")?;
         self.view.user(user).and(self.view.get::<Client>(deed.subject))?;
         Some(format!("{}/ui/people/{}/why?app={}", self.root, url_safe(user), url_safe(deed.subject)))

@@ -96,7 +96,7 @@ fn ways_in<'a>(reader: &'a Reader, view: &View, name: &str) -> Vec<Words<'a>> {
         false if view.has_second_factor(name) => text.by_two_steps(),
         false => text.by_password(),
     });
-    let passkey = (!view.passkeys(name).is_empty()).then(|| text.by_passkey());
+    let passkey = (!view.usable_passkeys(name).is_empty()).then(|| text.by_passkey());
     let provider = |issuer: &str| {
         let known = view.config.upstreams.iter().find(|upstream| upstream.issuer == issuer);
         Words::of(known.map_or(issuer, Upstream::label))
