@@ -147,6 +147,7 @@ pub enum Mutant {
     NewAddressStaysVerified,
     NewPasswordEndsNothing,
     SecondFactorUnasked,
+    AnyPasskeyIsTwoFactors,
     // Concurrent changes to one account.
     LaterPasswordWins,
     LaterAddressWins,
@@ -156,6 +157,8 @@ pub enum Mutant {
     CookieOutlivesBrowser,
     CookieInsecureBehindProxy,
     HelpDeskResetsFactors,
+    ShownUserUnchecked,
+    LinkFormUsesLatestLink,
     ConsoleDenyAllAllowsAll,
     // Groups of people.
     GroupsToldToAll,
