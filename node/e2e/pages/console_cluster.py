@@ -2,7 +2,7 @@
 
 from playwright.sync_api import expect
 from scenes import scene
-from stage import PATIENCE_MS, WIDTHS
+from stage import PATIENCE_MS, WIDTHS, Person, Stage
 
 # A quiet peer is asked this often, so that a scene need not wait for half a minute.
 LIVELY = {"GOSSIP__INTERVAL_MS": "200", "GOSSIP__HEARTBEAT_MS": "1000"}
@@ -49,6 +49,24 @@ def next_steps(stage, person):
     person.look("account-of-administrator")
     person.press("Administration")
     person.see("is running")
+
+
+@scene("background tabs open no event stream until they are shown", plain=False)
+def background_tabs(stage: Stage, person: Person) -> None:
+    administer(person, "/ui/apps")
+    person.see("Apps")
+    # Headless Chromium treats every tab as visible.
+    person.context.add_init_script("window.isHidden = true; Object.defineProperty(document, 'hidden', { get: () => window.isHidden })")
+    streams: list[str] = []
+    person.context.on("request", lambda request: streams.append(request.url) if request.url.endswith("/ui/events") else None)
+    for _ in range(7):
+        person.tab()
+        person.open("/ui/overview")
+        person.see("is running")
+    assert not streams, streams
+    person.page.evaluate("window.isHidden = false; document.dispatchEvent(new Event('visibilitychange'))")
+    expect(person.page.locator("body")).to_have_attribute("data-link", "live")
+    assert len(streams) == 1, streams
 
 
 @scene("a node of three is killed and comes back")
