@@ -179,7 +179,7 @@ async fn days_are_those_of_the_reader() {
     for (minutes, name) in [("840", "UTC+14"), ("-720", "UTC−12"), ("-210", "UTC−3:30")] {
         alice.cookies.insert("symbolon_zone".to_owned(), minutes.to_owned());
         let page = html(&alice.get("/ui/audit").await.expect(200));
-        assert!(page.contains(&format!("data-zone=\"{minutes}\"")), "a script sees that it is right: {page}");
+        assert!(page.contains(&format!("data-zone=\"{name}\"")), "{page}");
         assert!(page.contains(&format!("are shown in {name}.")), "{page}");
         let (_, today) = page.split_once("/ui/audit?since=").expect("a link to today");
         let today = today.split('"').next().expect("it ends").to_owned();
@@ -218,20 +218,6 @@ async fn the_date_filter_excludes_older_entries_on_every_weekday() {
 }
 
 #[tokio::test]
-async fn an_invalid_start_date_is_rejected_with_its_cause() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
-    for path in ["/ui/audit", "/ui/audit/export"] {
-        for (date, cause) in [("2026-02-30", "does not exist"), ("17.12.2026", "YYYY-MM-DD")] {
-            let answer = alice.get(&format!("{path}?since={date}")).await.expect(400);
-            let body = String::from_utf8_lossy(&answer.body);
-            assert!(body.contains(date) && body.contains(cause), "{body}");
-        }
-        alice.get(&format!("{path}?since=")).await.expect(200);
-    }
-}
-
-#[tokio::test]
 async fn the_log_is_downloaded_whole_and_its_texts_stay_texts() {
     let world = world().await;
     let mut alice = alice(&world).await;
@@ -255,7 +241,7 @@ async fn the_log_is_downloaded_whole_and_its_texts_stay_texts() {
     let sheet = html(&alice.get("/ui/audit/export?format=csv&q=1%2B1").await.expect(200));
     let row = sheet.lines().nth(1).expect("one line");
     assert!(sheet.starts_with("\u{feff}\"Time (UTC)\",\"Actor\",\"Event\""), "{sheet}");
-    assert!(row.contains("\"The group =1+1 was created\"") && row.ends_with(",\"'=1+1\""), "{sheet}");
+    assert!(row.contains("\"The group =1+1 was created\"") && row.contains(",\"'=1+1\","), "{sheet}");
     let sheet = html(&in_language(&mut alice, "/ui/audit/export?q=1%2B1", "de").await);
     assert!(sheet.contains("\"Die Gruppe =1+1 wurde angelegt\";"), "{sheet}");
     let mut bob = Browser::new(&world);

@@ -1,5 +1,7 @@
 """Scenes of the console in which somebody watches the cluster: the overview, nodes, the audit log, scopes and keys."""
 
+import re
+
 from playwright.sync_api import expect
 from scenes import scene
 from stage import PATIENCE_MS, WIDTHS, Person, Stage
@@ -140,11 +142,11 @@ def audit_log(stage, person):
     person.look("audit")
     if person.scripts:
         # The first page that a browser sees is written for its zone, too.
-        elsewhere = stage.browser.new_context(timezone_id="Asia/Kolkata", storage_state=person.context.storage_state())
-        elsewhere.clear_cookies(name="symbolon_zone")
+        elsewhere = stage.browser.new_context(timezone_id="Australia/Adelaide", storage_state=person.context.storage_state())
+        elsewhere.clear_cookies(name=re.compile("symbolon_(time_)?zone"))
         page = elsewhere.new_page()
         page.goto(person.page.url)
-        expect(page.locator("[data-zone='330']")).to_contain_text("UTC+5:30")
+        expect(page.locator("[data-zone]")).to_contain_text("Australia/Adelaide")
     with person.page.expect_download() as download:
         person.press("Export CSV")
     sheet = download.value.path().read_text("utf-8-sig")
@@ -153,6 +155,11 @@ def audit_log(stage, person):
     person.see("Audit log")
     person.read(person.name)
     person.look("audit-today")
+    person.fill("Until", "2020-01-01")
+    person.press("Search")
+    person.read("the end date is before the start date")
+    person.look("audit-invalid-date")
+    person.press("Today")
     person.page.get_by_label("Actor", exact=True).fill("nobody-at-all")
     person.press("Search")
     person.see("No matching entries")

@@ -1,19 +1,19 @@
 //! The audit log of all nodes, as `symbolon audit` prints it. The filter is in the query string.
 
+use std::ops::RangeInclusive;
+
 use askama::Template;
 use axum::extract::RawQuery;
 use axum::response::{IntoResponse, Response};
-use hyper::HeaderMap;
+use hyper::{HeaderMap, StatusCode};
 use serde_json::Value;
 
 use super::frame::{Frame, Here};
 use super::line::{AuditRow, Teller};
 use super::people::why::find_app;
 use super::people::{UserMatch, meant};
-use super::zone::Zone;
-use super::{Console, parameter};
-use crate::date::{DateError, time_of_day};
-use crate::http::ApiError;
+use super::{Console, browser_zone, parameter};
+use crate::date::{DateError, Zone, iso_date, time_of_day};
 use crate::http::account::day;
 use crate::http::admin::trail::MAX_LINES;
 use crate::http::admin::trails::{self, TrailRequest, Trails};
@@ -48,12 +48,18 @@ struct AuditPage {
 
 impl AuditPage {
     fn clock(&self, line: &AuditRow) -> String {
-        time_of_day(self.zone.shown(line.at))
+        time_of_day(self.zone.local(line.at))
+    }
+
+    /// The UTC offset of a line whose local time is ambiguous without it.
+    fn offset(&self, line: &AuditRow) -> Option<String> {
+        self.zone.is_repeated(line.at).then(|| self.zone.offset_name(line.at))
     }
 }
 
 struct Day {
-    number: u64,
+    /// Such as `2026-12-17`.
+    date: String,
     title: Words<'static>,
     lines: Vec<AuditRow>,
 }
@@ -65,13 +71,41 @@ pub(super) struct AuditFilter {
     subject: String,
     /// The login name of the actor to search for.
     who: String,
-    /// The first day to include, in the format of a date input: `2026-12-17`.
-    since: String,
-    /// The start of that day in the reader's time zone; 0 without a date.
-    since_ms: i64,
+    /// The first day to include.
+    since: DateField,
+    /// The last day to include.
+    until: DateField,
     node: String,
     limit: usize,
     pub(super) before: Option<AuditCursor>,
+}
+
+/// A date input of the filter.
+#[derive(Clone)]
+struct DateField {
+    /// The submitted value, such as `2026-12-17`.
+    typed: String,
+    /// That day in the reader's time zone, in Unix milliseconds; `None` if the value is empty or invalid.
+    day_ms: Option<RangeInclusive<i64>>,
+    /// Why the value is invalid, in English.
+    problem: Option<String>,
+}
+
+impl DateField {
+    fn parse(typed: String, zone: &Zone, describe: fn(&str, DateError) -> String) -> DateField {
+        match (!typed.is_empty()).then(|| zone.day_ms(&typed)).transpose() {
+            Ok(day_ms) => DateField { typed, day_ms, problem: None },
+            Err(error) => DateField { problem: Some(describe(&typed, error)), typed, day_ms: None },
+        }
+    }
+
+    fn first_ms(&self) -> Option<i64> {
+        self.day_ms.as_ref().map(|day| *day.start())
+    }
+
+    fn last_ms(&self) -> Option<i64> {
+        self.day_ms.as_ref().map(|day| *day.end())
+    }
 }
 
 /// A position in the merged audit trails: a timestamp, and how many lines with that timestamp precede the next page.
@@ -90,13 +124,22 @@ impl AuditCursor {
 }
 
 impl AuditFilter {
-    pub(super) fn read(query: &str, zone: Zone) -> Result<AuditFilter, ApiError> {
+    /// Parses a query string. The filter must not be applied if it has a [`problem`](AuditFilter::problem).
+    pub(super) fn read(query: &str, zone: &Zone) -> AuditFilter {
         let word = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
         let limit = word("lines").parse().unwrap_or(LINES).clamp(1, MOST_LINES);
         let before = AuditCursor::parse(&word("before"));
-        let since = word("since");
-        let since_ms = if since.is_empty() { 0 } else { start_ms(&since, zone)? };
-        Ok(AuditFilter { subject: word("q"), who: word("who"), since, since_ms, node: word("node"), limit, before })
+        let since = DateField::parse(word("since"), zone, invalid_start);
+        let mut until = DateField::parse(word("until"), zone, invalid_end);
+        if since.first_ms().zip(until.first_ms()).is_some_and(|(since, until)| until < since) {
+            until.problem = Some("the end date is before the start date".to_owned());
+        }
+        AuditFilter { subject: word("q"), who: word("who"), since, until, node: word("node"), limit, before }
+    }
+
+    /// The first problem with the filter's dates, in English.
+    pub(super) fn problem(&self) -> Option<&str> {
+        self.since.problem.as_deref().or(self.until.problem.as_deref())
     }
 
     /// This filter from a cursor on, with the largest page size.
@@ -134,8 +177,8 @@ impl AuditFilter {
             (who, None) => (Some(format!("user {}", user(who))), Some(user(who))),
         };
         TrailRequest {
-            since_ms: self.since_ms,
-            until_ms: self.before.map(|before| before.at_ms),
+            since_ms: self.since.first_ms().unwrap_or(0),
+            until_ms: self.before.map(|before| before.at_ms).into_iter().chain(self.until.last_ms()).min(),
             actor,
             proven,
             also: some(&self.subject).filter(|typed| *typed != subject),
@@ -171,7 +214,8 @@ impl AuditFilter {
         let pairs = [
             ("q", &self.subject),
             ("who", &self.who),
-            ("since", &self.since),
+            ("since", &self.since.typed),
+            ("until", &self.until.typed),
             ("node", &self.node),
             ("lines", &lines),
             ("before", &before),
@@ -185,45 +229,49 @@ impl AuditFilter {
         self.before.map(|_| self.page(None))
     }
 
-    /// The query string for this filter with another start date.
-    fn since(&self, day: &str) -> String {
-        AuditFilter { since: day.to_owned(), ..self.clone() }.page(None)
+    /// The query string for this filter with another start date, and no end date.
+    fn starting_on(&self, date: &str) -> String {
+        let mut filter = self.clone();
+        (filter.since.typed, filter.until.typed) = (date.to_owned(), String::new());
+        filter.page(None)
     }
 }
 
-/// The start of the filter's first day.
-fn start_ms(date: &str, zone: Zone) -> Result<i64, ApiError> {
-    zone.beginning_of(date).map(|start| start.0 as i64).map_err(|error| {
-        let message = match error {
-            DateError::Format => format!("the start date {date:?} is not in the format YYYY-MM-DD"),
-            DateError::NoSuchDay => format!("the start date {date:?} does not exist: check the month and day"),
-        };
-        ApiError::new(400, "invalid", message)
-    })
+fn invalid_start(date: &str, error: DateError) -> String {
+    match error {
+        DateError::Format => format!("the start date {date:?} is not in the format YYYY-MM-DD"),
+        DateError::NoSuchDay => format!("the start date {date:?} does not exist: check the month and day"),
+    }
+}
+
+fn invalid_end(date: &str, error: DateError) -> String {
+    match error {
+        DateError::Format => format!("the end date {date:?} is not in the format YYYY-MM-DD"),
+        DateError::NoSuchDay => format!("the end date {date:?} does not exist: check the month and day"),
+    }
 }
 
 async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
-    let (app, view, zone) = (&console.app, console.view(), Zone::of(&headers));
-    let sought = match AuditFilter::read(&query.unwrap_or_default(), zone) {
-        Ok(sought) => sought,
-        Err(error) => return error.into_response(),
+    let (app, view, zone) = (&console.app, console.view(), browser_zone(&headers));
+    let sought = AuditFilter::read(&query.unwrap_or_default(), &zone);
+    let (status, trails) = match sought.problem() {
+        Some(_) => (StatusCode::BAD_REQUEST, None),
+        None => (StatusCode::OK, sought.find(&console).await),
     };
-    let trails = sought.find(&console).await;
     let (mut told, silent) = trails.map(|trails| (trails.lines, trails.silent)).unwrap_or_default();
     let older = sought.turn(&mut told).map(|place| sought.page(Some(place)));
     let frame = console.frame(Here::Audit, "");
     let teller = Teller { view: &view, text: &app.text, root: &frame.root };
     let mut days: Vec<Day> = Vec::new();
     for line in told.iter().map(|line| teller.tell(line)) {
-        let number = zone.day_of(line.at);
+        let local = zone.local(line.at);
+        let date = iso_date(local);
         match days.last_mut() {
-            Some(day) if day.number == number => day.lines.push(line),
-            Some(_) | None => {
-                let title = day(&app.text, zone.shown(line.at)).into_owned();
-                days.push(Day { number, title, lines: vec![line] });
-            }
+            Some(day) if day.date == date => day.lines.push(line),
+            Some(_) | None => days.push(Day { date, title: day(&app.text, local).into_owned(), lines: vec![line] }),
         }
     }
     let silent = silent.into_iter().map(|node| node.name).collect();
-    render(&AuditPage { frame, sought, days, silent, older, zone, today: zone.date(app.now()) })
+    let today = iso_date(zone.local(app.now()));
+    (status, render(&AuditPage { frame, sought, days, silent, older, zone, today })).into_response()
 }

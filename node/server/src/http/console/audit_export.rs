@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use super::audit::{AuditCursor, AuditFilter};
 use super::line::Teller;
 use super::steps::Steps;
-use super::zone::Zone;
-use super::{Console, parameter};
-use crate::date::time_of_day;
+use super::{Console, browser_zone, parameter};
+use crate::date::{Zone, iso_date, time_of_day};
+use crate::http::ApiError;
 use crate::http::middleware::routing::{Routes, get};
 
 /// The byte order mark, which makes spreadsheets read the file as UTF-8.
@@ -53,7 +53,7 @@ struct Export {
 }
 
 async fn export(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
-    let (query, zone) = (query.unwrap_or_default(), Zone::of(&headers));
+    let (query, zone) = (query.unwrap_or_default(), browser_zone(&headers));
     let format = match parameter(&query, "format").as_deref() {
         Some("jsonl") => Format::JsonLines,
         Some(_) | None => Format::Csv,
@@ -62,11 +62,12 @@ async fn export(console: Console, RawQuery(query): RawQuery, headers: HeaderMap)
         Format::Csv => ("text/csv; charset=utf-8", "csv"),
         Format::JsonLines => ("application/jsonl", "jsonl"),
     };
-    let name = format!("attachment; filename=\"audit-{}.{ending}\"", zone.date(console.app.now()));
-    let sought = match AuditFilter::read(&query, zone) {
-        Ok(sought) => Some(sought.pages_from(None)),
-        Err(error) => return error.into_response(),
-    };
+    let name = format!("attachment; filename=\"audit-{}.{ending}\"", iso_date(zone.local(console.app.now())));
+    let sought = AuditFilter::read(&query, &zone);
+    if let Some(problem) = sought.problem() {
+        return ApiError::new(400, "invalid", problem.to_owned()).into_response();
+    }
+    let sought = Some(sought.pages_from(None));
     let export = Export { console, zone, format, sought, silent: BTreeSet::new(), has_begun: false };
     let headers = [(CONTENT_TYPE, kind), (CONTENT_DISPOSITION, name.as_str()), (CACHE_CONTROL, "no-store")];
     (headers, export.into_body()).into_response()
@@ -103,7 +104,7 @@ impl Export {
         let text = &self.console.app.text.trail;
         let time = format!("{} ({})", text.time().plain(), self.zone.name());
         let names = [text.who(), text.what(), text.refused(), text.place()].map(|name| name.plain());
-        let fields = ["actor", "action", "subject"].map(str::to_owned);
+        let fields = ["actor", "action", "subject", "time_utc"].map(str::to_owned);
         match self.format {
             Format::Csv => MARK.to_owned() + &self.cells([time].into_iter().chain(names).chain(fields)),
             Format::JsonLines => String::new(),
@@ -116,10 +117,13 @@ impl Export {
         }
         let (view, app) = (self.console.view(), &self.console.app);
         let told = Teller { view: &view, text: &app.text, root: "" }.tell(line);
-        let time = format!("{} {}", self.zone.date(told.at), time_of_day(self.zone.shown(told.at)));
+        let local = self.zone.local(told.at);
+        let time = format!("{} {}", iso_date(local), time_of_day(local));
+        // Local times are ambiguous in the hour that repeats when daylight saving time ends.
+        let utc = format!("{}T{}Z", iso_date(told.at), time_of_day(told.at));
         let why = told.refused.map(|why| why.words.plain()).unwrap_or_default();
         let raw = ["actor", "action", "subject"].map(|name| line[name].as_str().unwrap_or_default().to_owned());
-        self.cells([time, told.who, told.what.plain(), why, told.place].into_iter().chain(raw))
+        self.cells([time, told.who, told.what.plain(), why, told.place].into_iter().chain(raw).chain([utc]))
     }
 
     /// The closing note that lines are missing from the export, if any are.
