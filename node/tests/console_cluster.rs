@@ -73,7 +73,7 @@ async fn a_lone_node_says_what_to_do_next() {
     for next in ["/ui/apps/new", "/ui/people/new", "/ui/nodes/invite"] {
         assert!(page.contains(&format!("href=\"{next}\"")), "{next}: {page}");
     }
-    assert!(!page.contains("<table class=\"trace\">"), "a table of one node says nothing: {page}");
+    assert!(!page.contains("id=\"statuses\""), "a table of one node says nothing: {page}");
 }
 
 #[tokio::test]
@@ -103,12 +103,14 @@ async fn the_overview_tells_the_latest_changes_by_whom() {
 async fn only_administrators_see_the_cluster() {
     let world = world().await;
     let mut bob = Browser::new(&world);
-    for path in ["/ui/overview", "/ui/nodes", "/ui/nodes/invite", "/ui/audit", "/ui/advanced"] {
+    let paths =
+        ["/ui/overview", "/ui/nodes", "/ui/nodes/replication", "/ui/nodes/invite", "/ui/audit", "/ui/advanced"];
+    for path in paths {
         let answer = bob.get(path).await;
         assert_eq!((answer.status, answer.header("location")), (303, &*format!("/ui/sign-in?to={path}")));
     }
     bob.password("bob").await;
-    for path in ["/ui/overview", "/ui/nodes", "/ui/nodes/invite", "/ui/audit", "/ui/advanced"] {
+    for path in paths {
         assert_eq!(bob.get(path).await.status, 403, "{path}");
     }
     let mut events = Events::open(&bob).await;
@@ -243,6 +245,60 @@ async fn the_overview_names_a_node_that_is_cut_off() {
     one.json("PUT", "/api/admin/scopes/read", Some(json!({ "description": "reads" }))).await.expect(200);
     says(&one, " is unreachable").await;
     one.stop().await;
+}
+
+/// Waits until the overview and the Nodes page both show these statuses, which are in alphabetical order.
+async fn shows_statuses(world: &World, expected: [&str; 2]) {
+    for path in ["/ui/overview", "/ui/nodes"] {
+        let shown = async {
+            loop {
+                let page = html(&world.json("GET", path, None).await.expect(200));
+                let mut statuses: Vec<&str> =
+                    page.split("data-status=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
+                statuses.sort_unstable();
+                assert!(!page.contains("class=\"st "), "digests appear only in the details: {page}");
+                if statuses == expected {
+                    return;
+                }
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        };
+        tokio::time::timeout(PATIENCE, shown).await.unwrap_or_else(|_| panic!("{path} never shows {expected:?}"));
+    }
+}
+
+#[tokio::test]
+async fn each_node_has_a_status_that_follows_its_readiness_and_reachability() {
+    let (one, other) = tokio::join!(World::member(), World::member());
+    one.pin(&other).await;
+    other.pin(&one).await;
+    one.login("alice", "alice123").await.expect(200);
+    shows_statuses(&one, ["healthy", "healthy"]).await;
+    let details = html(&one.json("GET", "/ui/nodes/replication", None).await.expect(200));
+    assert_eq!(details.matches("class=\"st ").count(), 2, "{details}");
+    assert!(details.contains("data-events=") && details.contains("id=\"trace\" data-live"), "{details}");
+
+    // A draining node still gossips, so only its own report shows that it is not ready.
+    other.node.handle.leave();
+    shows_statuses(&one, ["healthy", "not_ready"]).await;
+    let page = html(&one.json("GET", "/ui/nodes", None).await.expect(200));
+    assert!(page.contains("<code>stopping</code>"), "{page}");
+
+    // No change is made here, so this must not depend on a failed gossip round.
+    other.stop().await;
+    shows_statuses(&one, ["healthy", "unreachable"]).await;
+    one.stop().await;
+}
+
+#[tokio::test]
+async fn a_change_of_status_reaches_an_open_overview() {
+    let world = world().await;
+    let alice = alice(&world).await;
+    let mut events = Events::open(&alice).await;
+    events.until("event: statuses").await;
+    events.until("data-status=\"healthy\"").await;
+    world.node.handle.leave();
+    events.until("data-status=\"not_ready\"").await;
 }
 
 #[tokio::test]

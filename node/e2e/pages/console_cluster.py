@@ -29,6 +29,19 @@ def says(person, headline):
     expect(shown).to_be_visible()
 
 
+def has_statuses(person: Person, *expected: str) -> None:
+    """Waits until the page shows these statuses, in the order of the nodes' names."""
+    shown = []
+    for _ in range(PATIENCE_MS // 500):
+        shown = person.page.locator("[data-status]").evaluate_all("badges => badges.map(badge => badge.dataset.status)")
+        if tuple(shown) == expected:
+            return
+        person.page.wait_for_timeout(500)
+        if not person.scripts or not person.page.locator("[data-events]").count():
+            person.page.reload()
+    raise AssertionError(f"the page shows {shown}, not {expected}")
+
+
 @scene("a lone node says what to do next")
 def next_steps(stage, person):
     administer(person, "/")
@@ -87,15 +100,21 @@ def three_nodes(stage, person):
     if person.scripts:
         person.read("editors")
         person.page.wait_for_timeout(3000)
+    has_statuses(person, "healthy", "healthy", "healthy")
     person.look("overview-three")
     others[1].process.kill()
     others[1].process.wait()
     first.run("group", "add", "writers")
     says(person, f"{person.name}-3 is unreachable")
     person.read("A node is down, or the network is partitioned.")
+    has_statuses(person, "healthy", "healthy", "unreachable")
     person.look("overview-cut-off")
     person.open("/ui/nodes")
+    has_statuses(person, "healthy", "healthy", "unreachable")
     person.look("nodes-cut-off")
+    person.press("Replication details")
+    person.see("Replication details")
+    person.look("replication-cut-off")
     others[1].serve()
     person.open("/ui/overview")
     says(person, "All 3 nodes are in sync")

@@ -4,7 +4,7 @@ from urllib.parse import urlencode
 from urllib.request import urlopen
 
 from console import administer
-from console_cluster import LIVELY, says
+from console_cluster import LIVELY, has_statuses, says
 from playwright.sync_api import expect
 from scenes import scene
 from stage import PASSWORD, PATIENCE_MS, VERIFIER, Person, Stage
@@ -26,21 +26,24 @@ def begin_three(stage, name):
 
 
 def sides(person):
-    """Which nodes hold the same state by the colours of the overview, and which of them were not heard."""
+    """Which nodes hold the same state by the colours of the replication details, and which of them were not heard."""
     marks = [mark.get_attribute("class").split() for mark in person.page.locator("#trace .st").all()]
     colours = [mark[1] for mark in marks]
     return [colours.index(colour) for colour in colours], ["old" in mark for mark in marks]
 
 
 def shows(person, same, silent):
-    """Waits until the overview shows these sides, with or without a script."""
+    """Waits until the replication details show these sides, with or without a script. Then opens the overview."""
+    person.open("/ui/nodes/replication")
     for _ in range(PATIENCE_MS // 500):
         if sides(person) == (same, silent):
+            person.open("/ui/overview")
+            has_statuses(person, *("unreachable" if is_silent else "healthy" for is_silent in silent))
             return
         person.page.wait_for_timeout(500)
         if not person.scripts:
             person.page.reload()
-    raise AssertionError(f"the overview shows {sides(person)}, not {(same, silent)}")
+    raise AssertionError(f"the replication details show {sides(person)}, not {(same, silent)}")
 
 
 @scene("a node of three cannot hear the others, and then does")
@@ -89,7 +92,6 @@ def split(stage, person):
     newcomer.open("/ui/my-apps")
     newcomer.read("Grafana")
     try_grafana(stage, person, newcomer, secret)
-    person.open("/ui/overview")
     shows(person, [0, 0, 2], [True, True, False])
     person.look("overview-split-alone")
 

@@ -1,10 +1,13 @@
 //! `symbolon status`: all nodes as one of them sees them, and what each reports about itself. With `--check`, one node
 //! alone, for health checks.
 
+use std::io::{IsTerminal, stdout};
 use std::time::Duration;
 
-use serde::Serialize;
+use clap::builder::styling::{AnsiColor, Style};
+use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
+use symbolon_api::health::{Health, Severity};
 use symbolon_api::readiness::{Condition, Readiness};
 use symbolon_api::statistics::Statistics;
 use symbolon_api::status::ClusterStatus;
@@ -12,8 +15,8 @@ use symbolon_api::status::ClusterStatus;
 use super::issuer_warning::{self, IssuerWarning};
 use super::reach::{Reach, RemoteNode};
 use super::show::{self, column, field};
-use crate::cli::Failure;
 use crate::cli::reply::Reply;
+use crate::cli::{Failure, variable};
 use symbolon_server::net::client::{Client, Trust};
 
 /// Between two looks.
@@ -69,7 +72,7 @@ impl StatusArgs {
             match node.json {
                 true => show::json(&json!(rows))?,
                 false => {
-                    show::table(&COLUMNS, &rows.iter().map(table_row).collect::<Vec<_>>())?;
+                    print_table(&rows)?;
                     for (name, why) in rows.iter().filter_map(|row| Some((&row.name, row.report.store.as_ref()?))) {
                         show::line(&format!("{name}: {why}"))?;
                     }
@@ -90,7 +93,7 @@ impl StatusArgs {
 
 const COLUMNS: [show::TableColumn; 7] = [
     field("name"),
-    field("state"),
+    field("status"),
     field("lag"),
     column("clock offset", "clock"),
     column("last contact", "heard"),
@@ -116,34 +119,57 @@ struct Row {
 struct Report {
     state: String,
     version: Option<String>,
+    #[serde(serialize_with = "health_name")]
+    health: Health,
+    /// The reasons and alarms that the table shows after the status.
+    #[serde(skip)]
+    problems: String,
     /// What is wrong with the store, such as a full disk or an unconfirmed database.
     store: Option<String>,
 }
 
 impl Report {
     /// The report for a node that provided no readiness response.
-    fn of_state(state: &str) -> Report {
-        Report { state: state.to_owned(), version: None, store: None }
+    fn of_state(state: &str, health: Health) -> Report {
+        Report { state: state.to_owned(), version: None, health, problems: String::new(), store: None }
     }
 }
 
-/// A node's row as the table shows it. Scripts parse the JSON value of `state`, so only the table rewords it.
-fn table_row(row: &Row) -> Value {
-    let mut shown = json!(row);
-    shown["state"] = match row.report.state.as_str() {
-        "put out" => "expelled".into(),
-        "no answer" => "unreachable".into(),
-        state => without_repeated_alarms(state).into(),
-    };
-    shown
+fn health_name<S: Serializer>(health: &Health, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(health.name())
 }
 
-/// Omits the alarms that a state already lists as reasons for not being ready.
-fn without_repeated_alarms(state: &str) -> String {
-    let Some((readiness, alarms)) = state.split_once(ALARM) else { return state.to_owned() };
-    let reasons: Vec<&str> = readiness.strip_prefix(NOT_READY).unwrap_or_default().split(", ").collect();
-    let alarms: Vec<&str> = alarms.split(", ").filter(|alarm| !reasons.contains(alarm)).collect();
-    if alarms.is_empty() { readiness.to_owned() } else { format!("{readiness}{ALARM}{}", alarms.join(", ")) }
+/// Prints the table. Statuses are colored on a terminal, unless `NO_COLOR` is set.
+fn print_table(rows: &[Row]) -> Result<(), Failure> {
+    let has_color =
+        stdout().is_terminal() && variable("NO_COLOR").is_none() && variable("TERM").as_deref() != Some("dumb");
+    let cells = |row: &Row| {
+        let mut cells = json!(row);
+        cells["status"] = status_text(&row.report).into();
+        cells
+    };
+    let style = |index: usize, field: &str| match rows[index].report.health.severity() {
+        _ if !has_color || field != "status" => Style::new(),
+        Severity::Ok => AnsiColor::Green.on_default(),
+        Severity::Warning => AnsiColor::Yellow.on_default(),
+        Severity::Critical => AnsiColor::Red.on_default(),
+        Severity::Inactive => Style::new().dimmed(),
+    };
+    show::styled_table(&COLUMNS, &rows.iter().map(cells).collect::<Vec<Value>>(), style)
+}
+
+/// The status as the console words it, followed by the node's problems.
+fn status_text(report: &Report) -> String {
+    let word = match report.health {
+        Health::Healthy => "Healthy",
+        Health::Syncing => "Syncing",
+        Health::NeedsAttention => "Needs attention",
+        Health::NotReady => "Not ready",
+        Health::Unreachable => "Unreachable",
+        Health::Left => "Left",
+        Health::Expelled => "Expelled",
+    };
+    if report.problems.is_empty() { word.to_owned() } else { format!("{word} ({})", report.problems) }
 }
 
 async fn look(node: &RemoteNode) -> Result<(Vec<Row>, Option<IssuerWarning>), Failure> {
@@ -151,18 +177,24 @@ async fn look(node: &RemoteNode) -> Result<(Vec<Row>, Option<IssuerWarning>), Fa
     let warning = IssuerWarning::from_status(&status).filter(|warning| warning.has_peers);
     let mut rows = Vec::new();
     for one in status.nodes {
-        let report = match (&one.ready, one.standing.as_deref()) {
-            (Some(ready), _) => said(ready),
-            // An expelled node is not asked, since another node may have its address by now.
-            (None, Some("put_out")) => Report::of_state("put out"),
-            (None, Some("left")) => Report::of_state("left"),
-            (None, _) => ask_itself(&one.address).await,
-        };
         let peer = one.peer.as_ref();
         let mut lag = peer.map(|peer| peer.lag_ops).filter(|_| !one.is_self);
         if lag.is_some_and(|lag| lag > 0) && holds_the_same(node, &one.address).await {
             lag = Some(0); // The peer has caught up since its last message.
         }
+        let is_behind = lag.is_some_and(|lag| lag > 0);
+        let former = match one.standing.as_deref() {
+            Some("put_out") => Some(Report::of_state("put out", Health::Expelled)),
+            Some("left") => Some(Report::of_state("left", Health::Left)),
+            _ => None,
+        };
+        let report = match (&one.ready, former) {
+            (Some(ready), Some(former)) => Report { health: former.health, ..said(ready, false) },
+            (Some(ready), None) => said(ready, is_behind),
+            // A former member is not asked, since another node may have its address by now.
+            (None, Some(former)) => former,
+            (None, None) => ask_itself(&one.address, is_behind).await,
+        };
         let age_s = peer.and_then(|peer| peer.last_exchange).map(|at| (status.now - at).max(0.0));
         let owns_issuer = warning.is_some() && one.owns_issuer == Some(true);
         rows.push(Row {
@@ -192,22 +224,25 @@ async fn holds_the_same(node: &RemoteNode, address: &str) -> bool {
 }
 
 /// Fetches the status that another node reports about itself, if it answers.
-async fn ask_itself(address: &str) -> Report {
+async fn ask_itself(address: &str, is_behind: bool) -> Report {
     // The state is public, and the request contains no secret, so any certificate will do.
-    let silent = || Report::of_state("no answer");
+    let silent = || Report::of_state("no answer", Health::Unreachable);
     let Ok(client) = Client::trusting(Trust::Anybody, None) else { return silent() };
     let look = client.send(address, ("GET", "/readyz"), &[], None);
     match tokio::time::timeout(PAUSE, look).await {
         Ok(Ok(answer)) => match Reply::new(address, ("GET", "/readyz"), answer.body).decode_or_warn() {
-            Some(ready) => said(&ready),
-            None => Report::of_state(&format!("{NOT_READY}invalid response")),
+            Some(ready) => said(&ready, is_behind),
+            None => Report {
+                problems: "invalid response".into(),
+                ..Report::of_state(&format!("{NOT_READY}invalid response"), Health::NotReady)
+            },
         },
         Ok(Err(_)) | Err(_) => silent(),
     }
 }
 
 /// Summarizes a node's readiness response.
-fn said(ready: &Readiness) -> Report {
+fn said(ready: &Readiness, is_behind: bool) -> Report {
     let names = |list: &[Condition]| list.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ");
     let mut state = if ready.ready { "ready".into() } else { format!("{NOT_READY}{}", names(&ready.reasons)) };
     if !ready.alarms.is_empty() {
@@ -215,7 +250,19 @@ fn said(ready: &Readiness) -> Report {
     }
     let reason = |name: &str| ready.reasons.iter().find(|one| one.name == name);
     let store = reason("store").or_else(|| reason("unconfirmed")).map(|one| one.detail.clone());
-    Report { state, version: Some(ready.version.clone()), store }
+    let health = Health::of_reachable(Some(ready), is_behind);
+    Report { state, version: Some(ready.version.clone()), health, problems: problems(ready), store }
+}
+
+/// The names of a node's reasons for not being ready, and of its other alarms.
+fn problems(ready: &Readiness) -> String {
+    let reasons: Vec<&str> = ready.reasons.iter().map(|reason| reason.name.as_str()).collect();
+    let alarms = ready.alarms.iter().map(|alarm| alarm.name.as_str()).filter(|alarm| !reasons.contains(alarm));
+    match (reasons.join(", "), alarms.collect::<Vec<_>>().join(", ")) {
+        (reasons, alarms) if alarms.is_empty() => reasons,
+        (reasons, alarms) if reasons.is_empty() => format!("ALARM: {alarms}"),
+        (reasons, alarms) => format!("{reasons}{ALARM}{alarms}"),
+    }
 }
 
 #[cfg(test)]
@@ -223,18 +270,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_names_each_problem_once_and_json_keeps_both() {
-        let shown = |reasons: &[&str], alarms: &[&str]| {
-            let condition = |name: &&str| Condition { name: (*name).to_owned(), detail: String::new() };
-            let [reasons, alarms] = [reasons, alarms].map(|names| names.iter().map(condition).collect::<Vec<_>>());
-            let state = said(&Readiness { ready: reasons.is_empty(), reasons, alarms, version: String::new() }).state;
-            (without_repeated_alarms(&state), state)
-        };
-        let (table, state) = shown(&["unconfirmed"], &["unconfirmed"]);
-        assert_eq!(table, "not ready: unconfirmed");
-        assert_eq!(state, "not ready: unconfirmed, ALARM: unconfirmed");
-        assert_eq!(shown(&["store", "clock"], &["clock", "other"]).0, "not ready: store, clock, ALARM: other");
-        assert_eq!(shown(&[], &["other"]).0, "ready, ALARM: other");
-        assert_eq!(shown(&[], &[]).0, "ready");
+    fn the_table_names_each_problem_once_and_json_keeps_the_released_state() {
+        for (reasons, alarms, is_behind, table, state, health) in [
+            ("", "", false, "Healthy", "ready", "healthy"),
+            ("", "", true, "Syncing", "ready", "syncing"),
+            ("", "other", true, "Needs attention (ALARM: other)", "ready, ALARM: other", "needs_attention"),
+            ("a", "a", false, "Not ready (a)", "not ready: a, ALARM: a", "not_ready"),
+            ("a b", "b c", true, "Not ready (a, b, ALARM: c)", "not ready: a, b, ALARM: b, c", "not_ready"),
+        ] {
+            let condition = |name: &str| Condition { name: name.to_owned(), detail: String::new() };
+            let [reasons, alarms] =
+                [reasons, alarms].map(|names| names.split_whitespace().map(condition).collect::<Vec<_>>());
+            let readiness = Readiness { ready: reasons.is_empty(), reasons, alarms, version: "1".into() };
+            let report = said(&readiness, is_behind);
+            assert_eq!(status_text(&report), table);
+            assert_eq!(json!(report), json!({ "state": state, "health": health, "version": "1", "store": null }));
+        }
     }
 }

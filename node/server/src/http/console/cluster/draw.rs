@@ -1,28 +1,26 @@
-//! The parts of the overview: who reaches whom, the last minute of each node, and the cluster in one line. The page and
-//! its event stream use the same template for each part.
+//! The live parts of the cluster pages: the status and the last minute of each node, and the cluster in one line. The
+//! pages and their event stream use the same template for each part.
 
-use std::f64::consts::TAU;
 use std::fmt;
 use std::sync::Arc;
 
 use askama::Template;
+use symbolon_api::health::Health;
+use symbolon_api::readiness::Condition;
 use symbolon_core::crdt::Digest;
 use symbolon_core::time::Wall;
 
 use super::SAID;
 use super::history::{Headline, Heard, History, SHOWN_MS, Sample, Span};
+use super::mesh::{MAX_DRAWN, Mesh};
+use super::status::Status;
 use crate::date::time_of_day;
 use crate::http::console::held::Held;
 use crate::http::console::line::AuditRow;
 use crate::i18n::{Texts, Words};
 
-/// The most nodes for which a diagram is drawn. The table always lists all nodes.
-const MAX_DRAWN: usize = 12;
-/// How many characters of a node's name fit into the diagram.
-const MAX_NAME: usize = 16;
-/// The centre of the link diagram, and the distance of the nodes from it.
-const MIDDLE: (f64, f64) = (130.0, 112.0);
-const RADIUS: f64 = 78.0;
+/// The hexadecimal digits of a state digest that are shown.
+const DIGEST_DIGITS: usize = 8;
 
 /// The page context that each part needs: the texts, and the path of the issuer.
 pub(super) struct Around {
@@ -32,14 +30,14 @@ pub(super) struct Around {
 
 /// A node's replicated state, shown as a colour with a letter.
 #[derive(Clone, Copy)]
-pub(super) struct Shade {
+struct Shade {
     place: Option<usize>,
     /// Whether the node has sent nothing recently.
-    pub(super) is_old: bool,
+    is_old: bool,
 }
 
 impl Shade {
-    pub(super) fn letter(self) -> &'static str {
+    fn letter(self) -> &'static str {
         self.place.map_or("+", |place| ["A", "B", "C", "D", "E", "F"][place])
     }
 }
@@ -53,41 +51,27 @@ impl fmt::Display for Shade {
 }
 
 #[derive(Template)]
-#[template(path = "console/cluster/mesh.html")]
-struct Mesh {
-    label: String,
-    links: Vec<DrawnLink>,
-    nodes: Vec<Dot>,
-}
-
-/// A link from this node to a peer. This node has no data on links between other nodes.
-struct DrawnLink {
-    kind: &'static str,
-    from: (String, String),
-    to: (String, String),
-}
-
-struct Dot {
-    state: Shade,
-    x: String,
-    y: String,
-    letter_y: String,
-    name: String,
-    name_y: String,
+#[template(path = "console/cluster/statuses.html")]
+struct Statuses<'a> {
+    around: &'a Around,
+    rows: &'a [NodeRow],
 }
 
 #[derive(Template)]
 #[template(path = "console/cluster/trace.html")]
 struct Trace<'a> {
     around: &'a Around,
-    rows: Vec<NodeRow>,
+    rows: &'a [NodeRow],
 }
 
 /// A node in words.
 pub(super) struct NodeRow {
     pub(super) name: Arc<str>,
     pub(super) is_self: bool,
-    pub(super) state: Shade,
+    pub(super) status: Status,
+    state: Shade,
+    /// The start of the state digest; empty if the node never reported one.
+    digest: String,
     stripes: Vec<Stripe>,
     /// A text alternative for readers who cannot see the stripes.
     said: String,
@@ -126,7 +110,8 @@ struct Changes<'a> {
 #[derive(Template)]
 #[template(path = "console/cluster/pulse.html")]
 struct Pulse {
-    dots: Vec<Shade>,
+    /// The CSS class of each node's status.
+    dots: Vec<&'static str>,
     is_well: bool,
     says: String,
 }
@@ -138,6 +123,8 @@ struct Advice<'a> {
     split: Option<Split<'a>>,
     /// The problems that this node reports, verbatim.
     flaws: &'a [String],
+    /// The peers that report problems, by name.
+    peers: Vec<(&'a str, Vec<&'a Condition>)>,
 }
 
 /// The explanation of a network partition, with advice on where to look first.
@@ -160,15 +147,18 @@ impl Scene<'_> {
     /// Renders all parts, each with the id of its HTML element.
     pub(super) fn parts(mut self) -> Vec<(&'static str, String)> {
         let changes = std::mem::take(&mut self.changes);
+        let rows: Vec<NodeRow> = self.sample.nodes.iter().map(|node| self.row(node)).collect();
+        let (around, rows) = (self.around, &rows[..]);
         vec![
             ("truth", self.headline().to_string()),
             (SAID, self.headline().plain()),
             ("seen", self.seen().to_string()),
             ("advice", html(&self.advice())),
-            ("mesh", self.mesh().map(|mesh| html(&mesh)).unwrap_or_default()),
-            ("trace", html(&self.trace())),
+            ("mesh", Mesh::new(&around.text, rows).map(|mesh| html(&mesh)).unwrap_or_default()),
+            ("statuses", html(&Statuses { around, rows })),
+            ("trace", html(&Trace { around, rows })),
             ("changes", html(&self.latest(changes))),
-            ("pulse", html(&self.pulse())),
+            ("pulse", html(&self.pulse(rows))),
         ]
     }
 
@@ -185,6 +175,10 @@ impl Scene<'_> {
                 [one, other] => text.two_cut_off(one, other),
                 names => text.many_cut_off(names.len()),
             },
+            Headline::NotReady(names) => match &names[..] {
+                [name] => text.one_not_ready(name),
+                names => text.many_not_ready(names.len()),
+            },
             Headline::Behind(names) => match &names[..] {
                 [name] => text.one_behind(name),
                 names => text.many_behind(names.len()),
@@ -193,18 +187,21 @@ impl Scene<'_> {
     }
 
     /// A short form of the headline that fits beside the menu.
-    fn pulse(&self) -> Pulse {
+    fn pulse(&self, rows: &[NodeRow]) -> Pulse {
         let (text, headline) = (&self.around.text.cluster, &self.history.headline);
+        let alarms = rows.iter().filter(|row| row.status.health == Health::NeedsAttention).count();
         let says = match headline {
+            Headline::Alone | Headline::Same(_) if alarms > 0 => text.pulse_alarms(alarms),
             Headline::Alone => text.pulse_alone(),
             Headline::Same(count) => text.pulse_same(count),
             Headline::ReachesNobody => text.pulse_nobody(),
             Headline::CutOff(names) => text.pulse_cut_off(names.len()),
+            Headline::NotReady(names) => text.pulse_not_ready(names.len()),
             Headline::Behind(names) => text.pulse_behind(names.len()),
         };
         let has_dots = (2..=MAX_DRAWN).contains(&self.sample.nodes.len());
-        let dots = self.sample.nodes.iter().filter(|_| has_dots).map(|node| self.shade(node)).collect();
-        let is_well = matches!(headline, Headline::Alone | Headline::Same(_)) && self.flaws.is_empty();
+        let dots = rows.iter().filter(|_| has_dots).map(|row| row.status.class()).collect();
+        let is_well = matches!(headline, Headline::Alone | Headline::Same(_)) && self.flaws.is_empty() && alarms == 0;
         Pulse { dots, is_well, says: says.to_string() }
     }
 
@@ -220,40 +217,16 @@ impl Scene<'_> {
         let help = match self.history.headline {
             Headline::CutOff(_) => Some(text.split_help()),
             Headline::ReachesNobody => Some(text.split_help_alone(self.own_name())),
-            Headline::Alone | Headline::Same(_) | Headline::Behind(_) => None,
+            Headline::Alone | Headline::Same(_) | Headline::NotReady(_) | Headline::Behind(_) => None,
         };
         let nodes = match &away[..] {
             [names @ .., last] if !names.is_empty() => text.several(names.join(", "), last),
             one => Words::of(&one.concat()),
         };
         let split = help.map(|help| Split { lead: text.split_lead(nodes), help });
-        Advice { around: self.around, split, flaws: self.flaws }
-    }
-
-    fn mesh(&self) -> Option<Mesh> {
-        let nodes = &self.sample.nodes;
-        if !(2..=MAX_DRAWN).contains(&nodes.len()) {
-            return None;
-        }
-        let places: Vec<(f64, f64)> = (0..nodes.len()).map(|at| direction(at, nodes.len())).collect();
-        let at = |place: &(f64, f64)| (short(MIDDLE.0 + RADIUS * place.0), short(MIDDLE.1 + RADIUS * place.1));
-        let own = nodes.iter().position(|node| node.peer.is_none()).unwrap_or_default();
-        let others = nodes.iter().zip(&places).filter(|(node, _)| node.peer.is_some());
-        let link = |(node, place): (&Heard, &(f64, f64))| DrawnLink {
-            kind: if node.is_away { "cut" } else { "ok" },
-            from: at(&places[own]),
-            to: at(place),
-        };
-        let (text, cut) = (&self.around.text.cluster, nodes.iter().filter(|node| node.is_away).count());
-        Some(Mesh {
-            label: text.links(self.own_name(), nodes.len() - 1 - cut, nodes.len() - 1).plain(),
-            links: others.map(link).collect(),
-            nodes: nodes.iter().zip(&places).map(|(node, place)| dot(node, *place, self.shade(node))).collect(),
-        })
-    }
-
-    fn trace(&self) -> Trace<'_> {
-        Trace { around: self.around, rows: self.sample.nodes.iter().map(|node| self.row(node)).collect() }
+        let peers = self.sample.nodes.iter().filter(|node| node.peer.is_some());
+        let peers = peers.map(|node| (&*node.name, node.problems())).filter(|(_, problems)| !problems.is_empty());
+        Advice { around: self.around, split, flaws: self.flaws, peers: peers.collect() }
     }
 
     pub(super) fn row(&self, node: &Heard) -> NodeRow {
@@ -267,7 +240,9 @@ impl Scene<'_> {
         NodeRow {
             name: node.name.clone(),
             is_self: node.peer.is_none(),
-            state: self.shade(node),
+            status: Status::new(text, self.history.health(node, self.sample.now.tick)),
+            state: self.shade_of(node.state, node.is_away),
+            digest: node.state.map(|digest| digest.to_string()[..DIGEST_DIGITS].to_owned()).unwrap_or_default(),
             stripes: self.stripes(node),
             said: said.to_string(),
             lag: node.peer.as_ref().map_or(0, |peer| peer.lag_ops),
@@ -313,10 +288,6 @@ impl Scene<'_> {
         self.sample.nodes.iter().find(|node| node.peer.is_none()).map_or("", |node| &node.name)
     }
 
-    fn shade(&self, node: &Heard) -> Shade {
-        self.shade_of(node.state, node.is_away)
-    }
-
     fn shade_of(&self, state: Option<Digest>, is_old: bool) -> Shade {
         Shade { place: self.history.letter(state), is_old }
     }
@@ -342,36 +313,6 @@ impl Heard {
 
 fn html(part: &impl Template) -> String {
     part.render().unwrap_or_default().trim().to_owned()
-}
-
-/// The direction from the centre to position `at` of `of` positions on a circle. The first is at the top.
-fn direction(at: usize, of: usize) -> (f64, f64) {
-    let angle = at as f64 * TAU / of as f64 - TAU / 4.0;
-    (angle.cos(), angle.sin())
-}
-
-fn dot(node: &Heard, (right, down): (f64, f64), state: Shade) -> Dot {
-    let (x, y) = (MIDDLE.0 + RADIUS * right, MIDDLE.1 + RADIUS * down);
-    // Above and below a node there is room for its name, beside it there is not.
-    let name_y = if down > 0.01 { y + 26.0 } else { y - 19.0 };
-    let name = shortened(&node.name);
-    let [x, y, letter_y, name_y] = [x, y, y + 4.0, name_y].map(short);
-    Dot { state, x, y, letter_y, name, name_y }
-}
-
-/// Shortens a node name in the middle, because names often differ only at one end.
-fn shortened(name: &str) -> String {
-    let letters: Vec<char> = name.chars().collect();
-    match letters.len() > MAX_NAME {
-        true => {
-            letters[..MAX_NAME / 2].iter().chain(&['…']).chain(&letters[letters.len() - MAX_NAME / 2 + 1..]).collect()
-        }
-        false => name.to_owned(),
-    }
-}
-
-fn short(number: f64) -> String {
-    format!("{number:.1}")
 }
 
 /// The time of a day to the second, in the zone of the reader.

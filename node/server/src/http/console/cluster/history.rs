@@ -4,11 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use symbolon_api::health::Health;
+use symbolon_api::readiness::{Condition, Readiness};
+use symbolon_core::admission::{self, Standing};
 use symbolon_core::crdt::{Digest, NodeId};
 use symbolon_core::gossip::{PeerStats, Stats};
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, Tick, Wall};
 
+use super::probes::Probes;
+use super::status;
 use crate::http::admin::node_name::name_of;
 
 /// How long a past state stays on the timeline.
@@ -57,6 +62,20 @@ pub(super) struct Heard {
     pub(super) is_away: bool,
     /// The gossip counters of the peer; `None` for this node itself.
     pub(super) peer: Option<PeerStats>,
+    /// The readiness that the node reported recently, if any.
+    readiness: Option<Readiness>,
+    standing: Standing,
+}
+
+impl Heard {
+    /// Why the node is not ready, and its alarms. A condition that is both appears once.
+    pub(super) fn problems(&self) -> Vec<&Condition> {
+        let Some(Readiness { reasons, alarms, .. }) = self.readiness.as_ref().filter(|_| !self.is_away) else {
+            return Vec::new();
+        };
+        let alarms = alarms.iter().filter(|alarm| reasons.iter().all(|reason| reason.name != alarm.name));
+        reasons.iter().chain(alarms).collect()
+    }
 }
 
 /// What one node held.
@@ -91,6 +110,8 @@ pub(super) enum Headline {
     ReachesNobody,
     /// These do not answer.
     CutOff(Vec<Arc<str>>),
+    /// The named nodes respond, but are not ready.
+    NotReady(Vec<Arc<str>>),
     /// The named nodes have been missing changes for a while.
     Behind(Vec<Arc<str>>),
 }
@@ -126,8 +147,8 @@ impl Letters {
 }
 
 impl Sample {
-    /// Builds a sample of this node and its peers from the gossip counters.
-    pub(super) fn of(view: &View, stats: &Stats, now: Now) -> Sample {
+    /// Builds a sample of this node and its peers from the gossip counters, this node's readiness and the probes.
+    pub(super) fn of(view: &View, stats: &Stats, readiness: Readiness, probes: &Probes, now: Now) -> Sample {
         let own = view.identity.node;
         let mut nodes: Vec<Heard> = stats
             .peers
@@ -137,8 +158,10 @@ impl Sample {
                 name: name_of(view, *id).unwrap_or_else(|| peer.address.clone()),
                 address: peer.address.clone(),
                 state: peer.state,
-                is_away: is_away(peer, now.wall),
+                is_away: is_away(peer, probes.has_failed(*id, peer), now.wall),
                 peer: Some(peer.clone()),
+                readiness: probes.readiness(*id, now.tick).cloned(),
+                standing: admission::standing(view, *id),
             })
             .collect();
         nodes.push(Heard {
@@ -148,6 +171,8 @@ impl Sample {
             state: Some(stats.state),
             is_away: false,
             peer: None,
+            readiness: Some(readiness),
+            standing: admission::standing(view, own),
         });
         nodes.sort_by(|one, other| (&one.name, one.id).cmp(&(&other.name, other.id)));
         Sample { now, written: stats.generation, nodes }
@@ -159,10 +184,10 @@ impl Sample {
     }
 }
 
-/// Whether a gossip round has failed since the peer's last message, and that message is not recent.
-fn is_away(peer: &PeerStats, now: Wall) -> bool {
+/// Whether a gossip round or a probe has failed since the peer's last message, and that message is not recent.
+fn is_away(peer: &PeerStats, has_failed_probe: bool, now: Wall) -> bool {
     let is_silent = peer.last_exchange.is_none_or(|last| now.0 >= last.0 + SILENT_MS);
-    peer.failures_unheard > 0 && is_silent
+    (peer.failures_unheard > 0 || has_failed_probe) && is_silent
 }
 
 impl History {
@@ -228,14 +253,28 @@ impl History {
             sample.nodes.iter().filter(|node| is_meant(node)).map(|node| node.name.clone()).collect()
         };
         let away = names(&|node| node.is_away);
-        let behind = names(&|node| self.lanes.get(&node.id).is_some_and(|lane| lane.is_behind(now)));
+        let not_ready = names(&|node| node.readiness.as_ref().is_some_and(|readiness| !readiness.ready));
+        let behind = names(&|node| self.is_behind(node, now));
         match sample.nodes.len() {
-            1 => Headline::Alone,
             nodes if away.len() + 1 == nodes && nodes > 2 => Headline::ReachesNobody,
             _ if !away.is_empty() => Headline::CutOff(away),
+            _ if !not_ready.is_empty() => Headline::NotReady(not_ready),
+            1 => Headline::Alone,
             _ if !behind.is_empty() => Headline::Behind(behind),
             nodes => Headline::Same(nodes),
         }
+    }
+
+    fn is_behind(&self, node: &Heard, now: Tick) -> bool {
+        self.lanes.get(&node.id).is_some_and(|lane| lane.is_behind(now))
+    }
+
+    /// The status of a node of the latest sample.
+    pub(super) fn health(&self, node: &Heard, now: Tick) -> Health {
+        status::of_former_member(node.standing).unwrap_or_else(|| match node.is_away {
+            true => Health::Unreachable,
+            false => Health::of_reachable(node.readiness.as_ref(), self.is_behind(node, now)),
+        })
     }
 
     /// The index of a state's letter, if the state has one.
@@ -275,5 +314,44 @@ impl Lane {
     fn is_behind(&self, now: Tick) -> bool {
         let lasts = |since: Tick| now.0 >= since.0 + BEHIND_MS;
         self.apart.is_some_and(lasts) && self.spans.back().is_some_and(|span| lasts(span.from))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A sample at this time of two nodes, of which the second has this state.
+    fn sample(at_ms: u64, state: &[u8], is_away: bool) -> Sample {
+        let node = |id: u8, state: &[u8], peer: Option<PeerStats>| Heard {
+            id: NodeId([id; 16]),
+            name: format!("n{id}").into(),
+            address: "".into(),
+            state: Some(Digest::of(state)),
+            is_away: is_away && peer.is_some(),
+            peer,
+            readiness: None,
+            standing: Standing::Member,
+        };
+        let nodes = vec![node(1, b"new", None), node(2, state, Some(PeerStats::default()))];
+        Sample { now: Now { tick: Tick(at_ms), wall: Wall(at_ms) }, written: 0, nodes }
+    }
+
+    #[test]
+    fn a_peer_is_syncing_only_after_it_has_lagged_for_a_while() {
+        let mut history = History::default();
+        for (at_ms, state, is_away, expected) in [
+            (0, b"new", false, Health::Healthy),
+            (2_000, b"old", false, Health::Healthy),
+            (1_999 + BEHIND_MS, b"old", false, Health::Healthy),
+            (2_000 + BEHIND_MS, b"old", false, Health::Syncing),
+            (4_000 + BEHIND_MS, b"old", true, Health::Unreachable),
+            (6_000 + BEHIND_MS, b"new", false, Health::Healthy),
+        ] {
+            history.add(sample(at_ms, state, is_away));
+            let nodes = &history.latest.as_ref().unwrap().nodes;
+            let statuses: Vec<Health> = nodes.iter().map(|node| history.health(node, Tick(at_ms))).collect();
+            assert_eq!(statuses, [Health::Healthy, expected], "at {at_ms} ms");
+        }
     }
 }

@@ -5,8 +5,12 @@ mod draw;
 mod events;
 mod history;
 mod latest;
+mod mesh;
 mod nodes;
 mod overview;
+mod probes;
+mod replication;
+mod status;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -21,6 +25,7 @@ pub(super) use self::draw::clock;
 use self::draw::{Around, Scene};
 use self::history::{History, Sample};
 use self::latest::Latest;
+use self::probes::Probes;
 use super::line::Teller;
 use crate::http::middleware::routing::Routes;
 use crate::http::pages::Site;
@@ -41,13 +46,18 @@ const SAID: &str = "say";
 const PATIENCE: Duration = Duration::from_millis(300);
 
 pub(super) fn routes() -> Routes {
-    Routes::new().merge(overview::routes()).merge(nodes::routes()).merge(events::routes())
+    Routes::new()
+        .merge(overview::routes())
+        .merge(nodes::routes())
+        .merge(replication::routes())
+        .merge(events::routes())
 }
 
 /// The samples of the cluster, shared by all readers of the console.
 pub(in crate::http) struct Watch {
     history: Mutex<History>,
     latest: Mutex<Latest>,
+    probes: Mutex<Probes>,
     /// The parts of the pages by language.
     drawn: Mutex<BTreeMap<String, Arc<Drawn>>>,
     /// Counts the samples. Event streams wait on this for the next sample.
@@ -65,6 +75,7 @@ impl Watch {
         Watch {
             history: Mutex::default(),
             latest: Mutex::default(),
+            probes: Mutex::default(),
             drawn: Mutex::default(),
             looks: watch::Sender::new(0),
             opened: AtomicU64::new(0),
@@ -175,7 +186,8 @@ impl App {
             false => tokio::time::timeout(PATIENCE, self.handle.report()).await.ok().flatten(),
         };
         if let Some(stats) = stats {
-            let sample = Sample::of(&self.handle.view(), &stats, self.clock.now());
+            let (view, readiness) = (self.handle.view(), ops::readiness(self));
+            let sample = Sample::of(&view, &stats, readiness, &lock(&self.watch.probes), self.clock.now());
             lock(&self.watch.history).add(sample);
         }
         self.watch.looks.send_modify(|looks| *looks += 1);
@@ -196,6 +208,7 @@ async fn go_on_looking(app: Weak<App>) {
         }
         if is_watched {
             latest::refresh(&app);
+            probes::refresh(&app);
             app.handle.watched();
         }
         app.look().await;

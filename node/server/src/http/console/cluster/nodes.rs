@@ -7,12 +7,15 @@ use axum::extract::{Path, RawQuery};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use symbolon_core::admin::{Invite, open_invitations};
+use symbolon_core::admission;
 use symbolon_core::config::INVITATION_TTL;
+use symbolon_core::state::{NodeRecord, View};
 use symbolon_core::time::Wall;
 
-use super::clock;
 use super::draw::NodeRow;
 use super::history::Heard;
+use super::status::{self, Status};
+use super::{clock, probes};
 use crate::http::admin::issuer_url;
 use crate::http::admin::node_name::name_or_id;
 use crate::http::console::apps::is_loopback;
@@ -40,6 +43,9 @@ struct NodesPage {
     /// The node whose view the page shows, and the time of the sample.
     seen: String,
     nodes: Vec<Counted>,
+    former: Vec<FormerMember>,
+    /// The notes about unreachable nodes and reported problems, as HTML.
+    advice: String,
     /// The only node to which the issuer URL leads.
     issuer_node: Option<Arc<str>>,
     /// Who made each invitation that can still be used, and until when.
@@ -54,6 +60,13 @@ struct Counted {
     /// The traffic sent to the node and received from it.
     traffic: String,
     refused: u64,
+}
+
+/// A node that recently left or was expelled, and is no longer a peer.
+struct FormerMember {
+    name: Arc<str>,
+    address: Arc<str>,
+    status: Status,
 }
 
 #[derive(Template)]
@@ -99,6 +112,7 @@ struct ExpelPage {
 }
 
 async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
+    probes::read(&console.app).await;
     let (app, view) = (&console.app, console.view());
     let seen = app.watch.scene(app, &app.text, |scene| {
         let counted = |node: &Heard| {
@@ -115,11 +129,29 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
         };
         (scene.seen().to_string(), scene.sample.nodes.iter().map(counted).collect())
     });
-    let (seen, nodes) = seen.unwrap_or_default();
+    let (seen, nodes): (String, Vec<Counted>) = seen.unwrap_or_default();
+    let former = former_members(&view, &app.text, &nodes, app.now());
+    let advice = app.watch.drawn(app, &app.text).part("advice").to_owned();
     let invitations = open_invitations(&view, app.now()).into_iter();
     let invitations = invitations.map(|(by, until)| (name_or_id(&view, by), clock(&app.text, until))).collect();
     let frame = console.frame(Here::Nodes, &query.unwrap_or_default());
-    render(&NodesPage { frame, seen, nodes, issuer_node: issuer_url::single_point_of_failure(&view), invitations })
+    let issuer_node = issuer_url::single_point_of_failure(&view);
+    render(&NodesPage { frame, seen, nodes, former, advice, issuer_node, invitations })
+}
+
+/// The former members that `symbolon status` also lists, except those that are already `shown`.
+fn former_members(view: &View, text: &Texts, shown: &[Counted], now: Wall) -> Vec<FormerMember> {
+    let former = |record: &Arc<NodeRecord>| {
+        let health = status::of_former_member(admission::standing(view, record.node))?;
+        let id = record.node.to_string();
+        let is_listed = admission::is_listed(view, record.node, now) && shown.iter().all(|node| node.id != id);
+        is_listed.then(|| FormerMember {
+            name: name_or_id(view, record.node),
+            address: record.address.clone(),
+            status: Status::new(text, health),
+        })
+    };
+    view.nodes.values().filter_map(former).collect()
 }
 
 /// Bytes as people read them.

@@ -10,7 +10,7 @@ use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::state::{Client, KeyStage, Member, NodeRecord, Profile, PublishedKey, View};
 use symbolon_core::time::Wall;
 
-use super::{Drawn, latest};
+use super::{Drawn, latest, probes};
 use crate::http::admin::issuer_url;
 use crate::http::admin::node_name::name_or_id;
 use crate::http::console::Console;
@@ -62,7 +62,7 @@ struct Coming<'a> {
 }
 
 async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
-    latest::read(&console.app).await;
+    tokio::join!(latest::read(&console.app), probes::read(&console.app));
     let (view, app) = (console.view(), &console.app);
     let drawn = app.watch.drawn(app, &app.text);
     // Only a lone node shows the numbers of apps and people.

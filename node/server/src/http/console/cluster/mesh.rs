@@ -1,0 +1,102 @@
+//! The overview's diagram: the nodes on a circle with their statuses, and this node's connections to its peers.
+
+use std::f64::consts::TAU;
+
+use askama::Template;
+use symbolon_api::health::Health;
+
+use super::draw::NodeRow;
+use super::status::Status;
+use crate::i18n::Texts;
+
+/// The most nodes for which a diagram is drawn. The table always lists all nodes.
+pub(super) const MAX_DRAWN: usize = 12;
+/// The most nodes whose status words fit into the diagram. With more, it shows only the icons.
+const MAX_WITH_WORDS: usize = 6;
+/// How many characters of a node's name fit into the diagram.
+const MAX_NAME: usize = 16;
+/// The center of the diagram, and the distance of the nodes from it.
+const CENTER: (f64, f64) = (130.0, 124.0);
+const RADIUS: f64 = 78.0;
+/// The distance between the baselines of a node's name and its status.
+const LINE_HEIGHT: f64 = 13.0;
+
+#[derive(Template)]
+#[template(path = "console/cluster/mesh.html")]
+pub(super) struct Mesh<'a> {
+    label: String,
+    /// The position of this node, where all lines start. It has no data on connections between other nodes.
+    own: Point,
+    nodes: Vec<Dot<'a>>,
+    has_words: bool,
+}
+
+/// SVG coordinates.
+#[derive(Clone)]
+struct Point {
+    x: String,
+    y: String,
+}
+
+struct Dot<'a> {
+    status: &'a Status,
+    is_self: bool,
+    at: Point,
+    name: String,
+    name_y: String,
+    word_y: String,
+}
+
+impl<'a> Mesh<'a> {
+    /// Lays out the diagram. `None` for a single node, and for more than [`MAX_DRAWN`].
+    pub(super) fn new(text: &Texts, rows: &'a [NodeRow]) -> Option<Mesh<'a>> {
+        if !(2..=MAX_DRAWN).contains(&rows.len()) {
+            return None;
+        }
+        let has_words = rows.len() <= MAX_WITH_WORDS;
+        // The first node is at the top.
+        let angle = |index: usize| index as f64 * TAU / rows.len() as f64 - TAU / 4.0;
+        let nodes: Vec<Dot<'a>> =
+            rows.iter().enumerate().map(|(index, row)| Dot::new(row, angle(index), has_words)).collect();
+        let own = rows.iter().position(|row| row.is_self)?;
+        let reachable = nodes.iter().filter(|node| !node.is_self && node.is_reachable()).count();
+        let label = text.cluster.links(&rows[own].name, reachable, rows.len() - 1).plain();
+        Some(Mesh { label, own: nodes[own].at.clone(), nodes, has_words })
+    }
+}
+
+impl<'a> Dot<'a> {
+    fn new(row: &'a NodeRow, angle: f64, has_word: bool) -> Dot<'a> {
+        let (x, y) = (CENTER.0 + RADIUS * angle.cos(), CENTER.1 + RADIUS * angle.sin());
+        // Labels go below the nodes in the lower half, and above the others.
+        let name_y = match (angle.sin() > 0.01, has_word) {
+            (true, _) => y + 26.0,
+            (false, true) => y - 19.0 - LINE_HEIGHT,
+            (false, false) => y - 19.0,
+        };
+        let [x, y, name_y, word_y] = [x, y, name_y, name_y + LINE_HEIGHT].map(|number| format!("{number:.1}"));
+        Dot {
+            status: &row.status,
+            is_self: row.is_self,
+            at: Point { x, y },
+            name: shortened(&row.name),
+            name_y,
+            word_y,
+        }
+    }
+
+    fn is_reachable(&self) -> bool {
+        !matches!(self.status.health, Health::Unreachable | Health::Left | Health::Expelled)
+    }
+}
+
+/// Shortens a node name in the middle, because names often differ only at one end.
+fn shortened(name: &str) -> String {
+    let letters: Vec<char> = name.chars().collect();
+    match letters.len() > MAX_NAME {
+        true => {
+            letters[..MAX_NAME / 2].iter().chain(&['…']).chain(&letters[letters.len() - MAX_NAME / 2 + 1..]).collect()
+        }
+        false => name.to_owned(),
+    }
+}

@@ -1,0 +1,26 @@
+//! The replication details: each node's state digest, and how it changed in the last minute.
+
+use askama::Template;
+use axum::response::Response;
+
+use super::Drawn;
+use crate::http::console::Console;
+use crate::http::console::frame::{Frame, Here};
+use crate::http::login::people::render;
+use crate::http::middleware::routing::{Routes, get};
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/nodes/replication", get(show))
+}
+
+#[derive(Template)]
+#[template(path = "console/replication.html")]
+struct ReplicationPage<'a> {
+    frame: Frame,
+    drawn: &'a Drawn,
+}
+
+async fn show(console: Console) -> Response {
+    let drawn = console.app.watch.drawn(&console.app, &console.app.text);
+    render(&ReplicationPage { frame: console.frame(Here::Nodes, ""), drawn: &drawn })
+}
