@@ -462,20 +462,26 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
     let cookies =
         signed_in.headers.get_all("set-cookie").iter().filter_map(|set| set.to_str().ok()?.split(';').next());
     let cookies = cookies.collect::<Vec<_>>().join("; ");
-    let page = async |method: &str| {
-        let request = first.request(method, "/ui/nodes/invite").header("cookie", &cookies).header("origin", &address);
+    let open = async |method: &str, path: &str| {
+        let request = first.request(method, path).header("cookie", &cookies).header("origin", &address);
         let request = request.header(CONTENT_TYPE, FORM).body(Full::default()).expect("a request");
         said(&first.send(request).await.expect(200))
     };
+    let page = async |method: &str| open(method, "/ui/nodes/invite").await;
+    let has_open_invitation = async || open("GET", "/ui/nodes").await.contains("id=\"invitations\"");
 
     // The first command makes the cluster key, and from then on the page shows the other commands.
     let [command] = &commands(&page("GET").await)[..] else { panic!("one command makes the cluster key") };
     let made = first.paste(command).output().expect("there is a shell");
-    assert!(String::from_utf8_lossy(&made.stderr).contains("The cluster key is "), "{command}: {made:?}");
+    assert!(String::from_utf8_lossy(&made.stdout).contains("The cluster key is "), "{command}: {made:?}");
+    assert!(!has_open_invitation().await);
+    let again = first.paste(command).output().expect("there is a shell");
+    assert!(again.status.code() == Some(1) && again.stdout.is_empty(), "the key is never replaced: {again:?}");
     assert!(page("GET").await.contains("Create invitation"));
 
     let mut second = Place::new(&[]);
     let all = commands(&page("POST").await);
+    assert!(has_open_invitation().await);
     let by_package = all.iter().find(|command| command.contains("/etc/default/symbolon")).expect("there is one");
     let done = second.paste(by_package).output().expect("there is a shell");
     assert_eq!(String::from_utf8_lossy(&done.stdout), "restart symbolon\n", "{by_package}: {done:?}");
@@ -488,6 +494,7 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
     eventually("it joins", || std::net::TcpStream::connect(second.listen).is_ok());
     second.is_ready().await;
     assert!(second.signs_in("eva", PASSWORD).await, "the cluster's users are its own");
+    assert!(!has_open_invitation().await, "the only invitation was used");
 
     // The command for the bare binary names a fixed port, which may be in use on this machine.
     let mut third = Place::new(&[]);
@@ -500,4 +507,14 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
     eventually("it joins", || std::net::TcpStream::connect(third.listen).is_ok());
     third.is_ready().await;
     assert!(third.signs_in("eva", PASSWORD).await, "the cluster's users are its own");
+
+    // A node that leaves stays listed, in the console as in `symbolon status`.
+    assert_eq!(second.runs(&["node", "leave", "--yes"]).0, Some(0));
+    eventually("its status is `left`", || first.runs(&["status", "--json"]).1.contains("\"health\": \"left\""));
+    let listed = async {
+        while open("GET", "/ui/nodes").await.matches("data-status=\"left\"").count() != 1 {
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, listed).await.expect("the Nodes page lists it once");
 }

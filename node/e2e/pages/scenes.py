@@ -604,7 +604,7 @@ def setup(stage, person):
     person.see("This server is set up")
     person.look("set-up")
     person.open(f"{server.origin}/ui/nodes/invite")
-    person.read("node invite")
+    person.read("node create-key")
     person.look("node-first-invitation")
 
 

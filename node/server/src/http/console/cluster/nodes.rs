@@ -173,7 +173,7 @@ async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<Response, Re
 }
 
 fn invite_page(console: &Console, has_key: bool) -> InvitePage {
-    let command = console.app.branding.home.command(&["node", "invite"]);
+    let command = console.app.branding.home.command(&["node", "create-key"]);
     let view = console.view();
     let address = view.config.address.clone();
     InvitePage {
