@@ -375,6 +375,40 @@ fn what_is_no_empty_directory_is_left_alone() {
 }
 
 #[tokio::test]
+async fn offline_commands_refuse_a_directory_while_a_server_waits_for_setup_in_it() {
+    let mut place = Place::new(&[]);
+    let (home, backup) = (at(place.dir.path(), "node"), at(place.dir.path(), "node.tar"));
+    let key = at(place.dir.path(), "key");
+    std::fs::write(&key, "a passphrase for the backup").expect("our directory");
+    std::fs::set_permissions(&key, Permissions::from_mode(0o600)).expect("our file");
+    let token = place.serve();
+    let address = place.own_address();
+    place.fill_in(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)]).await.expect(303);
+    place.is_ready().await;
+    let (code, output) = place.runs(&["backup", &backup, "--key-file", &key]);
+    assert_eq!(code, Some(0), "{output}");
+
+    // The machine is reinstalled, and its service waits for setup.
+    place.process = None;
+    std::fs::remove_dir_all(&home).expect("our directory");
+    place.serve();
+    let restore = ["restore", &backup, "--key-file", &key, "--force"];
+    for (command, expected) in [(&restore[..], 1), (&[&restore[..], &[&*home]].concat(), 1), (&["init", &home], 2)] {
+        let (code, output) = place.runs(command);
+        assert!(code == Some(expected) && output.contains("stop it first"), "{command:?}: {output}");
+        assert!(!place.home().join("identity.key").exists(), "{command:?}");
+    }
+
+    place.process = None;
+    let (code, output) = place.runs(&restore);
+    assert_eq!(code, Some(0), "{output}");
+    place.serve_on();
+    eventually("it serves", || std::net::TcpStream::connect(place.listen).is_ok());
+    place.is_ready().await;
+    assert!(place.signs_in("eva", PASSWORD).await);
+}
+
+#[tokio::test]
 async fn the_first_invitation_makes_the_cluster_key_and_another_directory_joins() {
     let mut first = Place::new(&[]);
     let token = first.serve();

@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use super::{Failure, print, variable};
-use symbolon_server::config;
+use symbolon_server::config::{self, Settings};
 use symbolon_server::setup::first_start::{self, CONFIG, link};
 use symbolon_server::setup::own_command::OF_MACHINE;
 
@@ -118,6 +118,32 @@ pub(super) fn print_link(dir: Option<PathBuf>) -> Result<(), Failure> {
             "no server is waiting for setup on this host: run `symbolon serve`, which prints a setup link".to_owned()
         }
     }))
+}
+
+/// Rejects a directory for a new node if a running server is waiting for setup in it.
+pub(super) fn check_free_for_init(dir: &Path) -> Result<(), Failure> {
+    match link::is_locked(dir) {
+        true => Err(Failure::Usage(format!(
+            "a server is waiting for setup in {}: stop it first and empty the directory, or open the link that \
+             `{}` prints",
+            shown(dir),
+            command_for_link(dir)
+        ))),
+        false => Ok(()),
+    }
+}
+
+/// Rejects a restore if a running server is waiting for setup where the node's files belong. That server has no
+/// database to lock yet, and would not load the restored files.
+pub(super) fn check_free_for_restore(config: &Path, settings: &Settings) -> Result<(), Failure> {
+    let parents = [config, &settings.identity_file, &settings.data_dir].into_iter().filter_map(Path::parent);
+    match parents.chain([&*settings.data_dir]).find(|dir| link::is_locked(dir)) {
+        Some(dir) => Err(Failure::Failed(format!(
+            "a server is waiting for setup in {}: stop it first, and start it again after the restore",
+            shown(dir)
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// Whether a directory waits for its first start. The files of a node may have been put into the directory by other

@@ -48,7 +48,7 @@ impl SetupLock {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
                 return Err(format!(
-                    "{}: another process is already waiting for setup in this directory",
+                    "{}: another process is already waiting for setup in this directory: stop it first",
                     dir.display()
                 ));
             }
@@ -58,6 +58,11 @@ impl SetupLock {
         file.set_len(0).and_then(|()| file.write_all(text.as_bytes())).map_err(failed)?;
         Ok(SetupLock { key, _lock: file })
     }
+}
+
+/// Whether a running server is waiting for setup in this directory. A stopped server leaves the file, but not its lock.
+pub fn is_locked(dir: &Path) -> bool {
+    File::open(dir.join(FILE)).is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
 impl LinkKey {
