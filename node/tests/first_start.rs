@@ -219,6 +219,24 @@ fn the_command_for_another_link_names_a_directory_that_it_would_not_find() {
     assert_eq!(hint.expect("it says how"), format!("To get a new link, run `symbolon setup --dir {home}`."));
 }
 
+#[test]
+fn a_first_start_without_a_directory_names_the_default_and_how_to_change_it() {
+    for (arguments, is_default) in [(&["serve"][..], true), (&["serve", "--dir", "node"], false)] {
+        let mut place = Place::new(&[]);
+        let mut command = place.command(arguments);
+        command.env_remove("SYMBOLON_DIR").env_remove("XDG_DATA_HOME").env("HOME", place.dir.path());
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("the binary runs");
+        let lines = BufReader::new(child.stdout.take().expect("it is piped")).lines().map_while(Result::ok);
+        place.process = Some(Process(child));
+        let before_link: String = lines.take_while(|line| !line.contains(TOKEN)).collect();
+        let default = at(place.dir.path(), ".local/share/symbolon");
+        assert_eq!(Path::new(&default).join("setup.key").exists(), is_default);
+        for hint in [&*default, "--dir", "SYMBOLON_DIR"] {
+            assert_eq!(before_link.contains(hint), is_default, "{hint}: {before_link}");
+        }
+    }
+}
+
 #[tokio::test]
 async fn only_a_good_link_opens_the_page() {
     let mut place = Place::new(&[]);

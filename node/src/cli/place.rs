@@ -24,7 +24,8 @@ pub(super) enum ServeTarget {
     Home(PathBuf),
 }
 
-/// The place of the node that `serve` runs, given its options `--config` and `--dir`.
+/// The place of the node that `serve` runs, given its options `--config` and `--dir`. Prints a notice if a new node
+/// will be created in the default directory.
 pub(super) fn of_server(config: Option<PathBuf>, dir: Option<PathBuf>) -> Result<ServeTarget, Failure> {
     if let Some(config) = config {
         return Ok(ServeTarget::File(config));
@@ -42,7 +43,15 @@ pub(super) fn of_server(config: Option<PathBuf>, dir: Option<PathBuf>) -> Result
     }
     match (directories().find(is_there), own) {
         (Some(found), own) if own.as_ref() != Some(&found) => Ok(ServeTarget::File(found.join(CONFIG))),
-        (_, Some(own)) => Ok(ServeTarget::Home(own)),
+        (Some(_), Some(own)) => Ok(ServeTarget::Home(own)),
+        (None, Some(own)) => {
+            print(&format!(
+                "No node found, so a new one will be created in the default directory, {}.\n\
+                 To use another directory, stop the server and pass --dir DIR or set {NAMED}.\n\n",
+                own.display()
+            ))?;
+            Ok(ServeTarget::Home(own))
+        }
         (_, None) => Err(Failure::Usage(format!(
             "no node directory specified: pass --dir DIR or set {NAMED} for a new node, or pass --config \
              FILE for an existing one"
