@@ -119,6 +119,9 @@ def connect_another(stage, person):
     become_administrator(stage, person)
     person.open("/ui/apps/new")
     person.give_password()
+    for is_tested in ("true", "false"):
+        expect(person.page.locator(f"[data-tested={is_tested}]").first).to_be_visible()
+    person.look("app-catalog")
     person.press("Connect a custom app")
     person.see("Custom app")
     person.look("app-other")

@@ -10,6 +10,7 @@ mod people;
 mod secret;
 mod settings;
 mod start;
+mod tested;
 mod trial;
 mod trouble;
 

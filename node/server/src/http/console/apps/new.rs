@@ -13,6 +13,7 @@ use zeroize::Zeroizing;
 
 use super::access::names;
 use super::settings::{Occasion, SettingsSource, common_values, saved, show};
+use super::tested::Verification;
 use super::{AppKind, Console, Frame, Here};
 use crate::http::ApiError;
 use crate::http::console::parameter;
@@ -40,6 +41,12 @@ struct ChoicePage<'a> {
     recipes: Vec<(&'a str, Recipe)>,
 }
 
+impl ChoicePage<'_> {
+    fn verification(&self, recipe: &Recipe) -> Verification {
+        Verification::of(&self.frame.text, recipe)
+    }
+}
+
 #[derive(Template)]
 #[template(path = "console/app-connect.html")]
 struct RecipePage<'a> {
@@ -50,6 +57,12 @@ struct RecipePage<'a> {
     /// What can be chosen besides.
     asked: Vec<Asked<'a>>,
     typed: NewAppForm<'a>,
+}
+
+impl RecipePage<'_> {
+    fn verification(&self) -> Verification {
+        Verification::of(&self.frame.text, self.recipe)
+    }
 }
 
 /// A value that can be chosen: the answer to a question of the recipe, or the group of a role.

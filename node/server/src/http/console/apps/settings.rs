@@ -12,6 +12,7 @@ use symbolon_core::time::Wall;
 
 use super::of_group::closed_roles;
 use super::start::{is_loopback, segment, start_of};
+use super::tested::Verification;
 use super::{Console, Frame, Here, access};
 use crate::http::App;
 use crate::http::console::address;
@@ -48,6 +49,8 @@ struct SettingsPage<'a> {
     app: &'a str,
     name: &'a str,
     occasion: Occasion,
+    /// How the app's recipe was verified, if it has one.
+    verification: Option<Verification>,
     /// The page that replaces the app's secret, if the app has one.
     secret_page: Option<String>,
     /// Secrets that the settings leave out.
@@ -218,6 +221,7 @@ pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, qu
         app: &segment(id),
         name: &client.name,
         occasion,
+        verification: recipe_of(client).map(|recipe| Verification::of(&app.text, recipe)),
         secret_page,
         beside,
         ways,
