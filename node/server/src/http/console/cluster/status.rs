@@ -42,11 +42,11 @@ impl Status {
     /// The icon as an SVG path, in a square of 12 units around the origin.
     pub(super) fn icon(&self) -> &'static str {
         match self.health {
-            Health::Healthy => "M-4 0l3 3 5-6",
-            Health::Syncing => "M-4-2.5h8l-2-2M4 2.5h-8l2 2",
-            Health::NeedsAttention | Health::NotReady => "M0-4.5v5.5M0 4.2v.1",
-            Health::Unreachable => "M-3.5-3.5l7 7m0-7l-7 7",
-            Health::Left | Health::Expelled => "M-4 0h8",
+            Health::Healthy => "M-4,0l3,3,5-6",
+            Health::Syncing => "M-4-2.5h8l-2-2M4,2.5h-8l2,2",
+            Health::NeedsAttention | Health::NotReady => "M0-4.5v5.5M0,4.2v.1",
+            Health::Unreachable => "M-3.5-3.5l7,7m0-7l-7,7",
+            Health::Left | Health::Expelled => "M-4,0h8",
         }
     }
 }
