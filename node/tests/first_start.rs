@@ -15,6 +15,7 @@ use hyper::header::{ACCEPT, CONTENT_TYPE, HOST};
 use hyper_util::rt::TokioIo;
 use symbolon_core::time::Wall;
 use symbolon_server::setup::first_start::link::LinkKey;
+use symbolon_server::setup::own_command::OF_MACHINE;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 
@@ -222,6 +223,10 @@ fn the_command_for_another_link_names_a_directory_that_it_would_not_find() {
 #[test]
 fn a_first_start_without_a_directory_names_the_default_and_how_to_change_it() {
     for (arguments, is_default) in [(&["serve"][..], true), (&["serve", "--dir", "node"], false)] {
+        // `serve` would start a node that is installed on this machine instead.
+        if is_default && OF_MACHINE.iter().any(|dir| Path::new(dir).join("symbolon.toml").exists()) {
+            continue;
+        }
         let mut place = Place::new(&[]);
         let mut command = place.command(arguments);
         command.env_remove("SYMBOLON_DIR").env_remove("XDG_DATA_HOME").env("HOME", place.dir.path());
