@@ -17,6 +17,7 @@ pub mod auth;
 pub mod clients;
 pub mod error;
 pub mod groups;
+pub mod health;
 pub mod keys;
 pub mod mail;
 pub mod members;

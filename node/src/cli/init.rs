@@ -74,6 +74,7 @@ pub(super) fn run(args: &InitArgs) -> Result<(), Failure> {
         let what = what.display().to_string();
         move |e: std::io::Error| Failure::Failed(format!("{what}: {e}"))
     };
+    super::place::check_free_for_init(dir)?;
     if in_the_way(dir, &[]).is_some() {
         return Err(Failure::Usage(format!(
             "{} is not empty: choose a new or empty directory, because init never overwrites files",

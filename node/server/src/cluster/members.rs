@@ -119,6 +119,11 @@ impl Members {
 }
 
 impl Silence {
+    /// Whether the query was rejected for this reason.
+    pub(crate) fn is_rejection(&self, reason: Reject) -> bool {
+        *self == Silence::of(NetFault { status: None, reason: Some(reason), problem: String::new() })
+    }
+
     fn of(fault: NetFault) -> Silence {
         match (fault.status, fault.reason) {
             (Some(404), _) => Silence::Older,

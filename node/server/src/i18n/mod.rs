@@ -281,13 +281,20 @@ texts! {
     cluster: Cluster {
         only_here(address, listen, example), alone(node), both_same, all_same(count), reaches_nobody(node), one_cut_off(node), two_cut_off(node, other),
         many_cut_off(count), one_behind(node), many_behind(count), pulse_alone, pulse_same(count), pulse_nobody,
+        one_not_ready(node), many_not_ready(count), pulse_not_ready(count), pulse_alarms(count), peer_flaws(node),
         pulse_cut_off(count), pulse_behind(count), seen(node, time), clock(time), look_again, pause, go_on, lost,
-        links(node, count, total), trace, node, state, minute_ago, now, behind_by, clock_offset, round_trip, heard,
-        this_one, silent_since(time), never_heard, answers, legend, just_now, seconds_ago(count), minutes_ago(count),
+        links(node, count, total), trace, node, minute_ago, now, behind_by, clock_offset, round_trip, heard,
+        this_one, silent_since(time), never_heard, answers, lines, just_now, seconds_ago(count), minutes_ago(count),
         hours_ago(count), split, split_lead(nodes), split_help, split_help_alone(node), several(names, last), flaws, latest, all_changes, no_changes, time, change, by,
         held_by, who_where(who, node), coming, when, what, to_do, by_itself, certificate_ends(node), renew_certificate,
         key_ends(node), next_steps, connect, connect_lead, connected(count), connect_do, invite, invite_lead,
         invited(count), invite_do, add, add_lead, add_do
+    }
+    node_status: NodeStatus {
+        caption, status, healthy, syncing, needs_attention, not_ready, unreachable, left, expelled
+    }
+    replication: Replication {
+        title, digest, explanation, digests, letters, timeline
     }
     nodes: Nodes {
         title, invite, traffic, refused, expel(node), explain, invitations, made_on, good_until, run_there(time), then,
@@ -309,7 +316,8 @@ texts! {
         all_nodes(page)
     }
     trail: Trail {
-        title, lead(zone), find, who, node, since, show, silent(nodes), none, none_lead, show_all, time, what, place, refused,
+        title, lead(zone), find, who, node, since, until, show, silent(nodes), none, none_lead, show_all, time, what,
+        place, refused,
         in_no_group, out_of_use, pages, latest, older, today, export, lines, somebody, unknown(number), some_app, operator
     }
     actions: Actions {
@@ -359,6 +367,9 @@ texts! {
         address_help(app), addresses, addresses_help, group_of(role), group_help(about), who_help, what, way_back,
         way_back_help, go, no_name, no_way_back, no_address(app), needed, exists(id)
     }
+    recipe_test: RecipeTest {
+        legend, tested(version, date), untested, tested_lead(app, version, date), untested_lead(app, link)
+    }
     app_settings: AppSettings {
         title(app), connected(app), new_secret(app), lead, again_lead, once, once_lead, no_secret(link), or_as_variables,
         or_as_compose, or_as_flags, or_as_file,
@@ -396,7 +407,7 @@ texts! {
         question(app), nobody, tokens, for_good, sure(app), differs(app), go
     }
     dates: Dates {
-        decimal_point, day(day, month, year), moment(date, time), january, february, march, april, may, june, july, august,
-        september, october, november, december
+        decimal_point, day(day, month, year), moment(date, time), zoned_moment(date, time, zone), january, february,
+        march, april, may, june, july, august, september, october, november, december
     }
 }

@@ -35,6 +35,10 @@ const AT_ONCE: usize = 16;
 pub(in crate::cli) enum NodeCommand {
     /// Create an invitation for `symbolon serve --join`. It admits one node, and expires after one hour.
     Invite,
+    /// Create the cluster key on a node that was set up in the browser, without creating an invitation.
+    ///
+    /// Run it on the node's host. The first `symbolon node invite` also creates the key if there is none.
+    CreateKey,
     /// List the cluster's members, and who admitted each one.
     List,
     /// Permanently remove this node from the cluster.
@@ -99,7 +103,10 @@ impl NodeCommand {
                 if made.is_err() {
                     key = begin_cluster(node).await?;
                 }
-                if key.is_some() {
+                if let Some(key) = &key {
+                    if !node.json {
+                        eprintln!("{}\nInvitation:", &*key_notice(key));
+                    }
                     made = invite().await;
                 }
                 let mut made = made?;
@@ -112,6 +119,7 @@ impl NodeCommand {
                     false => show::line(&invitation),
                 }
             }
+            NodeCommand::CreateKey => create_key(node).await,
             NodeCommand::List if node.json => {
                 let members = node.ask(("GET", "/api/admin/members"), None).await?.items::<Member>("members")?;
                 show::json(&members.into_iter().map(|(_, json)| json).collect())
@@ -135,8 +143,24 @@ impl NodeCommand {
     }
 }
 
-/// Gives a lone node on this machine its cluster key, if it was set up without one. The key is printed once, separately
-/// from the invitation, so that scripts can capture only the invitation.
+async fn create_key(node: &RemoteNode) -> Result<(), Failure> {
+    if node.own().is_none() {
+        let why = "the cluster key can only be created on the node's host: run this command there, without --url";
+        return Err(Failure::Usage(why.into()));
+    }
+    let exists = "the cluster key already exists: to add a node, run `symbolon node invite` or use the console";
+    let key = begin_cluster(node).await?.ok_or_else(|| Failure::Failed(exists.into()))?;
+    if node.json { show::json(&json!({ "cluster_key": &*key })) } else { show::line(&key_notice(&key)) }
+}
+
+fn key_notice(key: &str) -> Zeroizing<String> {
+    Zeroizing::new(format!(
+        "The cluster key is {key} (shown only once).\n\
+         You need it to expel a compromised node. Protect it like a CA key, and do not store it on a node."
+    ))
+}
+
+/// Gives a lone node on this machine its cluster key, if it was set up without one. The caller must print the key.
 async fn begin_cluster(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, Failure> {
     let Some((id, file)) = node.own() else { return Ok(None) };
     if Membership::read(node).await?.cluster_key.is_some() {
@@ -153,15 +177,6 @@ async fn begin_cluster(node: &RemoteNode) -> Result<Option<Zeroizing<String>>, F
         }
     }
     let shown = Zeroizing::new(URL_SAFE_NO_PAD.encode(&secret[..]));
-    if !node.json {
-        eprintln!(
-            "The cluster key is {} (shown only once).\n\
-             You need it to expel a compromised node. Protect it like a CA key, and do not store it on a \
-             node.\n\
-             Invitation:",
-            &*shown
-        );
-    }
     // Without the cluster file the node finds the key on its disk, and writes the file when it starts again.
     if let Err(problem) = (ClusterFile { key: key.public(), statements: vec![first] }).write(file) {
         eprintln!(
@@ -337,8 +352,8 @@ impl Membership {
         let fits = |key: &Arc<dyn SigningKey>| self.cluster_key == Some(URL_SAFE_NO_PAD.encode(key.public()));
         let wrong = || {
             Failure::Failed(
-                "wrong cluster key: enter the key that `symbolon init` or the first `symbolon node \
-                 invite` printed"
+                "wrong cluster key: enter the key that `symbolon init`, `symbolon node create-key` or the first \
+                 `symbolon node invite` printed"
                     .into(),
             )
         };

@@ -1,5 +1,6 @@
 //! What commands print: tables and fields for people, JSON for programs.
 
+use clap::builder::styling::Style;
 use serde_json::Value;
 
 use crate::cli::{Failure, print};
@@ -49,6 +50,15 @@ pub(super) fn printable(text: &str) -> String {
 
 /// Prints one row for each value.
 pub(super) fn table(columns: &[TableColumn], rows: &[Value]) -> Result<(), Failure> {
+    styled_table(columns, rows, |_, _| Style::new())
+}
+
+/// Prints a table in which `style` chooses the terminal style of each cell, from its row's index and its field.
+pub(super) fn styled_table(
+    columns: &[TableColumn],
+    rows: &[Value],
+    style: impl Fn(usize, &str) -> Style,
+) -> Result<(), Failure> {
     let mut cells = vec![columns.iter().map(|column| column.heading.to_uppercase()).collect::<Vec<_>>()];
     cells.extend(rows.iter().map(|row| columns.iter().map(|column| words(&row[column.field])).collect()));
     let widths: Vec<usize> = (0..columns.len())
@@ -56,8 +66,13 @@ pub(super) fn table(columns: &[TableColumn], rows: &[Value]) -> Result<(), Failu
         .collect();
     let text: String = cells
         .iter()
-        .map(|row| {
-            let line: String = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}  ")).collect();
+        .enumerate()
+        .map(|(number, row)| {
+            let cell = |((cell, width), column): ((&String, &usize), &TableColumn)| {
+                let style = number.checked_sub(1).map(|index| style(index, column.field)).unwrap_or_default();
+                format!("{style}{cell:<width$}{style:#}  ")
+            };
+            let line: String = row.iter().zip(&widths).zip(columns).map(cell).collect();
             format!("{}\n", line.trim_end())
         })
         .collect();

@@ -59,6 +59,7 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure
         }
         other => failed(other),
     };
+    super::place::check_free_for_restore(&plan.place, &plan.settings)?;
     let held = if plan.settings.data_dir.is_dir() { Some(Stopped::take(&database).map_err(running)?) } else { None };
     if !args.force && !plan.is_agreed(&args.file, &backup.manifest)? {
         return Err(Failure::Failed("canceled; nothing was changed".into()));

@@ -127,6 +127,7 @@ const CONSOLE: &[Row] = &[
     ("GET", "/ui/overview", Admin, ""),
     ("GET", "/ui/events", Admin, ""),
     ("GET", "/ui/nodes", Admin, ""),
+    ("GET", "/ui/nodes/replication", Admin, ""),
     ("GET", "/ui/nodes/invite", Admin, ""),
     ("POST", "/ui/nodes/invite", FreshAdmin, ""),
     ("GET", "/ui/nodes/{unknown}/expel", Admin, ""),

@@ -13,6 +13,8 @@ use symbolon_core::login::{ForgotPassword, Forgotten};
 
 use super::people::{after_form, again, go, or_account, render};
 use super::session::{MAX_USERNAME_BYTES, SameOrigin};
+use crate::date::Zone;
+use crate::http::console::browser_zone;
 use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
@@ -82,6 +84,7 @@ async fn ask(
     _: SameOrigin,
     request: Request,
 ) -> Result<Response, ApiError> {
+    let zone = browser_zone(request.headers());
     let form = read::form(request.into_body()).await?;
     let field = |name: &str| form.get(name).unwrap_or_default();
     let (query, typed) = (or_account(field("request")), field("username").trim());
@@ -101,12 +104,12 @@ async fn ask(
         return Ok((StatusCode::TOO_MANY_REQUESTS, wrong(app.text.forgot.too_many())).into_response());
     }
     let page = after_form(&SentPage { site: app.site(), request: query, typed });
-    task::spawn(remind((*app).clone(), peer.ip(), typed.to_owned(), app.accepted.clone()));
+    task::spawn(remind((*app).clone(), peer.ip(), typed.to_owned(), app.accepted.clone(), zone));
     Ok(page)
 }
 
 /// Sends the mail, if there is one to send. If not, the audit trail says why, but does not repeat a name that nobody has.
-async fn remind(app: Arc<App>, address: IpAddr, typed: String, accepted: String) {
+async fn remind(app: Arc<App>, address: IpAddr, typed: String, accepted: String, zone: Zone) {
     let actor = Actor::Anonymous(address.to_string());
     let known = app.handle.view().find_user(&typed).map(|name| name.to_string()).unwrap_or_default();
     let refuse = |why: &str| app.note_refusal(&actor, ForgotPassword::NAME, known.clone(), why);
@@ -128,5 +131,10 @@ async fn remind(app: Arc<App>, address: IpAddr, typed: String, accepted: String)
         return refuse("too many password reset emails were sent to this user recently");
     }
     app.note(&actor, ForgotPassword::NAME, user.clone());
-    app.mailer.post(app.compose(Recipient { user, email }, &accepted, &About::Forgotten((&link).into())));
+    app.mailer.post(app.compose_in_zone(
+        Recipient { user, email },
+        &accepted,
+        zone,
+        &About::Forgotten((&link).into()),
+    ));
 }

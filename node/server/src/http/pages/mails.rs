@@ -5,10 +5,11 @@ use symbolon_core::login::{Link, LinkPurpose, LoginFault, MakeLink, MakeMailedLi
 use symbolon_core::state::Profile;
 use symbolon_core::time::Wall;
 
-use crate::http::account::moment;
+use crate::date::{Zone, hour_and_minute};
+use crate::http::account::{day, moment};
 use crate::http::pages::Site;
 use crate::http::{ApiError, App};
-use crate::i18n::Words;
+use crate::i18n::{Texts, Words};
 use crate::mail::message::{Message, is_address};
 
 /// The most links that help desk members can have mailed to one user in a burst.
@@ -107,22 +108,35 @@ impl App {
 
     /// Writes a mail in the language of its reader's profile, or else in one that the requesting browser accepts.
     pub(in crate::http) fn compose(&self, reader: Recipient, accepted: &str, about: &About<'_>) -> Message {
+        self.compose_in_zone(reader, accepted, Zone::default(), about)
+    }
+
+    /// Like [`App::compose`], with the time zone to use if the reader's profile has none.
+    pub(in crate::http) fn compose_in_zone(
+        &self,
+        reader: Recipient,
+        accepted: &str,
+        zone: Zone,
+        about: &About<'_>,
+    ) -> Message {
         let Recipient { user, email } = reader;
         let view = self.handle.view();
-        let Profile { name, locale, .. } = view.user(&user).map(|user| user.profile.clone()).unwrap_or_default();
+        let Profile { name, locale, zoneinfo, .. } =
+            view.user(&user).map(|user| user.profile.clone()).unwrap_or_default();
+        let zone = zoneinfo.as_deref().and_then(Zone::named).unwrap_or(zone);
         let locale = locale.unwrap_or_default().replace('_', "-");
         let site = Site::new(self, self.branding.languages.choose(&locale, accepted));
         let name = name.map(|name| short(&name)).filter(|name| !name.is_empty()).unwrap_or_else(|| short(&user));
-        let said = self.say(&site, &name, &short(&user), about);
+        let said = self.say(&site, &name, &short(&user), &zone, about);
         let text = said.plain(&view.config.issuer);
         let (subject, html) = (said.subject.plain(), said.render().expect("a string takes all text"));
         let (place, date, id) = (site.name.clone(), self.now(), *self.crypto.bytes::<16>());
         Message { to: email, place, subject, text, html, date, id }
     }
 
-    fn say<'a>(&self, site: &'a Site, name: &str, user: &str, about: &About<'a>) -> MailContent<'a> {
+    fn say<'a>(&self, site: &'a Site, name: &str, user: &str, zone: &Zone, about: &About<'a>) -> MailContent<'a> {
         let (text, place) = (&site.text.mail, &site.name);
-        let until = |way: &WayIn<'_>| text.until(moment(&site.text, way.until));
+        let until = |way: &WayIn<'_>| text.until(moment_in(&site.text, zone, way.until));
         let (subject, lead, way, notes) = match about {
             About::Invitation(way) => {
                 (text.invited(place), text.invited_lead(place, user), Some(way), vec![until(way), text.unexpected()])
@@ -157,6 +171,15 @@ impl MailContent<'_> {
         let Site { name, host, .. } = self.site;
         paragraphs.push(if name == host { issuer.to_owned() } else { format!("{name}\n{issuer}") });
         paragraphs.join("\n\n") + "\n"
+    }
+}
+
+/// Formats a timestamp with the name of its zone, such as `6 Nov 2026, 09:49 (Europe/Berlin)`.
+fn moment_in<'a>(text: &'a Texts, zone: &Zone, at: Wall) -> Words<'a> {
+    let local = zone.local(at);
+    match zone.name().as_str() {
+        "UTC" => moment(text, at),
+        name => text.dates.zoned_moment(day(text, local), hour_and_minute(local), name),
     }
 }
 
