@@ -15,6 +15,7 @@ use hyper::header::{ACCEPT, CONTENT_TYPE, HOST};
 use hyper_util::rt::TokioIo;
 use symbolon_core::time::Wall;
 use symbolon_server::setup::first_start::link::LinkKey;
+use symbolon_server::setup::own_command::OF_MACHINE;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 
@@ -219,6 +220,28 @@ fn the_command_for_another_link_names_a_directory_that_it_would_not_find() {
     assert_eq!(hint.expect("it says how"), format!("To get a new link, run `symbolon setup --dir {home}`."));
 }
 
+#[test]
+fn a_first_start_without_a_directory_names_the_default_and_how_to_change_it() {
+    for (arguments, is_default) in [(&["serve"][..], true), (&["serve", "--dir", "node"], false)] {
+        // `serve` would start a node that is installed on this machine instead.
+        if is_default && OF_MACHINE.iter().any(|dir| Path::new(dir).join("symbolon.toml").exists()) {
+            continue;
+        }
+        let mut place = Place::new(&[]);
+        let mut command = place.command(arguments);
+        command.env_remove("SYMBOLON_DIR").env_remove("XDG_DATA_HOME").env("HOME", place.dir.path());
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("the binary runs");
+        let lines = BufReader::new(child.stdout.take().expect("it is piped")).lines().map_while(Result::ok);
+        place.process = Some(Process(child));
+        let before_link: String = lines.take_while(|line| !line.contains(TOKEN)).collect();
+        let default = at(place.dir.path(), ".local/share/symbolon");
+        assert_eq!(Path::new(&default).join("setup.key").exists(), is_default);
+        for hint in [&*default, "--dir", "SYMBOLON_DIR"] {
+            assert_eq!(before_link.contains(hint), is_default, "{hint}: {before_link}");
+        }
+    }
+}
+
 #[tokio::test]
 async fn only_a_good_link_opens_the_page() {
     let mut place = Place::new(&[]);
@@ -375,6 +398,40 @@ fn what_is_no_empty_directory_is_left_alone() {
 }
 
 #[tokio::test]
+async fn offline_commands_refuse_a_directory_while_a_server_waits_for_setup_in_it() {
+    let mut place = Place::new(&[]);
+    let (home, backup) = (at(place.dir.path(), "node"), at(place.dir.path(), "node.tar"));
+    let key = at(place.dir.path(), "key");
+    std::fs::write(&key, "a passphrase for the backup").expect("our directory");
+    std::fs::set_permissions(&key, Permissions::from_mode(0o600)).expect("our file");
+    let token = place.serve();
+    let address = place.own_address();
+    place.fill_in(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)]).await.expect(303);
+    place.is_ready().await;
+    let (code, output) = place.runs(&["backup", &backup, "--key-file", &key]);
+    assert_eq!(code, Some(0), "{output}");
+
+    // The machine is reinstalled, and its service waits for setup.
+    place.process = None;
+    std::fs::remove_dir_all(&home).expect("our directory");
+    place.serve();
+    let restore = ["restore", &backup, "--key-file", &key, "--force"];
+    for (command, expected) in [(&restore[..], 1), (&[&restore[..], &[&*home]].concat(), 1), (&["init", &home], 2)] {
+        let (code, output) = place.runs(command);
+        assert!(code == Some(expected) && output.contains("stop it first"), "{command:?}: {output}");
+        assert!(!place.home().join("identity.key").exists(), "{command:?}");
+    }
+
+    place.process = None;
+    let (code, output) = place.runs(&restore);
+    assert_eq!(code, Some(0), "{output}");
+    place.serve_on();
+    eventually("it serves", || std::net::TcpStream::connect(place.listen).is_ok());
+    place.is_ready().await;
+    assert!(place.signs_in("eva", PASSWORD).await);
+}
+
+#[tokio::test]
 async fn the_first_invitation_makes_the_cluster_key_and_another_directory_joins() {
     let mut first = Place::new(&[]);
     let token = first.serve();
@@ -462,20 +519,26 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
     let cookies =
         signed_in.headers.get_all("set-cookie").iter().filter_map(|set| set.to_str().ok()?.split(';').next());
     let cookies = cookies.collect::<Vec<_>>().join("; ");
-    let page = async |method: &str| {
-        let request = first.request(method, "/ui/nodes/invite").header("cookie", &cookies).header("origin", &address);
+    let open = async |method: &str, path: &str| {
+        let request = first.request(method, path).header("cookie", &cookies).header("origin", &address);
         let request = request.header(CONTENT_TYPE, FORM).body(Full::default()).expect("a request");
         said(&first.send(request).await.expect(200))
     };
+    let page = async |method: &str| open(method, "/ui/nodes/invite").await;
+    let has_open_invitation = async || open("GET", "/ui/nodes").await.contains("id=\"invitations\"");
 
     // The first command makes the cluster key, and from then on the page shows the other commands.
     let [command] = &commands(&page("GET").await)[..] else { panic!("one command makes the cluster key") };
     let made = first.paste(command).output().expect("there is a shell");
-    assert!(String::from_utf8_lossy(&made.stderr).contains("The cluster key is "), "{command}: {made:?}");
+    assert!(String::from_utf8_lossy(&made.stdout).contains("The cluster key is "), "{command}: {made:?}");
+    assert!(!has_open_invitation().await);
+    let again = first.paste(command).output().expect("there is a shell");
+    assert!(again.status.code() == Some(1) && again.stdout.is_empty(), "the key is never replaced: {again:?}");
     assert!(page("GET").await.contains("Create invitation"));
 
     let mut second = Place::new(&[]);
     let all = commands(&page("POST").await);
+    assert!(has_open_invitation().await);
     let by_package = all.iter().find(|command| command.contains("/etc/default/symbolon")).expect("there is one");
     let done = second.paste(by_package).output().expect("there is a shell");
     assert_eq!(String::from_utf8_lossy(&done.stdout), "restart symbolon\n", "{by_package}: {done:?}");
@@ -488,6 +551,7 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
     eventually("it joins", || std::net::TcpStream::connect(second.listen).is_ok());
     second.is_ready().await;
     assert!(second.signs_in("eva", PASSWORD).await, "the cluster's users are its own");
+    assert!(!has_open_invitation().await, "the only invitation was used");
 
     // The command for the bare binary names a fixed port, which may be in use on this machine.
     let mut third = Place::new(&[]);
@@ -500,4 +564,14 @@ async fn commands_of_the_page_bring_a_second_node_as_they_stand() {
     eventually("it joins", || std::net::TcpStream::connect(third.listen).is_ok());
     third.is_ready().await;
     assert!(third.signs_in("eva", PASSWORD).await, "the cluster's users are its own");
+
+    // A node that leaves stays listed, in the console as in `symbolon status`.
+    assert_eq!(second.runs(&["node", "leave", "--yes"]).0, Some(0));
+    eventually("its status is `left`", || first.runs(&["status", "--json"]).1.contains("\"health\": \"left\""));
+    let listed = async {
+        while open("GET", "/ui/nodes").await.matches("data-status=\"left\"").count() != 1 {
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, listed).await.expect("the Nodes page lists it once");
 }

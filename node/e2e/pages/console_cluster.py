@@ -1,8 +1,10 @@
 """Scenes of the console in which somebody watches the cluster: the overview, nodes, the audit log, scopes and keys."""
 
+import re
+
 from playwright.sync_api import expect
 from scenes import scene
-from stage import PATIENCE_MS, WIDTHS
+from stage import PATIENCE_MS, WIDTHS, Person, Stage
 
 # A quiet peer is asked this often, so that a scene need not wait for half a minute.
 LIVELY = {"GOSSIP__INTERVAL_MS": "200", "GOSSIP__HEARTBEAT_MS": "1000"}
@@ -25,6 +27,19 @@ def says(person, headline):
         if not person.scripts:
             person.page.reload()
     expect(shown).to_be_visible()
+
+
+def has_statuses(person: Person, *expected: str) -> None:
+    """Waits until the page shows these statuses, in the order of the nodes' names."""
+    shown = []
+    for _ in range(PATIENCE_MS // 500):
+        shown = person.page.locator("[data-status]").evaluate_all("badges => badges.map(badge => badge.dataset.status)")
+        if tuple(shown) == expected:
+            return
+        person.page.wait_for_timeout(500)
+        if not person.scripts or not person.page.locator("[data-events]").count():
+            person.page.reload()
+    raise AssertionError(f"the page shows {shown}, not {expected}")
 
 
 @scene("a lone node says what to do next")
@@ -51,6 +66,24 @@ def next_steps(stage, person):
     person.see("is running")
 
 
+@scene("background tabs open no event stream until they are shown", plain=False)
+def background_tabs(stage: Stage, person: Person) -> None:
+    administer(person, "/ui/apps")
+    person.see("Apps")
+    # Headless Chromium treats every tab as visible.
+    person.context.add_init_script("window.isHidden = true; Object.defineProperty(document, 'hidden', { get: () => window.isHidden })")
+    streams: list[str] = []
+    person.context.on("request", lambda request: streams.append(request.url) if request.url.endswith("/ui/events") else None)
+    for _ in range(7):
+        person.tab()
+        person.open("/ui/overview")
+        person.see("is running")
+    assert not streams, streams
+    person.page.evaluate("window.isHidden = false; document.dispatchEvent(new Event('visibilitychange'))")
+    expect(person.page.locator("body")).to_have_attribute("data-link", "live")
+    assert len(streams) == 1, streams
+
+
 @scene("a node of three is killed and comes back")
 def three_nodes(stage, person):
     first = person.node = stage.begin_node(f"{person.name}-1", LIVELY)
@@ -67,15 +100,21 @@ def three_nodes(stage, person):
     if person.scripts:
         person.read("editors")
         person.page.wait_for_timeout(3000)
+    has_statuses(person, "healthy", "healthy", "healthy")
     person.look("overview-three")
     others[1].process.kill()
     others[1].process.wait()
     first.run("group", "add", "writers")
     says(person, f"{person.name}-3 is unreachable")
     person.read("A node is down, or the network is partitioned.")
+    has_statuses(person, "healthy", "healthy", "unreachable")
     person.look("overview-cut-off")
     person.open("/ui/nodes")
+    has_statuses(person, "healthy", "healthy", "unreachable")
     person.look("nodes-cut-off")
+    person.press("Replication details")
+    person.see("Replication details")
+    person.look("replication-cut-off")
     others[1].serve()
     person.open("/ui/overview")
     says(person, "All 3 nodes are in sync")
@@ -122,11 +161,11 @@ def audit_log(stage, person):
     person.look("audit")
     if person.scripts:
         # The first page that a browser sees is written for its zone, too.
-        elsewhere = stage.browser.new_context(timezone_id="Asia/Kolkata", storage_state=person.context.storage_state())
-        elsewhere.clear_cookies(name="symbolon_zone")
+        elsewhere = stage.browser.new_context(timezone_id="Australia/Adelaide", storage_state=person.context.storage_state())
+        elsewhere.clear_cookies(name=re.compile("symbolon_(time_)?zone"))
         page = elsewhere.new_page()
         page.goto(person.page.url)
-        expect(page.locator("[data-zone='330']")).to_contain_text("UTC+5:30")
+        expect(page.locator("[data-zone]")).to_contain_text("Australia/Adelaide")
     with person.page.expect_download() as download:
         person.press("Export CSV")
     sheet = download.value.path().read_text("utf-8-sig")
@@ -135,6 +174,11 @@ def audit_log(stage, person):
     person.see("Audit log")
     person.read(person.name)
     person.look("audit-today")
+    person.fill("Until", "2020-01-01")
+    person.press("Search")
+    person.read("the end date is before the start date")
+    person.look("audit-invalid-date")
+    person.press("Today")
     person.page.get_by_label("Actor", exact=True).fill("nobody-at-all")
     person.press("Search")
     person.see("No matching entries")
