@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::patched;
+use super::{must_repeat_denials, patched};
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
 use crate::login::{Newcomer, newcomer};
 use crate::state::{AppDenial, AppRule, Client, DenialReason, Member, Subject, View};
@@ -136,6 +136,7 @@ impl Decision for SetDenial {
         let changes = match (is_denied, denied) {
             (false, false) => Vec::new(),
             (true, false) => vec![Change::remove::<AppDenial>(&id)],
+            (true, true) if !must_repeat_denials(on.state) => Vec::new(),
             // A denial is written even if there is one already: another node may have lifted it a moment ago.
             (_, true) => {
                 check_obeyed(on.state)?;

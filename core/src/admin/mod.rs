@@ -31,21 +31,26 @@ pub use recovery::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};
 pub use register::{Manage, ManageRegistration, REGISTRATION_SCOPE, Register};
 pub use sessions::{EndEverything, EndListedSession, EndSession, EndSessions};
 pub(crate) use users::import_users;
-pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, take_up};
+pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, UpdateUser, take_up};
 
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::fault::Invalid;
-use crate::state::claims;
+use crate::state::{View, claims, schema_of};
 
 /// Kinds of things that can have custom claims.
 const WITH_CLAIMS: [&str; 2] = ["user", "group"];
 
 /// A value after some of its fields were changed (RFC 7396): what the patch does not name stays, and `null` takes a field away.
-fn patched<T: Serialize + DeserializeOwned>(what: &'static str, value: &T, patch: &Value) -> Result<T, Invalid> {
+fn patched<T>(what: &'static str, value: &T, patch: &Value) -> Result<T, Invalid>
+where
+    T: Serialize + DeserializeOwned + JsonSchema,
+{
     let mut json = serde_json::to_value(value).map_err(|problem| Invalid::new(what, problem.to_string()))?;
+    check_patch(&json, patch, schema_of::<T>)?;
     let stored = WITH_CLAIMS.contains(&what).then(|| claims::stored(patch, &json)).transpose()?;
     merge(&mut json, stored.as_ref().unwrap_or(patch));
     serde_path_to_error::deserialize(json).map_err(|error| match error.path().to_string().as_str() {
@@ -54,7 +59,44 @@ fn patched<T: Serialize + DeserializeOwned>(what: &'static str, value: &T, patch
     })
 }
 
-/// JSON merge patch, section 2.
+/// Refuses the parts of a patch that a merge would drop: removals in a field that the schema lacks, and `{}` for an
+/// object that has members.
+fn check_patch(stored: &Value, patch: &Value, schema: impl FnOnce() -> Value) -> Result<(), Invalid> {
+    let mut values = patch.as_object().into_iter().flat_map(|fields| fields.values());
+    match values.any(|value| value.is_null() || value.is_object()) {
+        true => check_fields("", stored, patch, &schema()),
+        false => Ok(()),
+    }
+}
+
+fn check_fields(prefix: &str, stored: &Value, patch: &Value, schema: &Value) -> Result<(), Invalid> {
+    let mut choices = schema["anyOf"].as_array().into_iter().flatten();
+    let schema = choices.find(|choice| choice["type"] != "null").unwrap_or(schema);
+    for (name, value) in patch.as_object().into_iter().flatten() {
+        let (path, stored, property) = (format!("{prefix}{name}"), &stored[name], &schema["properties"][name]);
+        let has_members = stored.as_object().is_some_and(|members| !members.is_empty());
+        match value {
+            Value::Null | Value::Object(_) if property.is_null() && schema["additionalProperties"] == false => {
+                return Err(Invalid::new(path, "unknown field; check the spelling of its name"));
+            }
+            Value::Object(members) if members.is_empty() && has_members => {
+                let problem = "an empty object does not remove the stored members: send null to remove them all";
+                return Err(Invalid::new(path, problem));
+            }
+            Value::Object(_) => check_fields(&format!("{path}."), stored, value, property)?,
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Whether repeating a denial needs a new write. A peer may have lifted the stored denial a moment ago, and only a
+/// concurrent write wins against that.
+fn must_repeat_denials(state: &View) -> bool {
+    !state.pinned.is_empty()
+}
+
+/// JSON merge patch, section 2, except that removing members of a missing object does not create that object.
 fn merge(into: &mut Value, patch: &Value) {
     let Value::Object(patch) = patch else {
         *into = patch.clone();
@@ -69,6 +111,8 @@ fn merge(into: &mut Value, patch: &Value) {
             Value::Null => {
                 fields.remove(name);
             }
+            Value::Object(members)
+                if !fields.contains_key(name) && !members.is_empty() && members.values().all(Value::is_null) => {}
             value => merge(fields.entry(name.clone()).or_insert(Value::Null), value),
         }
     }

@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 
 use super::key_set::with_key_set;
-use super::merge;
+use super::{check_patch, merge};
 use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::state::text::check_address;
 use crate::state::{CellId, Kind, PlainKind, Value};
@@ -44,8 +44,9 @@ impl Decision for PutPlain {
         (plain.check_id)(&self.id)?;
         let former = on.state.value(self.kind.collection, &self.id);
         let known = former.map_or(Json::Null, plain.render);
-        let mut json = known.clone();
-        merge(&mut json, &with_key_set(&self.fields, &known["jwks"])?);
+        let (mut json, patch) = (known.clone(), with_key_set(&self.fields, &known["jwks"])?);
+        check_patch(&known, &patch, plain.schema)?;
+        merge(&mut json, &patch);
         // `jwks_uri` means the same in each collection.
         if let Some(address) = json["jwks_uri"].as_str().filter(|_| json["jwks_uri"] != known["jwks_uri"]) {
             check_address("jwks_uri", address)?;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 use zeroize::Zeroizing;
 
-use super::patched;
-use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop, Work};
+use super::{SetMembership, must_repeat_denials, patched};
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop, Work};
 use crate::config::StaticUser;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -38,7 +38,8 @@ pub struct AddUser {
     pub password: Option<Password>,
 }
 
-/// Changes the named fields of a profile, or the password. A new password ends all sessions.
+/// Changes the named fields of a profile, or the password. A new password ends all sessions; the current one changes
+/// nothing.
 #[derive(Debug)]
 pub struct EditUser {
     /// The login name.
@@ -47,6 +48,15 @@ pub struct EditUser {
     pub profile: Json,
     /// The new password.
     pub password: Option<Password>,
+}
+
+/// Edits a user and replaces their group memberships in one write.
+#[derive(Debug)]
+pub struct UpdateUser {
+    /// The user, and the changes to their profile and password.
+    pub edit: EditUser,
+    /// All groups of the user from now on; each must exist. `None` keeps the memberships.
+    pub groups: Option<BTreeSet<String>>,
 }
 
 /// Disables a user, which ends all their sessions, or enables them again, which revives none.
@@ -109,7 +119,6 @@ impl Decision for EditUser {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided {
-        let hash = hashed(self.password.as_ref(), on)?;
         let user = on.state.user(&self.name).ok_or_else(|| not_found(&self.name))?;
         let mut profile = changed(user.profile, &self.profile)?;
         if profile != *user.profile {
@@ -119,10 +128,47 @@ impl Decision for EditUser {
         if withdraws_address(user.profile, &profile) {
             changes.push(Change::cut_off(Subject::Mailbox(&self.name)));
         }
-        if let Some(password) = hash {
+        if let Some(password) = hashed(unless_current(self.password.as_ref(), &self.name, on)?, on)? {
             let credential = Credential::replacement(password, on.now.wall, user.sub);
             changes.push(Change::put(self.name.as_str(), &credential)?);
             changes.extend(Change::end_all_of(&self.name, on.state));
+        }
+        Ok(((), changes))
+    }
+}
+
+impl UpdateUser {
+    /// The groups that the user joins, and those that the user leaves.
+    fn difference<'a>(&'a self, state: &'a View) -> [Vec<&'a str>; 2] {
+        let Some(groups) = &self.groups else { return Default::default() };
+        let current: BTreeSet<&str> = state.groups_of(&self.edit.name).collect();
+        let wanted: BTreeSet<&str> = groups.iter().map(String::as_str).collect();
+        [wanted.difference(&current).copied().collect(), current.difference(&wanted).copied().collect()]
+    }
+}
+
+impl Decision for UpdateUser {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = EditUser::NAME;
+
+    fn subject(&self) -> String {
+        self.edit.subject()
+    }
+
+    fn details(&self, before: &View) -> Details {
+        let lists = ["groups_added", "groups_removed"].into_iter().zip(self.difference(before));
+        lists.filter(|(_, groups)| !groups.is_empty()).map(|(key, groups)| (key.to_owned(), json!(groups))).collect()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided {
+        let ((), mut changes) = self.edit.judge(on)?;
+        for (groups, belongs) in self.difference(on.state).into_iter().zip([true, false]) {
+            for group in groups {
+                let membership = SetMembership { user: self.edit.name.clone(), group: group.to_owned(), belongs };
+                changes.extend(membership.judge(on)?.1);
+            }
         }
         Ok(((), changes))
     }
@@ -144,6 +190,7 @@ impl Decision for SetDisabled {
         };
         let changes = match (user.is_disabled, self.disabled) {
             (false, false) => Vec::new(),
+            (true, true) if !must_repeat_denials(on.state) => Vec::new(),
             // The denial is written even if the user is disabled here already: another node may have enabled them a moment ago.
             (_, true) => {
                 let mut changes = Change::end_all_of(&self.name, on.state);
@@ -260,6 +307,24 @@ fn person(name: &str, profile: Profile, sub: Sub, hash: Option<String>, now: Wal
         changes.push(Change::put(name, &Credential::new(password, now, sub))?);
     }
     Ok(changes)
+}
+
+/// The password, unless the user already has it. While concurrent passwords conflict, every password counts as new,
+/// because only a write resolves the conflict.
+fn unless_current<'a>(
+    password: Option<&'a Password>,
+    user: &str,
+    on: &Context<'_>,
+) -> Result<Option<&'a Password>, Stop<Refusal>> {
+    let is_current = match (password, on.state.passwords(user).as_slice()) {
+        (Some(Password::Hash(hash)), [current]) => *hash == current.password,
+        (Some(Password::Plain(password)), [current]) if !current.is_in_directory() => {
+            let verify = || Work::VerifyPassword { password: password.clone(), hash: current.password.clone() };
+            on.known.verified(&current.password).ok_or_else(|| Stop::Work(verify()))?
+        }
+        _ => false,
+    };
+    Ok(password.filter(|_| !is_current))
 }
 
 /// The hash of a new password, or the work that makes it.

@@ -1,0 +1,60 @@
+//! Repeating an administrator's request writes nothing, unless only a write can win against another node's change.
+
+use serde_json::json;
+use symbolon_core::admin::{AddUser, EditUser, Password, SetDisabled};
+use symbolon_core::login::LogIn;
+
+use crate::common::cluster::Cluster;
+
+/// The test kit uses a password as its own hash.
+const FORMS: [fn(&str) -> Password; 2] =
+    [|password| Password::Plain(password.to_owned().into()), |hash| Password::Hash(hash.to_owned())];
+
+fn cluster(nodes: usize) -> Cluster {
+    let mut cluster = Cluster::of(nodes);
+    let password = Some(Password::Hash("first".into()));
+    let eva = AddUser { name: "eva".into(), profile: json!({}), groups: Default::default(), password };
+    cluster.ask(0, eva).expect("she is new");
+    cluster.run_ms(2_000);
+    cluster
+}
+
+/// Sets the password on a node, and returns whether that wrote a value.
+fn set_password(cluster: &mut Cluster, place: usize, password: Password) -> bool {
+    let before = cluster.nodes[place].view.cells.root();
+    let edit = EditUser { name: "eva".into(), profile: json!({}), password: Some(password) };
+    cluster.ask(place, edit).expect("she exists");
+    cluster.nodes[place].view.cells.root() != before
+}
+
+fn signs_in(cluster: &mut Cluster, password: &str) -> bool {
+    cluster.ask(0, LogIn { username: "eva".into(), password: password.to_owned().into() }).is_ok()
+}
+
+#[test]
+fn current_password_is_written_only_to_resolve_a_conflict() {
+    for (form, chosen) in FORMS.into_iter().flat_map(|form| [(form, "second"), (form, "third")]) {
+        let mut cluster = cluster(2);
+        assert!(!set_password(&mut cluster, 0, form("first")));
+        cluster.split(0, 1, true);
+        assert!(set_password(&mut cluster, 0, form("second")) && set_password(&mut cluster, 1, form("third")));
+        cluster.split(0, 1, false);
+        cluster.run_ms(20_000);
+        assert!(!signs_in(&mut cluster, chosen));
+        assert!(set_password(&mut cluster, 0, form(chosen)) && signs_in(&mut cluster, chosen), "{chosen}");
+        assert!(!set_password(&mut cluster, 0, form(chosen)));
+    }
+}
+
+#[test]
+fn disabling_again_is_written_only_if_a_peer_could_have_enabled_the_user() {
+    let set = |disabled| SetDisabled { name: "eva".into(), disabled };
+    for nodes in [1, 2] {
+        let mut cluster = cluster(nodes);
+        cluster.ask(0, set(true)).expect("she exists");
+        cluster.run_ms(2_000);
+        let before = cluster.nodes[0].view.cells.root();
+        cluster.ask(0, set(true)).expect("she exists");
+        assert_eq!(cluster.nodes[0].view.cells.root() != before, nodes > 1);
+    }
+}
