@@ -264,6 +264,8 @@ async fn rules_that_two_nodes_set_without_knowing_of_each_other_are_both_shown()
     };
     tokio::time::timeout(PATIENCE, has_both).await.expect("the nodes meet");
     one.ready().await;
+    let copied = one.json("PUT", "/api/admin/clients/notes", Some(shown().await.json())).await.expect(200).json();
+    assert_eq!(copied["changed"], false, "a copy of the response keeps both rules");
     let mut alice = Browser::new(&one);
     alice.password("alice").await.expect(200);
     let page = html(&alice.get("/ui/apps/notes/access").await.expect(200));

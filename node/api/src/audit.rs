@@ -12,6 +12,10 @@ pub struct AuditQuery {
     pub before: Option<i64>,
     /// Returns only entries since this time, in Unix seconds.
     pub since: Option<i64>,
+    /// Returns only entries before this time, in Unix seconds.
+    pub until: Option<i64>,
+    /// The position at which a page begins, from the `next` URL of the previous page.
+    pub cursor: Option<String>,
     /// Returns only entries with this actor.
     pub actor: Option<String>,
     /// Returns only entries whose subject contains this text.
@@ -30,6 +34,9 @@ pub struct AuditLog<L = AuditLine> {
     /// The nodes that did not respond. Present if the request has the `nodes` parameter.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub silent: Option<Vec<SilentNode>>,
+    /// The URL of the next page, relative to the request's URL. Absent on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
 }
 
 /// An audit log entry. An entry that is damaged on disk has only `id` and `at_ms`.

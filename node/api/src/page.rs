@@ -1,4 +1,5 @@
-//! Pagination of collections. A page is an object with one list, which is named after the collection.
+//! Pagination of collections. A page is an object with one list, which is named after the collection. If
+//! more entries follow, the field `next` and a `Link` header contain the URL of the next page.
 
 use serde::{Deserialize, Serialize};
 

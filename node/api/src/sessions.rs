@@ -12,6 +12,9 @@ pub struct SessionList {
     pub sessions: Vec<BrowserSession>,
     /// The apps that have access to the account.
     pub apps: Vec<AuthorizedApp>,
+    /// Whether `sessions` has reached its maximum length, so that the user may have sessions that are not listed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub truncated: bool,
 }
 
 /// A session of a user.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
@@ -12,9 +12,10 @@ use crate::page::Listed;
 /// The request body that creates or updates a user.
 #[derive(Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct UserBody {
-    /// The groups of a new user.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub groups: BTreeSet<String>,
+    /// All groups of the user. An update removes the user from every other group.
+    #[serde(default, deserialize_with = "not_null", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "BTreeSet<String>")]
+    pub groups: Option<BTreeSet<String>>,
     /// The password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "String")]
@@ -30,6 +31,11 @@ pub struct UserBody {
     /// The profile fields to set. A `null` value removes a field.
     #[serde(flatten)]
     pub profile: Map<String, Value>,
+}
+
+/// Rejects `null`, which could mean either "no groups" or "no change".
+fn not_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<BTreeSet<String>>, D::Error> {
+    BTreeSet::deserialize(deserializer).map(Some)
 }
 
 /// A user, as administrators see them.

@@ -56,8 +56,10 @@ fn missing_required_field_fails_even_if_nullable() {
 
 #[test]
 fn user_update_keeps_null_and_adds_no_fields() {
-    let update = json!({ "email": null });
-    assert_eq!(json!(from_value::<UserBody>(update.clone()).expect("an update")), update);
+    for update in [json!({ "email": null }), json!({ "groups": [] })] {
+        assert_eq!(json!(from_value::<UserBody>(update.clone()).expect("an update")), update);
+    }
+    assert!(from_value::<UserBody>(json!({ "groups": null })).is_err());
 }
 
 /// `/api/gossip/join` returns this message to callers.

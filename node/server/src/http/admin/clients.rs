@@ -6,15 +6,17 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::header::{HeaderValue, LOCATION};
-use serde_json::Value;
+use serde_json::{Map, Value};
+use sha2::{Digest as _, Sha256};
 use symbolon_api::clients::{ClientResponse, ClientSecret, CreatedClient};
-use symbolon_api::page::Pagination;
 use symbolon_core::admin::{CreateGiven, Created, DeleteClient, EditClient, Given, RotateSecret, new_client};
 use symbolon_core::ask::Refusal;
 use symbolon_core::state::{Client, Scope, SecondFactor, View};
 
 use super::access::{EffectiveRule, rule_of};
-use super::{Admin, change, done, not_found, page_of, with_receipt};
+use super::page::Page;
+use super::read_only::{self, ReadOnly};
+use super::{Admin, change, done, not_found, with_receipt, with_warning};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
@@ -23,6 +25,18 @@ use crate::http::{ApiError, App};
 
 /// Standard scopes, which no administrator has to define.
 const STANDARD_SCOPES: [&str; 7] = ["openid", "profile", "email", "address", "phone", "offline_access", "groups"];
+
+const READ_ONLY: ReadOnly = ReadOnly {
+    fixed: &[
+        ("client_id", None),
+        ("client_id_issued_at", None),
+        ("denied", Some("/api/admin/clients/{id}/denied/{user}")),
+    ],
+    status: &["for_each_of", "undefined_groups", "undefined_scopes"],
+    copy_marker: Some("client_id_issued_at"),
+};
+/// The fields of a client's access rule.
+const RULE: [&str; 2] = ["for", "second_factor"];
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -55,16 +69,21 @@ fn render(view: &View, id: &str, client: &Client) -> ClientResponse {
     }
 }
 
-async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>) -> Response {
+async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
     let view = app.handle.view();
-    page_of("clients", view.all::<Client>(&page.after).map(|(id, client)| render(&view, id, client)), &page)
+    let clients = view.all::<Client>(&page.query.after);
+    page.respond("clients", clients.map(|(id, client)| render(&view, id, client)))
+}
+
+/// A client with the users who are denied access.
+fn render_one(view: &View, id: &str) -> Option<ClientResponse> {
+    let client = render(view, id, view.get::<Client>(id)?);
+    Some(ClientResponse { denied: view.denied_at(id).into_iter().map(str::to_owned).collect(), ..client })
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {
-    let view = app.handle.view();
-    let client = view.get::<Client>(&id).ok_or_else(|| not_found("client", &id))?;
-    let denied = view.denied_at(&id).into_iter().map(str::to_owned).collect();
-    Ok(to_json(ClientResponse { denied, ..render(&view, &id, client) }).into_response())
+    let client = render_one(&app.handle.view(), &id).ok_or_else(|| not_found("client", &id))?;
+    Ok(to_json(client).into_response())
 }
 
 async fn create(
@@ -93,11 +112,31 @@ async fn edit(
     admin: Admin,
     Named(id): Named,
     Params(wait): Params<Wait>,
-    Json(profile): Json<Value>,
+    Json(mut profile): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
-    let question = EditClient { id: id.clone(), profile };
+    let warning = take_unchanged(&app.handle.view(), &id, &mut profile)?;
+    let question = EditClient { id: id.clone(), profile: profile.into() };
     let (client, receipt) = change(&app, admin, question, &wait).await?;
-    Ok(with_receipt(render(&app.handle.view(), &id, &client), &receipt))
+    Ok(with_warning(render(&app.handle.view(), &id, &client), &receipt, warning))
+}
+
+/// Removes the fields from an update that it may only repeat. Returns the warning of [`ReadOnly::take`].
+fn take_unchanged(view: &View, id: &str, update: &mut Map<String, Value>) -> Result<Option<String>, ApiError> {
+    let current = render_one(view, id).map(fields_of);
+    if let Some(current) = &current {
+        // A response summarizes concurrent or unreadable rules as one. Writing that summary back would replace them.
+        if READ_ONLY.is_copy(update) && RULE.iter().all(|name| update.get(*name) == current.get(*name)) {
+            update.retain(|name, _| !RULE.contains(&name.as_str()));
+        }
+    }
+    if let Some(secret) = update.remove("client_secret").filter(|_| current.is_some()) {
+        let hash = secret.as_str().map(|secret| <[u8; 32]>::from(Sha256::digest(secret.as_bytes())));
+        let is_secret_or_null = hash.is_some() || secret.is_null();
+        if !is_secret_or_null || hash != view.client_secret(id).map(|stored| stored.current) {
+            return Err(read_only::refusal("client_secret", Some("/api/admin/clients/{id}/secret")));
+        }
+    }
+    READ_ONLY.take(update, current.as_ref())
 }
 
 async fn delete(

@@ -1,34 +1,61 @@
-//! Groups of users, and the claims that their members share. Memberships are set with the users.
+//! Groups of users, and the claims that their members share. Memberships are listed here, and set with the users.
 
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 use symbolon_api::groups::GroupResponse;
-use symbolon_api::page::Pagination;
 use symbolon_core::admin::{DeleteGroup, EditGroup};
-use symbolon_core::state::Group;
+use symbolon_core::state::{Client, Group, Member as _, Profile, View};
 
-use super::{Admin, change, done, not_found, page_of, with_receipt};
+use super::page::Page;
+use super::read_only::ReadOnly;
+use super::{Admin, change, not_found, receipt_alone, users, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
 
+/// `symbolon group show --json` adds `members` to the response.
+const READ_ONLY: ReadOnly = ReadOnly {
+    fixed: &[("name", None), ("members", Some("/api/admin/users/{name}/groups/{group}"))],
+    status: &[],
+    copy_marker: None,
+};
+
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/api/admin/groups", get(list))
         .route("/api/admin/groups/{name}", get(show).put(edit).patch(edit).delete(delete))
+        .route("/api/admin/groups/{name}/members", get(list_members))
 }
 
 fn render(name: &str, group: &Group) -> GroupResponse {
     GroupResponse { name: name.to_owned(), profile: fields_of(group) }
 }
 
-async fn list(State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>) -> Response {
+async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
     let view = app.handle.view();
-    page_of("groups", view.all::<Group>(&page.after).map(|(name, group)| render(name, group)), &page)
+    let groups = view.all::<Group>(&page.query.after);
+    page.respond("groups", groups.map(|(name, group)| render(name, group)))
+}
+
+/// The usernames of a group's members that sort after `after`.
+fn members<'a>(view: &'a View, group: &'a str, after: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    view.ids(Profile::COLLECTION, after).map(|name| &**name).filter(move |name| view.is_member(name, group))
+}
+
+async fn list_members(
+    State(app): State<Arc<App>>,
+    _: Admin,
+    Named(name): Named,
+    page: Page,
+) -> Result<Response, ApiError> {
+    let view = app.handle.view();
+    view.get::<Group>(&name).ok_or_else(|| not_found("group", &name))?;
+    let members = members(&view, &name, &page.query.after);
+    Ok(page.respond("members", members.filter_map(|user| users::render(&view, user))))
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
@@ -42,9 +69,15 @@ async fn edit(
     admin: Admin,
     Named(name): Named,
     Params(wait): Params<Wait>,
-    Json(fields): Json<Value>,
+    Json(mut fields): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
-    let (group, receipt) = change(&app, admin, EditGroup { name: name.clone(), fields }, &wait).await?;
+    let mut current = fields_of(json!({ "name": name }));
+    if fields.contains_key("members") {
+        current.insert("members".into(), members(&app.handle.view(), &name, "").collect());
+    }
+    READ_ONLY.take(&mut fields, Some(&current))?;
+    let question = EditGroup { name: name.clone(), fields: fields.into() };
+    let (group, receipt) = change(&app, admin, question, &wait).await?;
     Ok(with_receipt(render(&name, &group), &receipt))
 }
 
@@ -54,5 +87,22 @@ async fn delete(
     Named(name): Named,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, DeleteGroup { name }, &wait).await
+    let ((), receipt) = change(&app, admin, DeleteGroup { name: name.clone() }, &wait).await?;
+    Ok(receipt_alone(&receipt, &wait, rules_warning(&app.handle.view(), &name)))
+}
+
+/// A warning about the access rules that name a deleted group.
+fn rules_warning(view: &View, group: &str) -> Option<String> {
+    let names_group = |client: &&str| {
+        let rules = view.app_rules(client);
+        rules.into_iter().flatten().any(|rule| rule.groups.as_ref().is_some_and(|groups| groups.contains(group)))
+    };
+    let apps: Vec<&str> = view.all::<Client>("").map(|(id, _)| &**id).filter(names_group).collect();
+    (!apps.is_empty()).then(|| {
+        format!(
+            "the access rules of these apps still name the deleted group: {}. It no longer grants access, but a new \
+             group with the same name would. To update a rule, run: symbolon app set APP for-={group}",
+            apps.join(", ")
+        )
+    })
 }

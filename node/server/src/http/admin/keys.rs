@@ -12,6 +12,7 @@ use symbolon_core::admin::{RotateSigningKey, SetWrappingKey, WithdrawSigningKey}
 use symbolon_core::state::{KeyStage, TokenKey, View};
 use zeroize::Zeroizing;
 
+use super::page::{MAX_PAGE, Page};
 use super::{Admin, change, done, render_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
@@ -27,10 +28,12 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/keys/{kid}", delete(withdraw))
 }
 
-async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
-    let view = app.handle.view();
-    let keys = view.token_keys.values().map(|key| render(&view, key)).collect();
-    to_json(KeyList { keys }).into_response()
+async fn list(State(app): State<Arc<App>>, _: Admin, mut page: Page) -> Response {
+    let (view, after) = (app.handle.view(), page.query.after.clone());
+    // Callers that send no limit expect all keys.
+    page.query.limit.get_or_insert(MAX_PAGE);
+    let keys = view.token_keys.values().map(|key| render(&view, key));
+    page.respond("keys", keys.filter(|key| key.kid > after))
 }
 
 fn render(view: &View, key: &TokenKey) -> SigningKeyInfo {

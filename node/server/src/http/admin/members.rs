@@ -8,16 +8,17 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::StatusCode;
+use serde::Serialize;
 use serde_json::Value;
 use symbolon_api::members::{Founding, LeaveResult, Member, MemberList, NodeInvitation, Statements};
 use symbolon_core::admin::{Departure, Found, Invite, Leave, TellRoster};
 use symbolon_core::admission::{self, Standing};
-use symbolon_core::ask::Actor;
+use symbolon_core::ask::{Actor, Receipt};
 use symbolon_core::config::Config;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{Statement, StatementKind};
 
-use super::{Admin, change, done};
+use super::{Admin, change, done, with_receipt};
 use crate::http::middleware::read::{Json, Params, Wait};
 use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, get, post};
@@ -65,9 +66,9 @@ async fn found(
 /// Makes an invitation: the string with which a new node is started.
 async fn invite(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
     // The new node may present its invitation to any member, so wait briefly until the others have received it.
-    let (invitation, _) = change(&app, admin, Invite, &wait.or_soon()).await?;
+    let (invitation, receipt) = change(&app, admin, Invite, &wait.or_soon()).await?;
     let invitation = join::written(&app, &invitation);
-    Ok((StatusCode::CREATED, to_json(NodeInvitation { invitation })).into_response())
+    Ok((StatusCode::CREATED, with_requested_receipt(NodeInvitation { invitation }, &receipt, &wait)).into_response())
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
@@ -118,14 +119,19 @@ pub(super) fn membership_status(standing: Standing) -> &'static str {
 }
 
 async fn leave(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
-    let (leaving, _) = change(&app, admin, Leave, &wait.or_soon()).await?;
+    let (leaving, receipt) = change(&app, admin, Leave, &wait.or_soon()).await?;
     let ids = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>();
     let (state, resting_on_it) = match &leaving {
         Departure::Left => ("left", None),
         Departure::Waits(nodes) => ("waits", Some(ids(nodes))),
         Departure::NeedsKey(nodes) => ("needs_key", Some(ids(nodes))),
     };
-    Ok(to_json(LeaveResult { state: state.to_owned(), resting_on_it }).into_response())
+    Ok(with_requested_receipt(LeaveResult { state: state.to_owned(), resting_on_it }, &receipt, &wait))
+}
+
+/// Responds with a result, and with its receipt if the request has the `wait` parameter.
+fn with_requested_receipt(result: impl Serialize, receipt: &Receipt, wait: &Wait) -> Response {
+    if wait.wants_receipt() { with_receipt(result, receipt) } else { to_json(result).into_response() }
 }
 
 async fn tell(

@@ -2,8 +2,10 @@
 //! helpers. The answer to a change can say which nodes hold it.
 
 mod access;
+mod audit;
 mod clients;
 mod groups;
+pub(super) mod input;
 pub(super) mod issuer_url;
 mod keys;
 mod mail;
@@ -11,7 +13,9 @@ mod members;
 pub(super) mod node_name;
 mod nodes;
 pub(super) mod operator;
+mod page;
 mod plain;
+mod read_only;
 mod recovery;
 mod sessions;
 pub(super) mod trail;
@@ -23,7 +27,6 @@ pub(super) use nodes::{Peer, peer_info};
 pub(super) use recovery::bootstrap_session;
 pub(super) use users::{MadeLink, link_for};
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
@@ -31,7 +34,6 @@ use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::http::request::Parts;
 use serde::Serialize;
-use symbolon_api::page::Pagination;
 use symbolon_api::receipt::{self, WithReceipt};
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::{AccountFault, Session};
@@ -42,10 +44,6 @@ use crate::http::login::session::Signed;
 use crate::http::middleware::read::Wait;
 use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::Routes;
-
-/// The most entries in one page of a list.
-const MAX_PAGE: usize = 1000;
-const DEFAULT_PAGE: usize = 100;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -70,11 +68,12 @@ impl FromRequestParts<Arc<App>> for Admin {
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Admin, ApiError> {
         if parts.extensions.get::<Operator>().is_some() {
-            return Ok(Admin(Actor::Operator));
+            return input::check(parts).map(|()| Admin(Actor::Operator));
         }
         let Signed(session) = Signed::from_request_parts(parts, app).await?;
         let admin = Admin::judged(app, &session, parts.uri.path())?;
         check_recent(app, &session, parts)?;
+        input::check(parts)?;
         Ok(admin)
     }
 }
@@ -91,6 +90,7 @@ impl FromRequestParts<Arc<App>> for Helper {
             let Signed(session) = Signed::from_request_parts(parts, app).await?;
             if app.handle.view().is_helper(&session.user) {
                 check_recent(app, &session, parts)?;
+                input::check(parts)?;
                 return Ok(Helper(Admin::of(&session)));
             }
         }
@@ -132,16 +132,6 @@ impl Admin {
     }
 }
 
-/// Responds with one page of a collection. `entries` must begin after `page.after`.
-fn page_of<T: Serialize>(collection: &str, entries: impl Iterator<Item = T>, page: &Pagination) -> Response {
-    let entries: Vec<T> = entries.take(page_size(page)).collect();
-    to_json(BTreeMap::from([(collection, entries)])).into_response()
-}
-
-fn page_size(page: &Pagination) -> usize {
-    page.limit.unwrap_or(DEFAULT_PAGE).min(MAX_PAGE)
-}
-
 pub(super) async fn change<Q, T>(app: &App, admin: Admin, question: Q, wait: &Wait) -> Result<(T, Receipt), ApiError>
 where
     Q: Question<Answer = Result<T, Refusal>>,
@@ -162,12 +152,12 @@ where
     Q: Question<Answer = Result<(), Refusal>>,
 {
     let ((), receipt) = change(app, admin, question, wait).await?;
-    Ok(receipt_alone(&receipt, wait))
+    Ok(receipt_alone(&receipt, wait, None))
 }
 
-fn receipt_alone(receipt: &Receipt, wait: &Wait) -> Response {
+fn receipt_alone(receipt: &Receipt, wait: &Wait, warning: Option<String>) -> Response {
     match wait.wants_receipt() {
-        true => to_json(render_receipt(receipt)).into_response(),
+        true => with_warning((), receipt, warning),
         false => StatusCode::NO_CONTENT.into_response(),
     }
 }
@@ -180,7 +170,12 @@ fn render_receipt(receipt: &Receipt) -> receipt::Receipt {
 
 /// Responds with the result of a change and its receipt.
 fn with_receipt(result: impl Serialize, receipt: &Receipt) -> Response {
-    to_json(WithReceipt { result, receipt: render_receipt(receipt) }).into_response()
+    with_warning(result, receipt, None)
+}
+
+/// Like [`with_receipt`], for a change that may have a consequence that requires attention.
+fn with_warning(result: impl Serialize, receipt: &Receipt, warning: Option<String>) -> Response {
+    to_json(WithReceipt { result, receipt: receipt::Receipt { warning, ..render_receipt(receipt) } }).into_response()
 }
 
 fn not_found(what: &'static str, name: &str) -> ApiError {

@@ -4,29 +4,32 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use serde_json::Value;
-use symbolon_api::page::Pagination;
+use serde_json::{Map, Value, json};
 use symbolon_api::plain::PlainEntry;
 use symbolon_core::admin::{PutPlain, RemovePlain};
 use symbolon_core::state::{Kind, PlainKind, View};
 
-use super::{Admin, change, done, not_found, page_of, page_size, with_receipt};
+use super::page::Page;
+use super::read_only::ReadOnly;
+use super::{Admin, change, done, not_found, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
 
+const READ_ONLY: ReadOnly = ReadOnly { fixed: &[("id", None)], status: &[], copy_marker: None };
+
 pub(super) fn routes() -> Routes {
     Kind::plain().fold(Routes::new(), |router, (kind, plain)| {
-        let list = move |State(app): State<Arc<App>>, _: Admin, Params(page): Params<Pagination>| async move {
-            list(&app.handle.view(), kind, plain, &page)
+        let list = move |State(app): State<Arc<App>>, _: Admin, page: Page| async move {
+            list(&app.handle.view(), kind, plain, page)
         };
         let show = move |State(app): State<Arc<App>>, _: Admin, Named(id): Named| async move {
             let shown = member(&app.handle.view(), kind, plain, &id);
             shown.map(to_json).ok_or_else(|| not_found(plain.noun, &id))
         };
-        let put = move |State(app): State<Arc<App>>, admin: Admin, Named(id): Named, wait: Params<Wait>, json: Json<Value>| {
-            put(app, admin, PutPlain { kind, id, fields: json.0 }, wait.0)
+        let put = move |State(app): State<Arc<App>>, admin: Admin, Named(id): Named, Params(wait), Json(fields)| {
+            put(app, admin, kind, id, fields, wait)
         };
         let remove = move |State(app): State<Arc<App>>, admin: Admin, Named(id): Named, wait: Params<Wait>| async move {
             done(&app, admin, RemovePlain { kind, id }, &wait.0).await
@@ -37,9 +40,9 @@ pub(super) fn routes() -> Routes {
     })
 }
 
-fn list(view: &View, kind: &Kind, plain: &PlainKind, page: &Pagination) -> Response {
-    let ids = view.ids(kind.collection, &page.after).take(page_size(page));
-    page_of(kind.name, ids.filter_map(|id| member(view, kind, plain, id)), page)
+fn list(view: &View, kind: &Kind, plain: &PlainKind, page: Page) -> Response {
+    let ids = view.ids(kind.collection, &page.query.after);
+    page.respond(kind.name, ids.filter_map(|id| member(view, kind, plain, id)))
 }
 
 /// An entry of a collection with its id; `None` if it does not exist, or if this build cannot read it.
@@ -48,8 +51,16 @@ fn member(view: &View, kind: &Kind, plain: &PlainKind, id: &str) -> Option<Plain
     fields.is_object().then(|| PlainEntry { id: id.to_owned(), fields: fields_of(fields) })
 }
 
-async fn put(app: Arc<App>, admin: Admin, question: PutPlain, wait: Wait) -> Result<Response, ApiError> {
-    let id = question.id.clone();
+async fn put(
+    app: Arc<App>,
+    admin: Admin,
+    kind: &'static Kind,
+    id: String,
+    mut fields: Map<String, Value>,
+    wait: Wait,
+) -> Result<Response, ApiError> {
+    READ_ONLY.take(&mut fields, Some(&fields_of(json!({ "id": id }))))?;
+    let question = PutPlain { kind, id: id.clone(), fields: fields.into() };
     let (fields, receipt) = change(&app, admin, question, &wait).await?;
     Ok(with_receipt(PlainEntry { id, fields: fields_of(fields) }, &receipt))
 }

@@ -12,7 +12,7 @@ use symbolon_core::ask::at_once;
 use symbolon_core::login::{OpenSession, Session};
 use symbolon_core::state::Unconfirmed;
 
-use super::{Admin, change, with_receipt};
+use super::{Admin, change, input, with_receipt};
 use crate::http::login::session::{SameOrigin, cookie_of};
 use crate::http::middleware::read::{Params, Wait};
 use crate::http::middleware::routing::{Routes, post};
@@ -46,6 +46,7 @@ impl FromRequestParts<Arc<App>> for Introducer {
             return Admin::from_request_parts(parts, app).await.map(Introducer);
         };
         SameOrigin::from_request_parts(parts, app).await?;
+        input::check(parts)?;
         Ok(Introducer(Admin::of(&session)))
     }
 }

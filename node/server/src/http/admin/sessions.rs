@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use symbolon_api::sessions::{AuthorizedApp, BrowserSession, RevokedSessions, SessionList};
 use symbolon_core::admin::{EndEverything, EndListedSession, EndSession, EndSessions};
 use symbolon_core::oauth::TakeBack;
-use symbolon_core::state::{ListedApp, ListedSession};
+use symbolon_core::state::{ListedApp, ListedSession, MAX_LISTED};
 
 use super::users::meant;
 use super::{Admin, change, done, not_found, receipt_alone, with_receipt};
@@ -31,9 +31,9 @@ pub(super) fn routes() -> Routes {
 async fn list(State(app): State<Arc<App>>, _: Admin, Named(user): Named) -> Result<Response, ApiError> {
     let (user, view, now) = (meant(&app, user), app.handle.view(), app.now());
     view.user(&user).ok_or_else(|| not_found("user", &user))?;
-    let sessions = view.sessions_of(&user, now).iter().map(render_session).collect();
+    let sessions: Vec<_> = view.sessions_of(&user, now).iter().map(render_session).collect();
     let apps = view.apps_of(&user, now).iter().map(render_app).collect();
-    Ok(to_json(SessionList { sessions, apps }).into_response())
+    Ok(to_json(SessionList { truncated: sessions.len() >= MAX_LISTED, sessions, apps }).into_response())
 }
 
 fn render_session(session: &ListedSession) -> BrowserSession {
@@ -102,10 +102,13 @@ async fn end_all(
     Named(user): Named,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    let user = meant(&app, user);
-    let response = done(&app, admin, EndSessions { user: user.clone() }, &wait.or_soon()).await?;
+    let (user, wait) = (meant(&app, user), wait.or_soon());
+    let ((), receipt) = change(&app, admin, EndSessions { user: user.clone() }, &wait).await?;
     app.tell_all_apps(&user);
-    Ok(response)
+    // This is not an error, because the user may have been added on a node whose changes have not arrived yet.
+    let is_unknown = app.handle.view().user(&user).is_none();
+    let warning = is_unknown.then(|| format!("this node has no user named {user:?}: check the spelling"));
+    Ok(receipt_alone(&receipt, &wait, warning))
 }
 
 async fn remove_access(
@@ -117,5 +120,5 @@ async fn remove_access(
     let (user, wait) = (meant(&app, user), wait.or_soon());
     app.handle.view().user(&user).ok_or_else(|| not_found("user", &user))?;
     let ((), receipt) = app.ask(admin.0, TakeBack { user, client }, wait.concern()).await?;
-    Ok(receipt_alone(&receipt, &wait))
+    Ok(receipt_alone(&receipt, &wait, None))
 }

@@ -1,25 +1,19 @@
 //! The audit trail as administrators see it, and its lines about events that change no state: log-ins and refusals.
 
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
-use axum::extract::State;
-use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
-use symbolon_api::audit::{AuditLog, AuditQuery};
 use symbolon_core::ask::{Actor, Question, Receipt, Unavailable};
 use symbolon_core::login::{Session, client_in_trail};
 use symbolon_core::oauth::{Authorization, Authorize};
 use symbolon_core::time::Tick;
 use symbolon_core::wire::audit::AuditEntry;
 
-use super::trails::{self, TrailRequest};
-use crate::http::admin::Admin;
+use super::audit;
+use crate::http::App;
 use crate::http::middleware::limit::{LimitKey, Limiter};
-use crate::http::middleware::read::Params;
-use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, get};
-use crate::http::{ApiError, App};
 use crate::i18n::{Messages, message_record};
 use crate::runtime::ports::Past;
 
@@ -73,7 +67,7 @@ pub(in crate::http) fn in_current_wording(refused: &str) -> String {
 }
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/api/admin/audit", get(list))
+    Routes::new().route("/api/admin/audit", get(audit::list))
 }
 
 /// Limits the audit and log lines that any caller can cause.
@@ -193,35 +187,6 @@ impl App {
         }
         Ok(answered)
     }
-}
-
-async fn list(
-    State(app): State<Arc<App>>,
-    _: Admin,
-    Params(query): Params<AuditQuery>,
-) -> Result<Response, ApiError> {
-    let AuditQuery { before, since, actor, subject, limit, nodes } = query;
-    let limit = limit.unwrap_or(MAX_LINES / 10).min(MAX_LINES);
-    let since_ms = since.unwrap_or(0).saturating_mul(1000);
-    let Some(nodes) = nodes else {
-        let past = Past { before, since_ms, actor, subject, limit, ..Past::default() };
-        let lines = app.lines(past).await.map_err(|problem| ApiError::new(503, "unavailable", problem))?;
-        return Ok(to_json(AuditLog { lines, silent: None }).into_response());
-    };
-    if before.is_some() {
-        let why =
-            "before: cannot be combined with `nodes`, because each node numbers its audit log entries separately";
-        return Err(ApiError::new(400, "invalid", why));
-    }
-    let wanted = TrailRequest { since_ms, actor, subject, limit, ..TrailRequest::default() };
-    let trails = match nodes.as_str() {
-        "all" => trails::all(&app, wanted).await,
-        name => {
-            let none = || ApiError::new(404, "not_found", format!("node {name:?} does not exist"));
-            trails::one(&app, name, wanted).await.ok_or_else(none)?
-        }
-    };
-    Ok(to_json(AuditLog { lines: trails.lines, silent: Some(trails.silent) }).into_response())
 }
 
 impl App {

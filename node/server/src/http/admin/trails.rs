@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use symbolon_api::audit::SilentNode;
 use symbolon_core::crdt::NodeId;
+use symbolon_core::query::MAX_ANSWER_BYTES;
 use symbolon_core::state::NodeRecord;
 use tokio::task::JoinSet;
 
@@ -22,6 +23,9 @@ const PATIENCE: Duration = Duration::from_secs(3);
 
 /// How far the clocks of nodes may differ: the line of a node that received a change can be this much older than the change itself.
 const CLOCKS_DIFFER_MS: i64 = 600_000;
+
+/// A response that comes this close to the size limit may have been cut, because its next line did not fit.
+const LINE_ROOM_BYTES: usize = 64 << 10;
 
 /// A request to one node for lines of its audit trail.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -53,6 +57,8 @@ pub(in crate::http) struct Trails {
     pub(in crate::http) lines: Vec<Value>,
     /// The nodes that did not answer, each with the reason.
     pub(in crate::http) silent: Vec<SilentNode>,
+    /// If a node's response reached the size limit, the time before which lines may be missing.
+    pub(in crate::http) complete_since_ms: Option<i64>,
 }
 
 type LinesByNode = BTreeMap<NodeId, Result<Vec<Value>, String>>;
@@ -98,6 +104,7 @@ pub(in crate::http) async fn all(app: &Arc<App>, wanted: TrailRequest) -> Trails
 
     let names = Names::of(app);
     let silent = first.iter().filter_map(|(node, told)| Some(names.silent(*node, told.as_ref().err()?))).collect();
+    let complete_since_ms = first.values().flatten().filter_map(|lines| cut_at_ms(lines, wanted.limit)).max();
     let made = first.into_iter().flat_map(|(node, told)| {
         let node = node.to_string();
         told.unwrap_or_default().into_iter().map(move |line| (node.clone(), line))
@@ -106,7 +113,14 @@ pub(in crate::http) async fn all(app: &Arc<App>, wanted: TrailRequest) -> Trails
     lines.retain(|line| wanted.is_until(line));
     lines.sort_by_key(|line| std::cmp::Reverse((line["at_ms"].as_i64(), line["id"].as_i64())));
     lines.truncate(wanted.limit);
-    Trails { lines, silent }
+    Trails { lines, silent, complete_since_ms }
+}
+
+/// The time of a response's last line, if the size limit may have ended the response before `limit` lines.
+fn cut_at_ms(lines: &[Value], limit: usize) -> Option<i64> {
+    let bytes = || lines.iter().map(|line| line.to_string().len()).sum::<usize>();
+    let is_cut = lines.len() < limit && bytes() + LINE_ROOM_BYTES > MAX_ANSWER_BYTES;
+    lines.last().filter(|_| is_cut)?["at_ms"].as_i64()
 }
 
 /// The time since which lines about others' changes are wanted, if there are `limit` lines already: older ones would be cut off.
@@ -126,7 +140,9 @@ pub(in crate::http) async fn one(app: &Arc<App>, node: &str, wanted: TrailReques
     let (id, told) = ask(app, [found], &wanted).await.pop_first()?;
     let silent = told.as_ref().err().map(|why| names.silent(id, why)).into_iter().collect();
     let place = |line| names.place(&id.to_string(), line);
-    Some(Trails { lines: told.unwrap_or_default().into_iter().map(place).collect(), silent })
+    let lines = told.unwrap_or_default();
+    let complete_since_ms = cut_at_ms(&lines, wanted.limit);
+    Some(Trails { lines: lines.into_iter().map(place).collect(), silent, complete_since_ms })
 }
 
 /// Asks several nodes at the same time, perhaps this one among them.

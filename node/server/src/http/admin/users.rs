@@ -6,10 +6,12 @@ use axum::extract::{FromRequestParts, State};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::http::request::Parts;
-use symbolon_api::page::Pagination;
+use serde_json::{Map, Value};
 use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserResponse};
-use symbolon_core::admin::{AddUser, DeleteUser, EditUser, Password, ResetFactors, SetDisabled, SetMembership};
-use symbolon_core::ask::{Actor, Question, Refusal};
+use symbolon_core::admin::{
+    AddUser, DeleteUser, EditUser, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
+};
+use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink};
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::state::name::new_login_name;
@@ -17,13 +19,21 @@ use symbolon_core::state::{Profile, View};
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
-use super::{Admin, Helper, change, done, not_found, page_of, render_receipt, with_receipt};
+use super::page::Page;
+use super::read_only::ReadOnly;
+use super::{Admin, Helper, change, done, not_found, receipt_alone, with_receipt, with_warning};
 use crate::crypto::password::{MAX_PASSWORD_BYTES, check_form};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
 use crate::http::middleware::routing::{Routes, delete, get, post, put};
 use crate::http::{ApiError, App};
+
+const READ_ONLY: ReadOnly = ReadOnly {
+    fixed: &[("sub", None), ("disabled", Some("/api/admin/users/{name}/disabled"))],
+    status: &["has_password", "has_second_factor", "passkeys"],
+    copy_marker: Some("sub"),
+};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -53,7 +63,7 @@ fn password_of(body: &UserBody) -> Result<Option<Password>, ApiError> {
 }
 
 /// Everything that administrators see of a user.
-fn render(view: &View, name: &str) -> Option<UserResponse> {
+pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
     let user = view.user(name)?;
     Some(UserResponse {
         username: name.to_owned(),
@@ -73,10 +83,10 @@ pub(super) fn meant(app: &App, typed: String) -> String {
     app.handle.view().find_user(&typed).map_or(typed, |name| name.to_string())
 }
 
-async fn list(State(app): State<Arc<App>>, _: Helper, Params(page): Params<Pagination>) -> Response {
+async fn list(State(app): State<Arc<App>>, _: Helper, page: Page) -> Response {
     let view = app.handle.view();
-    let names = view.all::<Profile>(&page.after).map(|(name, _)| name);
-    page_of("users", names.filter_map(|name| render(&view, name)), &page)
+    let names = view.all::<Profile>(&page.query.after).map(|(name, _)| name);
+    page.respond("users", names.filter_map(|name| render(&view, name)))
 }
 
 async fn show(State(app): State<Arc<App>>, _: Helper, Named(name): Named) -> Result<Response, ApiError> {
@@ -93,7 +103,7 @@ async fn add(
 ) -> Result<Response, ApiError> {
     let missing = || ApiError::new(400, "invalid", "username: a username is required");
     let typed = body.username.clone().ok_or_else(missing)?;
-    let (groups, password) = (body.groups.clone(), password_of(&body)?);
+    let (groups, password) = (body.groups.clone().unwrap_or_default(), password_of(&body)?);
     let question = AddUser { name: typed.clone(), groups, password, profile: body.profile.into() };
     let (sub, receipt) = change(&app, admin, question, &wait).await?;
     let user = CreatedUser { username: new_login_name(&typed).unwrap_or(typed), sub: sub.to_string() };
@@ -105,16 +115,33 @@ async fn edit(
     admin: Admin,
     Named(name): Named,
     Params(wait): Params<Wait>,
-    Json(body): Json<UserBody>,
+    Json(mut fields): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
-    let id = meant(&app, name.clone());
-    if body.username.as_ref().is_some_and(|other| *other != name && *other != id) || !body.groups.is_empty() {
-        let right = "the username cannot be changed; to change group memberships, use \
+    let (id, wait) = (meant(&app, name.clone()), wait.or_soon());
+    if fields.get("username").is_some_and(|other| *other != name && *other != id) {
+        let right = "username: the username cannot be changed; to change group memberships, use \
              /api/admin/users/{name}/groups/{group}";
         return Err(ApiError::new(400, "invalid", right));
     }
-    let question = EditUser { name: id, password: password_of(&body)?, profile: body.profile.into() };
-    done(&app, admin, question, &wait.or_soon()).await
+    let current = render(&app.handle.view(), &id);
+    let outdated = READ_ONLY.take(&mut fields, current.as_ref().map(fields_of).as_ref())?;
+    let named = ["password", "password_hash"].into_iter().find(|name| fields.contains_key(*name));
+    let body: UserBody = serde_path_to_error::deserialize(Value::Object(fields))
+        .map_err(|error| ApiError::new(400, "invalid", error.to_string()))?;
+    let password = password_of(&body)?;
+    if let Some(field) = named.filter(|_| password.is_none() && current.is_some_and(|user| user.has_password)) {
+        let problem = format!("{field}: a password cannot be removed; set a new one, or omit this field");
+        return Err(ApiError::new(400, "invalid", problem));
+    }
+    let edit = EditUser { name: id.clone(), password, profile: body.profile.into() };
+    let (receipt, warning) = change_rights(&app, admin, UpdateUser { edit, groups: body.groups }, &id, &wait).await?;
+    Ok(match outdated {
+        None => receipt_alone(&receipt, &wait, warning),
+        Some(outdated) => {
+            let warnings: Vec<String> = [outdated].into_iter().chain(warning).collect();
+            with_warning((), &receipt, Some(warnings.join("; ")))
+        }
+    })
 }
 
 async fn remove(
@@ -266,21 +293,34 @@ async fn take_away<Q>(app: &App, admin: Admin, question: Q, user: &str, wait: &W
 where
     Q: Question<Answer = Result<(), Refusal>>,
 {
+    let (receipt, warning) = change_rights(app, admin, question, user, wait).await?;
+    Ok(receipt_alone(&receipt, wait, warning))
+}
+
+/// Makes a change to a user. Returns its receipt, and a warning if the change removed the last administrator.
+async fn change_rights<Q>(
+    app: &App,
+    admin: Admin,
+    question: Q,
+    user: &str,
+    wait: &Wait,
+) -> Result<(Receipt, Option<String>), ApiError>
+where
+    Q: Question<Answer = Result<(), Refusal>>,
+{
     let administers =
         |view: &View, name: &str| view.is_admin(name) && view.user(name).is_some_and(|user| !user.is_disabled);
     let was_admin = administers(&app.handle.view(), user);
     let ((), receipt) = change(app, admin, question, wait).await?;
-    if !wait.wants_receipt() {
-        return Ok(StatusCode::NO_CONTENT.into_response());
-    }
-    let (mut answer, view) = (render_receipt(&receipt), app.handle.view());
-    // The search reads all users, so it runs only if the changed user was an administrator.
-    if was_admin && !view.all::<Profile>("").any(|(name, _)| administers(&view, name)) {
-        answer.warning = Some(format!(
+    let view = app.handle.view();
+    // The search reads all users, so it runs only if the changed user has stopped being an administrator.
+    let is_demoted = was_admin && !administers(&view, user);
+    let warning = (is_demoted && !view.all::<Profile>("").any(|(name, _)| administers(&view, name))).then(|| {
+        format!(
             "no administrator account remains. Commands on a node's host still work; to create an administrator, run: \
              symbolon user add NAME --group {}",
             view.config.admin_group
-        ));
-    }
-    Ok(to_json(answer).into_response())
+        )
+    });
+    Ok((receipt, warning))
 }

@@ -1,5 +1,7 @@
 //! Bodies, content types and query strings, each read once, within bounds and in bounded time.
 
+use std::collections::BTreeSet;
+use std::fmt;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
@@ -8,7 +10,7 @@ use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::HeaderMap;
 use hyper::header::CONTENT_TYPE;
 use hyper::http::request::Parts;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, Error as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use symbolon_core::ask::{Holders, WriteConcern};
 use symbolon_core::mutants::{self, Mutant};
@@ -112,7 +114,7 @@ impl FormFields {
     }
 }
 
-/// A JSON body. If it does not match the type, the error names the field.
+/// A JSON body. If it does not match the type or repeats a field, the error names the field.
 pub(in crate::http) struct Json<T>(pub(in crate::http) T);
 
 impl<T: DeserializeOwned, S: Sync> FromRequest<S> for Json<T> {
@@ -124,7 +126,65 @@ impl<T: DeserializeOwned, S: Sync> FromRequest<S> for Json<T> {
         let mut text = serde_json::Deserializer::from_slice(&bytes);
         let value = serde_path_to_error::deserialize(&mut text).map_err(|e| invalid(e.to_string()))?;
         text.end().map_err(|e| invalid(e.to_string()))?;
+        let UniqueFields = serde_path_to_error::deserialize(&mut serde_json::Deserializer::from_slice(&bytes))
+            .map_err(|e| invalid(e.to_string()))?;
         Ok(Json(value))
+    }
+}
+
+/// Any JSON value in which no object repeats a field. Maps and flattened structs would keep only the last value.
+struct UniqueFields;
+
+impl<'de> Deserialize<'de> for UniqueFields {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<UniqueFields, D::Error> {
+        deserializer.deserialize_any(UniqueFields)
+    }
+}
+
+impl<'de> Visitor<'de> for UniqueFields {
+    type Value = UniqueFields;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("JSON")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<UniqueFields, A::Error> {
+        let mut names = BTreeSet::new();
+        while let Some((name, UniqueFields)) = fields.next_entry::<String, UniqueFields>()? {
+            if let Some(name) = names.replace(name) {
+                return Err(A::Error::custom(format!("the field `{name}` occurs more than once")));
+            }
+        }
+        Ok(self)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<UniqueFields, A::Error> {
+        while items.next_element::<UniqueFields>()?.is_some() {}
+        Ok(self)
+    }
+
+    fn visit_unit<E>(self) -> Result<UniqueFields, E> {
+        Ok(self)
+    }
+
+    fn visit_bool<E>(self, _: bool) -> Result<UniqueFields, E> {
+        Ok(self)
+    }
+
+    fn visit_i64<E>(self, _: i64) -> Result<UniqueFields, E> {
+        Ok(self)
+    }
+
+    fn visit_u64<E>(self, _: u64) -> Result<UniqueFields, E> {
+        Ok(self)
+    }
+
+    fn visit_f64<E>(self, _: f64) -> Result<UniqueFields, E> {
+        Ok(self)
+    }
+
+    fn visit_str<E>(self, _: &str) -> Result<UniqueFields, E> {
+        Ok(self)
     }
 }
 
@@ -173,6 +233,7 @@ impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Params<T> {
 }
 
 /// `?wait=k&timeout_ms=t`: how many peers shall hold the change before the answer. `k` is a number, `majority` or `all`.
+/// `timeout_ms` alone waits for the reachable peers.
 #[derive(Clone, Copy, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct Wait {
@@ -204,7 +265,7 @@ impl Wait {
 
     pub(in crate::http) fn concern(&self) -> Option<WriteConcern> {
         let within = self.timeout_ms.map_or(DEFAULT_WAIT, Duration::from_millis).min(MAX_WAIT);
-        self.wait.map(|holders| WriteConcern { holders, within })
+        self.wait.or(self.timeout_ms.map(|_| Holders::Reachable)).map(|holders| WriteConcern { holders, within })
     }
 
     /// Whether the caller asked which nodes hold the change.
@@ -219,7 +280,9 @@ impl Wait {
                 Wait { timeout_ms: Some(SOON.as_millis() as u64), ..self }
             }
             Some(_) => self,
-            None => Wait { wait: Some(Holders::Reachable), timeout_ms: Some(SOON.as_millis() as u64) },
+            None => {
+                Wait { wait: Some(Holders::Reachable), timeout_ms: self.timeout_ms.or(Some(SOON.as_millis() as u64)) }
+            }
         }
     }
 }

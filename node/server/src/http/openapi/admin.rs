@@ -84,10 +84,7 @@ fn collection(name: &str, id: &str, noun: &str, sent: &str, told: &str, example:
             .gives(200, all(&[a(told), a("Receipt")]))
     };
     vec![
-        get(&all_of, &format!("Lists {}.", name.replace('_', " ")))
-            .by(Admin)
-            .paged()
-            .gives(200, json!({ name: [a(told)] })),
+        get(&all_of, &format!("Lists {}.", name.replace('_', " "))).by(Admin).paged(name, a(told)),
         get(&one, &format!("Returns the {noun}.")).by(Admin).fails(&[404]).gives(200, a(told)),
         edit(put(&one, &about)),
         edit(patch(&one, "Equivalent to PUT.")),
@@ -157,7 +154,7 @@ fn users() -> Vec<Operation> {
     };
     let (disabled, member) = ("/api/admin/users/{name}/disabled", "/api/admin/users/{name}/groups/{group}");
     vec![
-        get("/api/admin/users", "Lists users.").by(Admin).paged().gives(200, json!({ "users": [a("User")] })),
+        get("/api/admin/users", "Lists users.").by(Admin).paged("users", a("User")),
         post("/api/admin/users", "Creates a user with a password or an Argon2id password hash.")
             .by(Admin)
             .waits()
@@ -167,8 +164,8 @@ fn users() -> Vec<Operation> {
         get(one, "Returns a user.").by(Admin).fails(&[404]).gives(200, a("User")),
         edit(put(
             one,
-            "Updates the specified fields. A `null` value removes a field. Changing the password ends all of the \
-             user's sessions.",
+            "Updates the specified fields. A `null` value removes a field. `groups` replaces all memberships. A \
+             different password ends all of the user's sessions.",
         )),
         edit(patch(one, "Equivalent to PUT.")),
         changes(delete(one, "Deletes a user, and revokes their sessions and tokens.")).fails(&[409]),
@@ -193,7 +190,11 @@ fn users() -> Vec<Operation> {
 }
 
 fn groups() -> Vec<Operation> {
-    collection("groups", "{name}", "group", "GroupProfile", "Group", json!({ "claims": { "role": ["writer"] } }))
+    let example = json!({ "claims": { "role": ["writer"] } });
+    let mut operations = collection("groups", "{name}", "group", "GroupProfile", "Group", example);
+    let members = get("/api/admin/groups/{name}/members", "Lists the users who belong to a group.");
+    operations.push(members.by(Admin).fails(&[404]).paged("members", a("User")));
+    operations
 }
 
 fn keys() -> Vec<Operation> {
@@ -207,7 +208,11 @@ fn keys() -> Vec<Operation> {
             .by(Admin)
             .json(request::<NewWrappingKey>(), json!({ "key": "…" }))
             .done(),
-        get("/api/admin/keys", "Lists the signing keys.").by(Admin).gives(200, response::<KeyList<SigningKeyInfo>>()),
+        get("/api/admin/keys", "Lists the signing keys.").by(Admin).paged_by_default(
+            1000,
+            "keys",
+            response::<SigningKeyInfo>(),
+        ),
         post("/api/admin/keys/rotate", "Rotates this node's signing key.").by(Admin).waits().gives(202, a("Receipt")),
         delete(
             "/api/admin/keys/{kid}",
@@ -272,6 +277,8 @@ fn audit_log() -> Operation {
         .asks(&[
             ("before?", "Returns only entries before the one with this ID.", whole(i64::MIN, i64::MAX as u64)),
             ("since?", "Returns only entries since this Unix time, in seconds.", whole(i64::MIN, i64::MAX as u64)),
+            ("until?", "Returns only entries before this Unix time, in seconds.", whole(i64::MIN, i64::MAX as u64)),
+            ("cursor?", "The position at which a page begins, from the previous page's `next` URL.", json!("")),
             ("actor?", "Returns only entries with this actor, such as `user ada`.", json!("")),
             ("subject?", "Returns only entries whose subject contains this text.", json!("")),
             ("limit?", "Maximum number of entries. The default is 100 and the limit is 1000.", whole(0, u64::MAX)),

@@ -15,11 +15,18 @@ use axum::extract::State;
 use serde_json::{Value, json};
 use symbolon_core::login::session::cookie_name;
 
+pub(super) use operation::AcceptedInput;
+
 use super::App;
 use crate::http::middleware::routing::{Routes, get};
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/api/openapi.json", get(show)).route("/api/docs", get(page::show))
+}
+
+/// The query parameters and bodies that the administrators' operations accept.
+pub(super) fn admin_inputs() -> Vec<AcceptedInput> {
+    admin::operations().iter().map(operation::Operation::input).collect()
 }
 
 async fn show(State(app): State<Arc<App>>) -> axum::Json<Value> {

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use super::shape::{a, closed, like, text, whole};
+use super::shape::{a, closed, like, schema, text, whole};
 
 const JSON: &str = "application/json";
 /// The content type of forms.
 pub(super) const FORM: &str = "application/x-www-form-urlencoded";
+/// The description of the field `next` of a page.
+const NEXT_PAGE: &str = "The URL of the next page, relative to the request's URL. Absent on the last page.";
 
 /// Who may call.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -38,6 +40,17 @@ pub(super) struct Operation {
     takes: Option<(&'static str, Value, Value)>,
     /// For each status its content types with their schemas.
     answers: BTreeMap<u16, Map<String, Value>>,
+}
+
+/// What one operation reads from a request, besides its path.
+pub(in crate::http) struct AcceptedInput {
+    /// The method, in lower case.
+    pub(in crate::http) method: &'static str,
+    /// The path pattern, as the router has it.
+    pub(in crate::http) path: String,
+    /// The names of the query parameters.
+    pub(in crate::http) parameters: Vec<String>,
+    pub(in crate::http) has_body: bool,
 }
 
 pub(super) fn get(path: &str, about: &str) -> Operation {
@@ -93,7 +106,7 @@ impl Operation {
             }
             AllowedCaller::Session if changes => operation.fails(&[401, 403, 503]),
             AllowedCaller::Session => operation.fails(&[401, 503]),
-            AllowedCaller::Admin => operation.fails(&[401, 403, 503]),
+            AllowedCaller::Admin => operation.fails(&[400, 401, 403, 503]),
         }
     }
 
@@ -159,7 +172,8 @@ impl Operation {
     pub(super) fn waits(self) -> Operation {
         let holders =
             "Number of peers that must store the change before the node responds: a number, `majority` or `all`.";
-        let time = "Maximum time to wait for replication. The response lists the peers that stored the change.";
+        let time = "Maximum time to wait for replication, up to 60000. The response lists the peers that stored the \
+             change. Without `wait`, the node waits for the reachable peers.";
         self.asks(&[
             ("wait?", holders, text("^(all|majority|[0-9]{1,3})$")),
             ("timeout_ms?", time, whole(0, u64::MAX)),
@@ -172,14 +186,27 @@ impl Operation {
         self.waits().gives(200, a("Receipt")).says(&[204])
     }
 
-    /// Marks the operation as returning one page of a sorted collection.
-    pub(super) fn paged(self) -> Operation {
-        let limit = "Maximum number of results. The default is 100 and the limit is 1000.";
+    /// Marks the operation as returning one page of a sorted collection, as a list in the field `name`.
+    pub(super) fn paged(self, name: &str, entry: Value) -> Operation {
+        self.paged_by_default(100, name, entry)
+    }
+
+    /// Like [`Operation::paged`], with another default for `limit`.
+    pub(super) fn paged_by_default(self, default_limit: usize, name: &str, entry: Value) -> Operation {
+        let limit = &format!("Maximum number of results. The default is {default_limit} and the limit is 1000.");
+        let next = schema(json!({ "type": "string", "description": NEXT_PAGE }));
         self.asks(&[
             ("after?", "Returns only results after this ID.", json!("")),
-            ("limit?", limit, whole(0, u64::MAX)),
+            ("limit?", limit.as_str(), whole(0, u64::MAX)),
         ])
-        .fails(&[400])
+        .gives(200, json!({ name: [entry], "next?": next }))
+    }
+
+    /// The query parameters and the body that the operation accepts.
+    pub(super) fn input(&self) -> AcceptedInput {
+        let query = self.parameters.iter().filter(|parameter| parameter["in"] == "query");
+        let parameters = query.filter_map(|parameter| parameter["name"].as_str()).map(str::to_owned).collect();
+        AcceptedInput { method: self.method, path: self.path.clone(), parameters, has_body: self.takes.is_some() }
     }
 
     /// Writes the operation into the OpenAPI document, under its path and method.
@@ -197,6 +224,10 @@ impl Operation {
             "responses": answers,
             "security": security(self.caller),
         });
+        if self.parameters.iter().any(|parameter| parameter["name"] == "limit") {
+            let link = json!({ "description": "The next page, with `rel=\"next\"`.", "schema": like(&json!("")) });
+            operation["responses"]["200"]["headers"] = json!({ "Link": link });
+        }
         if let Some((content_type, shape, example)) = &self.takes {
             let schema = if *content_type == JSON { closed(shape) } else { like(shape) };
             let content = json!({ "schema": schema, "example": example });

@@ -98,6 +98,17 @@ fn sent(mut schema: Value, more: &Value) -> Value {
     joined(schema, more)
 }
 
+/// Adds the other fields of a response to the schema of an update, which may repeat their current values.
+fn with_read_only(mut update: Value, response: &Value) -> Value {
+    for (name, property) in like(response)["properties"].as_object().into_iter().flatten() {
+        if update["properties"].get(name).is_none() {
+            update["properties"][name] = property.clone();
+            update["properties"][name]["readOnly"] = json!(true);
+        }
+    }
+    update
+}
+
 /// The schema of an answer with the fields of a type, and those of `more`. Further fields may come along.
 fn told(schema: Value, more: &Value) -> Value {
     let mut schema = joined(schema, more);
@@ -131,11 +142,10 @@ pub(crate) fn client_schema() -> Value {
 /// The schemas that operations refer to by name.
 pub(super) fn named() -> Value {
     let mut new_user = like(&request::<UserBody>());
-    let mut user_update = new_user.clone();
+    let user_update = sent(schema_of::<Profile>(), &schema(new_user.clone()));
     new_user["required"] = json!(["username"]);
-    if let Some(properties) = user_update["properties"].as_object_mut() {
-        properties.retain(|name, _| !["username", "groups"].contains(&name.as_str()));
-    }
+    let client_update = sent(client_schema(), &json!({ "client_secret?": maybe(&json!("")) }));
+    let group_update = with_read_only(sent(schema_of::<Group>(), &json!({})), &json!({ "members": [""] }));
     let schemas = json!({
         "Error": like(&response::<ErrorBody>()),
         "OAuthError": like(&json!({ "error": "invalid_grant", "error_description": "the authorization code has expired" })),
@@ -143,18 +153,18 @@ pub(super) fn named() -> Value {
         "Token": told(schema_of::<TokenReply>(), &json!({ "access_token": "", "token_type": "", "expires_in": 300 })),
         "Introspection": { "anyOf": [schema_of::<ActiveToken>(), like(&json!({ "active": false, "*": null }))] },
         "KeySet": like(&json!({ "keys": [{ "kty": "EC", "kid": "a name", "alg": "ES256", "use": "sig", "*": null }] })),
-        "ClientProfile": sent(client_schema(), &json!({})),
+        "ClientProfile": with_read_only(client_update, &response::<ClientResponse>()),
         "NewClient": sent(client_schema(), &json!({ "client_id?": maybe(&json!("")), "client_secret?": maybe(&json!("")) })),
         "Client": told(client_schema(), &response::<ClientResponse>()),
         "NewUser": sent(schema_of::<Profile>(), &schema(new_user)),
-        "UserProfile": sent(schema_of::<Profile>(), &schema(user_update)),
+        "UserProfile": with_read_only(user_update, &response::<UserResponse>()),
         "User": told(schema_of::<Profile>(), &response::<UserResponse>()),
-        "GroupProfile": sent(schema_of::<Group>(), &json!({})),
+        "GroupProfile": with_read_only(group_update, &response::<GroupResponse>()),
         "Group": told(schema_of::<Group>(), &response::<GroupResponse>()),
     });
     let plain = Kind::plain().flat_map(|(_, plain)| {
         let (sent, told) = (sent((plain.schema)(), &json!({})), told((plain.schema)(), &response::<PlainEntry>()));
-        [(sent_name(plain.noun), sent), (told_name(plain.noun), told)]
+        [(sent_name(plain.noun), with_read_only(sent, &response::<PlainEntry>())), (told_name(plain.noun), told)]
     });
     let Value::Object(schemas) = schemas else { return Value::Null };
     schemas.into_iter().chain(plain).collect::<Map<_, _>>().into()
