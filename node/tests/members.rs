@@ -193,6 +193,9 @@ fn nodes_come_with_a_string_and_go_with_a_command() {
         cluster.until("n2 is gone", |cluster| cluster.members(name) == ["n1", "n3"]);
     }
 
+    let again = symbolon(&["--config", &cluster.config("n2"), "cluster", "leave"]);
+    assert!(String::from_utf8_lossy(&again.stderr).contains("already left"), "{again:?}");
+
     // Everybody rests on n1.
     let stays = symbolon(&["--config", &cluster.config("n1"), "cluster", "leave"]);
     assert!(String::from_utf8_lossy(&stays.stderr).contains("symbolon node renew"), "{stays:?}");

@@ -125,6 +125,8 @@ fn backup_of_unconfirmed_database_replaces_no_earlier_backup() {
         made.status.success() && String::from_utf8_lossy(&made.stderr).contains("unconfirmed")
     });
     assert!(!back_up(&nightly).status.success(), "the database was lost");
+    let invited = symbolon(&["--config", &at(&node.home, "symbolon.toml"), "node", "invite"]);
+    assert!(String::from_utf8_lossy(&invited.stderr).contains("unconfirmed"), "{invited:?}");
 
     node.process = None;
     node.run(&["restore", &nightly, "--force"]).expect("the backup is restored");

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use serde_json::Value;
+use serde_json::{Value, json};
+use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::{Roster, Statement, StatementKind};
@@ -68,7 +69,19 @@ pub(super) struct InitArgs {
     like: Option<PathBuf>,
 }
 
-pub(super) fn run(args: &InitArgs) -> Result<(), Failure> {
+/// A node that `init` created.
+struct NewNode<'a> {
+    name: String,
+    id: NodeId,
+    dir: &'a Path,
+    shared: ClusterBasics,
+    /// The generated password of the user `admin`.
+    password: Option<Zeroizing<String>>,
+    /// The generated cluster key.
+    cluster_key: Option<Zeroizing<String>>,
+}
+
+pub(super) fn run(args: &InitArgs, as_json: bool) -> Result<(), Failure> {
     let dir = &args.dir;
     let failed = |what: &Path| {
         let what = what.display().to_string();
@@ -107,17 +120,16 @@ pub(super) fn run(args: &InitArgs) -> Result<(), Failure> {
     }
     let tls = certificates(args, &name, &settings)?;
     tls.files().into_iter().try_for_each(|(name, text, mode)| write(&format!("tls/{name}"), text, mode))?;
-    let users = match &shared.users {
+    let password = match &shared.users {
         Some(users) => {
             write("users.toml", users, 0o600)?;
-            Zeroizing::new(format!("{}\n", shared.whose))
+            None
         }
         None => {
             let password = generate_password(&crypto);
             let hash = password::hash(&password, &crypto).map_err(Failure::Failed)?;
             write("users.toml", &users_toml("admin", &hash), 0o600)?;
-            let password = &*password;
-            format!("User admin has the password {password} (shown only once; users.toml stores its hash).\n").into()
+            Some(password)
         }
     };
     if args.like.is_some() {
@@ -130,39 +142,69 @@ pub(super) fn run(args: &InitArgs) -> Result<(), Failure> {
     }
     write("symbolon.toml", &config, 0o644)?;
 
-    let (id, dir, note) = (keys.node(), dir.display(), shared.note);
-    let (users, cluster_key) = (&*users, &*cluster_key);
-    let next = format!("Next: symbolon serve --config {dir}/symbolon.toml\n");
-    print(&Zeroizing::new(format!("Created node {name} ({id}) in {dir}.\n{users}{cluster_key}{note}{next}")))
+    let node = NewNode { name, id: keys.node(), dir, shared, password, cluster_key };
+    print(&Zeroizing::new(if as_json { node.json() } else { node.text() }))
 }
 
-/// The cluster file of the new node, and a text about the cluster key. The first node of a cluster gets a new cluster
+impl NewNode<'_> {
+    fn text(&self) -> String {
+        let NewNode { name, id, shared: ClusterBasics { whose, note, .. }, .. } = self;
+        let users = Zeroizing::new(match self.password.as_deref() {
+            Some(password) => {
+                format!("User admin has the password {password} (shown only once; users.toml stores its hash).")
+            }
+            None => whose.clone(),
+        });
+        let cluster_key = Zeroizing::new(self.cluster_key.as_deref().map_or_else(String::new, |key| {
+            format!(
+                "The cluster key is {key} (shown only once).\n\
+                 You need it to expel a node. Protect it like a CA key, and do not store it on a node.\n\
+                 This password and key are for a new cluster. To add a node to an existing one, use \
+                 `symbolon init --join INVITATION`.\n"
+            )
+        }));
+        let (dir, users, cluster_key) = (self.dir.display(), &*users, &*cluster_key);
+        format!(
+            "Created node {name} ({id}) in {dir}.\n{users}\n{cluster_key}{note}\
+             Next: symbolon serve --config {dir}/symbolon.toml\n"
+        )
+    }
+
+    fn json(&self) -> String {
+        eprint!("{}", self.shared.note);
+        let node = json!({
+            "name": self.name,
+            "node_id": self.id.to_string(),
+            "config": self.dir.join("symbolon.toml").display().to_string(),
+            "administrator": self.password.as_ref().map(|_| "admin"),
+            "password": self.password.as_deref(),
+            "cluster_key": self.cluster_key.as_deref(),
+        });
+        format!("{node:#}\n")
+    }
+}
+
+/// The cluster file of the new node, and the cluster key if it is new. The first node of a cluster gets a new cluster
 /// key, which is printed and never saved. With `--like`, the existing node signs the new node's membership statement.
 fn belonging(
     args: &InitArgs,
     keys: &IdentityKeys,
     crypto: &Crypto,
-) -> Result<(Option<ClusterFile>, Zeroizing<String>), Failure> {
+) -> Result<(Option<ClusterFile>, Option<Zeroizing<String>>), Failure> {
     if args.join.is_some() {
-        return Ok((None, Zeroizing::default())); // The node learns its cluster when it joins.
+        return Ok((None, None)); // The node learns its cluster when it joins.
     }
     let now = SystemClock::default().now().wall;
     let Some(other) = &args.like else {
         let (secret, key) = crypto.generate_signing_key();
         let first = Statement::sign(&*key, &key.public(), (StatementKind::Admit, keys.node()), None, now);
-        let line = format!(
-            "The cluster key is {} (shown only once).\n\
-             You need it to expel a node. Protect it like a CA key, and do not store it on a node.\n\
-             This password and key are for a new cluster. To add a node to an existing one, use \
-             `symbolon init --join INVITATION`.\n",
-            &*Zeroizing::new(URL_SAFE_NO_PAD.encode(&secret[..]))
-        );
-        return Ok((Some(ClusterFile { key: key.public(), statements: vec![first] }), line.into()));
+        let secret = Zeroizing::new(URL_SAFE_NO_PAD.encode(&secret[..]));
+        return Ok((Some(ClusterFile { key: key.public(), statements: vec![first] }), Some(secret)));
     };
     let failed = |problem: String| Failure::Usage(format!("--like: {problem}"));
     let settings = super::identity::unlocked(super::settings(&other.join("symbolon.toml"))?)?;
     let Some(mut cluster) = ClusterFile::read(&settings.cluster_file()).map_err(|e| failed(e.to_string()))? else {
-        return Ok((None, Zeroizing::default()));
+        return Ok((None, None));
     };
     let member = identity::load(&settings.identity_file, settings.identity_key.as_ref(), crypto);
     let member = member.map_err(|e| failed(e.to_string()))?;
@@ -176,7 +218,7 @@ fn belonging(
         None,
         made,
     ));
-    Ok((Some(cluster), Zeroizing::default()))
+    Ok((Some(cluster), None))
 }
 
 /// The node's name: the one given on the command line, or else the name of the new directory.

@@ -8,6 +8,7 @@ mod certificate;
 mod cluster;
 mod config_check;
 mod confirm;
+mod global_flags;
 mod identity;
 mod init;
 mod live;
@@ -20,7 +21,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use self::ask_password::{ask_new_password, ask_password};
 use symbolon_server::config::{self, Problem, Settings, docs};
@@ -123,20 +124,21 @@ impl Failure {
 /// Runs the command of this process.
 pub fn run() -> ExitCode {
     let matches = command().get_matches();
-    if let Err(failure) = confirm::check(&matches) {
-        return finish(Err(failure));
-    }
-    let Cli { reach, command } = match Cli::from_arg_matches(&matches) {
-        Ok(cli) => cli,
+    finish(global_flags::check(&matches).and_then(|output| {
+        confirm::check(&matches)?;
+        output.run(|| dispatch(&matches))
+    }))
+}
+
+fn dispatch(matches: &ArgMatches) -> Result<(), Failure> {
+    match Cli::from_arg_matches(matches) {
+        Ok(Cli { reach, command }) => run_command(command, &reach),
         // The commands of plain collections are not among those of `Cli`.
         Err(problem) => {
-            match live::Reach::from_arg_matches(&matches).ok().and_then(|reach| live::run_plain(&matches, &reach)) {
-                Some(outcome) => return finish(outcome),
-                None => problem.exit(),
-            }
+            let reach = live::Reach::from_arg_matches(matches).ok();
+            reach.and_then(|reach| live::run_plain(matches, &reach)).unwrap_or_else(|| problem.exit())
         }
-    };
-    finish(run_command(command, &reach))
+    }
 }
 
 /// The whole command line, with all subcommands and aliases.
@@ -151,9 +153,12 @@ pub fn command() -> clap::Command {
 
 fn run_command(command: Command, reach: &live::Reach) -> Result<(), Failure> {
     match command {
-        Command::Init(args) => init::run(&args),
+        Command::Init(args) => init::run(&args, reach.json()),
         Command::Serve(args) => serve::run(args),
-        Command::Setup { dir } => place::print_link(dir),
+        Command::Setup { dir: Some(_) } if reach.config().is_some() => {
+            Err(Failure::Usage("--dir and --config each select a node: use only one".into()))
+        }
+        Command::Setup { dir } => place::print_link(dir.or_else(|| Some(reach.config()?.parent()?.to_owned()))),
         Command::Cluster(command) => cluster::run(command, reach),
         Command::Certificate(command) => certificate::run(command, reach),
         Command::Identity(command) => identity::run(command, reach),
@@ -174,6 +179,9 @@ fn run_command(command: Command, reach: &live::Reach) -> Result<(), Failure> {
             let mut text = Vec::new();
             clap_mangen::Man::new(self::command()).render(&mut text).map_err(|e| Failure::Failed(e.to_string()))?;
             print(&String::from_utf8_lossy(&text))
+        }
+        Command::Version if reach.json() => {
+            print(&format!("{:#}\n", serde_json::json!({ "version": env!("CARGO_PKG_VERSION") })))
         }
         Command::Version => print(concat!("symbolon ", env!("CARGO_PKG_VERSION"), "\n")),
     }
@@ -198,6 +206,9 @@ fn report(message: &str, code: u8) -> ExitCode {
 
 /// Writes to standard output. A pipe that the reader closed early is not an error.
 fn print(text: &str) -> Result<(), Failure> {
+    if global_flags::capture(text) {
+        return Ok(());
+    }
     match io::stdout().lock().write_all(text.as_bytes()) {
         Err(e) if e.kind() != io::ErrorKind::BrokenPipe => Err(Failure::Failed(format!("standard output: {e}"))),
         _ => Ok(()),

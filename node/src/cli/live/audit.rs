@@ -20,6 +20,10 @@ const PAUSE: Duration = Duration::from_secs(2);
 const LATE_S: u64 = 15;
 /// The maximum number of audit lines that one poll fetches.
 const MAX_NEW: u32 = 1000;
+/// The most entries that a node returns for one request.
+const PAGE: usize = 1000;
+/// The greatest `--limit`, which is the number of entries that a node retains.
+const MAX_LIMIT: i64 = 500_000;
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct AuditArgs {
@@ -29,11 +33,15 @@ pub(in crate::cli) struct AuditArgs {
     /// Show only entries whose subject contains this text.
     #[arg(long)]
     subject: Option<String>,
-    /// Show only entries newer than this, such as 30m, 24h or 7d. A number without a unit means hours.
-    #[arg(long, value_name = "DURATION", value_parser = span::parse_since)]
+    /// Show only entries since this time: a duration such as 30m, 24h or 7d, a date such as 2026-11-06, or a time
+    /// such as 2026-11-06T08:30. Times are in UTC. A number without a unit means hours.
+    #[arg(long, value_name = "TIME", value_parser = span::parse_since)]
     since: Option<Duration>,
+    /// Show only entries before this time, written as for --since. A date includes that whole day.
+    #[arg(long = "until", value_name = "TIME", value_parser = span::parse_until_s, conflicts_with = "follow")]
+    until_s: Option<u64>,
     /// The maximum number of entries. The most recent ones are shown.
-    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=MAX_LIMIT))]
     limit: u32,
     /// Show only the named node's audit log, including changes that were replicated to it.
     #[arg(long, value_name = "NODE", conflicts_with = "here")]
@@ -46,12 +54,15 @@ pub(in crate::cli) struct AuditArgs {
     follow: bool,
 }
 
-/// Audit lines, oldest first and each with its original JSON, and messages about nodes that did not answer.
+/// Audit lines, oldest first and each with its original JSON, and messages about the lines that are missing.
 type Read = (Vec<(AuditLine, Value)>, Vec<String>);
 
 impl AuditArgs {
     pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
-        let since = self.since.map(|age| now().seconds().saturating_sub(age.as_secs()));
+        let since = self.since.map(span::ago_s);
+        if since.zip(self.until_s).is_some_and(|(since, until)| since >= until) {
+            return Err(Failure::Usage("--since must be earlier than --until".into()));
+        }
         if self.follow {
             return self.follow(node, since).await;
         }
@@ -69,33 +80,48 @@ impl AuditArgs {
 
     /// Asks for the latest lines.
     async fn read(&self, node: &RemoteNode, since: Option<u64>, limit: u32) -> Result<Read, Failure> {
+        let limit = limit as usize;
         let nodes = (!self.here).then(|| self.node.as_deref().unwrap_or("all").to_owned());
         let query = AuditQuery {
-            before: None,
             since: since.and_then(|seconds| i64::try_from(seconds).ok()),
+            until: self.until_s.and_then(|seconds| i64::try_from(seconds).ok()),
             actor: self.actor.clone(),
             subject: self.subject.clone(),
-            limit: Some(limit as usize),
+            // Older nodes do not link to a next page, so one more entry shows that the log continues.
+            limit: Some((limit + 1).min(PAGE)),
             nodes,
+            ..AuditQuery::default()
         };
-        let fetch = async |query: &AuditQuery| {
-            node.ask(("GET", &format!("/api/admin/audit?{}", query_string(query))), None).await
-        };
+        let fetch = async |query: &str| node.ask(("GET", &format!("/api/admin/audit?{query}")), None).await;
         let warning = |name: &str, why: &str| {
             let (name, why) = (show::printable(name), show::printable(why));
             format!("cannot fetch the audit log of {name}, so sign-ins on that node are not shown: {why}")
         };
         let mut silent = Vec::new();
-        let reply = match fetch(&query).await {
+        let mut reply = match fetch(&query_string(&query)).await {
             Err(Failure::Failed(why)) if why.contains("unknown field `nodes`") && self.node.is_none() => {
                 silent.push(warning("the other nodes", "this node runs an older version"));
-                fetch(&AuditQuery { nodes: None, ..query }).await?
+                fetch(&query_string(&AuditQuery { nodes: None, ..query })).await?
             }
             reply => reply?,
         };
-        let log: AuditLog<Value> = reply.decode()?;
-        silent.extend(log.silent.iter().flatten().map(|node| warning(&node.name, &node.why)));
-        let mut lines = reply.items("lines")?;
+        let mut lines = Vec::new();
+        let is_cut = loop {
+            let log: AuditLog<Value> = reply.decode()?;
+            silent.extend(log.silent.iter().flatten().map(|node| warning(&node.name, &node.why)));
+            lines.extend(reply.items("lines")?);
+            match log.next.as_deref().and_then(|next| next.split_once('?')) {
+                Some((_, query)) if lines.len() <= limit => reply = fetch(query).await?,
+                _ => break lines.len() > limit || log.lines.len() == PAGE,
+            }
+        };
+        lines.truncate(limit);
+        silent.sort_unstable();
+        silent.dedup();
+        if is_cut {
+            let shown = lines.len();
+            silent.push(format!("only the latest {shown} entries are shown: for older ones, use --limit or --until"));
+        }
         lines.reverse();
         Ok((lines, silent))
     }
@@ -141,6 +167,9 @@ fn key((line, _): &(AuditLine, Value)) -> (u64, [Option<String>; 5]) {
 /// An audit line with its time and outcome formatted for people.
 fn in_words((entry, mut line): (AuditLine, Value)) -> Value {
     line["time"] = date_time(Wall(entry.at_ms)).into();
+    if let Some(subject) = subject_in_words(&entry) {
+        line["subject"] = subject.into();
+    }
     let outcome = match (entry.refused, entry.session) {
         (Some(why), _) => format!("refused: {why}"),
         (None, Some(session)) => format!("done, session {session}"),
@@ -148,6 +177,23 @@ fn in_words((entry, mut line): (AuditLine, Value)) -> Value {
     };
     line["outcome"] = outcome.into();
     line
+}
+
+/// Spells out a change to a user's groups or app access, which the log stores in a short form.
+fn subject_in_words(entry: &AuditLine) -> Option<String> {
+    let subject = entry.subject.as_deref()?;
+    Some(match (entry.action.as_deref()?, subject.split_once(" into "), subject.split_once(" out of ")) {
+        ("set_membership", Some((user, group)), _) => format!("add {user} to group {group}"),
+        ("set_membership", _, Some((user, group))) => format!("remove {user} from group {group}"),
+        ("set_denial", Some((user, app)), _) => format!("remove {user} from the deny list of {app}"),
+        ("set_denial", _, Some((user, app))) => format!("deny {user} access to {app}"),
+        ("edit_user", ..) => {
+            let groups = |(key, verb)| Some(format!("; {verb} {}", show::words(entry.details.get(key)?)));
+            let changes = [("groups_added", "add to"), ("groups_removed", "remove from")];
+            format!("{subject}{}", changes.into_iter().filter_map(groups).collect::<String>())
+        }
+        _ => return None,
+    })
 }
 
 fn on_one_line(line: (AuditLine, Value)) -> String {

@@ -8,7 +8,7 @@ use symbolon_api::audit::{AuditLine, AuditLog, AuditQuery};
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
-use super::reach::{self, RemoteNode};
+use super::reach::RemoteNode;
 use super::show::{self, column, field};
 use super::{query_string, span};
 use crate::cli::Failure;
@@ -18,12 +18,14 @@ const PAGE: usize = 1000;
 /// The maximum number of audit trail pages to fetch. Only a trail of several years, or one that somebody flooded, has
 /// more.
 const MAX_PAGES: usize = 500;
+const DEFAULT_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct Since {
-    /// List entries that changed within this period, such as 24h or 7d. A number without a unit means hours.
-    #[arg(long = "since", value_name = "DURATION", default_value = "30d", value_parser = span::parse_since)]
-    age: Duration,
+    /// List entries that changed since this time: a duration such as 24h, or a date such as 2026-11-06 (UTC).
+    /// Defaults to 30d.
+    #[arg(long = "since", value_name = "TIME", value_parser = span::parse_since)]
+    age: Option<Duration>,
 }
 
 /// Entries that changed, according to one node's audit trail.
@@ -42,9 +44,13 @@ struct ChangedSubject {
 }
 
 impl Since {
+    pub(super) fn is_given(&self) -> bool {
+        self.age.is_some()
+    }
+
     /// Reads the trail of a node. Entries that one of the `suspects` wrote, by their ids, come first in the list.
     pub(super) async fn read(&self, node: &RemoteNode, suspects: &[&str]) -> Result<Changed, Failure> {
-        let since = reach::now().seconds().saturating_sub(self.age.as_secs());
+        let since = span::ago_s(self.age.unwrap_or(DEFAULT_AGE));
         let mut changed = Changed { since_s: since, entries: BTreeMap::new(), is_whole: false };
         let mut query = AuditQuery { since: i64::try_from(since).ok(), limit: Some(PAGE), ..AuditQuery::default() };
         for _ in 0..MAX_PAGES {

@@ -10,7 +10,7 @@ use symbolon_core::state::{AppRule, Client, schema_of};
 use super::fields::{self, FOR, Fields};
 use super::reach::{RemoteNode, segment};
 use super::show::{self, column};
-use super::{Applied, WaitArgs, all, change, holders, made};
+use super::{Applied, WaitArgs, all, change, change_or, holders, made};
 use crate::cli::Failure;
 use crate::cli::reply::Reply;
 use symbolon_server::recipes::wanted::RULE;
@@ -124,7 +124,9 @@ impl ClientCommand {
             return Err(Failure::Usage(format!("the client name is missing: symbolon client add NAME {name}")));
         }
         let mut profile = fields.new_one(&typed)?;
-        profile.insert("client_name".into(), json!(name));
+        if profile.insert("client_name".into(), json!(name)).is_some_and(|other| other != name) {
+            return Err(Failure::Usage(format!("client_name=… differs from the name {name}: omit the field")));
+        }
         if profile.get("fapi2") != Some(&json!(true)) {
             profile.entry("id_token_claims").or_insert(json!(true));
         }
@@ -201,13 +203,13 @@ impl RegisteredClientCommand {
             RegisteredClientCommand::Deny { id, user, wait } => {
                 let (id, done) = (id_of(node, &id).await?, format!("denied {user} access to {id}"));
                 let endpoint = ("PUT", &*format!("{}/denied/{}", path(&id), segment(&user)));
-                change(node, endpoint, None, &wait, &done).await.map(drop)
+                change_or(node, endpoint, &wait, &done, &format!("{user} is already on the deny list of {id}")).await
             }
             RegisteredClientCommand::Allow { id, user, wait } => {
                 let id = id_of(node, &id).await?;
                 let endpoint = ("DELETE", &*format!("{}/denied/{}", path(&id), segment(&user)));
-                let done = format!("{user} is not on the deny list of {id}");
-                change(node, endpoint, None, &wait, &done).await?;
+                let done = format!("removed {user} from the deny list of {id}");
+                change_or(node, endpoint, &wait, &done, &format!("{user} is not on the deny list of {id}")).await?;
                 let verdict: AccessVerdict = verdict(node, &id, &user).await?.decode()?;
                 if !verdict.may_use && !node.json {
                     show::line(&verdict.because)?;
@@ -216,7 +218,8 @@ impl RegisteredClientCommand {
             }
             RegisteredClientCommand::Set { id, fields, wait } => {
                 let id = id_of(node, &id).await?;
-                let body = known_fields().change(node, &path(&id), &fields).await?;
+                let mut body = known_fields().change(node, &path(&id), &fields).await?;
+                body.retain(|name, value| name != "client_id" || *value != id);
                 if SECRETS.iter().any(|name| body.contains_key(*name)) {
                     let right = "client_id and client_secret cannot be set; to rotate the secret, run `symbolon \
                          app secret`";

@@ -78,8 +78,8 @@ impl Fields {
     pub(super) fn new_one(&self, typed: &[String]) -> Result<Map<String, Value>, Failure> {
         let FieldArguments { mut fields, changes } = self.read(typed)?;
         for (name, how, values) in changes {
-            let list = fields.remove(&name).unwrap_or(Value::Null);
-            fields.insert(name.clone(), self.changed(&name, &list, how, &values));
+            let list = self.changed(&name, fields.get(&name).unwrap_or(&Value::Null), how, &values);
+            fields.extend(list.map(|list| (name, list)));
         }
         Ok(fields)
     }
@@ -95,8 +95,8 @@ impl Fields {
         if !changes.is_empty() {
             let known = node.ask(("GET", path), None).await?.json;
             for (name, how, values) in changes {
-                let list = fields.get(&name).unwrap_or(&known[&name]).clone();
-                fields.insert(name.clone(), self.changed(&name, &list, how, &values));
+                let list = self.changed(&name, fields.get(&name).unwrap_or(&known[&name]), how, &values);
+                fields.extend(list.map(|list| (name, list)));
             }
         }
         Ok(fields)
@@ -152,20 +152,24 @@ impl Fields {
         };
         let Some((name, schema)) = self.find(outer) else { return Err(self.unknown(typed)) };
         let kind = kind_of(name, schema);
-        if let (Some(inner), FieldKind::Object) = (inner, kind) {
+        if let Some(inner) = inner {
+            if kind != FieldKind::Object {
+                return Err(Failure::Usage(format!("{typed}: {name} has no members; use {name}=…")));
+            }
+            if how != How::Put {
+                return Err(Failure::Usage(format!("{typed}: += and -= do not apply to members; use {typed}=…")));
+            }
             let value = read_member(schema, inner, value);
             let value = value.map_err(|right| Failure::Usage(format!("{typed}: {right}")))?;
-            if let Value::Object(members) = all.fields.entry(name.clone()).or_insert_with(|| json!({})) {
-                members.insert(inner.to_owned(), value);
-            }
-            return Ok(());
+            return match all.fields.entry(name.clone()).or_insert_with(|| json!({})) {
+                Value::Object(members) => set_once(members, inner, value, typed),
+                _ => Err(repeated(name)),
+            };
         }
         let value = read_as(name, kind, schema, value);
         let value = value.map_err(|right| Failure::Usage(format!("{name}: {right}")))?;
         match (how, kind) {
-            (How::Put, _) => {
-                all.fields.insert(name.clone(), value);
-            }
+            (How::Put, _) => set_once(&mut all.fields, name, value, name)?,
             (_, FieldKind::List | FieldKind::Words) => all.changes.push((name.clone(), how, values_of(&value))),
             _ => return Err(Failure::Usage(format!("{name}: += and -= apply only to lists; use {name}=…"))),
         }
@@ -188,8 +192,12 @@ impl Fields {
         })
     }
 
-    /// The list after this change.
-    fn changed(&self, name: &str, list: &Value, how: How, values: &[Value]) -> Value {
+    /// The list after this change. `None` if a value is taken from an unset list, which must stay unset: an empty `for`
+    /// would deny all users.
+    fn changed(&self, name: &str, list: &Value, how: How, values: &[Value]) -> Option<Value> {
+        if how == How::Take && list.is_null() {
+            return None;
+        }
         let mut list = values_of(list);
         match how {
             How::Take => list.retain(|value| !values.contains(value)),
@@ -198,10 +206,10 @@ impl Fields {
                 list.extend(new);
             }
         }
-        match name == WORDS {
+        Some(match name == WORDS {
             true => list.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(" ").into(),
             false => list.into(),
-        }
+        })
     }
 
     fn example(&self) -> &'static str {
@@ -211,6 +219,18 @@ impl Fields {
             false => "description=TEXT",
         }
     }
+}
+
+/// Sets a field, unless an earlier argument gave it another value. `label` names the field in the error.
+fn set_once(fields: &mut Map<String, Value>, name: &str, value: Value, label: &str) -> Result<(), Failure> {
+    match fields.insert(name.to_owned(), value) {
+        Some(earlier) if earlier != fields[name] => Err(repeated(label)),
+        _ => Ok(()),
+    }
+}
+
+fn repeated(name: &str) -> Failure {
+    Failure::Usage(format!("{name} is set more than once: give one value, or a list as comma-separated values"))
 }
 
 /// The values of a list, even if the list is stored as one string.

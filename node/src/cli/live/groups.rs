@@ -1,21 +1,28 @@
 //! Commands that manage groups and their members.
 
 use clap::Subcommand;
+use serde_json::{Value, json};
 use symbolon_api::groups::GroupResponse;
+use symbolon_api::users::UserResponse;
 use symbolon_core::state::{Group, schema_of};
 
 use super::fields::Fields;
 use super::reach::{RemoteNode, segment};
-use super::show::field;
-use super::{WaitArgs, change, check_free, fields, list, one};
+use super::show::{self, column, field};
+use super::{WaitArgs, all, all_at, change, check_free, fields, list, made, show_list};
 use crate::cli::Failure;
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum GroupCommand {
     /// List all groups.
     List,
-    /// Show a group.
+    /// Show a group and its members.
     Show {
+        /// The group name.
+        name: String,
+    },
+    /// List the members of a group.
+    Members {
         /// The group name.
         name: String,
     },
@@ -37,35 +44,30 @@ pub(in crate::cli) enum GroupCommand {
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Add a user to a group.
+    /// Add users to a group.
     #[command(name = "add-member", alias = "join")]
-    Join {
-        /// The group name.
-        #[arg(value_name = "GROUP")]
-        name: String,
-        /// The username.
-        user: String,
-        #[command(flatten)]
-        wait: WaitArgs,
-    },
-    /// Remove a user from a group.
+    Join(MemberArgs),
+    /// Remove users from a group.
     #[command(name = "remove-member", alias = "leave")]
-    Leave {
-        /// The group name.
-        #[arg(value_name = "GROUP")]
-        name: String,
-        /// The username.
-        user: String,
-        #[command(flatten)]
-        wait: WaitArgs,
-    },
-    /// Delete a group.
+    Leave(MemberArgs),
+    /// Delete a group, and list the apps whose access rules still name it.
     Delete {
         /// The group name.
         name: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
+}
+
+#[derive(clap::Args)]
+pub(in crate::cli) struct MemberArgs {
+    /// The group name.
+    group: String,
+    /// The usernames.
+    #[arg(required = true, value_name = "USER")]
+    users: Vec<String>,
+    #[command(flatten)]
+    wait: WaitArgs,
 }
 
 /// The fields of a group.
@@ -75,11 +77,19 @@ pub(in crate::cli) fn known_fields() -> Fields {
 
 impl GroupCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
-        let path = |name: &str| format!("/api/admin/groups/{}", segment(name));
-        let member = |name: &str, user: &str| format!("/api/admin/users/{}/groups/{}", segment(user), segment(name));
         match self {
             GroupCommand::List => list::<GroupResponse>(node, "groups", &[field("name"), field("description")]).await,
-            GroupCommand::Show { name } => one::<GroupResponse>(node, &path(&name)).await,
+            GroupCommand::Show { name } => {
+                let mut group = node.ask(("GET", &path(&name)), None).await?;
+                group.decode::<GroupResponse>()?;
+                group.json["members"] =
+                    members(node, &name).await?.into_iter().map(|(user, _)| user.username).collect();
+                if node.json { show::json(&group.json) } else { show::fields(&group.json) }
+            }
+            GroupCommand::Members { name } => {
+                let columns = [column("user", "username"), field("name"), field("email"), field("disabled")];
+                show_list(node, members(node, &name).await?, &columns)
+            }
             GroupCommand::Add { name, fields, wait } => {
                 check_free(node, &path(&name), &format!("group {name}")).await?;
                 let body = known_fields().new_one(&fields)?.into();
@@ -91,18 +101,67 @@ impl GroupCommand {
                 let done = format!("saved group {name}");
                 change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await.map(drop)
             }
-            GroupCommand::Join { name, user, wait } => {
-                let done = format!("{user} is now a member of {name}");
-                change(node, ("PUT", &member(&name, &user)), None, &wait, &done).await.map(drop)
-            }
-            GroupCommand::Leave { name, user, wait } => {
-                let done = format!("{user} is no longer a member of {name}");
-                change(node, ("DELETE", &member(&name, &user)), None, &wait, &done).await.map(drop)
-            }
+            GroupCommand::Join(args) => args.run(node, true).await,
+            GroupCommand::Leave(args) => args.run(node, false).await,
             GroupCommand::Delete { name, wait } => {
                 let done = format!("deleted group {name}");
                 change(node, ("DELETE", &path(&name)), None, &wait, &done).await.map(drop)
             }
         }
+    }
+}
+
+fn path(name: &str) -> String {
+    format!("/api/admin/groups/{}", segment(name))
+}
+
+/// Fetches all members of a group.
+async fn members(node: &RemoteNode, group: &str) -> Result<Vec<(UserResponse, Value)>, Failure> {
+    let members = format!("{}/members", path(group));
+    if node.answer(("GET", &format!("{members}?limit=0")), None).await?.status != 404 {
+        return all_at(node, &members, "members").await;
+    }
+    // Either the group does not exist, or the node runs an older version without that route.
+    node.ask(("GET", &path(group)), None).await?;
+    let mut users = all::<UserResponse>(node, "users").await?;
+    users.retain(|(user, _)| user.groups.iter().any(|name| name == group));
+    Ok(users)
+}
+
+impl MemberArgs {
+    /// Adds or removes each user. A failure for one user does not keep the others from being changed.
+    async fn run(&self, node: &RemoteNode, belongs: bool) -> Result<(), Failure> {
+        let MemberArgs { group, users, wait } = self;
+        let (mut receipts, mut errors, mut replicated) = (Vec::new(), Vec::new(), Ok(()));
+        for user in users {
+            let (method, done, unchanged) = match belongs {
+                true => ("PUT", "is now", "is already"),
+                false => ("DELETE", "is no longer", "is not"),
+            };
+            let path = format!("/api/admin/users/{}/groups/{}", segment(user), segment(group));
+            let mut applied = match made(node, (method, &path), None, wait).await {
+                Err(Failure::Failed(error)) => {
+                    errors.push(error);
+                    continue;
+                }
+                applied => applied?,
+            };
+            if !node.json {
+                let unchanged = format!("nothing changed: {user} {unchanged} a member of {group}");
+                applied.summarize(node, &format!("{user} {done} a member of {group}"), &unchanged).await?;
+            }
+            if users.len() > 1 {
+                applied.reply.json["username"] = json!(user);
+            }
+            receipts.push(applied.reply.json);
+            replicated = replicated.and(applied.replicated);
+        }
+        if node.json && users.len() > 1 {
+            show::json(&receipts.into())?;
+        } else if node.json {
+            receipts.first().map_or(Ok(()), show::json)?;
+        }
+        errors.dedup();
+        if errors.is_empty() { replicated } else { Err(Failure::Failed(errors.join("\n"))) }
     }
 }

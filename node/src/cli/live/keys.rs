@@ -5,7 +5,7 @@ use symbolon_api::keys::SigningKeyInfo;
 
 use super::reach::{RemoteNode, segment};
 use super::show::{self, field};
-use super::{WaitArgs, change, list};
+use super::{WaitArgs, all, change, list, made};
 use crate::cli::Failure;
 
 #[derive(Subcommand)]
@@ -37,14 +37,15 @@ impl KeyCommand {
                 list::<SigningKeyInfo>(node, "keys", &[field("kid"), field("stage"), field("owner")]).await
             }
             KeyCommand::Show { kid } => {
-                let all = node.ask(("GET", "/api/admin/keys"), None).await?.items::<SigningKeyInfo>("keys")?;
+                let all = all::<SigningKeyInfo>(node, "keys").await?;
                 let unknown = || Failure::Failed(format!("signing key {kid:?} not found: see `symbolon key list`"));
                 let (_, key) = all.iter().find(|(key, _)| key.kid == kid).ok_or_else(unknown)?;
                 if node.json { show::json(key) } else { show::fields(key) }
             }
             KeyCommand::Rotate(wait) => {
-                let done = "published a new signing key";
-                change(node, ("POST", "/api/admin/keys/rotate"), None, &wait, done).await.map(drop)
+                let applied = made(node, ("POST", "/api/admin/keys/rotate"), None, &wait).await?;
+                let pending = "a key rotation is in progress: see `symbolon key list`";
+                applied.report(node, "published a new signing key", pending).await.map(drop)
             }
             KeyCommand::Withdraw { kid, wait } => {
                 let path = format!("/api/admin/keys/{}", segment(&kid));

@@ -9,6 +9,7 @@ use clap::Subcommand;
 use serde_json::{Value, json};
 use symbolon_api::members::{Founding, LeaveResult, Member, MemberList, NodeInvitation, Statements};
 use symbolon_api::sessions::RevokedSessions;
+use symbolon_api::statistics::Statistics;
 use symbolon_api::users::UserBody;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::SigningKey;
@@ -95,6 +96,7 @@ impl NodeCommand {
                 let invite = async || node.ask(("POST", "/api/admin/members/invite"), None).await;
                 // The warning comes first, because the cluster key's message leads directly to the invitation.
                 IssuerWarning::fetch(node).await.iter().for_each(IssuerWarning::print);
+                warn_if_unconfirmed(node).await;
                 let (mut made, mut key) = (invite().await, None);
                 if made.is_err() {
                     key = begin_cluster(node).await?;
@@ -132,6 +134,17 @@ impl NodeCommand {
                 tell(node, said, &wait, "re-signed all memberships").await
             }
         }
+    }
+}
+
+/// Warns that the inviting node's database is unconfirmed. A failed request yields no warning.
+async fn warn_if_unconfirmed(node: &RemoteNode) {
+    if node.get::<Statistics>("/api/gossip/stats").await.is_ok_and(|stats| stats.unconfirmed == Some(true)) {
+        eprintln!(
+            "symbolon: warning: this node's database is unconfirmed, and a new node cannot confirm it.\n  Connect \
+             this node to a peer with an intact database first. `symbolon node accept-database` is the alternative, \
+             but revokes this invitation. See docs/operate/recovery.md."
+        );
     }
 }
 
@@ -210,6 +223,9 @@ async fn expel(
     let leaving = nodes.iter().map(|name| known.find_leaving(name, compromised)).collect::<Result<Vec<_>, _>>()?;
     let kept = keep.iter().map(|name| known.find(name)).collect::<Result<Vec<_>, _>>()?;
     let is_in = |member: &Member, of: &[&Member]| of.iter().any(|other| other.node_id == member.node_id);
+    if let Some(both) = kept.iter().find(|member| is_in(member, &leaving)) {
+        return Err(Failure::Usage(format!("--keep names {}, which is also among the nodes to expel", both.name)));
+    }
     // The command signs a membership statement for each member that stays. A member that the cluster key never signed
     // for may have been invented by a compromised node.
     let doubtful = known
@@ -234,11 +250,12 @@ async fn expel(
         .collect::<Result<_, _>>()?;
     let out: Vec<String> = leaving.iter().map(|member| described(member)).collect();
     tell(node, said, &wait, &format!("expelled {}", out.join(", "))).await?;
+    let ids: Vec<&str> = leaving.iter().map(|member| member.node_id.as_str()).collect();
     if !compromised {
-        return advise(node, &leaving);
+        advise(node, &leaving)?;
+        return if since.is_given() { since.read(node, &ids).await?.show(node) } else { Ok(()) };
     }
     // The changed entries are read first, because the next steps change entries, too.
-    let ids: Vec<&str> = leaving.iter().map(|member| member.node_id.as_str()).collect();
     let changed = since.read(node, &ids).await?;
     start_over(node, &out).await?;
     changed.show(node)

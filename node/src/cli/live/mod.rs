@@ -98,22 +98,31 @@ pub(super) struct WaitArgs {
     /// timeout.
     #[arg(long, value_name = "NODES")]
     wait: Option<String>,
-    /// The timeout for --wait.
-    #[arg(long, value_name = "SECONDS", default_value_t = 5.0)]
-    timeout: f64,
+    /// How long to wait for replication, at most 60. Defaults to 5 with --wait, and to 0.5 without it.
+    #[arg(long, value_name = "SECONDS")]
+    timeout: Option<f64>,
 }
 
 /// How long a command waits for peers by default. Peers that can be reached hold a change within milliseconds.
 const SOON: Duration = Duration::from_millis(500);
+/// The default timeout of `--wait`.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The longest time that a node waits for its peers.
+const MAX_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl WaitArgs {
+    fn timeout(&self) -> Result<Duration, Failure> {
+        match self.timeout {
+            None => Ok(if self.wait.is_some() { WAIT_TIMEOUT } else { SOON }),
+            Some(seconds) => Duration::try_from_secs_f64(seconds)
+                .map(|timeout| timeout.min(MAX_TIMEOUT))
+                .map_err(|_| Failure::Usage("--timeout must be a number of seconds, such as 5 or 0.5".into())),
+        }
+    }
+
     /// The query string for a request that makes a change.
     fn query(&self) -> Result<String, Failure> {
-        let timeout = match &self.wait {
-            Some(_) => Duration::try_from_secs_f64(self.timeout)
-                .map_err(|_| Failure::Usage("--timeout must be a number of seconds, such as 5 or 0.5".into()))?,
-            None => SOON,
-        };
+        let timeout = self.timeout()?;
         let nodes = self.wait.as_deref().unwrap_or("all");
         let known = nodes == "all" || nodes == "majority" || nodes.parse::<u32>().is_ok();
         match known {
@@ -141,6 +150,9 @@ pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
     }
     if let LiveCommand::Login(login) = command {
         return login.run(reach);
+    }
+    if matches!(command, LiveCommand::Logout) && reach.url.is_empty() {
+        return Err(Failure::Usage("logout requires --url, such as --url https://id.example.org".into()));
     }
     if let LiveCommand::Check(check) = command {
         return in_runtime(check.run(reach));
@@ -198,15 +210,20 @@ async fn change(
     wait: &WaitArgs,
     done: &str,
 ) -> Result<Reply, Failure> {
-    let Applied { reply, receipt, replicated } = made(node, endpoint, body, wait).await?;
-    match node.json {
-        true => show::json(&reply.json)?,
-        false => {
-            show::line(&format!("{done}{}", holders(node, &receipt).await))?;
-            receipt.warning.map_or(Ok(()), |warning| show::line(&format!("Warning: {warning}")))?;
-        }
-    }
-    replicated.map(|()| reply)
+    let applied = made(node, endpoint, body, wait).await?;
+    applied.report(node, done, "nothing changed: the stored values already match").await
+}
+
+/// Like [`change`], for a request without a body, with its own sentence for the case that nothing had to change.
+async fn change_or(
+    node: &RemoteNode,
+    endpoint: (&str, &str),
+    wait: &WaitArgs,
+    done: &str,
+    unchanged: &str,
+) -> Result<(), Failure> {
+    let applied = made(node, endpoint, None, wait).await?;
+    applied.report(node, done, &format!("nothing changed: {unchanged}")).await.map(drop)
 }
 
 /// A change that the node has applied.
@@ -215,6 +232,27 @@ struct Applied {
     receipt: Receipt,
     /// A failure if the change reached fewer peers than `--wait` requires.
     replicated: Result<(), Failure>,
+}
+
+impl Applied {
+    /// Prints the response as JSON, or else its [summary](Applied::summarize).
+    async fn report(self, node: &RemoteNode, done: &str, unchanged: &str) -> Result<Reply, Failure> {
+        match node.json {
+            true => show::json(&self.reply.json)?,
+            false => self.summarize(node, done, unchanged).await?,
+        }
+        self.replicated.map(|()| self.reply)
+    }
+
+    /// Prints one of two sentences, depending on whether the request changed anything, and the node's warning.
+    async fn summarize(&self, node: &RemoteNode, done: &str, unchanged: &str) -> Result<(), Failure> {
+        match self.receipt.changed {
+            true => show::line(&format!("{done}{}", holders(node, &self.receipt).await))?,
+            false => show::line(unchanged)?,
+        }
+        let warning = self.receipt.warning.as_deref();
+        warning.map_or(Ok(()), |warning| show::line(&format!("Warning: {}", show::printable(warning))))
+    }
 }
 
 /// Requests a change without printing anything.
@@ -232,7 +270,7 @@ async fn made(
         true => Err(Failure::Lagging(format!(
             "the change was applied and will continue to replicate, but after {} s it had reached {held} \
              of {peers} peers, which does not satisfy --wait {}",
-            wait.timeout,
+            wait.timeout()?.as_secs_f64(),
             wait.wait.as_deref().unwrap_or_default()
         ))),
         false => Ok(()),
@@ -264,11 +302,19 @@ const PAGE_SIZE: usize = 1000;
 
 /// Fetches all entries of a collection, each with its original JSON.
 async fn all<T: DeserializeOwned + Listed>(node: &RemoteNode, name: &str) -> Result<Vec<(T, Value)>, Failure> {
+    all_at(node, &format!("/api/admin/{name}"), name).await
+}
+
+/// Like [`all`], for the list in the field `name` of the pages at `path`.
+async fn all_at<T>(node: &RemoteNode, path: &str, name: &str) -> Result<Vec<(T, Value)>, Failure>
+where
+    T: DeserializeOwned + Listed,
+{
     let mut all: Vec<(T, Value)> = Vec::new();
     loop {
         let after = all.last().map_or("", |(last, _)| last.id()).to_owned();
         let query = query_string(&Pagination { after, limit: Some(PAGE_SIZE) });
-        let page = node.ask(("GET", &format!("/api/admin/{name}?{query}")), None).await?.items(name)?;
+        let page = node.ask(("GET", &format!("{path}?{query}")), None).await?.items(name)?;
         let is_last = page.len() < PAGE_SIZE;
         all.extend(page);
         if is_last {
@@ -288,7 +334,11 @@ async fn list<T: DeserializeOwned + Listed>(
     name: &str,
     columns: &[TableColumn],
 ) -> Result<(), Failure> {
-    let all: Vec<Value> = all::<T>(node, name).await?.into_iter().map(|(_, json)| json).collect();
+    show_list(node, all::<T>(node, name).await?, columns)
+}
+
+fn show_list<T>(node: &RemoteNode, entries: Vec<(T, Value)>, columns: &[TableColumn]) -> Result<(), Failure> {
+    let all: Vec<Value> = entries.into_iter().map(|(_, json)| json).collect();
     match node.json {
         true => show::json(&Value::Array(all)),
         false => show::table(columns, &all),

@@ -12,7 +12,7 @@ use symbolon_server::date::date_time;
 use super::fields::Fields;
 use super::reach::{RemoteNode, segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, change, fields, holders, list, made, one, query_string};
+use super::{WaitArgs, change, change_or, fields, holders, list, made, one, query_string};
 use crate::cli::{Failure, ask_new_password, hash};
 
 #[derive(Subcommand)]
@@ -24,7 +24,7 @@ pub(in crate::cli) enum UserCommand {
         /// The username.
         name: String,
     },
-    /// Add a user. The password is read from standard input.
+    /// Add a user. The password is read from standard input, unless a field sets it.
     Add {
         /// The username, which cannot be changed later.
         name: String,
@@ -71,7 +71,7 @@ pub(in crate::cli) enum UserCommand {
         #[arg(long)]
         no_mail: bool,
     },
-    /// Change a user's fields or password. Changing the password revokes the user's sessions.
+    /// Change a user's fields or password. A different password revokes the user's sessions.
     Set {
         /// The username.
         name: String,
@@ -174,17 +174,19 @@ pub(in crate::cli) fn known_fields() -> Fields {
     Fields::in_schema(&schema_of::<Profile>(), &["password", "password_hash", "username"]).and_list("groups")
 }
 
-/// Adds the user to groups, and removes them from others, so that they are in exactly these groups.
-async fn set_groups(node: &RemoteNode, path: &str, groups: &[String], wait: &WaitArgs) -> Result<(), Failure> {
+/// Adds the user to groups, and removes them from others, so that they are in exactly these groups. Returns whether
+/// a membership changed. Each gets its own request, because older nodes do not apply `groups` in an update.
+async fn set_groups(node: &RemoteNode, path: &str, groups: &[String], wait: &WaitArgs) -> Result<bool, Failure> {
     let known = node.get::<UserResponse>(path).await?.groups;
     let new = groups.iter().filter(|group| !known.contains(group)).map(|group| ("PUT", group, "added the user to"));
     let old =
         known.iter().filter(|group| !groups.contains(group)).map(|group| ("DELETE", group, "removed the user from"));
-    for (method, group, way) in new.chain(old) {
+    let steps: Vec<_> = new.chain(old).collect();
+    for &(method, group, way) in &steps {
         let endpoint = format!("{path}/groups/{}", segment(group));
         change(node, (method, &endpoint), None, wait, &format!("{way} {group}")).await?;
     }
-    Ok(())
+    Ok(!steps.is_empty())
 }
 
 /// Removes the `groups` field from the typed fields, and returns its names. `groups=` means no groups.
@@ -198,13 +200,23 @@ fn take_groups(fields: &mut Map<String, Value>) -> Result<Option<Vec<String>>, F
 /// The request body that creates a user, without a password.
 fn new_user(name: &str, fields: &[String], groups: Vec<String>) -> Result<UserBody, Failure> {
     let mut profile = known_fields().new_one(fields)?;
-    profile.remove("username");
-    let groups = groups.into_iter().chain(take_groups(&mut profile)?.unwrap_or_default()).collect();
+    if profile.remove("username").is_some_and(|other| other != name) {
+        return Err(Failure::Usage(format!("username=… differs from the name {name}: omit the field")));
+    }
+    let groups = Some(groups.into_iter().chain(take_groups(&mut profile)?.unwrap_or_default()).collect());
     Ok(UserBody { username: Some(name.to_owned()), groups, profile, ..UserBody::default() })
 }
 
-/// Reads a password from standard input. It replaces any `password=` argument.
+/// The typed field that sets the password, if any.
+fn password_field(body: &UserBody) -> Option<&'static str> {
+    ["password", "password_hash"].into_iter().find(|name| body.profile.get(*name).is_some_and(Value::is_string))
+}
+
+/// Reads a password from standard input.
 fn prompt_password(body: &mut UserBody, name: &str) -> Result<(), Failure> {
+    if let Some(field) = password_field(body) {
+        return Err(Failure::Usage(format!("--password and {field}=… both set the password: use only one")));
+    }
     body.profile.remove("password");
     body.password = Some(ask_new_password(&format!("Password for {name}"))?);
     Ok(())
@@ -228,7 +240,13 @@ async fn invite(
     let path = format!("/api/admin/users/{}", segment(name));
     let (endpoint, known) = (format!("{path}/invitation"), node.answer(("GET", &path), None).await?);
     if known.status != 404 {
-        known.success(&node.origin).map_err(Failure::Failed)?;
+        let known = known.success(&node.origin).map_err(Failure::Failed)?.body;
+        if let Some(field) = first_difference(body, &known) {
+            return Err(Failure::Failed(format!(
+                "user {name} already exists with a different value for {field}: change it with `symbolon user set`, \
+                 or omit it to create only a new link"
+            )));
+        }
         return print_link(node, &endpoint, "The user already exists and was not changed. ", no_mail).await;
     }
     let applied = made(node, ("POST", "/api/admin/users"), Some(&json!(body)), wait).await?;
@@ -236,6 +254,24 @@ async fn invite(
     eprintln!("added user {username}{}", holders(node, &applied.receipt).await);
     print_link(node, &endpoint, "", no_mail).await?;
     applied.replicated
+}
+
+/// The first field of a new user that the existing user with that name does not have.
+fn first_difference<'a>(new: &'a UserBody, known: &Value) -> Option<&'a str> {
+    let is_member = |group: &String| known["groups"].as_array().is_some_and(|groups| groups.contains(&json!(group)));
+    let field = new.profile.iter().find(|(name, value)| !is_stored(value, &known[name.as_str()]));
+    field.map(|(name, _)| name.as_str()).or((!new.groups.iter().flatten().all(is_member)).then_some("groups"))
+}
+
+/// Whether setting a field to the typed value would leave it as it is.
+fn is_stored(typed: &Value, stored: &Value) -> bool {
+    match (typed, stored) {
+        (Value::Object(members), _) => members.iter().all(|(name, value)| is_stored(value, &stored[name])),
+        // A claim with one value is stored as a list of one string.
+        (Value::String(_), Value::Array(values)) => *values == [typed.clone()],
+        (Value::Number(_) | Value::Bool(_), Value::Array(values)) => *values == [json!(typed.to_string())],
+        _ => typed == stored,
+    }
 }
 
 /// Prints a link, alone on standard output, so that it can be piped into a message.
@@ -280,7 +316,7 @@ impl UserCommand {
             UserCommand::Show { name } => one::<UserResponse>(node, &path(&name)).await,
             UserCommand::Add { name, fields, profile, group, no_password, wait } => {
                 let mut body = new_user(&name, &profile.merge(fields)?, group)?;
-                if !no_password {
+                if !no_password && password_field(&body).is_none() {
                     prompt_password(&mut body, &name)?;
                 }
                 let done = format!("added user {}", new_login_name(&name).unwrap_or(name));
@@ -300,22 +336,24 @@ impl UserCommand {
                 if password {
                     prompt_password(&mut body, &name)?;
                 }
-                if let Some(groups) = groups {
-                    set_groups(node, &path(&name), &groups, &wait).await?;
-                    if body.profile.is_empty() && !password {
-                        return Ok(());
-                    }
+                if let Some(groups) = groups
+                    && set_groups(node, &path(&name), &groups, &wait).await?
+                    && body.profile.is_empty()
+                    && !password
+                {
+                    return Ok(());
                 }
                 let done = format!("updated user {name}");
                 change(node, ("PATCH", &path(&name)), Some(&json!(body)), &wait, &done).await.map(drop)
             }
             UserCommand::Disable { name, wait } => {
                 let endpoint = ("PUT", &*format!("{}/disabled", path(&name)));
-                change(node, endpoint, None, &wait, &format!("disabled user {name}")).await.map(drop)
+                change_or(node, endpoint, &wait, &format!("disabled user {name}"), "the user is already disabled")
+                    .await
             }
             UserCommand::Enable { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/disabled", path(&name)));
-                change(node, endpoint, None, &wait, &format!("enabled user {name}")).await.map(drop)
+                change_or(node, endpoint, &wait, &format!("enabled user {name}"), "the user is not disabled").await
             }
             UserCommand::RevokeSessions { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/sessions", path(&name)));
@@ -363,16 +401,23 @@ impl SessionCommand {
             SessionCommand::List { user } => {
                 let open = node.ask(("GET", &format!("{}/sessions", path(&user))), None).await?;
                 let list: SessionList = open.decode()?;
+                if list.truncated {
+                    eprintln!(
+                        "symbolon: warning: only {} sessions are listed per user, and {user} may have more; \
+                         `symbolon user revoke-sessions` revokes them all",
+                        list.sessions.len()
+                    );
+                }
                 if node.json { show::json(&open.json) } else { show_open(&list) }
             }
             SessionCommand::End { id, app_of: None, wait } => {
                 let endpoint = ("DELETE", &*format!("/api/admin/sessions/{}", segment(&id)));
-                change(node, endpoint, None, &wait, "revoked the session").await.map(drop)
+                change_or(node, endpoint, &wait, "revoked the session", "the session has already ended").await
             }
             SessionCommand::End { id, app_of: Some(user), wait } => {
                 let endpoint = ("DELETE", &*format!("{}/apps/{}", path(&user), segment(&id)));
                 let done = format!("revoked {id}'s access to {user}'s account");
-                change(node, endpoint, None, &wait, &done).await.map(drop)
+                change_or(node, endpoint, &wait, &done, &format!("{id} has no access to {user}'s account")).await
             }
         }
     }

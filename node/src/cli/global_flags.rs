@@ -1,0 +1,111 @@
+//! What `--config`, `--url` and `--json` mean for each command. The parser accepts them everywhere, so a command to
+//! which one does not apply reports that here.
+
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use clap::ArgMatches;
+use serde_json::json;
+use zeroize::Zeroizing;
+
+use super::{Failure, print};
+
+/// The node that a command works on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Target {
+    /// A running node, local or remote.
+    Any,
+    /// A node on this host.
+    Local,
+    /// The node that the command creates.
+    New,
+    /// No node, or only those in the command's arguments.
+    None,
+}
+
+/// What `--json` does to a command's output.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum JsonOutput {
+    /// The command formats its own output.
+    Native,
+    /// The command prints text, which becomes this field of an object.
+    Field(&'static str),
+    /// The output is a document or a log with a format of its own.
+    Unsupported,
+}
+
+const MESSAGE: JsonOutput = JsonOutput::Field("message");
+
+/// The text that the running command has printed, while [`JsonOutput::Field`] holds it back.
+static CAPTURED: Mutex<Option<Zeroizing<String>>> = Mutex::new(None);
+
+fn properties(command: &[&str]) -> (Target, JsonOutput) {
+    match command {
+        ["init"] => (Target::New, JsonOutput::Native),
+        ["serve"] => (Target::Local, JsonOutput::Unsupported),
+        ["setup"] => (Target::Local, JsonOutput::Field("link")),
+        ["backup"] => (Target::Local, JsonOutput::Native),
+        ["restore"] | ["identity", _] | ["certificate", "issue"] | ["config", "check"] => (Target::Local, MESSAGE),
+        ["login" | "logout"] => (Target::Any, MESSAGE),
+        ["node", "bootstrap"] | ["certificate", "authority"] | ["recipe", "check"] => (Target::None, MESSAGE),
+        ["node", "secret"] => (Target::None, JsonOutput::Field("secret")),
+        ["user", "hash"] => (Target::None, JsonOutput::Field("password_hash")),
+        ["recipe", "list" | "show"] | ["version"] => (Target::None, JsonOutput::Native),
+        ["config", "docs" | "texts"] | ["recipe", "docs"] | ["completions" | "man"] => {
+            (Target::None, JsonOutput::Unsupported)
+        }
+        _ => (Target::Any, JsonOutput::Native),
+    }
+}
+
+/// Refuses the global flags that do not apply to the selected command, and returns how to print its output.
+pub(super) fn check(matches: &ArgMatches) -> Result<JsonOutput, Failure> {
+    let levels = std::iter::successors(matches.subcommand(), |(_, matches)| matches.subcommand());
+    let words: Vec<&str> = levels.map(|(word, _)| word).collect();
+    let ((target, output), command) = (properties(&words), words.join(" "));
+    let (has_url, has_config) = (matches.contains_id("url"), matches.get_one::<PathBuf>("config").is_some());
+    let refuse = |flag: &str, why: &str| {
+        Err(Failure::Usage(format!("{flag} does not apply to `symbolon {command}`, which {why}")))
+    };
+    match target {
+        // The parser finds this conflict only if both flags are on the same side of the subcommand.
+        Target::Any if has_url && has_config => {
+            return Err(Failure::Usage("--url and --config each select a node: use only one".into()));
+        }
+        Target::Local | Target::New if has_url => return refuse("--url", "works only on this host's files"),
+        Target::None if has_url => return refuse("--url", "does not use a saved session"),
+        Target::New if has_config => return refuse("--config", "creates symbolon.toml in the given directory"),
+        // Shell aliases pass --config to every command, and these commands give the same result for every node.
+        Target::None if has_config => eprintln!("symbolon: warning: --config has no effect on `symbolon {command}`"),
+        _ => {}
+    }
+    match (matches.get_flag("json"), output) {
+        (true, JsonOutput::Unsupported) => refuse("--json", "has no JSON output"),
+        (true, output) => Ok(output),
+        (false, _) => Ok(JsonOutput::Native),
+    }
+}
+
+impl JsonOutput {
+    /// Runs a command, and converts its output if required.
+    pub(super) fn run(self, command: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
+        let JsonOutput::Field(name) = self else { return command() };
+        *captured() = Some(Zeroizing::default());
+        let outcome = command();
+        let text = captured().take().unwrap_or_default();
+        let printed = match text.trim_end() {
+            "" => Ok(()),
+            text => print(&format!("{:#}\n", json!({ name: text }))),
+        };
+        outcome.and(printed)
+    }
+}
+
+/// Holds back output that becomes JSON when the command ends. Returns false if the text must be printed now.
+pub(super) fn capture(text: &str) -> bool {
+    captured().as_mut().map(|captured| captured.push_str(text)).is_some()
+}
+
+fn captured() -> MutexGuard<'static, Option<Zeroizing<String>>> {
+    CAPTURED.lock().unwrap_or_else(PoisonError::into_inner)
+}
