@@ -5,6 +5,8 @@ mod common;
 #[path = "../../core/tests/software_key/mod.rs"]
 mod software_key;
 
+mod admin_api;
+mod admin_cli;
 mod app_access;
 mod app_trial;
 mod backup;

@@ -426,6 +426,12 @@ fn check_offered(on: &Context<'_>, client: &Client, known: &Client) -> Result<()
         let problem = "authentication with a client certificate requires the option mtls.listen";
         return Err(Refusal::invalid("token_endpoint_auth_method", problem));
     }
+    if let Some(name) = client.subject_type.as_deref().filter(|_| client.subject_type != known.subject_type)
+        && !pairwise::TYPES.contains(&name)
+    {
+        let problem = format!("{name:?} is not a supported value; use one of: {}", pairwise::TYPES.join(", "));
+        return Err(Refusal::invalid("subject_type", problem));
+    }
     let introspection = (&client.introspection_signed_response_alg, &known.introspection_signed_response_alg);
     let chosen = [
         ("introspection_signed_response_alg", introspection.0, introspection.1),

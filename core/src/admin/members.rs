@@ -298,8 +298,16 @@ impl Decision for Leave {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Departure> {
         let (own, roster) = (on.state.identity.node, &on.state.roster);
-        if roster.key().is_none() || !roster.is_member(own) {
+        if roster.key().is_none() {
             return Err(no_key().into());
+        }
+        if roster.is_out(own) {
+            let problem = "this node was expelled or has already left the cluster: stop it, and delete its identity \
+                 and data";
+            return Err(Refusal::invalid("node", problem).into());
+        }
+        if !roster.is_member(own) {
+            return Err(Refusal::invalid("node", "this node is not a member of the cluster").into());
         }
         if roster.members().all(|node| node == own) {
             let problem = "the last member cannot leave the cluster: to delete the cluster, stop the node and remove \

@@ -2,8 +2,11 @@
 //! all sessions of a user ends those that were opened before, on any node. Nobody can sign in on a node that has
 //! disabled or deleted them.
 
+use symbolon_core::testkit::PASSWORD;
+
 use super::{Check, End, Log, Logged, Moment, Result, bail};
 use crate::plan::{Plan, Verb};
+use crate::worlds::simulated::FILE_PASSWORD;
 use crate::worlds::{Call, Heard, Session};
 
 pub(super) struct Sessions;
@@ -26,7 +29,7 @@ impl Check for Sessions {
         for logged in log.calls().filter(|logged| end.plan.invites(logged.node)) {
             let Some((user, session)) = opened(logged) else { continue };
             let at_ms = logged.at_ms;
-            match log.calls().find(|later| ends(later, logged, user, session)) {
+            match log.calls().find(|later| ends(end.plan, later, logged, user, session)) {
                 Some(ending) => {
                     let is_known = log.is_known(end, ending.node);
                     if let Some(here) = end.find(|one| is_known && one.opens(session)) {
@@ -59,12 +62,24 @@ fn opened(logged: &Logged) -> Option<(&str, &Session)> {
 }
 
 /// Whether a call ended the session that `opening` opened for this user.
-fn ends(logged: &Logged, opening: &Logged, user: &str, session: &Session) -> bool {
+fn ends(plan: &Plan, logged: &Logged, opening: &Logged, user: &str, session: &Session) -> bool {
     match &logged.call {
         Call::Logout(_) => logged.signs_out(session),
         Call::EndEverything => opening.at_ms < logged.asked_ms,
+        Call::SetPassword { password, .. } if may_be_current(plan, password) => false,
         other => other.ends_sessions_of() == Some(user) && opening.at_ms < logged.asked_ms,
     }
+}
+
+/// Whether a user may already have the password that a step sets. Setting it again ends no session.
+fn may_be_current(plan: &Plan, password: &str) -> bool {
+    let sets = |verb: &Verb| match verb {
+        Verb::AddUser(add) => add.password.as_deref() == Some(password),
+        Verb::SetPassword(set) => set.password == password,
+        Verb::UseLink(used) => used.password == password,
+        _ => false,
+    };
+    [PASSWORD, FILE_PASSWORD].contains(&password) || plan.steps().filter(|step| sets(&step.verb)).count() > 1
 }
 
 /// Whether a step of the plan adds this user, or enables them again.

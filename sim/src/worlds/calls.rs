@@ -66,7 +66,7 @@ pub enum Call {
     EndSessions(String),
     EndEverything,
     AddUser { user: String },
-    SetPassword { user: String },
+    SetPassword { user: String, password: String },
     SetDisabled { user: String, disabled: bool },
     DeleteUser(String),
     DeleteClient(String),
@@ -253,7 +253,7 @@ impl Call {
     pub fn ends_sessions_of(&self) -> Option<&str> {
         match self {
             Call::EndSessions(user) | Call::DeleteUser(user) => Some(user),
-            Call::SetPassword { user } | Call::SetDisabled { user, disabled: true } => Some(user),
+            Call::SetPassword { user, .. } | Call::SetDisabled { user, disabled: true } => Some(user),
             Call::PasswordLink(PasswordLinkCall::Use { link, .. }) => Some(&link.user),
             Call::PasswordLink(PasswordLinkCall::AddFactor { user }) => Some(user),
             _ => None,

@@ -20,7 +20,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use arc_swap::ArcSwap;
 use axum::Router;
 use axum::body::Body;
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
 use hyper::header::{DATE, HOST, HeaderValue};
@@ -32,7 +32,7 @@ use symbolon_core::time::Wall;
 use tokio::sync::watch;
 
 use self::account::ways_in;
-use self::admin::{operator, trail};
+use self::admin::{input, operator, trail};
 use self::login::{forgot, guesses, link, people, second_step, session, upstream};
 use self::middleware::routing::Routes;
 use self::middleware::{error, front, limit, origin};
@@ -248,11 +248,9 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(ways_in::routes())
         .merge(password_login::routes())
         .merge(device::routes())
-        .merge(
-            admin::routes()
-                .merge(trail::routes())
-                .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, operator::admit))),
-        )
+        .merge(admin::routes().merge(trail::routes()).wrap(app, |routes, app| {
+            routes.layer(from_fn(input::inspect)).layer(from_fn_with_state(app, operator::admit))
+        }))
         .merge(gossip::routes())
         .merge(
             gossip::frames()

@@ -147,6 +147,9 @@ impl Client {
         let target = self.check(origin)?;
         let host = HeaderValue::try_from(&target.authority).map_err(|e| e.to_string())?;
         request.headers_mut().insert(header::HOST, host);
+        // A node delays the response to a change for up to `timeout_ms` while it waits for peers.
+        let wait_ms = request.uri().query().and_then(|query| query.split_once("&timeout_ms=")?.1.parse().ok());
+        let limit = TIMEOUT + Duration::from_millis(wait_ms.unwrap_or(0));
         let answer = async {
             let mut connection = self.dialler.connect(&target).await?;
             let response =
@@ -155,8 +158,8 @@ impl Client {
             let body = Limited::new(body, MAX_ANSWER_BYTES).collect().await.map_err(|e| e.to_string())?;
             Ok(Response::from_parts(head, body.to_bytes()))
         };
-        let timeout = format!("{origin}: no response within {TIMEOUT:?}");
-        tokio::time::timeout(TIMEOUT, answer).await.map_err(|_| timeout)?
+        let timeout = format!("{origin}: no response within {limit:?}");
+        tokio::time::timeout(limit, answer).await.map_err(|_| timeout)?
     }
 }
 

@@ -160,7 +160,8 @@ impl HttpNode {
     ) -> Result<bool> {
         let (of_user, of_group, method) =
             if *belongs { ("join", "add", Method::PUT) } else { ("leave", "remove", Method::DELETE) };
-        let request = match self.below(3) {
+        let request = match self.below(4) {
+            3 => return self.replace_groups(user, group, *belongs).await,
             0 => post_form(&format!("/ui/people/{user}/groups"), &[(of_user, group)]),
             1 => post_form(&format!("/ui/groups/{group}/people"), &[(of_group, user)]),
             _ => return self.admin_api_accepts(method, &format!("users/{user}/groups/{group}")).await,
@@ -173,6 +174,16 @@ impl HttpNode {
             }
             None => Ok(page.confirms_change()),
         }
+    }
+
+    /// Changes one membership as a provisioning script does: reads the user, edits `groups`, and sends everything back.
+    async fn replace_groups(&self, user: &str, group: &str, belongs: bool) -> Result<bool> {
+        let path = format!("users/{user}");
+        let Ok(mut copy) = self.admin_api(Method::GET, &path, &Value::Null).await?.json() else { return Ok(false) };
+        let groups = copy["groups"].as_array_mut().context("the user has no list of groups")?;
+        groups.retain(|other| other != group);
+        groups.extend(belongs.then(|| json!(group)));
+        Ok(self.admin_api(self.edit_method(), &path, &copy).await?.is_success())
     }
 
     pub(super) async fn edit_group(&self, EditGroup { name, fields }: &EditGroup) -> Result<bool> {

@@ -97,7 +97,7 @@ impl Describe for SetPassword {
         let (name, password) = (self.user.clone(), Some(plain(&self.password)));
         let question = admin::EditUser { name, password, profile: json!({}) };
         let ask = Ask::operator(question, Method::PATCH, path(&self.user), json!({ "password": self.password }));
-        Some(ask.seen_as(Call::SetPassword { user: self.user.clone() }))
+        Some(ask.seen_as(Call::SetPassword { user: self.user.clone(), password: self.password.clone() }))
     }
 }
 

@@ -122,7 +122,7 @@ impl Teller<'_> {
             "end_sessions" => [done.sessions_ended(who), not.session_ended(who)],
             "add_user" => [self.added(deed, who), not.person_added(who)],
             "edit_user" if deed.is_new => [done.person_added(who), not.person_changed(who)],
-            "edit_user" => [done.person_changed(who), not.person_changed(who)],
+            "edit_user" => [self.changed(deed, who), not.person_changed(who)],
             "delete_user" => [done.person_deleted(who), not.person_deleted(who)],
             "reset_factors" => [done.factors_reset(who), not.factors_reset(who)],
             "change_password" => [done.password_changed(who), not.password_changed(who)],
@@ -151,6 +151,19 @@ impl Teller<'_> {
             done.person_added_to(who, Words::joined(groups, ", "))
         };
         told.into_owned()
+    }
+
+    /// The sentence about an updated account, followed by one for each membership that the update changed.
+    fn changed(&self, deed: &Deed<'_>, who: &Words<'_>) -> Words<'static> {
+        let done = &self.text.actions;
+        let groups = |key: &str| {
+            let names = deed.details[key].as_array().into_iter().flatten().filter_map(Value::as_str);
+            names.map(|name| self.thing(&format!("groups/{name}"))).collect::<Vec<_>>()
+        };
+        let mut sentences = vec![done.person_changed(who)];
+        sentences.extend(groups("groups_added").into_iter().map(|group| done.joined(who, group)));
+        sentences.extend(groups("groups_removed").into_iter().map(|group| done.left(who, group)));
+        Words::joined(sentences, " · ")
     }
 
     /// The page that says why somebody may not use an app, if the line is about that.
