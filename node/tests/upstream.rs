@@ -86,7 +86,6 @@ async fn server(more: &str) -> World {
     let environment = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_HTTP__LISTEN", &*listen),
-        ("SYMBOLON_OUTGOING__PRIVATE_ADDRESSES", "true"),
         ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
     ];
     let world = World::of(dir, &environment).await;

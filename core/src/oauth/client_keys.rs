@@ -6,47 +6,58 @@ use serde_json::Value;
 
 use super::OAuthError;
 use super::jose::Jws;
-use crate::ask::{Context, Stop, Work};
+use crate::ask::{Context, Stop, UrlSource, Work};
+use crate::state::{Client, TrustedIssuer};
+
+/// The keys of a client or of a trusted issuer.
+pub(super) struct KeySet<'a> {
+    jwks: Option<&'a str>,
+    jwks_uri: Option<&'a str>,
+    source: UrlSource,
+}
+
+impl<'a> From<&'a Client> for KeySet<'a> {
+    fn from(client: &'a Client) -> KeySet<'a> {
+        KeySet { jwks: client.jwks.as_deref(), jwks_uri: client.jwks_uri.as_deref(), source: UrlSource::of(client) }
+    }
+}
+
+impl<'a> From<&'a TrustedIssuer> for KeySet<'a> {
+    fn from(issuer: &'a TrustedIssuer) -> KeySet<'a> {
+        KeySet {
+            jwks: issuer.jwks.as_deref(),
+            jwks_uri: issuer.jwks_uri.as_deref(),
+            source: UrlSource::Administrator,
+        }
+    }
+}
 
 /// Whether a JWS was signed with one of these keys.
-pub(super) fn is_signed_by(
-    on: &Context<'_>,
-    jwks: Option<&str>,
-    jwks_uri: Option<&str>,
-    jws: &Jws<'_>,
-) -> Result<bool, Stop<OAuthError>> {
-    fits(on, jwks, jwks_uri, |keys| jws.is_signed_by_one_of(on, keys))
+pub(super) fn is_signed_by(on: &Context<'_>, set: KeySet<'_>, jws: &Jws<'_>) -> Result<bool, Stop<OAuthError>> {
+    fits(on, set, |keys| jws.is_signed_by_one_of(on, keys))
 }
 
 /// Whether one of these keys satisfies `is_wanted`.
 pub(super) fn has_key(
     on: &Context<'_>,
-    jwks: Option<&str>,
-    jwks_uri: Option<&str>,
+    set: KeySet<'_>,
     is_wanted: impl Fn(&Value) -> bool,
 ) -> Result<bool, Stop<OAuthError>> {
-    fits(on, jwks, jwks_uri, |keys| {
-        keys.get("keys").and_then(Value::as_array).is_some_and(|keys| keys.iter().any(&is_wanted))
-    })
+    fits(on, set, |keys| keys.get("keys").and_then(Value::as_array).is_some_and(|keys| keys.iter().any(&is_wanted)))
 }
 
 /// Whether a key set satisfies `fits`. A set at a URL is fetched, and fetched once more if it does not fit, since it may have changed.
-fn fits(
-    on: &Context<'_>,
-    jwks: Option<&str>,
-    jwks_uri: Option<&str>,
-    fits: impl Fn(&Value) -> bool,
-) -> Result<bool, Stop<OAuthError>> {
+fn fits(on: &Context<'_>, set: KeySet<'_>, fits: impl Fn(&Value) -> bool) -> Result<bool, Stop<OAuthError>> {
     let fits = |keys: &str| serde_json::from_str::<Value>(keys).is_ok_and(|keys| fits(&keys));
-    let Some(address) = jwks_uri else {
-        return Ok(jwks.is_some_and(fits));
+    let Some(address) = set.jwks_uri else {
+        return Ok(set.jwks.is_some_and(fits));
     };
     match on.known.fetched(address) {
         Some((Some(keys), _)) if fits(keys) => Ok(true),
         Some((_, true)) => Ok(false),
         known => {
             let max_age = if known.is_some() { Duration::from_secs(10) } else { Duration::from_secs(600) };
-            Err(Stop::Work(Work::Fetch { address: address.to_owned(), max_age }))
+            Err(Stop::Work(Work::Fetch { address: address.to_owned(), max_age, source: set.source }))
         }
     }
 }

@@ -23,9 +23,7 @@ pub(super) fn judge<'a>(on: &Context<'a>, token: &str) -> Result<Option<Outside<
     let named = jws.text("iss").unwrap_or_default();
     let issuers = on.state.all::<TrustedIssuer>("").map(|(_, issuer)| issuer);
     for issuer in issuers.filter(|issuer| issuer.issuer == named) {
-        if is_good_now(on, issuer, &jws)
-            && is_signed_by(on, issuer.jwks.as_deref(), issuer.jwks_uri.as_deref(), &jws)?
-        {
+        if is_good_now(on, issuer, &jws) && is_signed_by(on, issuer.into(), &jws)? {
             return Ok(Some(Outside { issuer, claims: jws.claims }));
         }
     }

@@ -103,31 +103,40 @@ impl Dialler {
     /// # Errors
     /// A message that names the authority and the problem.
     pub async fn connect(&self, target: &Target) -> Result<Connection, String> {
-        let io = |e: io::Error| format!("{}: {e}", target.authority);
-        let stream = self.dial.dial(target.host.clone(), target.port).await.map_err(io)?;
-        let stream: Box<dyn Stream> = match &target.tls {
-            Some(name) => {
-                let tls = TlsConnector::from(self.tls.load_full());
-                Box::new(tls.connect(name.clone(), stream).await.map_err(io)?)
-            }
-            None => stream,
-        };
-        let (sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|e| e.to_string())?;
-        task::spawn(async move {
-            if let Err(problem) = connection.await {
-                tracing::debug!(%problem, "connection to a peer closed");
-            }
-        });
-        Ok(sender)
+        handshake(self.open(target).await?).await
     }
+
+    /// Opens a byte stream to an origin, with TLS if the origin uses it.
+    pub(crate) async fn open(&self, target: &Target) -> Result<Box<dyn Stream>, String> {
+        let stream = self.dial.dial(target.host.clone(), target.port).await;
+        self.secure(target, stream.map_err(|e| format!("{}: {e}", target.authority))?).await
+    }
+
+    /// Starts TLS on a stream to an origin, if the origin uses it.
+    pub(crate) async fn secure(&self, target: &Target, stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, String> {
+        let Some(name) = &target.tls else { return Ok(stream) };
+        let stream = TlsConnector::from(self.tls.load_full()).connect(name.clone(), stream).await;
+        Ok(Box::new(stream.map_err(|e| format!("{}: {e}", target.authority))?))
+    }
+}
+
+/// Starts HTTP/1.1 on an open stream.
+pub(crate) async fn handshake(stream: Box<dyn Stream>) -> Result<Connection, String> {
+    let (sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|e| e.to_string())?;
+    task::spawn(async move {
+        if let Err(problem) = connection.await {
+            tracing::debug!(%problem, "connection to a peer closed");
+        }
+    });
+    Ok(sender)
 }
 
 /// A parsed origin.
 pub struct Target {
     /// Host and port, as in the `Host` header.
     pub authority: String,
-    host: String,
-    port: u16,
+    pub(crate) host: String,
+    pub(crate) port: u16,
     tls: Option<ServerName<'static>>,
 }
 

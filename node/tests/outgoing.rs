@@ -1,0 +1,166 @@
+//! Outgoing HTTP requests: who may name a private address, and proxies. All servers and proxies are the tests' own.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use symbolon_core::ask::UrlSource::{self, Administrator, SelfRegistered};
+use symbolon_core::ask::Worked;
+use symbolon_server::config;
+use symbolon_server::net::fetch::Fetcher;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::common::World;
+
+/// The value of `Proxy-Authorization` for `user:p%40ss`.
+const CREDENTIALS: &str = "proxy-authorization: Basic dXNlcjpwQHNz";
+
+/// A server or proxy that records the head of each request.
+struct Recorder {
+    address: SocketAddr,
+    heads: Arc<Mutex<Vec<String>>>,
+}
+
+impl Recorder {
+    /// Responds with `status`. If `tunnel` is set, it then relays the connection there, whatever the request names.
+    async fn start(status: u16, tunnel: Option<SocketAddr>) -> Recorder {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let recorder = Recorder { address: listener.local_addr().expect("it is bound"), heads: Arc::default() };
+        let heads = recorder.heads.clone();
+        tokio::spawn(async move {
+            while let Ok((mut stream, _)) = listener.accept().await {
+                let mut head = String::new();
+                while !head.ends_with("\r\n\r\n") {
+                    head.push(stream.read_u8().await.expect("a complete head").into());
+                }
+                heads.lock().expect("no panic").push(head);
+                let rest = if tunnel.is_some() { "\r\n" } else { "content-length: 2\r\n\r\n{}" };
+                stream.write_all(format!("HTTP/1.1 {status} Status\r\n{rest}").as_bytes()).await.expect("it is open");
+                tokio::spawn(async move {
+                    let Some(address) = tunnel else { return drop(stream.read_to_end(&mut Vec::new()).await) };
+                    let mut server = TcpStream::connect(address).await.expect("it listens");
+                    drop(tokio::io::copy_bidirectional(&mut stream, &mut server).await);
+                });
+            }
+        });
+        recorder
+    }
+
+    fn take(&self) -> Vec<String> {
+        std::mem::take(&mut *self.heads.lock().expect("no panic"))
+    }
+
+    fn as_proxy(&self) -> String {
+        format!("http://user:p%40ss@{}", self.address)
+    }
+}
+
+fn fetcher(ca: Option<&Path>, allows_private: bool, variables: &[(&str, &str)]) -> Fetcher {
+    let variables = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    let settings = config::parse(Path::new("symbolon.toml"), "", variables).expect("valid settings");
+    assert!(settings.notices.is_empty() && !format!("{settings:?}").contains("p%40ss"));
+    Fetcher::new(ca, allows_private).expect("a CA").with_proxies(&settings.proxies)
+}
+
+async fn fetches(fetcher: &Fetcher, source: UrlSource, url: &str) -> bool {
+    let fetched = fetcher.document_for(source, url.to_owned(), Duration::from_secs(600)).await;
+    matches!(fetched, Worked::Fetched { text: Some(_), .. })
+}
+
+#[tokio::test]
+async fn private_addresses_are_reached_for_administrators_and_by_option() {
+    let server = Recorder::start(200, None).await;
+    let url = format!("http://{}/path", server.address);
+    for allows_private in [false, true] {
+        let fetcher = fetcher(None, allows_private, &[]);
+        // The administrator's document is cached first, and must not be served for the other source.
+        for (source, is_reached) in [(Administrator, true), (SelfRegistered, allows_private)] {
+            assert_eq!(fetches(&fetcher, source, &url).await, is_reached, "{source:?}");
+            assert_eq!(fetcher.send_logout_token_for(source, &url, "token").await, is_reached, "{source:?}");
+            let heads = server.take();
+            assert_eq!(heads.len(), if is_reached { 2 } else { 0 }, "{source:?}");
+            assert!(heads.iter().all(|head| head.contains("\r\nuser-agent: Symbolon/")), "{heads:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn plain_requests_use_the_proxy_for_their_scheme_unless_excepted() {
+    let (server, proxy) = (Recorder::start(200, None).await, Recorder::start(200, None).await);
+    let url = format!("http://{}/path?query", server.address);
+    let cases = [
+        ("HTTP_PROXY", "", true),
+        ("http_proxy", "other.example, 10.0.0.0/8", true),
+        ("ALL_PROXY", "", true),
+        ("HTTPS_PROXY", "", false),
+        ("HTTP_PROXY", "127.0.0.0/8", false),
+        ("all_proxy", "*", false),
+    ];
+    for (variable, exceptions, is_proxied) in cases {
+        let fetcher = fetcher(None, false, &[(variable, &proxy.as_proxy()), ("no_proxy", exceptions)]);
+        assert!(fetches(&fetcher, Administrator, &url).await, "{variable} {exceptions}");
+        let (used, unused, target) =
+            if is_proxied { (&proxy, &server, &*url) } else { (&server, &proxy, "/path?query") };
+        let head = used.take().pop().expect("a request");
+        assert!(head.starts_with(&format!("GET {target} HTTP/1.1\r\n")) && unused.take().is_empty(), "{head}");
+        assert_eq!(head.contains(CREDENTIALS), is_proxied, "{head}");
+    }
+}
+
+#[tokio::test]
+async fn https_requests_are_tunneled_and_the_guard_still_applies() {
+    let world = World::start().await;
+    let (ca, port) = (world.ca(), world.node.address.port());
+    let proxy = Recorder::start(200, Some(world.node.address)).await;
+    let through =
+        |proxy: &Recorder, allows_private| fetcher(Some(&ca), allows_private, &[("HTTPS_PROXY", &proxy.as_proxy())]);
+    let (by_address, by_name) = (format!("https://127.0.0.1:{port}/jwks"), format!("https://localhost:{port}/jwks"));
+
+    assert!(fetches(&through(&proxy, false), Administrator, &by_address).await);
+    let head = proxy.take().pop().expect("a request");
+    assert!(head.starts_with(&format!("CONNECT 127.0.0.1:{port} ")) && head.contains(CREDENTIALS), "{head}");
+
+    for url in [&by_address, &by_name] {
+        assert!(!fetches(&through(&proxy, false), SelfRegistered, url).await, "{url}");
+        assert_eq!(proxy.take(), [""; 0], "{url}");
+    }
+
+    let refusing = Recorder::start(407, None).await;
+    for (source, host) in [(Administrator, "localhost"), (SelfRegistered, "127.0.0.1")] {
+        assert!(!fetches(&through(&refusing, true), source, &by_name).await, "there is no direct fallback");
+        let head = refusing.take().pop().expect("a request");
+        assert!(head.starts_with(&format!("CONNECT {host}:{port} ")), "{head}");
+    }
+}
+
+#[tokio::test]
+async fn a_node_uses_its_proxy_for_providers_but_not_for_peers() {
+    let (provider, proxy) = (Recorder::start(200, None).await, Recorder::start(200, None).await);
+    let (listen, issuer) = (crate::common::free_address().to_string(), format!("http://{}", provider.address));
+    let environment = [
+        ("SYMBOLON_HTTP__PLAIN", "true"),
+        ("SYMBOLON_HTTP__LISTEN", &*listen),
+        ("SYMBOLON_UPSTREAM__WORK__ISSUER", &*issuer),
+        ("SYMBOLON_UPSTREAM__WORK__CLIENT_ID", "us"),
+        ("SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET", "secret"),
+        ("ALL_PROXY", &*proxy.as_proxy()),
+    ];
+    let (world, peer) = (World::of(crate::common::directory(), &environment).await, World::member().await);
+    world.get("/ui/upstream/work?to=/ui/account").await.expect(400);
+    assert_eq!((proxy.take().len(), provider.take().len()), (1, 0));
+
+    world.login("alice", "alice123").await.expect(200);
+    world.pin(&peer).await;
+    peer.pin(&world).await;
+    let replicated = async {
+        while world.json("PUT", "/api/admin/groups/shared", Some(serde_json::json!({}))).await.status >= 300
+            || peer.node.handle.view().get::<symbolon_core::state::Group>("shared").is_none()
+        {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(crate::common::PATIENCE, replicated).await.expect("the change reaches the peer");
+    assert_eq!(proxy.take(), [""; 0]);
+}
