@@ -5,10 +5,12 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
-use super::id_token::{self, ExpectedClaims};
-use super::{JOURNEY_MS, Journey, LEEWAY_S, Metadata, asked, hash, provider, redirect_uri};
+use super::id_token::{self, ExpectedClaims, MAX_SUBJECT_CHARS};
+use super::{
+    JOURNEY_MS, Journey, LEEWAY_S, Metadata, asked, github, hash, object, provider, read_as, redirect_uri, userinfo,
+};
 use crate::ask::{Call, Context, Outcome, Question, Stop};
-use crate::config::Upstream;
+use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use crate::login::{UpstreamFault, Vouched};
 use crate::oauth::Form;
 use crate::oauth::sealed::{self, SealedKind, UnsealFault};
@@ -16,6 +18,8 @@ use crate::time::Wall;
 
 /// A sign-in counts as this old if the provider neither supports `prompt=login` nor says when the person signed in.
 const UNPROVEN_MS: u64 = 3600 * 1000;
+/// The issuer of Sign in with Apple.
+const APPLE: &str = "https://appleid.apple.com";
 
 /// Continues the sign-in of a person who comes back from an upstream provider.
 pub struct ComeBack {
@@ -95,24 +99,66 @@ impl ComeBack {
             .into());
         }
         let tokens = object(asked(on, redemption(on, upstream, &metadata, code, &journey.verifier()))?)?;
-        let token = |name: &str| tokens.get(name).and_then(Value::as_str);
-        let id_token = token("id_token").ok_or(UpstreamFault::Untrue("the token response contains no ID token"))?;
-        let expected = ExpectedClaims { upstream, keys: &metadata.jwks_uri, nonce: &journey.nonce() };
-        let claims = id_token::claims(on, id_token, &expected)?;
-        let subject = claims.get("sub").and_then(Value::as_str).unwrap_or_default().to_owned();
-        let authenticated = authenticated(on, journey, &metadata, &claims)?;
-        let Some(userinfo) = &metadata.userinfo_endpoint else {
-            return Ok(Vouched { upstream: upstream.name.clone(), subject, claims, authenticated });
-        };
-        let access_token =
-            token("access_token").ok_or(UpstreamFault::Untrue("the token response contains no access token"))?;
-        let told = object(asked(on, read_as(access_token, userinfo))?)?;
-        if told.get("sub").and_then(Value::as_str) != Some(&subject) {
-            return Err(UpstreamFault::Untrue("the userinfo subject does not match the ID token").into());
+        // GitHub and others report errors with status 200.
+        if tokens.get("error").is_some_and(Value::is_string) {
+            return Err(UpstreamFault::Unreachable.into());
         }
-        // The claims of userinfo replace those of the ID token, which may be short.
-        let claims = claims.into_iter().chain(told).collect();
+        let (mut claims, authenticated) = account(on, upstream, &metadata, journey, &tokens)?;
+        if upstream.issuer == APPLE {
+            claims.extend(self.names_from_apple());
+        }
+        Vouched::map_claims(upstream, &mut claims);
+        let subject = subject(&claims).ok_or(UpstreamFault::Untrue(
+            "the userinfo response has no user ID; map its field with the claims option, as in sub = id",
+        ))?;
         Ok(Vouched { upstream: upstream.name.clone(), subject, claims, authenticated })
+    }
+
+    /// Apple sends the user's name only in the first authorization response. That parameter is not signed, so nothing
+    /// but display names is read from it.
+    fn names_from_apple(&self) -> Vec<(String, Value)> {
+        let user: Value =
+            self.answer.get("user").and_then(|user| serde_json::from_str(user).ok()).unwrap_or_default();
+        let [given, family] = ["firstName", "lastName"].map(|part| user["name"][part].as_str().unwrap_or_default());
+        let full = format!("{given} {family}");
+        let names = [("given_name", given), ("family_name", family), ("name", full.trim())].into_iter();
+        names.filter(|(_, name)| !name.is_empty()).map(|(claim, name)| (claim.to_owned(), name.into())).collect()
+    }
+}
+
+/// The claims that the provider returns for these tokens, and the time of authentication.
+fn account(
+    on: &Context<'_>,
+    upstream: &Upstream,
+    metadata: &Metadata,
+    journey: &Journey,
+    tokens: &Map<String, Value>,
+) -> Result<(Map<String, Value>, Option<Wall>), Stop<UpstreamFault>> {
+    let token = |name: &str| tokens.get(name).and_then(Value::as_str);
+    let access_token =
+        || token("access_token").ok_or(UpstreamFault::Untrue("the token response contains no access token"));
+    if upstream.protocol != UpstreamProtocol::OpenId {
+        let authenticated = authenticated(on, journey, metadata, &Map::new())?;
+        let claims = match upstream.protocol {
+            UpstreamProtocol::GitHub => github::claims(on, upstream, access_token()?)?,
+            _ => object(asked(on, read_as(access_token()?, &upstream.userinfo_endpoint))?)?,
+        };
+        return Ok((claims, authenticated));
+    }
+    let id_token = token("id_token").ok_or(UpstreamFault::Untrue("the token response contains no ID token"))?;
+    let expected = ExpectedClaims { upstream, keys: &metadata.jwks_uri, nonce: &journey.nonce() };
+    let claims = id_token::claims(on, id_token, &expected)?;
+    let authenticated = authenticated(on, journey, metadata, &claims)?;
+    let Some(endpoint) = &metadata.userinfo_endpoint else { return Ok((claims, authenticated)) };
+    Ok((userinfo::merge(on, claims, endpoint, access_token()?, &expected)?, authenticated))
+}
+
+/// The subject identifier. Many plain OAuth 2.0 providers use a number.
+fn subject(claims: &Map<String, Value>) -> Option<String> {
+    match claims.get("sub")? {
+        Value::String(text) if (1..=MAX_SUBJECT_CHARS).contains(&text.len()) => Some(text.clone()),
+        // Larger numbers are rounded when they are parsed, so two users could get the same identifier.
+        number => number.as_u64().map(|id| id.to_string()),
     }
 }
 
@@ -148,33 +194,25 @@ fn redemption(on: &Context<'_>, upstream: &Upstream, metadata: &Metadata, code: 
     let encoded = |text: &str| -> Zeroizing<String> {
         Zeroizing::new(form_urlencoded(&[("", text)]).trim_start_matches('=').to_owned())
     };
-    let credentials =
-        Zeroizing::new(format!("{}:{}", *encoded(&upstream.client_id), *encoded(&upstream.client_secret)));
-    let form = form_urlencoded(&[
-        ("grant_type", "authorization_code"),
-        ("code", code),
-        ("redirect_uri", &redirect_uri(on.state, upstream)),
-        ("code_verifier", verifier),
-    ]);
-    Call {
-        address: metadata.token_endpoint.clone(),
-        authorization: Some(Zeroizing::new(format!("Basic {}", STANDARD.encode(&*credentials)))),
-        form: Some(form),
-        anew: true,
-    }
-}
-
-fn read_as(access_token: &str, address: &str) -> Call {
-    let authorization = Some(Zeroizing::new(format!("Bearer {access_token}")));
-    Call { address: address.to_owned(), authorization, form: None, anew: true }
+    let redirect_uri = redirect_uri(on.state, upstream);
+    let mut form = vec![("grant_type", "authorization_code"), ("code", code), ("redirect_uri", &redirect_uri)];
+    form.extend((!upstream.skips_pkce).then_some(("code_verifier", verifier)));
+    let (id, secret) = (upstream.client_id.as_str(), upstream.client_secret.as_str());
+    let authorization = match metadata.auth_method(upstream) {
+        UpstreamAuthMethod::SecretBasic => {
+            let credentials = Zeroizing::new(format!("{}:{}", *encoded(id), *encoded(secret)));
+            Some(Zeroizing::new(format!("Basic {}", STANDARD.encode(&*credentials))))
+        }
+        UpstreamAuthMethod::SecretPost => {
+            form.extend([("client_id", id), ("client_secret", secret)]);
+            None
+        }
+    };
+    Call { address: metadata.token_endpoint.clone(), authorization, form: Some(form_urlencoded(&form)), anew: true }
 }
 
 fn form_urlencoded(pairs: &[(&str, &str)]) -> Zeroizing<String> {
     Zeroizing::new(serde_urlencoded::to_string(pairs).expect("pairs of strings make a form"))
-}
-
-fn object(text: &str) -> Result<Map<String, Value>, UpstreamFault> {
-    serde_json::from_str(text).map_err(|_| UpstreamFault::Untrue("the response is not a JSON object"))
 }
 
 impl std::fmt::Debug for ComeBack {

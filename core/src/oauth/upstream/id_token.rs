@@ -11,7 +11,7 @@ use crate::oauth::jose::Jws;
 /// The `iat` of an ID token may be this old.
 const MAX_AGE_S: u64 = 600;
 /// The most characters of a subject identifier (OpenID Connect Core, section 2).
-const MAX_SUBJECT_CHARS: usize = 255;
+pub(super) const MAX_SUBJECT_CHARS: usize = 255;
 
 /// What an ID token is checked against.
 pub(super) struct ExpectedClaims<'a> {
@@ -29,21 +29,27 @@ pub(super) fn claims(
 ) -> Result<Map<String, Value>, Stop<UpstreamFault>> {
     let unsigned = UpstreamFault::Untrue("the ID token is not a JWT signed with a supported algorithm");
     let token = Jws::read(token).ok_or(unsigned)?;
-    check_signature(on, &token, expected.keys)?;
+    if !is_signed_by_provider(on, &token, expected.keys)? {
+        return Err(UpstreamFault::Untrue("the ID token is not signed with one of the provider's keys").into());
+    }
     match flaw(&token, expected, on.now.wall.seconds()) {
         Some(flaw) => Err(UpstreamFault::Untrue(flaw).into()),
         None => Ok(token.claims),
     }
 }
 
-/// Checks that the provider signed the ID token with one of the keys that it publishes. If no cached key fits, the keys are fetched again.
-fn check_signature(on: &Context<'_>, token: &Jws<'_>, keys: &str) -> Result<(), Stop<UpstreamFault>> {
+/// Whether the provider signed the JWT with one of the keys that it publishes. If no cached key fits, the keys are fetched again.
+pub(super) fn is_signed_by_provider(
+    on: &Context<'_>,
+    token: &Jws<'_>,
+    keys: &str,
+) -> Result<bool, Stop<UpstreamFault>> {
     let published = asked(on, Call::read(keys))?;
     let fits = serde_json::from_str::<Value>(published).is_ok_and(|keys| token.is_signed_by_one_of(on, &keys));
     match on.known.called(keys) {
-        _ if fits => Ok(()),
+        _ if fits => Ok(true),
         Some((_, false)) => Err(Stop::Work(Work::Call(Call { anew: true, ..Call::read(keys) }))),
-        _ => Err(UpstreamFault::Untrue("the ID token is not signed with one of the provider's keys").into()),
+        _ => Ok(false),
     }
 }
 
@@ -63,13 +69,17 @@ fn flaw(token: &Jws<'_>, expected: &ExpectedClaims<'_>, now_s: u64) -> Option<&'
     let lasts = token.date("exp").flatten().is_some_and(|exp| exp.saturating_add(LEEWAY_S) > now_s);
     let made = token.date("iat").flatten();
     let is_new = made.is_some_and(|iat| iat <= now_s + LEEWAY_S && iat.saturating_add(MAX_AGE_S) >= now_s);
+    let has_nonce = match token.claims.get("nonce") {
+        None | Some(Value::Null) => expected.upstream.allows_missing_nonce,
+        Some(nonce) => nonce == expected.nonce,
+    };
     let checks = [
         (token.text("iss") == Some(&expected.upstream.issuer), "the ID token has the wrong issuer"),
         (is_for_us && is_party, "the ID token was issued to another client"),
         (is_named, "the ID token's sub claim is missing or invalid"),
         (lasts, "the ID token has expired"),
         (is_new, "the ID token's iat claim is missing, too old or in the future"),
-        (token.text("nonce") == Some(expected.nonce), "the ID token's nonce does not match this sign-in"),
+        (has_nonce, "the ID token's nonce does not match this sign-in"),
     ];
     checks.into_iter().find(|(holds, _)| !holds).map(|(_, flaw)| flaw)
 }

@@ -6,7 +6,7 @@ use zeroize::Zeroizing;
 
 use super::{Journey, Metadata, hash, provider, redirect_uri};
 use crate::ask::{Context, Decided, Decision, Stop};
-use crate::config::Upstream;
+use crate::config::{Upstream, UpstreamProtocol};
 use crate::login::{Session, UpstreamFault};
 use crate::oauth::authorize::{Reauthentication, challenge};
 use crate::oauth::sealed::{self, SealedKind};
@@ -99,13 +99,19 @@ fn address(
         ("response_type", "code".to_owned()),
         ("client_id", upstream.client_id.clone()),
         ("redirect_uri", redirect_uri(on.state, upstream)),
-        ("scope", "openid profile email".to_owned()),
         ("state", state.to_owned()),
-        ("nonce", journey.nonce()),
-        ("code_challenge", challenge(&journey.verifier())),
-        ("code_challenge_method", "S256".to_owned()),
     ];
-    query.extend(fresh.max_age_s.map(|age_s| ("max_age", age_s.to_string())));
+    let scopes = metadata.scopes(upstream);
+    query.extend((!scopes.is_empty()).then(|| ("scope", scopes.join(" "))));
+    query.extend(upstream.uses_form_post.then(|| ("response_mode", "form_post".to_owned())));
+    if !upstream.skips_pkce {
+        query.push(("code_challenge", challenge(&journey.verifier())));
+        query.push(("code_challenge_method", "S256".to_owned()));
+    }
+    if upstream.protocol == UpstreamProtocol::OpenId {
+        query.push(("nonce", journey.nonce()));
+        query.extend(fresh.max_age_s.map(|age_s| ("max_age", age_s.to_string())));
+    }
     let prompt = prompt(metadata, fresh);
     query.extend((!prompt.is_empty()).then(|| ("prompt", prompt.join(" "))));
     let query = serde_urlencoded::to_string(query).expect("pairs of strings make a query");

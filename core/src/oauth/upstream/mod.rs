@@ -1,10 +1,15 @@
 //! Signing in at another OpenID provider, where this server is a client (OpenID Connect Core, section 3.1). The browser
 //! carries all that is needed on the way back, sealed in `state` or in its cookie, so any node can continue the
 //! sign-in; the cookie ties it to this browser. No call is retried: a failure ends the sign-in.
+//!
+//! Plain OAuth 2.0 providers use the same flow. They issue no ID token, so their sign-ins never count as fresh.
 
 mod come_back;
+mod github;
 mod id_token;
 mod leave;
+mod metadata;
+mod userinfo;
 
 pub use come_back::{ComeBack, Returned};
 pub use leave::{LeaveFor, Left};
@@ -12,8 +17,10 @@ pub use leave::{LeaveFor, Left};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use minicbor::{Decode, Encode};
-use serde::Deserialize;
+use serde_json::{Map, Value};
+use zeroize::Zeroizing;
 
+use self::metadata::Metadata;
 use super::authorize::hash;
 use crate::ask::{Call, Context, Stop, Work};
 use crate::config::Upstream;
@@ -25,8 +32,6 @@ use crate::time::Wall;
 const JOURNEY_MS: u64 = 3600 * 1000;
 /// Clocks of providers may differ by this much from ours.
 const LEEWAY_S: u64 = 60;
-/// Google and the values of `prompt` that it supports. It refuses all others, `login` too, and its metadata do not list them.
-const GOOGLE: (&str, [&str; 3]) = ("https://accounts.google.com", ["none", "consent", "select_account"]);
 
 /// A sign-in at an upstream provider, as `state` or the cookie carries it.
 #[derive(Encode, Decode)]
@@ -74,62 +79,6 @@ impl Journey {
     }
 }
 
-/// The metadata of a provider (OpenID Connect Discovery, section 3).
-#[derive(Deserialize)]
-struct Metadata {
-    issuer: String,
-    authorization_endpoint: String,
-    token_endpoint: String,
-    /// Without a userinfo endpoint, the ID token has all claims.
-    userinfo_endpoint: Option<String>,
-    jwks_uri: String,
-    /// The values of `prompt` that the provider supports; `None` if its metadata do not list them.
-    prompt_values_supported: Option<Vec<String>>,
-    /// Whether the provider sends `iss` in each authorization response (RFC 9207).
-    #[serde(default)]
-    authorization_response_iss_parameter_supported: bool,
-}
-
-impl Metadata {
-    /// The metadata of a provider, cached as long as the provider allows.
-    fn of(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, Stop<UpstreamFault>> {
-        let address = format!("{}/.well-known/openid-configuration", upstream.issuer.trim_end_matches('/'));
-        let text = asked(on, Call::read(address))?;
-        let metadata: Metadata = serde_json::from_str(text)
-            .map_err(|_| UpstreamFault::Untrue("the discovery document is malformed or incomplete"))?;
-        if metadata.issuer.contains("{tenantid}") {
-            return Err(UpstreamFault::Untrue(
-                "the issuer URL is multi-tenant; configure the URL that contains your tenant ID",
-            )
-            .into());
-        }
-        if metadata.issuer != upstream.issuer {
-            return Err(UpstreamFault::Untrue(
-                "the issuer in the discovery document does not match the configured issuer URL",
-            )
-            .into());
-        }
-        let Metadata { authorization_endpoint, token_endpoint, userinfo_endpoint, jwks_uri, .. } = &metadata;
-        let is_plain = upstream.issuer.starts_with("http://");
-        let is_safe =
-            |address: &String| address.starts_with("https://") || is_plain && address.starts_with("http://");
-        let are_safe =
-            [authorization_endpoint, token_endpoint, jwks_uri].into_iter().chain(userinfo_endpoint).all(is_safe);
-        match are_safe {
-            true => Ok(metadata),
-            false => Err(UpstreamFault::Untrue("an endpoint in the discovery document does not use HTTPS").into()),
-        }
-    }
-
-    /// Whether the provider supports this value of `prompt`.
-    fn takes_prompt(&self, prompt: &str) -> bool {
-        match &self.prompt_values_supported {
-            Some(values) => values.iter().any(|value| value == prompt),
-            None => self.issuer != GOOGLE.0 || GOOGLE.1.contains(&prompt),
-        }
-    }
-}
-
 /// The provider's response to a call. If the call was not made yet, the decision stops and asks for it.
 fn asked<'a>(on: &Context<'a>, call: Call) -> Result<&'a str, Stop<UpstreamFault>> {
     match on.known.called(&call.address) {
@@ -137,6 +86,15 @@ fn asked<'a>(on: &Context<'a>, call: Call) -> Result<&'a str, Stop<UpstreamFault
         Some((None, _)) => Err(UpstreamFault::Unreachable.into()),
         None => Err(Stop::Work(Work::Call(call))),
     }
+}
+
+fn read_as(access_token: &str, address: &str) -> Call {
+    let authorization = Some(Zeroizing::new(format!("Bearer {access_token}")));
+    Call { address: address.to_owned(), authorization, form: None, anew: true }
+}
+
+fn object(text: &str) -> Result<Map<String, Value>, UpstreamFault> {
+    serde_json::from_str(text).map_err(|_| UpstreamFault::Untrue("the response is not a JSON object"))
 }
 
 fn provider<'a>(state: &'a View, name: &str) -> Result<&'a Upstream, UpstreamFault> {

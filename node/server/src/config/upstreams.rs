@@ -1,11 +1,16 @@
-//! Upstream providers: each `[[upstream]]` of the configuration is one OpenID provider at which people may sign in.
+//! Upstream providers: each `[[upstream]]` of the configuration is one provider at which people may sign in.
 
-use std::collections::BTreeSet;
+mod draft;
 
-use symbolon_core::config::Upstream;
+use std::path::PathBuf;
+
+use symbolon_core::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use zeroize::Zeroizing;
 
+pub(super) use self::draft::Draft;
+use super::Settings;
 use super::options::{Given, OptionKind, filled};
+use crate::crypto::secret_text;
 
 /// The name of the tables.
 pub const SECTION: &str = "upstream";
@@ -14,14 +19,30 @@ pub const SECTION: &str = "upstream";
 pub const HEAD: &str = "
 ## [[upstream]]
 
-Each of these tables defines an upstream OpenID provider that users can sign in with. See
-[the manual](../admin/upstream-providers.md) for an example. To override a field of a provider defined in the file,
-set `SYMBOLON_UPSTREAM__NAME__FIELD`, such as `SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET`. Replace each `-` in the
-provider's name with `_`.
+Each of these tables defines an upstream provider that users can sign in with. See
+[the manual](../admin/upstream-providers.md) for examples. To set a field in the environment, use
+`SYMBOLON_UPSTREAM__NAME__FIELD`, such as `SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET`. Replace each `-` in the
+provider's name with `_`. Setting `CLIENT_ID` this way defines the provider if the file does not.
 
 | Key | Type | Default | Description |
 |---|---|---|---|
 ";
+
+/// The standard claims that can be read from a claim with another name.
+const CLAIMS: &[&str] = &[
+    "sub",
+    "preferred_username",
+    "name",
+    "given_name",
+    "family_name",
+    "middle_name",
+    "nickname",
+    "email",
+    "email_verified",
+    "picture",
+    "zoneinfo",
+    "locale",
+];
 
 /// A field of an upstream provider.
 pub struct UpstreamField {
@@ -58,10 +79,25 @@ pub const FIELDS: &[UpstreamField] = &[
     UpstreamField {
         key: "issuer",
         kind: OptionKind::Text,
-        default: None,
-        meaning: "The provider's issuer URL, exactly as it appears in the provider's metadata. It is used to \
-                  discover the provider's endpoints.",
+        default: Some(""),
+        meaning: "The provider's issuer URL, exactly as it appears in the provider's metadata. Accounts are stored \
+                  under it. For `oidc`, it is used to discover the provider's endpoints. Required, except for \
+                  `github`.",
         set: |upstream, given| issuer(given.text().trim().to_owned()).map(|issuer| upstream.issuer = issuer),
+    },
+    UpstreamField {
+        key: "type",
+        kind: OptionKind::Choice(&["oidc", "oauth2", "github"]),
+        default: Some("oidc"),
+        meaning: "The provider's protocol: OpenID Connect, plain OAuth 2.0 with configured endpoints, or GitHub.",
+        set: |upstream, given| {
+            upstream.protocol = match given.text().as_str() {
+                "oauth2" => UpstreamProtocol::OAuth2,
+                "github" => UpstreamProtocol::GitHub,
+                _ => UpstreamProtocol::OpenId,
+            };
+            Ok(())
+        },
     },
     UpstreamField {
         key: "client_id",
@@ -73,13 +109,46 @@ pub const FIELDS: &[UpstreamField] = &[
     UpstreamField {
         key: "client_secret",
         kind: OptionKind::Text,
-        default: None,
-        meaning: "Client secret, sent using `client_secret_basic`.",
+        default: Some(""),
+        meaning: "Client secret. Required unless `client_secret_file` is set, which it overrides.",
         set: |upstream, given| {
             let secret = filled(plain(&Zeroizing::new(given.text())))?;
             upstream.client_secret = Zeroizing::new(secret);
             Ok(())
         },
+    },
+    UpstreamField {
+        key: "client_secret_file",
+        kind: OptionKind::Path,
+        default: Some(""),
+        meaning: "File containing the client secret. It must not be world-readable, unless it is a secret mounted \
+                  into a container. It is read again on reload.",
+        // The path belongs to this node and not to the provider, so `Draft` stores it.
+        set: |_, _| Ok(()),
+    },
+    UpstreamField {
+        key: "token_endpoint_auth_method",
+        kind: OptionKind::Choice(&["auto", "client_secret_basic", "client_secret_post"]),
+        default: Some("auto"),
+        meaning: "How the client secret is sent. `auto` uses `client_secret_post` for GitHub and for providers \
+                  whose metadata list that method but not `client_secret_basic`.",
+        set: |upstream, given| {
+            upstream.auth_method = match given.text().as_str() {
+                "client_secret_basic" => Some(UpstreamAuthMethod::SecretBasic),
+                "client_secret_post" => Some(UpstreamAuthMethod::SecretPost),
+                _ => None,
+            };
+            Ok(())
+        },
+    },
+    UpstreamField {
+        key: "scopes",
+        kind: OptionKind::List,
+        default: Some(""),
+        meaning: "Scopes to request. For `oidc`, `openid` is always requested, and the default adds `profile` and \
+                  `email`, and `groups` if groups are used and the provider's metadata list that scope. For \
+                  `github`, the default is `user:email`, and `read:org` if groups are used.",
+        set: |upstream, given| scopes(&given.list()).map(|scopes| upstream.scopes = scopes),
     },
     UpstreamField {
         key: "new_users",
@@ -96,7 +165,8 @@ pub const FIELDS: &[UpstreamField] = &[
         key: "trust_email",
         kind: OptionKind::Flag,
         default: Some("false"),
-        meaning: "Whether email addresses that this provider marks as verified are reported to apps as verified.",
+        meaning: "Whether email addresses that this provider marks as verified are reported to apps as verified, \
+                  unless another user has the same verified address.",
         set: |upstream, given| {
             upstream.trusts_email = given.flag();
             Ok(())
@@ -106,7 +176,9 @@ pub const FIELDS: &[UpstreamField] = &[
         key: "groups_claim",
         kind: OptionKind::Text,
         default: Some("groups"),
-        meaning: "Claim that lists the user's groups at the provider.",
+        meaning: "Name or path of the claim that lists the user's groups at the provider, such as \
+                  `realm_access.roles`. Its value is a string, an array of strings, or an object whose keys are the \
+                  groups.",
         set: |upstream, given| filled(given.text()).map(|claim| upstream.groups_claim = claim),
     },
     UpstreamField {
@@ -122,6 +194,100 @@ pub const FIELDS: &[UpstreamField] = &[
             Ok(())
         },
     },
+    UpstreamField {
+        key: "allowed_groups",
+        kind: OptionKind::List,
+        default: Some(""),
+        meaning: "Groups at the provider, of which a user must belong to at least one. If empty, all of the \
+                  provider's users may sign in. For `github`, a group is `ORGANIZATION` or `ORGANIZATION/TEAM`.",
+        set: |upstream, given| {
+            let groups = given.list().into_iter().map(|group| filled(plain(&group)));
+            upstream.allowed_groups = groups.collect::<Result<_, String>>()?;
+            Ok(())
+        },
+    },
+    UpstreamField {
+        key: "claims",
+        kind: OptionKind::List,
+        default: Some(""),
+        meaning: "Mappings from standard claims to the names or paths that the provider uses, such as \
+                  `preferred_username = upn`. Only `oauth2` providers can map `sub`.",
+        set: |upstream, given| {
+            upstream.claims = given.list().iter().map(|text| claim(text)).collect::<Result<_, String>>()?;
+            Ok(())
+        },
+    },
+    UpstreamField {
+        key: "response_mode",
+        kind: OptionKind::Choice(&["query", "form_post"]),
+        default: Some("query"),
+        meaning: "How the provider returns its authorization response. Apple requires `form_post`.",
+        set: |upstream, given| {
+            upstream.uses_form_post = given.text() == "form_post";
+            Ok(())
+        },
+    },
+    UpstreamField {
+        key: "userinfo",
+        kind: OptionKind::Flag,
+        default: Some("true"),
+        meaning: "Whether to request claims from the userinfo endpoint of an `oidc` provider. Disable this for AD \
+                  FS.",
+        set: |upstream, given| {
+            upstream.skips_userinfo = !given.flag();
+            Ok(())
+        },
+    },
+    UpstreamField {
+        key: "require_nonce",
+        kind: OptionKind::Flag,
+        default: Some("true"),
+        meaning: "Whether ID tokens must contain the `nonce`. Disable this only for a provider that never returns \
+                  it. A wrong `nonce` is always rejected.",
+        set: |upstream, given| {
+            upstream.allows_missing_nonce = !given.flag();
+            Ok(())
+        },
+    },
+    UpstreamField {
+        key: "pkce",
+        kind: OptionKind::Flag,
+        default: Some("true"),
+        meaning: "Whether to use PKCE. Disable this only for a provider that rejects it.",
+        set: |upstream, given| {
+            upstream.skips_pkce = !given.flag();
+            Ok(())
+        },
+    },
+    UpstreamField {
+        key: "authorization_endpoint",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "URL to which users are redirected. Required for `oauth2`.",
+        set: |upstream, given| endpoint(&given.text()).map(|url| upstream.authorization_endpoint = url),
+    },
+    UpstreamField {
+        key: "token_endpoint",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "URL at which authorization codes are redeemed. Required for `oauth2`.",
+        set: |upstream, given| endpoint(&given.text()).map(|url| upstream.token_endpoint = url),
+    },
+    UpstreamField {
+        key: "userinfo_endpoint",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "URL that returns the user as a JSON object. Required for `oauth2`.",
+        set: |upstream, given| endpoint(&given.text()).map(|url| upstream.userinfo_endpoint = url),
+    },
+    UpstreamField {
+        key: "base_url",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "Origin of a GitHub Enterprise instance, such as `https://github.example.com`. Defaults to \
+                  `https://github.com`.",
+        set: |upstream, given| base_url(&given.text()).map(|url| upstream.base_url = url),
+    },
 ];
 
 pub(super) fn find(key: &str) -> Result<&'static UpstreamField, String> {
@@ -129,31 +295,23 @@ pub(super) fn find(key: &str) -> Result<&'static UpstreamField, String> {
     FIELDS.iter().find(|field| field.key == key).ok_or_else(|| format!("unknown key; valid keys are {}", names()))
 }
 
-/// A provider with the defaults of all fields.
-pub(super) fn blank() -> Upstream {
-    let mut upstream = Upstream::default();
-    for field in FIELDS {
-        let Some(default) = field.default else { continue };
-        let set = field.kind.parse(default).and_then(|given| (field.set)(&mut upstream, given));
-        set.expect("the default of a field is right");
-    }
-    upstream
+/// The provider's name that a part of an environment variable stands for.
+pub(super) fn name_in_variable(part: &str) -> String {
+    part.to_lowercase().replace('_', "-")
 }
 
-/// The problems of these providers, each with the provider's index in the list and a message that says how to fix it.
-pub(super) fn flaws(upstreams: &[Upstream]) -> Vec<(usize, String)> {
-    let mut names = BTreeSet::new();
-    let mut flaws = Vec::new();
-    for (at, upstream) in upstreams.iter().enumerate() {
-        let Upstream { name, issuer, client_id, client_secret, .. } = upstream;
-        let needed = [("name", name), ("issuer", issuer), ("client_id", client_id), ("client_secret", client_secret)];
-        let missing = needed.into_iter().filter(|(_, value)| value.is_empty());
-        flaws.extend(missing.map(|(key, _)| (at, format!("{key} is required"))));
-        if !name.is_empty() && !names.insert(name) {
-            flaws.push((at, format!("the name {name:?} is used by more than one provider")));
-        }
+/// The providers, with the secrets from their files. Parsing reads no files, since most commands need no secrets.
+///
+/// # Errors
+/// A file that cannot be used, and the reason.
+pub fn with_secrets(settings: &Settings) -> Result<Vec<Upstream>, (PathBuf, String)> {
+    let mut upstreams = settings.upstreams.clone();
+    for upstream in upstreams.iter_mut().filter(|upstream| upstream.client_secret.is_empty()) {
+        let Some(path) = settings.upstream_secret_files.get(&upstream.name) else { continue };
+        let secret = secret_text::password(path).and_then(|secret| filled(plain(&secret)));
+        upstream.client_secret = Zeroizing::new(secret.map_err(|problem| (path.clone(), problem))?);
     }
-    flaws
+    Ok(upstreams)
 }
 
 /// An id or secret without the blanks around it that come along when it is copied from a page. No provider uses ids or secrets with such blanks.
@@ -179,6 +337,41 @@ fn issuer(issuer: String) -> Result<String, String> {
     } else {
         Err(format!("{issuer:?} is not a valid issuer URL; expected a value such as https://accounts.example.com"))
     }
+}
+
+fn endpoint(text: &str) -> Result<String, String> {
+    let url = text.trim();
+    let is_web = |uri: hyper::Uri| matches!(uri.scheme_str(), Some("https" | "http")) && uri.host().is_some();
+    match url.parse().is_ok_and(is_web) && !url.contains('#') {
+        true => Ok(url.to_owned()),
+        false => Err(format!("{url:?} is not a valid URL; expected a value such as https://id.example.com/token")),
+    }
+}
+
+/// Normalizes the origin, because accounts are stored under an issuer that is derived from it.
+fn base_url(text: &str) -> Result<String, String> {
+    let origin = endpoint(text.trim().trim_end_matches('/')).ok();
+    match origin.filter(|origin| !symbolon_core::uri::without_scheme(origin).contains(['/', '?', '@'])) {
+        Some(origin) => Ok(crate::net::urls::origin_of(&origin)),
+        None => Err(format!("{text:?} is not a valid origin; expected a value such as https://github.example.com")),
+    }
+}
+
+/// An entry may list several scopes separated by spaces, as providers' documentation does.
+fn scopes(entries: &[String]) -> Result<Vec<String>, String> {
+    let scope = |scope: &str| match scope.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\".contains(&byte)) {
+        true => Ok(scope.to_owned()),
+        false => Err(format!("{scope:?} is not a valid scope; use printable ASCII characters other than \" and \\")),
+    };
+    entries.iter().flat_map(|entry| entry.split_whitespace()).map(scope).collect()
+}
+
+fn claim(text: &str) -> Result<(String, String), String> {
+    let pair = text.split_once('=').map(|(claim, source)| (claim.trim().to_owned(), source.trim().to_owned()));
+    pair.filter(|(claim, source)| CLAIMS.contains(&claim.as_str()) && !source.is_empty()).ok_or_else(|| {
+        let claims = CLAIMS.join(", ");
+        format!("{text:?} is not a valid claim mapping such as \"email = mail\"; supported claims are {claims}")
+    })
 }
 
 pub(super) fn group(text: &str) -> Result<(String, String), String> {

@@ -1,4 +1,4 @@
-//! The responses of an upstream OpenID provider during a sign-in. The first byte selects the response that the input
+//! The responses of an upstream OpenID provider or of GitHub during a sign-in. The first byte selects the response that the input
 //! replaces; all others are valid.
 
 use std::collections::BTreeMap;
@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 
 use serde_json::{Value as Json, json};
 use symbolon_core::ask::{Context, Known, Outcome, Question, Work, Worked};
-use symbolon_core::config::{Config, Upstream};
+use symbolon_core::config::{Config, Upstream, UpstreamProtocol};
 use symbolon_core::login::LogInFromUpstream;
 use symbolon_core::oauth::{ComeBack, Form, LeaveFor};
 use symbolon_core::state::View;
@@ -17,7 +17,7 @@ use super::provider::{PROVIDER, two_texts};
 const THERE: &str = "https://accounts.example";
 const US: &str = "us";
 /// More than a sign-in asks.
-const MOST_CALLS: usize = 9;
+const MOST_CALLS: usize = 40;
 
 /// A person who was redirected to the provider.
 struct Traveller {
@@ -26,15 +26,20 @@ struct Traveller {
     cookie: String,
 }
 
-static TRAVELLER: LazyLock<Traveller> = LazyLock::new(|| {
+static TRAVELLER: LazyLock<Traveller> = LazyLock::new(|| traveller(UpstreamProtocol::OpenId));
+static AT_GITHUB: LazyLock<Traveller> = LazyLock::new(|| traveller(UpstreamProtocol::GitHub));
+
+fn traveller(protocol: UpstreamProtocol) -> Traveller {
     let upstream = Upstream {
+        protocol,
+        base_url: THERE.into(),
         name: "work".into(),
         issuer: THERE.into(),
         client_id: US.into(),
         client_secret: "secret".to_owned().into(),
         adds_users: true,
         groups_claim: "groups".into(),
-        groups: vec![("it".into(), "admins".into())],
+        groups: vec![("it".into(), "admins".into()), ("it/ops".into(), "staff".into())],
         ..Upstream::default()
     };
     let config = Arc::new(Config { upstreams: vec![upstream], ..config() });
@@ -43,7 +48,7 @@ static TRAVELLER: LazyLock<Traveller> = LazyLock::new(|| {
     let left = decide(&state, &question, |path| Some(right(path, ""))).expect("it is decided").expect("it is right");
     let (_, query) = left.address.split_once('?').expect("a query");
     Traveller { state, asked: serde_urlencoded::from_str(query).expect("pairs"), cookie: left.cookie.to_string() }
-});
+}
 
 /// Decides a question, with `says` supplying the provider's responses. Returns the answer, if one is reached.
 fn decide<Q: Question>(state: &View, question: &Q, says: impl Fn(&str) -> Option<String>) -> Option<Q::Answer> {
@@ -54,7 +59,8 @@ fn decide<Q: Question>(state: &View, question: &Q, says: impl Fn(&str) -> Option
         match question.decide(&on) {
             Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => return Some(answer),
             Outcome::Work(Work::Call(call)) => {
-                let text = says(call.address.strip_prefix(THERE).unwrap_or_default()).map(Arc::from);
+                let path = call.address.strip_prefix(THERE).and_then(|path| path.split('?').next());
+                let text = says(path.unwrap_or_default()).map(Arc::from);
                 known.learn(Worked::Called { address: call.address, text, is_new: true });
             }
             Outcome::Work(_) => return None,
@@ -69,6 +75,11 @@ fn right(path: &str, nonce: &str) -> String {
         "/token" => tokens(&json!({ "alg": "ES256" }).to_string(), &claims(nonce).to_string()),
         "/jwks" => PROVIDER.key.jwks(),
         "/userinfo" => json!({ "sub": "ada", "preferred_username": "ada", "groups": ["it"] }).to_string(),
+        "/login/oauth/access_token" => json!({ "access_token": "at" }).to_string(),
+        "/api/v3/user" => json!({ "id": 7, "login": "ada", "name": null }).to_string(),
+        "/api/v3/user/emails" => json!([{ "email": "ada@example.org", "primary": true, "verified": true }]).to_string(),
+        "/api/v3/user/orgs" => json!([{ "login": "it" }]).to_string(),
+        "/api/v3/user/teams" => json!([{ "slug": "ops", "organization": { "login": "it" } }]).to_string(),
         _ => json!({
             "issuer": THERE, "authorization_endpoint": format!("{THERE}/go"), "token_endpoint": format!("{THERE}/token"),
             "userinfo_endpoint": format!("{THERE}/userinfo"), "jwks_uri": format!("{THERE}/jwks"),
@@ -86,26 +97,45 @@ fn tokens(header: &str, claims: &str) -> String {
     json!({ "access_token": "at", "id_token": PROVIDER.key.sign_text(header, claims) }).to_string()
 }
 
-/// The first byte selects the path whose response the input replaces. After a 4, the input is the header and claims of
-/// the ID token, which are then signed.
-const PATHS: [&str; 4] = ["/.well-known/openid-configuration", "/jwks", "/userinfo", "/token"];
+/// The first byte selects the path whose response the input replaces.
+const PATHS: [&str; 11] = [
+    "/.well-known/openid-configuration",
+    "/jwks",
+    "/userinfo",
+    "/token",
+    "/token",
+    "/userinfo",
+    "/login/oauth/access_token",
+    "/api/v3/user",
+    "/api/v3/user/emails",
+    "/api/v3/user/orgs",
+    "/api/v3/user/teams",
+];
+/// After these bytes, the input is the header and claims of a JWT, which are then signed.
+const SIGNED_ID_TOKEN: u8 = 4;
+const SIGNED_USERINFO: u8 = 5;
+/// The paths from this index on are GitHub's.
+const GITHUB: u8 = 6;
 
-/// A sign-in succeeds only with an ID token for us, for this browser, and from this provider.
+/// A sign-in succeeds only with an ID token for us, for this browser, and from this provider, or with a numeric GitHub ID.
 pub fn answers(data: &[u8]) -> bool {
-    let Some((kind, bytes)) = data.split_first() else { return false };
+    let Some((&kind, bytes)) = data.split_first() else { return false };
     let Ok(text) = str::from_utf8(bytes) else { return false };
-    let Traveller { state, asked, cookie } = &*TRAVELLER;
-    let text = text.replace("NONCE", &asked["nonce"]);
-    let signed = two_texts(text.as_bytes()).filter(|_| *kind == 4);
-    let says = |path: &str| match signed {
-        Some((header, claims)) if path == "/token" => Some(tokens(header, claims)),
-        _ if PATHS.get(usize::from(*kind)) == Some(&path) => Some(text.clone()),
-        _ => Some(right(path, &asked["nonce"])),
+    let Traveller { state, asked, cookie } = if kind < GITHUB { &*TRAVELLER } else { &*AT_GITHUB };
+    let nonce = &TRAVELLER.asked["nonce"];
+    let text = text.replace("NONCE", nonce);
+    let signed = two_texts(text.as_bytes());
+    let says = |path: &str| match (kind, signed) {
+        _ if PATHS.get(usize::from(kind)) != Some(&path) => Some(right(path, nonce)),
+        (SIGNED_ID_TOKEN, Some((header, claims))) => Some(tokens(header, claims)),
+        (SIGNED_USERINFO, Some((header, claims))) => Some(PROVIDER.key.sign_text(header, claims)),
+        _ => Some(text.clone()),
     };
     let answer = Form::parse(format!("code=c&state={}", asked["state"]).as_bytes()).expect("a small form");
     let question = ComeBack { upstream: "work".into(), answer, cookie: Some(cookie.clone().into()) };
     let Some(Ok(who)) = decide(state, &question, says).map(|returned| returned.who) else { return false };
-    if let Some((_, claims)) = signed {
+    assert!(kind < GITHUB || who.subject.parse::<u64>().is_ok(), "{}", who.subject);
+    if let Some((_, claims)) = signed.filter(|_| kind == SIGNED_ID_TOKEN) {
         let claims: Json = serde_json::from_str(claims).expect("what was accepted is JSON");
         assert_eq!((&claims["iss"], &claims["nonce"]), (&json!(THERE), &json!(asked["nonce"])));
         assert_eq!(claims["sub"], *who.subject);
@@ -114,8 +144,9 @@ pub fn answers(data: &[u8]) -> bool {
 }
 
 pub fn examples() -> Vec<Vec<u8>> {
-    let texts = PATHS.iter().map(|path| right(path, &TRAVELLER.asked["nonce"]));
-    let signed = format!("{}\n{}", json!({ "alg": "ES256" }), claims("NONCE"));
-    let texts = texts.chain([signed]).zip(0_u8..);
-    texts.map(|(text, kind)| [&[kind], text.as_bytes()].concat()).collect()
+    let text = |kind: u8, path: &str| match kind {
+        SIGNED_ID_TOKEN | SIGNED_USERINFO => format!("{}\n{}", json!({ "alg": "ES256" }), claims("NONCE")),
+        _ => right(path, &TRAVELLER.asked["nonce"]),
+    };
+    (0_u8..).zip(PATHS).map(|(kind, path)| [&[kind], text(kind, path).as_bytes()].concat()).collect()
 }

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use askama::Template;
+use axum::body::Body;
 use axum::extract::{ConnectInfo, Path, RawQuery};
 use axum::response::{IntoResponse, Response};
 use hyper::header::{HeaderValue, SET_COOKIE};
@@ -11,11 +12,12 @@ use symbolon_core::ask::{Actor, Question};
 use symbolon_core::login::{
     LogInFromUpstream, LoggedIn, MAX_ACCOUNTS, Passed, Session, TieUpstream, UpstreamFault, Vouched,
 };
-use symbolon_core::oauth::{ComeBack, Form, LeaveFor, Left, Returned};
+use symbolon_core::oauth::{ComeBack, Form, LeaveFor, Left, MAX_FORM_BYTES, Returned};
 
 use super::people::{go, go_on, not_now, or_account, own_page, page, render, sign_in_for, signed_in};
 use super::session::{Signed, open};
 use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
+use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::{Pages, Site};
 use crate::http::{ApiError, App};
@@ -25,11 +27,13 @@ use crate::telemetry::SignInMethod;
 /// The cookie that binds the callback to the browser that began the sign-in, and its lifetime.
 const JOURNEY: &str = "symbolon_journey";
 const JOURNEY_MAX_AGE_S: u64 = 3600;
+/// The parameters of an authorization response that are used. Only Apple sends `user`.
+const RESPONSE_PARAMETERS: [&str; 5] = ["code", "state", "iss", "error", "user"];
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
         .route("/ui/upstream/{name}", get(leave))
-        .route("/ui/upstream/{name}/back", get(come_back))
+        .route("/ui/upstream/{name}/back", get(come_back).post(come_back_by_form))
         .route("/ui/upstream/{name}/tie", get(ask_to_tie).post(tie))
 }
 
@@ -93,6 +97,23 @@ async fn come_back(
     with(response, journey_cookie(&app, "", 0))
 }
 
+/// Receives a response with `response_mode=form_post`, and redirects to [`come_back`]. Browsers send no `Lax` cookies
+/// with a cross-site POST, but do with the GET that follows. This handler reads no cookie and changes nothing, so it
+/// needs no origin check.
+async fn come_back_by_form(app: Pages, Path(upstream): Path<String>, body: Body) -> Response {
+    if app.handle.view().config.upstreams.iter().all(|known| known.name != upstream) {
+        return cannot(&app, UpstreamFault::Unknown);
+    }
+    let answer = match read::body(body, MAX_FORM_BYTES).await {
+        Ok(body) => Form::parse(&body),
+        Err(unread) => return ApiError::from(unread).into_response(),
+    };
+    let Ok(answer) = answer else { return cannot(&app, UpstreamFault::Damaged) };
+    let used: Vec<_> = RESPONSE_PARAMETERS.into_iter().filter_map(|name| Some((name, answer.get(name)?))).collect();
+    let query = serde_urlencoded::to_string(used).expect("pairs of strings make a query");
+    go(&format!("{}/ui/upstream/{upstream}/back?{query}", app.site().root))
+}
+
 /// Signs in the person for whom the provider vouches.
 async fn sign_in(
     app: &Pages,
@@ -101,7 +122,7 @@ async fn sign_in(
     request: &str,
     who: Vouched,
 ) -> Response {
-    warn_of_untold_groups(app, &who);
+    warn_of_missing_groups(app, &who);
     let (actor, question) = (visitor.actor(), LogInFromUpstream(who));
     let subject = question.subject();
     let mut answer = match app.ask(actor.clone(), question, None).await {
@@ -145,16 +166,26 @@ async fn is_stale_again(app: &Pages, visitor: Visitor<'_>, request: &str, sessio
     before.is_ok_and(|before| before.user == session.user)
 }
 
-/// Warns that a provider left out the groups of a person, whose memberships then stay as they were.
-fn warn_of_untold_groups(app: &App, who: &Vouched) {
+/// Warns that the configuration depends on groups that the provider did not send.
+fn warn_of_missing_groups(app: &App, who: &Vouched) {
     let config = app.handle.view().config.clone();
     let provider = config.upstreams.iter().find(|upstream| upstream.name == who.upstream);
-    if provider.is_some_and(|upstream| !upstream.groups.is_empty() && who.has_untold_groups(upstream)) {
+    let Some(upstream) = provider.filter(|upstream| upstream.uses_groups()) else { return };
+    if who.has_untold_groups(upstream) {
         tracing::warn!(
             upstream = who.upstream,
             subject = who.subject,
             "the upstream provider omitted this user's groups because there are too many, so memberships are \
              unchanged. Configure the provider to send only the groups assigned to this server"
+        );
+    } else if !who.has_groups_claim(upstream) {
+        tracing::warn!(
+            upstream = who.upstream,
+            subject = who.subject,
+            groups_claim = upstream.groups_claim,
+            received = ?who.claims.keys().collect::<Vec<_>>(),
+            "the upstream provider did not send the groups claim, so this user is in none of its groups. If they \
+             should be, check scopes and groups_claim, and the claims that the provider releases to this server"
         );
     }
 }
@@ -244,6 +275,7 @@ fn cause(fault: UpstreamFault) -> &'static str {
         UpstreamFault::Unreachable => "provider_silent",
         UpstreamFault::Untrue(_) => "untrue",
         UpstreamFault::Stranger => "stranger",
+        UpstreamFault::NotAllowed => "not_allowed",
         UpstreamFault::Disabled => "disabled",
         UpstreamFault::Gone => "gone",
         UpstreamFault::MustChange => "password_must_change",
@@ -265,6 +297,7 @@ fn words_of(texts: &Texts, fault: UpstreamFault) -> Words<'_> {
         UpstreamFault::Unreachable => text.unreachable(),
         UpstreamFault::Untrue(reason) => text.untrue(&*texts.say(reason)),
         UpstreamFault::Stranger => text.stranger(),
+        UpstreamFault::NotAllowed => text.not_allowed(),
         UpstreamFault::Disabled => text.disabled(),
         UpstreamFault::Gone => text.gone(),
         UpstreamFault::MustChange => text.must_change(),

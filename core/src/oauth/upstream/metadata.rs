@@ -1,0 +1,116 @@
+//! The endpoints and capabilities of an upstream provider: discovered for OpenID Connect, configured for plain OAuth 2.0.
+
+use serde::Deserialize;
+
+use super::{asked, github};
+use crate::ask::{Call, Context, Stop};
+use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
+use crate::login::UpstreamFault;
+
+/// Google and the values of `prompt` that it supports. It refuses all others, `login` too, and its metadata do not list them.
+const GOOGLE: (&str, [&str; 3]) = ("https://accounts.google.com", ["none", "consent", "select_account"]);
+
+/// The metadata of a provider (OpenID Connect Discovery, section 3).
+#[derive(Default, Deserialize)]
+pub(super) struct Metadata {
+    pub issuer: String,
+    pub authorization_endpoint: String,
+    pub token_endpoint: String,
+    /// Without a userinfo endpoint, the ID token has all claims.
+    pub userinfo_endpoint: Option<String>,
+    /// Empty for a plain OAuth 2.0 provider.
+    pub jwks_uri: String,
+    /// The values of `prompt` that the provider supports; `None` if its metadata do not list them.
+    pub prompt_values_supported: Option<Vec<String>>,
+    pub scopes_supported: Option<Vec<String>>,
+    pub token_endpoint_auth_methods_supported: Option<Vec<String>>,
+    /// Whether the provider sends `iss` in each authorization response (RFC 9207).
+    #[serde(default)]
+    pub authorization_response_iss_parameter_supported: bool,
+}
+
+impl Metadata {
+    /// The metadata of a provider, cached as long as the provider allows.
+    pub fn of(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, Stop<UpstreamFault>> {
+        match upstream.protocol {
+            UpstreamProtocol::OpenId => Metadata::discover(on, upstream),
+            UpstreamProtocol::GitHub => Ok(github::metadata(upstream)),
+            UpstreamProtocol::OAuth2 => Ok(Metadata {
+                issuer: upstream.issuer.clone(),
+                authorization_endpoint: upstream.authorization_endpoint.clone(),
+                token_endpoint: upstream.token_endpoint.clone(),
+                userinfo_endpoint: Some(upstream.userinfo_endpoint.clone()),
+                prompt_values_supported: Some(Vec::new()),
+                ..Metadata::default()
+            }),
+        }
+    }
+
+    fn discover(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, Stop<UpstreamFault>> {
+        let address = format!("{}/.well-known/openid-configuration", upstream.issuer.trim_end_matches('/'));
+        let text = asked(on, Call::read(address))?;
+        let mut metadata: Metadata = serde_json::from_str(text)
+            .map_err(|_| UpstreamFault::Untrue("the discovery document is malformed or incomplete"))?;
+        if metadata.issuer.contains("{tenantid}") {
+            return Err(UpstreamFault::Untrue(
+                "the issuer URL is multi-tenant; configure the URL that contains your tenant ID",
+            )
+            .into());
+        }
+        if metadata.issuer != upstream.issuer {
+            return Err(UpstreamFault::Untrue(
+                "the issuer in the discovery document does not match the configured issuer URL",
+            )
+            .into());
+        }
+        if upstream.skips_userinfo {
+            metadata.userinfo_endpoint = None;
+        }
+        let Metadata { authorization_endpoint, token_endpoint, userinfo_endpoint, jwks_uri, .. } = &metadata;
+        let endpoints = [authorization_endpoint, token_endpoint, jwks_uri];
+        let are_secure = endpoints.into_iter().chain(userinfo_endpoint).all(|url| upstream.allows_endpoint(url));
+        match are_secure {
+            true => Ok(metadata),
+            false => Err(UpstreamFault::Untrue("an endpoint in the discovery document does not use HTTPS").into()),
+        }
+    }
+
+    /// Whether the provider supports this value of `prompt`.
+    pub fn takes_prompt(&self, prompt: &str) -> bool {
+        match &self.prompt_values_supported {
+            Some(values) => values.iter().any(|value| value == prompt),
+            None => self.issuer != GOOGLE.0 || GOOGLE.1.contains(&prompt),
+        }
+    }
+
+    /// The scopes to request. Many providers send groups only for the scope `groups`, and others reject that scope.
+    pub fn scopes<'a>(&self, upstream: &'a Upstream) -> Vec<&'a str> {
+        let mut scopes: Vec<&str> = upstream.scopes.iter().map(String::as_str).collect();
+        match upstream.protocol {
+            UpstreamProtocol::OpenId if scopes.is_empty() => {
+                scopes.extend(["openid", "profile", "email"]);
+                scopes
+                    .extend((upstream.uses_groups() && lists(&self.scopes_supported, "groups")).then_some("groups"));
+            }
+            UpstreamProtocol::OpenId if !scopes.contains(&"openid") => scopes.insert(0, "openid"),
+            UpstreamProtocol::GitHub if scopes.is_empty() => {
+                scopes.push(github::EMAIL_SCOPE);
+                scopes.extend(upstream.uses_groups().then_some("read:org"));
+            }
+            UpstreamProtocol::OpenId | UpstreamProtocol::OAuth2 | UpstreamProtocol::GitHub => {}
+        }
+        scopes
+    }
+
+    /// How to send the client secret. `client_secret_basic` is the default of the standard (RFC 8414, section 2).
+    pub fn auth_method(&self, upstream: &Upstream) -> UpstreamAuthMethod {
+        let supports = |method| lists(&self.token_endpoint_auth_methods_supported, method);
+        let requires_post = supports("client_secret_post") && !supports("client_secret_basic");
+        let advertised = if requires_post { UpstreamAuthMethod::SecretPost } else { UpstreamAuthMethod::SecretBasic };
+        upstream.auth_method.unwrap_or(advertised)
+    }
+}
+
+fn lists(values: &Option<Vec<String>>, wanted: &str) -> bool {
+    values.iter().flatten().any(|value| value == wanted)
+}

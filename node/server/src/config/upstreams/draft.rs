@@ -1,0 +1,127 @@
+//! A provider while its fields are read, and the checks that involve several fields.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use symbolon_core::config::{Upstream, UpstreamProtocol};
+
+use super::{FIELDS, SECTION, UpstreamField};
+use crate::config::options::Given;
+use crate::config::{Problem, ProblemLocation, Settings};
+
+const GITHUB: &str = "https://github.com";
+/// The fields that apply only to some types, with those types.
+const RESTRICTED: [(&str, &[&str]); 10] = [
+    ("issuer", &["oidc", "oauth2"]),
+    ("groups_claim", &["oidc", "oauth2"]),
+    ("claims", &["oidc", "oauth2"]),
+    ("response_mode", &["oidc", "oauth2"]),
+    ("userinfo", &["oidc"]),
+    ("require_nonce", &["oidc"]),
+    ("authorization_endpoint", &["oauth2"]),
+    ("token_endpoint", &["oauth2"]),
+    ("userinfo_endpoint", &["oauth2"]),
+    ("base_url", &["github"]),
+];
+
+/// A provider whose fields have not been checked together yet.
+pub(in crate::config) struct Draft {
+    /// Where the provider is defined.
+    place: ProblemLocation,
+    upstream: Upstream,
+    secret_file: Option<PathBuf>,
+    /// The keys that the file or the environment sets.
+    given: BTreeSet<&'static str>,
+}
+
+impl Draft {
+    /// A provider with the defaults of all fields.
+    pub fn new(place: ProblemLocation) -> Draft {
+        let mut upstream = Upstream::default();
+        for field in FIELDS {
+            let Some(default) = field.default.filter(|default| !default.is_empty()) else { continue };
+            let set = field.kind.parse(default).and_then(|given| (field.set)(&mut upstream, given));
+            set.expect("the default of a field is right");
+        }
+        Draft { place, upstream, secret_file: None, given: BTreeSet::new() }
+    }
+
+    pub fn name(&self) -> &str {
+        &self.upstream.name
+    }
+
+    pub fn set(&mut self, field: &UpstreamField, given: Given) -> Result<(), String> {
+        self.given.insert(field.key);
+        if field.key == "client_secret_file" {
+            self.secret_file = given.clone().maybe_path();
+        }
+        (field.set)(&mut self.upstream, given)
+    }
+
+    /// Adds the provider to the settings, and returns its problems.
+    pub fn add_to(self, settings: &mut Settings) -> Vec<Problem> {
+        let mut messages = self.missing_fields();
+        messages.extend(self.contradictions());
+        let Draft { place, mut upstream, secret_file, .. } = self;
+        if !upstream.name.is_empty() && settings.upstreams.iter().any(|other| other.name == upstream.name) {
+            messages.push(format!("the name {:?} is used by more than one provider", upstream.name));
+        }
+        if upstream.protocol == UpstreamProtocol::GitHub {
+            if upstream.base_url.is_empty() {
+                upstream.base_url = GITHUB.to_owned();
+            }
+            // GitHub sends this value in the `iss` parameter (RFC 9207).
+            upstream.issuer = format!("{}/login/oauth", upstream.base_url);
+        }
+        settings.upstream_secret_files.extend(secret_file.map(|path| (upstream.name.clone(), path)));
+        settings.upstreams.push(upstream);
+        let problem = |message| Problem { place: place.clone(), key: Some(SECTION.to_owned()), message };
+        messages.into_iter().map(problem).collect()
+    }
+
+    fn missing_fields(&self) -> Vec<String> {
+        let mut required = vec!["name"];
+        required.extend((self.upstream.protocol != UpstreamProtocol::GitHub).then_some("issuer"));
+        required.push("client_id");
+        required.extend(self.secret_file.is_none().then_some("client_secret"));
+        if self.upstream.protocol == UpstreamProtocol::OAuth2 {
+            required.extend(self.endpoints().map(|(key, _)| key));
+        }
+        required.into_iter().filter(|key| !self.given.contains(key)).map(|key| format!("{key} is required")).collect()
+    }
+
+    fn contradictions(&self) -> Vec<String> {
+        let upstream = &self.upstream;
+        let kind = match upstream.protocol {
+            UpstreamProtocol::OpenId => "oidc",
+            UpstreamProtocol::OAuth2 => "oauth2",
+            UpstreamProtocol::GitHub => "github",
+        };
+        let misplaced = RESTRICTED.iter().filter(|(key, kinds)| self.given.contains(key) && !kinds.contains(&kind));
+        let mut found: Vec<String> = misplaced
+            .map(|(key, kinds)| format!("{key} applies only to the type {}, not to {kind}", kinds.join(" or ")))
+            .collect();
+        let insecure =
+            self.endpoints().into_iter().filter(|(_, url)| !url.is_empty() && !upstream.allows_endpoint(url));
+        found.extend(insecure.map(|(key, _)| format!("{key} must use https, because the issuer URL does")));
+        if kind == "oidc" && upstream.claims.iter().any(|(claim, _)| claim == "sub") {
+            found.push("claims cannot map sub for the type oidc, whose ID token identifies the user".to_owned());
+        }
+        if kind == "github" && upstream.allowed_groups.is_empty() && !self.given.contains("new_users") {
+            found.push(
+                "every GitHub user could create an account: list your organization in allowed_groups, or set \
+                 new_users explicitly"
+                    .to_owned(),
+            );
+        }
+        found
+    }
+
+    fn endpoints(&self) -> [(&'static str, &str); 3] {
+        [
+            ("authorization_endpoint", &self.upstream.authorization_endpoint),
+            ("token_endpoint", &self.upstream.token_endpoint),
+            ("userinfo_endpoint", &self.upstream.userinfo_endpoint),
+        ]
+    }
+}
