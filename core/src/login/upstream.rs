@@ -2,7 +2,9 @@
 //! or one who is signed in here and links it to their own. An equal name or e-mail address never links an account to an
 //! existing user.
 
+mod claims;
 mod groups;
+mod profile;
 
 use serde_json::{Map, Value};
 
@@ -19,8 +21,6 @@ use crate::state::{
 };
 use crate::time::Wall;
 
-/// The most bytes of an upstream claim that is copied into a profile.
-const MAX_CLAIM_BYTES: usize = 256;
 /// The most bytes of a generated login name, not counting its numeric suffix.
 const MAX_STEM_BYTES: usize = 100;
 /// The most upstream accounts that one user may link.
@@ -109,6 +109,9 @@ pub enum UpstreamFault {
     /// This node opens no sessions now.
     #[error("This server is not ready. Try again in a few seconds.")]
     NotReady,
+    /// The upstream account is in none of the provider's allowed groups.
+    #[error("That account is not a member of an organization or group that may sign in here.")]
+    NotAllowed,
 }
 
 impl Decision for LogInFromUpstream {
@@ -139,6 +142,9 @@ pub(super) fn let_in(
     if !on.state.readiness.is_ready() {
         return Err(UpstreamFault::NotReady.into());
     }
+    if !who.is_allowed(upstream) {
+        return Err(UpstreamFault::NotAllowed.into());
+    }
     let id = UpstreamIdentity::id(&upstream.issuer, &who.subject);
     if on.state.is_upstream_disabled(&id) {
         return Err(UpstreamFault::Disabled.into());
@@ -168,7 +174,7 @@ pub(super) fn let_in(
     };
     let standing = if is_directory(on.state, upstream) { DirectoryStatus::Free } else { standing(on, &user) };
     changes.extend(match standing {
-        DirectoryStatus::Free => who.memberships(on.state, upstream, &user, Some(sub)),
+        DirectoryStatus::Free => who.updates(on.state, upstream, &user, Some(sub)),
         DirectoryStatus::Known(groups) => groups,
         DirectoryStatus::Gone => return Err(UpstreamFault::Gone.into()),
         DirectoryStatus::Ask(work) => return Err(Stop::Work(work)),
@@ -210,6 +216,9 @@ impl Decision for TieUpstream {
 
     fn judge(&self, on: &Context<'_>) -> Decided<(), UpstreamFault> {
         let Some(upstream) = self.who.provider(on.state) else { return Err(UpstreamFault::Unknown.into()) };
+        if !self.who.is_allowed(upstream) {
+            return Err(UpstreamFault::NotAllowed.into());
+        }
         let id = UpstreamIdentity::id(&upstream.issuer, &self.who.subject);
         let Session { user, sub, .. } = &self.session;
         if !on.state.user(user).is_some_and(|user| user.sub == *sub && !user.is_disabled) {
@@ -248,6 +257,13 @@ impl Vouched {
         format!("{} at {}", self.subject, self.upstream)
     }
 
+    /// The changes that bring a user's groups and profile up to date with this account.
+    pub(super) fn updates(&self, state: &View, upstream: &Upstream, user: &str, sub: Option<Sub>) -> Vec<Change> {
+        let mut changes = self.memberships(state, upstream, user, sub);
+        changes.extend(self.update_profile(state, upstream, user));
+        changes
+    }
+
     /// The changes that create a user for this account.
     fn become_user(
         &self,
@@ -259,8 +275,8 @@ impl Vouched {
         // A former owner of this account was deleted, or removed it. The new user gets another subject identifier.
         let before = state.last_upstream_identity(id).map(|last| (last.sub, last.changes));
         let (user, sub) = (self.login_name(state, upstream), Sub::of_upstream(&state.config.cluster, id, before));
-        let profile = Profile { sub: Some(sub), ..self.profile(upstream) };
-        let mut changes = vec![Change::put(user.as_str(), &profile)?, Change::put(user.as_str(), &sub)?];
+        let mut changes = self.create_profile(state, upstream, &user, sub)?;
+        changes.push(Change::put(user.as_str(), &sub)?);
         changes.extend(self.belongs_to(on, upstream, id, &user, sub)?);
         if is_directory(state, upstream) {
             changes.push(Change::put(user.as_str(), &Credential::in_directory(&self.subject, sub, on.now.wall))?);
@@ -280,14 +296,10 @@ impl Vouched {
     ) -> Result<Vec<Change>, Invalid> {
         let name = self.text("email").or_else(|| self.text("preferred_username"));
         let identity = UpstreamIdentity {
-            user: user.to_owned(),
-            sub,
-            issuer: upstream.issuer.clone(),
             name: UpstreamIdentity::short_name(name.as_deref().unwrap_or(&self.subject)),
             added: on.now.wall,
-            is_removed: false,
             changes: on.state.last_upstream_identity(id).map_or(0, |last| last.changes.saturating_add(1)),
-            groups: None,
+            ..UpstreamIdentity::of(user, sub, &upstream.issuer)
         };
         let mut changes = vec![Change::put(id, &identity)?];
         if !is_directory(on.state, upstream) {
@@ -317,36 +329,6 @@ impl Vouched {
         numbered.unwrap_or_else(|| UpstreamIdentity::id(&self.upstream, &self.subject))
     }
 
-    /// Whether the provider says that the e-mail address is verified, and is trusted to say so.
-    fn has_verified_email(&self, upstream: &Upstream) -> bool {
-        upstream.trusts_email && self.claims.get("email_verified").is_some_and(is_true)
-    }
-
-    fn profile(&self, upstream: &Upstream) -> Profile {
-        let email = self.text("email").filter(|email| email.contains('@'));
-        let is_verified = self.has_verified_email(upstream);
-        Profile {
-            name: self.text("name"),
-            given_name: self.text("given_name"),
-            family_name: self.text("family_name"),
-            middle_name: self.text("middle_name"),
-            nickname: self.text("nickname"),
-            picture: self.text("picture").filter(|picture| picture.starts_with("https://")),
-            zoneinfo: self.text("zoneinfo"),
-            locale: self.text("locale"),
-            email_verified: email.as_ref().map(|_| is_verified),
-            email,
-            ..Profile::default()
-        }
-    }
-
-    /// A claim that is text and fits into a profile.
-    fn text(&self, claim: &str) -> Option<String> {
-        let text = self.claims.get(claim)?.as_str()?;
-        let fits = !text.is_empty() && text.len() <= MAX_CLAIM_BYTES && !text.chars().any(char::is_control);
-        fits.then(|| text.to_owned())
-    }
-
     /// Why somebody with the right password in the directory is not let in.
     fn stays_out(&self) -> Option<UpstreamFault> {
         match self.claims.get(Vouched::STAYS_OUT)?.as_str() {
@@ -354,28 +336,6 @@ impl Vouched {
             _ => Some(UpstreamFault::Ended),
         }
     }
-
-    /// Whether the provider leaves the groups out because there are too many. Entra ID does so, and names an address where they could be asked for.
-    pub fn has_untold_groups(&self, upstream: &Upstream) -> bool {
-        let claim = &upstream.groups_claim;
-        let is_elsewhere = self.claims.get("_claim_names").is_some_and(|names| names.get(claim).is_some());
-        let has_some = self.claims.get("hasgroups").is_some_and(is_true) && claim == "groups";
-        !self.claims.contains_key(claim) && (is_elsewhere || has_some)
-    }
-
-    /// The values of a claim that is a text, or a list of them.
-    fn texts(&self, claim: &str) -> Vec<&str> {
-        match self.claims.get(claim) {
-            Some(Value::Array(values)) => values.iter().filter_map(Value::as_str).collect(),
-            Some(Value::String(value)) => vec![value.as_str()],
-            _ => Vec::new(),
-        }
-    }
-}
-
-/// Some providers send booleans as text.
-fn is_true(value: &Value) -> bool {
-    value == &Value::Bool(true) || value == "true"
 }
 
 /// Whether a login name is free: nobody has it in any spelling, and not even data of a deleted user are left under it.

@@ -20,7 +20,8 @@ const MAX_ACCOUNT_NAME_BYTES: usize = 256;
 /// The user to whom an account at another provider belongs. It counts as long as the login name still belongs to the same person.
 ///
 /// It is stored in two cells. The one under the account id finds the owner, and alone decides. The one under the login name is for lists. A
-/// third cell holds the groups that the account gave its owner, so that exactly these can be taken away again.
+/// third cell holds the groups that the account gave its owner, so that exactly these can be taken away again. A fourth exists
+/// if the account created its owner, and has the email address that the account last provided as its `name`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct UpstreamIdentity {
@@ -53,9 +54,27 @@ pub struct UpstreamIdentity {
     /// Groups that the owner has only because of this account.
     #[n(7)]
     pub groups: Option<BTreeSet<String>>,
+    /// In the fourth cell, whether the address counted as verified because of this account.
+    #[n(8)]
+    pub is_email_verified: Option<bool>,
 }
 
 impl UpstreamIdentity {
+    /// A value that names only the user and the provider.
+    pub(crate) fn of(user: &str, sub: Sub, issuer: &str) -> UpstreamIdentity {
+        UpstreamIdentity {
+            user: user.to_owned(),
+            sub,
+            issuer: issuer.to_owned(),
+            name: String::new(),
+            added: Wall::default(),
+            is_removed: false,
+            changes: 0,
+            groups: None,
+            is_email_verified: None,
+        }
+    }
+
     /// The id of an account: a hash of the provider's issuer identifier and of the subject at that provider.
     pub fn id(issuer: &str, subject: &str) -> String {
         let mut hash = blake3::Hasher::new_derive_key("symbolon 2026 account at another provider");
@@ -76,6 +95,11 @@ impl UpstreamIdentity {
     /// The id of the cell that says which groups an account gave its owner.
     pub fn groups_id(account: &str) -> String {
         format!("{BETWEEN}groups{BETWEEN}{account}")
+    }
+
+    /// The ID of the cell that records an account as the source of its owner's profile.
+    pub fn source_id(account: &str) -> String {
+        format!("{BETWEEN}source{BETWEEN}{account}")
     }
 }
 
@@ -122,11 +146,20 @@ impl View {
 
     /// The groups that this user has because of an account. Concurrent values are combined.
     pub fn groups_through(&self, account: &str, user: &str, sub: Sub) -> BTreeSet<String> {
-        let cell = self.cell(UpstreamIdentity::COLLECTION, &UpstreamIdentity::groups_id(account));
-        let read =
-            cell.into_iter().flat_map(|cell| cell.siblings()).filter_map(|it| it.value.read::<UpstreamIdentity>());
-        let theirs = read.filter(|one| one.user == user && one.sub == sub);
-        theirs.flat_map(|one| one.groups.iter().flatten().cloned()).collect()
+        let records = self.records_of(&UpstreamIdentity::groups_id(account), user, sub);
+        records.into_iter().flat_map(|one| one.groups.iter().flatten().cloned()).collect()
+    }
+
+    /// The concurrent values that record an account as the source of this user's profile.
+    pub(crate) fn source_records(&self, account: &str, user: &str, sub: Sub) -> Vec<&UpstreamIdentity> {
+        self.records_of(&UpstreamIdentity::source_id(account), user, sub)
+    }
+
+    /// The concurrent values of a cell that belong to this user, and not to a former owner of the account.
+    fn records_of(&self, id: &str, user: &str, sub: Sub) -> Vec<&UpstreamIdentity> {
+        let siblings = self.cell(UpstreamIdentity::COLLECTION, id).into_iter().flat_map(|cell| cell.siblings());
+        let read = siblings.filter_map(|it| it.value.read::<UpstreamIdentity>());
+        read.filter(|one| one.user == user && one.sub == sub).collect()
     }
 
     /// Returns true if the login name still belongs to the person who linked the account.

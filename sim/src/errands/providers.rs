@@ -7,12 +7,14 @@ use symbolon_core::admin::SetDisabled;
 use symbolon_core::ask::{Actor, Attested, Inquiry, Work, Worked};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::{
-    ChangePassword, LinkPurpose, LogIn, LogInFromUpstream, MakeLink, Passed, TieUpstream, Vouched,
+    ChangePassword, LinkPurpose, LogIn, LogInFromUpstream, MakeLink, MakeMailedLink, Passed, ReadLink, TieUpstream,
+    Vouched,
 };
 use symbolon_core::oauth::{ComeBack, Form, LeaveFor};
 use symbolon_core::testkit;
 
 use super::keys::{Jwt, OWN};
+use super::links::value_of;
 use super::request::Request;
 use super::*;
 use crate::worlds::{ADMINS, simulated};
@@ -23,6 +25,8 @@ const CLIENT_ID: &str = "symbolon";
 const DIRECTORY_PASSWORD: &str = "directory user password";
 /// The only group of the upstream provider that is mapped to a local group. Its members become helpers.
 const SUPPORT: &str = "support";
+/// Only members of this group at the upstream provider may sign in.
+const STAFF: &str = "staff";
 
 /// The data that a node gets when a person returns from the provider: the browser's query and cookie, and the
 /// provider's ID token and userinfo.
@@ -42,9 +46,11 @@ pub(super) fn settings(name: &str) -> Upstream {
         client_id: CLIENT_ID.into(),
         client_secret: "a secret".to_owned().into(),
         adds_users: true,
-        trusts_email: false,
+        trusts_email: true,
         groups_claim: "groups".into(),
         groups: vec![(SUPPORT.into(), HELPERS.into())],
+        allowed_groups: Vec::from_iter((name == PROVIDER).then(|| STAFF.into())),
+        ..Upstream::default()
     }
 }
 
@@ -137,8 +143,8 @@ impl Probe {
 
 impl Caller {
     /// Somebody signs in through the provider with the person's name and e-mail address, and claims the administrators'
-    /// group. They must get neither the person's account nor that group. In half of the errands, the person links that
-    /// upstream account to their own instead.
+    /// group. They must get neither the person's account, nor their address, nor that group. In half of the errands, the
+    /// person links that upstream account to their own instead.
     pub async fn sign_in_elsewhere(&mut self) -> Result<()> {
         let (who, account) = (self.who, self.account().clone());
         let mut vouched = self.probe().travel(json!({
@@ -146,7 +152,7 @@ impl Caller {
             "preferred_username": who,
             "email": account.email,
             "email_verified": true,
-            "groups": [ADMINS, SUPPORT],
+            "groups": [ADMINS, SUPPORT, STAFF],
             Vouched::OWN_GROUPS: [ADMINS],
         }))?;
         if self.once_in(2) {
@@ -160,7 +166,14 @@ impl Caller {
             !self.probe().may_help(&first.user, testkit::USER),
             "an upstream provider can make a user an administrator"
         );
-        vouched.claims.insert("groups".into(), json!([]));
+        // The person's verified address must still lead to them alone.
+        self.ledger.present_all(&self.probe())?;
+        vouched.claims.insert("groups".into(), json!([SUPPORT]));
+        ensure!(
+            self.probe().ask(LogInFromUpstream(vouched.clone())).is_err(),
+            "a user who left the allowed group signed in through an upstream provider"
+        );
+        vouched.claims.insert("groups".into(), json!([STAFF]));
         let again = self.ask(LogInFromUpstream(vouched.clone())).await?.signed_in();
         ensure!(
             again.is_some_and(|again| again.session.sub == first.sub),
@@ -170,6 +183,7 @@ impl Caller {
             !self.probe().may_help(&first.user, &self.name()),
             "a user is still in a group that the upstream provider removed them from"
         );
+        self.change_address_at_provider(&first.user, &mut vouched).await?;
         if let Some(browser) = self.sign_in().await? {
             let tie = TieUpstream { who: vouched.clone(), session: browser.session };
             ensure!(self.probe().ask(tie).is_err(), "{who} can link another user's upstream account");
@@ -182,16 +196,41 @@ impl Caller {
         Ok(())
     }
 
+    /// The address of a user whom the provider created changes there, and then changes back. Each sign-in brings the
+    /// current address, and permanently invalidates the links that were mailed to the previous one.
+    async fn change_address_at_provider(&mut self, user: &str, vouched: &mut Vouched) -> Result<()> {
+        let [first, second] = [(); 2].map(|()| format!("{}@partner.example", self.probe().unique()));
+        for address in [&first, &second] {
+            vouched.claims.insert("email".into(), json!(address));
+            self.ask(LogInFromUpstream(vouched.clone())).await?;
+            self.ledger.present_just_ended(&self.probe())?;
+            let like = MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
+            let link = self.probe().ask(MakeMailedLink { like, address: address.clone() })?;
+            let link = value_of(&link.context("no link was created")?);
+            let number = self.hold(Credential::new(format!("a link emailed to {address}"), move |probe, _| {
+                Ok(probe.ask(ReadLink { link: link.clone().into(), session: None }).is_ok())
+            }))?;
+            self.ledger.end(Tie::Credential(number), "the email address has since changed at the provider");
+        }
+        vouched.claims.insert("email".into(), json!(first));
+        self.ask(LogInFromUpstream(vouched.clone())).await?;
+        self.ledger.present_just_ended(&self.probe())
+    }
+
     /// The person links an account at the provider to their own. Signing in with it replaces the password, but not the
-    /// second factor.
+    /// second factor, and does not change the person's address.
     async fn tie(&mut self, mut vouched: Vouched) -> Result<()> {
         let Some(browser) = self.sign_in().await? else { return Ok(()) };
         let who = self.who;
         vouched.claims.clear();
         vouched.claims.insert("preferred_username".into(), json!("newcomer"));
-        let groups = Vec::from_iter(self.account().groups.contains(HELPERS).then_some(SUPPORT));
+        vouched.claims.insert("email".into(), json!(format!("{}@partner.example", self.probe().unique())));
+        let groups =
+            Vec::from_iter(self.account().groups.contains(HELPERS).then_some(SUPPORT).into_iter().chain([STAFF]));
         vouched.claims.insert("groups".into(), json!(groups));
         self.ask(TieUpstream { who: vouched.clone(), session: browser.session }).await?;
+        self.ask(LogInFromUpstream(vouched.clone())).await?;
+        self.ledger.present_all(&self.probe())?;
         let credential = Credential::new(format!("{who}'s upstream account"), move |probe, ledger| {
             match probe.ask(LogInFromUpstream(vouched.clone())) {
                 Ok(Passed::In(logged_in)) if logged_in.session.user == who.to_string() => {

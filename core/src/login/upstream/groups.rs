@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{Vouched, is_directory};
 use crate::ask::Change;
-use crate::config::Upstream;
+use crate::config::{Upstream, UpstreamProtocol};
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{Group, Membership, Sub, UpstreamIdentity, View};
@@ -57,10 +57,18 @@ impl Vouched {
         self.own_groups(state, upstream).into_iter().chain(self.mapped_groups(upstream)).collect()
     }
 
+    /// Whether this account is in one of the provider's allowed groups, if there are any.
+    pub(super) fn is_allowed(&self, upstream: &Upstream) -> bool {
+        let named = self.texts(&upstream.groups_claim);
+        upstream.allowed_groups.is_empty()
+            || upstream.allowed_groups.iter().any(|group| contains(upstream, &named, group))
+            || mutants::on(Mutant::AllowedGroupsUnchecked)
+    }
+
     /// The groups here to which the configuration maps those of the provider.
     fn mapped_groups(&self, upstream: &Upstream) -> impl Iterator<Item = String> {
         let named = self.texts(&upstream.groups_claim);
-        let means = move |(value, group): &(String, String)| named.contains(&value.as_str()).then(|| group.clone());
+        let means = move |(value, group): &(String, String)| contains(upstream, &named, value).then(|| group.clone());
         upstream.groups.iter().filter_map(means)
     }
 
@@ -82,6 +90,14 @@ impl Vouched {
     }
 }
 
+/// Whether a provider's list of groups contains this one. Only GitHub's names are case-insensitive.
+fn contains(upstream: &Upstream, groups: &[&str], wanted: &str) -> bool {
+    match upstream.protocol {
+        UpstreamProtocol::GitHub => groups.iter().any(|group| group.eq_ignore_ascii_case(wanted)),
+        UpstreamProtocol::OpenId | UpstreamProtocol::OAuth2 => groups.contains(&wanted),
+    }
+}
+
 /// The changes that create those of a user's groups that do not exist. Members whom former groups of these names left
 /// behind are removed.
 fn create_missing(state: &View, upstream: &Upstream, user: &str, wanted: &BTreeSet<String>) -> Vec<Change> {
@@ -96,16 +112,6 @@ fn create_missing(state: &View, upstream: &Upstream, user: &str, wanted: &BTreeS
 
 /// The change that records which groups an account gave its owner.
 fn marks(upstream: &Upstream, account: &str, user: &str, sub: Sub, groups: BTreeSet<String>) -> Option<Change> {
-    let (user, issuer, groups) = (user.to_owned(), upstream.issuer.clone(), Some(groups));
-    let given = UpstreamIdentity {
-        user,
-        sub,
-        issuer,
-        groups,
-        name: String::new(),
-        added: Default::default(),
-        is_removed: false,
-        changes: 0,
-    };
+    let given = UpstreamIdentity { groups: Some(groups), ..UpstreamIdentity::of(user, sub, &upstream.issuer) };
     Change::put(UpstreamIdentity::groups_id(account), &given).ok()
 }

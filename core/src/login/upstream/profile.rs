@@ -1,0 +1,141 @@
+//! The profile of a user whom a provider or the directory created. Display names and the email address follow that
+//! source at each sign-in. Accounts that the user linked later change neither.
+//!
+//! A record of the address that the source sent last lets the source withdraw exactly what it gave. An address or a
+//! verification that an administrator added stays while the source has none of its own.
+
+use super::{Vouched, is_directory};
+use crate::ask::Change;
+use crate::config::Upstream;
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+use crate::state::{Profile, Sub, Subject, UpstreamIdentity, User, View};
+
+/// An email address as a source provides it.
+#[derive(PartialEq, Eq)]
+struct SourceAddress {
+    email: Option<String>,
+    is_verified: bool,
+}
+
+impl Vouched {
+    /// The changes that write a new user's profile, and record this account as its source.
+    pub(super) fn create_profile(
+        &self,
+        state: &View,
+        upstream: &Upstream,
+        user: &str,
+        sub: Sub,
+    ) -> Result<Vec<Change>, Invalid> {
+        let address = self.address(state, upstream, user);
+        let profile = Profile {
+            sub: Some(sub),
+            picture: self.text("picture").filter(|picture| picture.starts_with("https://")),
+            zoneinfo: self.text("zoneinfo"),
+            locale: self.text("locale"),
+            email: address.email.clone(),
+            email_verified: address.email.as_ref().map(|_| address.is_verified),
+            ..self.with_names(Profile::default())
+        };
+        Ok(vec![Change::put(user, &profile)?, self.record(upstream, user, sub, &address)?])
+    }
+
+    /// The changes that update a user's profile. There are none unless this account created the user.
+    pub(super) fn update_profile(&self, state: &View, upstream: &Upstream, name: &str) -> Vec<Change> {
+        let Some(user) = state.user(name) else { return Vec::new() };
+        let Some(last) = self.last_addresses(state, upstream, name, &user) else { return Vec::new() };
+        let (former, address) = (user.profile, self.address(state, upstream, name));
+        let mut profile = self.with_names(former.clone());
+        let mut given = last.iter().filter(|last| last.email.is_some() && last.email == former.email);
+        match &address.email {
+            Some(_) if address.email != former.email || address.is_verified => {
+                (profile.email, profile.email_verified) = (address.email.clone(), Some(address.is_verified));
+            }
+            Some(_) if given.clone().any(|given| given.is_verified) => profile.email_verified = Some(false),
+            None if given.next().is_some() => (profile.email, profile.email_verified) = (None, None),
+            Some(_) | None => {}
+        }
+        let is_demoted = profile.email_verified != former.email_verified && profile.email_verified != Some(true);
+        let withdraws_address = former.email.is_some() && (profile.email != former.email || is_demoted);
+
+        let mut changes = Vec::new();
+        if profile != *former {
+            let profile = Profile { sub: Some(user.sub), ..profile };
+            let Ok(edit) = Change::edit_profile(state, name, &profile) else { return Vec::new() };
+            changes.extend(edit);
+        }
+        if withdraws_address && !mutants::on(Mutant::SourceChangeKeepsLinks) {
+            changes.push(Change::cut_off(Subject::Mailbox(name)));
+        }
+        if last.iter().any(|last| *last != address) {
+            changes.extend(self.record(upstream, name, user.sub, &address).ok());
+        }
+        changes
+    }
+
+    /// Replaces the display names that the source sends. The others stay, because Apple sends names only once.
+    fn with_names(&self, profile: Profile) -> Profile {
+        Profile {
+            name: self.text("name").or(profile.name),
+            given_name: self.text("given_name").or(profile.given_name),
+            family_name: self.text("family_name").or(profile.family_name),
+            middle_name: self.text("middle_name").or(profile.middle_name),
+            nickname: self.text("nickname").or(profile.nickname),
+            ..profile
+        }
+    }
+
+    /// The address in these claims. It is unverified if it is another user's verified address.
+    fn address(&self, state: &View, upstream: &Upstream, user: &str) -> SourceAddress {
+        let email = self.text("email").filter(|email| email.contains('@'));
+        let is_free =
+            |email: &str| !state.is_address_of_another(email, user) || mutants::on(Mutant::SourceTakesAddress);
+        let is_verified = self.has_verified_email(upstream) && email.as_deref().is_some_and(is_free);
+        SourceAddress { email, is_verified }
+    }
+
+    /// The address that this account last provided, or several after concurrent sign-ins. `None` if this account did
+    /// not create the user.
+    fn last_addresses(
+        &self,
+        state: &View,
+        upstream: &Upstream,
+        name: &str,
+        user: &User<'_>,
+    ) -> Option<Vec<SourceAddress>> {
+        let account = UpstreamIdentity::id(&upstream.issuer, &self.subject);
+        let read = |record: &UpstreamIdentity| SourceAddress {
+            email: Some(record.name.clone()).filter(|email| !email.is_empty()),
+            is_verified: record.is_email_verified == Some(true),
+        };
+        let recorded: Vec<_> = state.source_records(&account, name, user.sub).into_iter().map(read).collect();
+        if !recorded.is_empty() {
+            return Some(recorded);
+        }
+        // Older builds wrote no record. A subject identifier derives from the account that created its user, and the
+        // account's display name is the address that it had then, unless that is its user name or subject.
+        let identity = state.upstream_identity(&account).filter(|identity| identity.user == name)?;
+        let is_source = is_directory(state, upstream)
+            || user.sub == Sub::of_upstream(&state.config.cluster, &account, None)
+            || mutants::on(Mutant::LinkedAccountUpdatesProfile);
+        let shown = Some(identity.name.clone());
+        let is_other_name = shown == self.text("preferred_username") || identity.name == self.subject;
+        let is_address = identity.name.contains('@') && (shown == self.text("email") || !is_other_name);
+        let email = shown.filter(|_| is_address);
+        let is_verified = email.is_some()
+            && upstream.trusts_email
+            && self.claims.contains_key("email_verified")
+            && user.profile.verified_address() == email.as_deref();
+        is_source.then(|| vec![SourceAddress { email, is_verified }])
+    }
+
+    /// The change that records this account as a user's source, with the address that it provided.
+    fn record(&self, upstream: &Upstream, user: &str, sub: Sub, address: &SourceAddress) -> Result<Change, Invalid> {
+        let record = UpstreamIdentity {
+            name: address.email.clone().unwrap_or_default(),
+            is_email_verified: Some(address.is_verified),
+            ..UpstreamIdentity::of(user, sub, &upstream.issuer)
+        };
+        Change::put(UpstreamIdentity::source_id(&UpstreamIdentity::id(&upstream.issuer, &self.subject)), &record)
+    }
+}
