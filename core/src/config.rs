@@ -85,6 +85,8 @@ pub const MAX_FRAMES_OF_PEER: u32 = 2;
 pub const INVITATION_TTL: Duration = Duration::from_secs(3600);
 /// The most statements about members in one request.
 pub const MAX_STATEMENTS_AT_ONCE: usize = 16;
+/// The most pages that are read of each list in the GitHub API. A page has 100 entries.
+pub const MAX_GITHUB_PAGES: usize = 10;
 /// The most lookups of locally missing data that may wait for peers at one time.
 pub const MAX_PULLS: usize = 256;
 /// The number of peers that are asked at once for data that this node lacks.
@@ -209,6 +211,53 @@ pub struct Upstream {
     pub groups_claim: String,
     /// Values of the provider's groups claim, each with the local group that it maps to.
     pub groups: Vec<(String, String)>,
+    /// Values of the groups claim, of which a user needs at least one to sign in. Empty admits all users.
+    pub allowed_groups: Vec<String>,
+    /// The protocol that the provider implements.
+    pub protocol: UpstreamProtocol,
+    /// The authorization endpoint of a plain OAuth 2.0 provider.
+    pub authorization_endpoint: String,
+    /// The token endpoint of a plain OAuth 2.0 provider.
+    pub token_endpoint: String,
+    /// The endpoint at which a plain OAuth 2.0 provider returns the user as a JSON object.
+    pub userinfo_endpoint: String,
+    /// The origin of a GitHub instance, such as `https://github.com`.
+    pub base_url: String,
+    /// The scopes to request. Empty selects the protocol's defaults.
+    pub scopes: Vec<String>,
+    /// Standard claims, each with the name or path under which the provider sends it.
+    pub claims: Vec<(String, String)>,
+    /// How the client secret is sent. `None` follows the provider's metadata.
+    pub auth_method: Option<UpstreamAuthMethod>,
+    /// Whether the provider is asked to post its authorization response (`response_mode=form_post`).
+    pub uses_form_post: bool,
+    /// Whether all claims are read from the ID token, even if the provider has a userinfo endpoint.
+    pub skips_userinfo: bool,
+    /// Whether an ID token without a `nonce` is accepted. A wrong `nonce` never is.
+    pub allows_missing_nonce: bool,
+    /// Whether PKCE parameters are omitted, for providers that reject them.
+    pub skips_pkce: bool,
+}
+
+/// The protocol of an upstream provider.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum UpstreamProtocol {
+    /// OpenID Connect, with discovery.
+    #[default]
+    OpenId,
+    /// Plain OAuth 2.0, with configured endpoints.
+    OAuth2,
+    /// GitHub's OAuth apps and REST API.
+    GitHub,
+}
+
+/// How this server authenticates at an upstream provider's token endpoint (RFC 6749, section 2.3.1).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UpstreamAuthMethod {
+    /// `client_secret_basic`: in the `Authorization` header.
+    SecretBasic,
+    /// `client_secret_post`: in the form.
+    SecretPost,
 }
 
 /// Numbers of parts of the state that a build does not know: it keeps them, passes them on, and never reads them.
@@ -328,6 +377,21 @@ impl Upstream {
     /// What people call an account at this provider.
     pub fn label(&self) -> &str {
         if self.title.is_empty() { &self.name } else { &self.title }
+    }
+
+    /// The provider's groups that are mapped or allowed.
+    pub fn named_groups(&self) -> impl Iterator<Item = &str> {
+        self.groups.iter().map(|(name, _)| name).chain(&self.allowed_groups).map(String::as_str)
+    }
+
+    /// Whether a sign-in depends on the user's groups at the provider.
+    pub fn uses_groups(&self) -> bool {
+        self.named_groups().next().is_some()
+    }
+
+    /// Whether an endpoint is as secure as the issuer URL. Plain HTTP requires a plain HTTP issuer.
+    pub fn allows_endpoint(&self, url: &str) -> bool {
+        url.starts_with("https://") || self.issuer.starts_with("http://") && url.starts_with("http://")
     }
 }
 

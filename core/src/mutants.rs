@@ -143,6 +143,9 @@ pub enum Mutant {
     MailedLinkOpensAdministrator,
     LinkSessionServed,
     NewAddressStaysVerified,
+    SourceChangeKeepsLinks,
+    SourceTakesAddress,
+    LinkedAccountUpdatesProfile,
     NewPasswordEndsNothing,
     SecondFactorUnasked,
     // Concurrent changes to one account.
@@ -158,6 +161,7 @@ pub enum Mutant {
     GroupsToldToAll,
     GroupsUnfiltered,
     DirectoryTakesAll,
+    AllowedGroupsUnchecked,
     FormerMembersReturn,
     // Credentials, and what ends them.
     OfflineOutlivesCutoff,

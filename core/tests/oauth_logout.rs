@@ -78,10 +78,18 @@ fn every_app_of_a_session_hears_that_it_is_over() {
     let before = flow.world.view.clone();
     flow.world.view.entries.insert(later(99_999), EntryId::session(sid), Default::default());
     assert_eq!(flow.world.view.untold(), [sid]);
-    let Outcome::Work(Work::Tell { app, address, text, signer }) = flow.world.decide(&NotifyApps { sid }) else {
+    let Outcome::Work(Work::Tell { app, address, text, signer, source }) = flow.world.decide(&NotifyApps { sid })
+    else {
         panic!("the app is told")
     };
     assert_eq!((app.as_str(), address.as_str()), ("web", "https://app.example/heard"));
+    assert_eq!(source, symbolon_core::ask::UrlSource::Administrator);
+    let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
+    flow.world.put("web", &Client { is_self_registered: Some(true), ..web.clone() });
+    assert!(
+        matches!(flow.world.decide(&NotifyApps { sid }), Outcome::Work(Work::Tell { source: of, .. }) if of != source)
+    );
+    flow.world.put("web", &web);
     let token = signer.sign(text);
     let told = claims(&token);
     assert_eq!((&told["sub"], &told["sid"], &told["aud"]), (&id["sub"], &id["sid"], &id["aud"]));

@@ -94,6 +94,12 @@ fn keys_at_an_address_are_fetched() {
     let form = format!("grant_type=client_credentials&client_assertion_type={TYPE}&client_assertion={assertion}");
     let question = symbolon_core::oauth::IssueToken(present("", &form));
     assert!(matches!(world.decide(&question), Outcome::Work(Work::Fetch { address: asked, .. }) if asked == address));
+    use symbolon_core::ask::UrlSource::{Administrator, SelfRegistered};
+    for (is_self_registered, expected) in [(None, Administrator), (Some(true), SelfRegistered)] {
+        let known = world.view.get::<Client>("signer").expect("it is registered").clone();
+        world.put("signer", &Client { is_self_registered, ..known });
+        assert!(matches!(world.decide(&question), Outcome::Work(Work::Fetch { source, .. }) if source == expected));
+    }
 }
 
 /// Redeems a code with this proof of possession.

@@ -103,6 +103,10 @@ fn what_cannot_be_is_refused() {
         (json!({ "redirect_uris": ["javascript:alert(1)"] }), "invalid_redirect_uri"),
         (json!({ "redirect_uris": [BACK], "jwks": {}, "jwks_uri": BACK }), "invalid_client_metadata"),
         (json!({ "redirect_uris": [BACK], "initiate_login_uri": "http://new.example" }), "invalid_client_metadata"),
+        (
+            json!({ "redirect_uris": [BACK], "backchannel_logout_uri": "http://nextcloud/" }),
+            "invalid_client_metadata",
+        ),
         (json!({ "redirect_uris": [BACK], "contacts": "one" }), "invalid_client_metadata"),
         (
             json!({ "redirect_uris": [BACK, "https://other.example/"], "subject_type": "pairwise" }),
@@ -113,7 +117,12 @@ fn what_cannot_be_is_refused() {
     }
     let document = json!({ "redirect_uris": [BACK], "sector_identifier_uri": "https://new.example/all" });
     let question = Register::new(document, None);
-    assert!(matches!(flow.world.decide(&question), Outcome::Work(Work::Fetch { .. })), "the list is read first");
+    let source = symbolon_core::ask::UrlSource::SelfRegistered;
+    let outcome = flow.world.decide(&question);
+    assert!(
+        matches!(outcome, Outcome::Work(Work::Fetch { source: of, .. }) if of == source),
+        "the list is read first"
+    );
 }
 
 #[test]

@@ -466,7 +466,7 @@ fn groups_follow_what_the_provider_says() {
     };
     assert_eq!(groups(json!({ "groups": ["it", "all", "x"] })), ["admins", "own", "staff"]);
     assert_eq!(groups(json!({ "groups": "all" })), ["own", "staff"]);
-    assert_eq!(groups(json!({ "groups": { "it": true } })), ["own"], "other groups stay as they are");
+    assert_eq!(groups(json!({ "groups": { "it": false } })), ["own"], "other groups stay as they are");
     // Entra ID leaves out the groups of people who have many, and says so in one of these ways.
     assert_eq!(groups(json!({ "groups": ["it"] })), ["admins", "own"]);
     for untold in [

@@ -52,6 +52,7 @@ mod names;
 mod node;
 mod openapi;
 mod operator;
+mod outgoing;
 mod own_command;
 mod password_login;
 mod pods;
@@ -71,6 +72,7 @@ mod terminal;
 mod texts;
 mod two_nodes;
 mod upstream;
+mod upstream_types;
 mod welcome;
 mod wycheproof;
 

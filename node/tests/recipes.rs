@@ -292,7 +292,5 @@ fn a_host_is_on_this_machine_by_its_whole_name() {
     ];
     for (host, is_here) in hosts {
         assert_eq!(wanted::origin(host), Ok(format!("{}://{host}", if is_here { "http" } else { "https" })));
-        let mut profile = json!({ "backchannel_logout_uri": format!("http://{host}/out") });
-        assert_eq!(wanted::leave_out_uncallable(profile.as_object_mut().unwrap()), !is_here, "{host}");
     }
 }

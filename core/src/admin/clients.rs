@@ -16,7 +16,7 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::oauth::grants::{self, Grant};
 use crate::oauth::pairwise;
-use crate::state::text::{MAX_NAME_BYTES, check_address, check_redirect_uri, check_token};
+use crate::state::text::{MAX_NAME_BYTES, check_address, check_logout_uri, check_redirect_uri, check_token};
 use crate::state::{
     Client, ClientAuthMethod, ClientSecret, ExchangeRule, FormerSecret, Member, SharedSecrets, Sub, Subject, View,
     status,
@@ -411,7 +411,10 @@ fn check_addresses(client: &Client, known: &Client) -> Result<(), Invalid> {
     }
     for ((field, address), (_, known)) in client.addresses().into_iter().zip(known.addresses()) {
         let Some(address) = address.as_deref().filter(|_| address != known) else { continue };
-        check_address(field, address)?;
+        match field {
+            "backchannel_logout_uri" if is_vouched_for => check_logout_uri(field, address)?,
+            _ => check_address(field, address)?,
+        }
         if address.contains('#') && !LINKS.contains(&field) {
             return Err(Invalid::new(field, format!("{address:?}: this URL must not contain a fragment")));
         }

@@ -10,7 +10,7 @@ use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
 use super::clients::{as_said, check as check_client, fresh_secret, shared, unshared};
-use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop, Work};
+use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop, UrlSource, Work};
 use crate::config::Registration;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
@@ -273,7 +273,8 @@ fn check_sector(on: &Context<'_>, client: &Client) -> Result<(), Stop<OAuthError
         return if is_clear { Ok(()) } else { Err(invalid_metadata(problem).into()) };
     };
     let Some((text, _)) = on.known.fetched(address) else {
-        return Err(Stop::Work(Work::Fetch { address: address.clone(), max_age: Duration::ZERO }));
+        let source = UrlSource::SelfRegistered;
+        return Err(Stop::Work(Work::Fetch { address: address.clone(), max_age: Duration::ZERO, source }));
     };
     let listed: Vec<String> = text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
     match client.redirect_uris.iter().all(|uri| listed.contains(uri)) {

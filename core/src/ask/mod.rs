@@ -18,7 +18,7 @@ use serde_json::{Map, Value};
 pub use arbiter::{ArbiterReply, ArbiterRequest};
 pub use change::Change;
 pub use decision::{Decided, Decision, Stop};
-pub use outcome::{Attested, Call, Context, Inquiry, Known, Outcome, Unavailable, Work, Worked};
+pub use outcome::{Attested, Call, Context, Inquiry, Known, Outcome, Unavailable, UrlSource, Work, Worked};
 pub use receipt::{Holders, Receipt, WriteConcern};
 
 use crate::crypto::Crypto;

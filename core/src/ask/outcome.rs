@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use super::{ArbiterReply, ArbiterRequest, Change};
 use crate::crypto::Crypto;
-use crate::state::{JwsSigner, MissingData, View};
+use crate::state::{Client, JwsSigner, MissingData, View};
 use crate::time::{Now, Wall};
 
 /// Everything that a decision depends on.
@@ -70,6 +70,8 @@ pub enum Work {
         address: String,
         /// A cached copy of the document may be used up to this age.
         max_age: Duration,
+        /// Who supplied the URL.
+        source: UrlSource,
     },
     /// Call an OpenID provider at which this server is a client.
     Call(Call),
@@ -89,7 +91,25 @@ pub enum Work {
         text: String,
         /// The key that signs it.
         signer: JwsSigner,
+        /// Who supplied the URL.
+        source: UrlSource,
     },
+}
+
+/// Who supplied the URL of an outgoing request, which decides whether the request may reach a private network.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum UrlSource {
+    /// An administrator or the operator.
+    Administrator,
+    /// A client that registered itself. It can replace its URLs at any time, even those that an administrator edited.
+    SelfRegistered,
+}
+
+impl UrlSource {
+    /// The source of the URLs in a client's metadata.
+    pub fn of(client: &Client) -> UrlSource {
+        if client.is_self_registered == Some(true) { UrlSource::SelfRegistered } else { UrlSource::Administrator }
+    }
 }
 
 /// An HTTP request from this server, as a client, to an upstream OpenID provider.

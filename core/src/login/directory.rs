@@ -34,7 +34,7 @@ pub(super) fn standing(on: &Context<'_>, user: &str) -> DirectoryStatus {
             let (upstream, subject) = (directory.name.clone(), found.clone());
             let who = Vouched { upstream, subject, claims: claims.clone(), authenticated: None };
             let sub = on.state.user(user).map(|user| user.sub);
-            DirectoryStatus::Known(who.memberships(on.state, directory, user, sub))
+            DirectoryStatus::Known(who.updates(on.state, directory, user, sub))
         }
         Some(Attested::Person { .. } | Attested::Nobody) => DirectoryStatus::Gone,
         Some(Attested::Silent) => DirectoryStatus::Silent,

@@ -65,7 +65,7 @@ impl<'a> Assertion<'a> {
         }
         let is_made = match client.auth_method {
             ClientAuthMethod::SecretJwt => self.is_made_with_secret(on),
-            _ => is_signed_by(on, client.jwks.as_deref(), client.jwks_uri.as_deref(), jws)?,
+            _ => is_signed_by(on, client.into(), jws)?,
         };
         Ok(is_made && once.is_first(on, self.client(), name, Wall::from_seconds(ends))?)
     }

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::jwt::unsigned;
 use super::rp_logout::session_at;
 use super::{chosen, pairwise, signer_for};
-use crate::ask::{Change, Context, Outcome, Question, Work};
+use crate::ask::{Change, Context, Outcome, Question, UrlSource, Work};
 use crate::login::Session;
 use crate::mutants::{self, Mutant};
 use crate::state::{Client, JwsSigner, SessionClients, Sub, Subject, View, status};
@@ -51,7 +51,8 @@ impl Question for NotifyApps {
                     Some(heard) => heard,
                     None => match token(on, self.sid, app, Sub(clients.sub)) {
                         Some((text, signer)) => {
-                            return Outcome::Work(Work::Tell { app: app.clone(), address, text, signer });
+                            let source = client.map_or(UrlSource::SelfRegistered, UrlSource::of);
+                            return Outcome::Work(Work::Tell { app: app.clone(), address, text, signer, source });
                         }
                         None => false,
                     },

@@ -79,7 +79,7 @@ impl ClientCertificate {
             }
             ClientAuthMethod::SelfSignedTls => {
                 let own = |key: &Value| self.key.is_some() && thumbprint(key) == self.key;
-                has_key(on, client.jwks.as_deref(), client.jwks_uri.as_deref(), own)
+                has_key(on, client.into(), own)
             }
             _ => Ok(false),
         }

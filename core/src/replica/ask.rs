@@ -19,6 +19,8 @@ use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
 
 /// How often one question may be put off, for peers and for slow work together.
 const MAX_DELAYS: usize = 8;
+/// The same for calls to an upstream provider, which may return three lists page by page.
+const MAX_CALLS: usize = MAX_DELAYS + 3 * crate::config::MAX_GITHUB_PAGES;
 
 /// The write concern for changes that end a grant, if the caller names none: reachable peers hold them, or a short time has passed.
 const IN_REACH: WriteConcern = WriteConcern { holders: Holders::Reachable, within: Duration::from_millis(200) };
@@ -100,12 +102,13 @@ impl Replica {
         let outcome = asked.question.decide_any(&context);
         asked.delays += 1;
         asked.known.wait_since(self.clock.wall());
+        let max_delays = if matches!(outcome, Outcome::Work(Work::Call(_))) { MAX_CALLS } else { MAX_DELAYS };
         match outcome {
             Outcome::Done { answer, changes } => self.carry_out(call, &asked, answer, changes),
             Outcome::Missing(wanted, answer) if asked.known.is_nowhere(&wanted) => {
                 self.carry_out(call, &asked, answer, Vec::new());
             }
-            Outcome::Missing(..) | Outcome::Work(_) if asked.delays > MAX_DELAYS => {
+            Outcome::Missing(..) | Outcome::Work(_) if asked.delays > max_delays => {
                 self.answer(call, Err(Unavailable::Busy), Default::default());
             }
             Outcome::Missing(wanted, _) => self.look_up(call, wanted, asked),

@@ -105,6 +105,13 @@ impl View {
         alone(candidates.filter(|user| self.user(user).is_some_and(has_it)))
     }
 
+    /// Whether this is the verified email address of any user other than `user`.
+    pub fn is_address_of_another(&self, address: &str, user: &str) -> bool {
+        let address = form(address);
+        let has_it = |other: User<'_>| other.profile.verified_address().is_some_and(|own| form(own) == address);
+        self.aliases.at(&address).iter().any(|other| **other != *user && self.user(other).is_some_and(has_it))
+    }
+
     /// A user whose login name has the same normalized form as `name`.
     pub fn namesake(&self, name: &str) -> Option<Arc<str>> {
         self.find_named(name).or_else(|| self.namesakes(&form(name)).next().cloned())

@@ -111,6 +111,17 @@ pub(crate) fn check_address(field: &'static str, address: &str) -> Result<(), In
     }
 }
 
+/// Checks a back-channel logout URI that an administrator sets. It may use plain HTTP, as apps in a private network do.
+pub(crate) fn check_logout_uri(field: &'static str, uri: &str) -> Result<(), Invalid> {
+    match parts(uri) {
+        Some((scheme, rest)) if scheme == "http" => {
+            check_characters(field, uri)?;
+            check_host(rest).map_err(|problem| Invalid::new(field, format!("{uri:?}: {problem}")))
+        }
+        _ => check_address(field, uri),
+    }
+}
+
 fn check_characters(field: &'static str, uri: &str) -> Result<(), Invalid> {
     let is_of_uri = |byte: u8| byte.is_ascii_graphic() && !br#""<>\^`{|}"#.contains(&byte);
     if uri.len() > MAX_URI_BYTES {

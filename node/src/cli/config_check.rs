@@ -40,6 +40,7 @@ fn problems(settings: &Settings) -> Vec<String> {
     let for_clients = || tls::server_for_clients((tls_cert, tls_key), settings.authorities());
     let checks = [
         told(node::users(settings)),
+        told(node::upstreams(settings)),
         told(settings.link.secrets()),
         told(Branding::read(settings)),
         told(serving()),

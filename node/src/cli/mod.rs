@@ -233,6 +233,9 @@ fn environment() -> Result<Vec<(String, String)>, Failure> {
             value.into_string().map_err(|_| Failure::Usage(format!("{name}: the value is not valid UTF-8")))?;
         ours.push((name, value));
     }
+    let shared =
+        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    ours.extend(shared.filter(|(name, _)| config::ProxySettings::is_variable(name)));
     Ok(ours)
 }
 

@@ -276,6 +276,18 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("new-address-stays-verified", Core(NewAddressStaysVerified), BySeeds(115))
         .does("A new email address inherits the previous address's verified status.")
         .breaks("guarantee: reset links go only to a verified address"),
+    bug("source-change-keeps-links", Core(SourceChangeKeepsLinks), BySeeds(0))
+        .does("An emailed link works again when a provider changes the user's address and changes it back.")
+        .breaks("guarantee: an emailed link is valid only for its email address"),
+    bug("source-takes-address", Core(SourceTakesAddress), BySeeds(0))
+        .does("A provider verifies an email address that is another user's verified address.")
+        .breaks("guarantee: a provider cannot affect other users"),
+    bug("linked-account-updates-profile", Core(LinkedAccountUpdatesProfile), BySeeds(0))
+        .does("Signing in with a linked account replaces the user's name and email address.")
+        .breaks("guarantee: only the source that created a user updates their profile"),
+    bug("allowed-groups-unchecked", Core(AllowedGroupsUnchecked), BySeeds(0))
+        .does("A provider's users sign in even if they are in none of its allowed groups.")
+        .breaks("guarantee: only members of a provider's allowed groups sign in through it"),
     bug("later-password-wins", Core(LaterPasswordWins), BySeeds(35))
         .does("When two passwords are set concurrently, the later one is accepted instead of neither.")
         .breaks("guarantee: the safer value wins"),

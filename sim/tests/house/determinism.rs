@@ -27,7 +27,6 @@ const FORBIDDEN: &[(&str, &str)] = &[
 /// The files that may open connections.
 const DIALING: &[&str] = &[
     "node/server/src/net/dial.rs",
-    "node/server/src/net/fetch.rs",
     "node/server/src/cluster/link/session.rs",
     "node/server/src/mail/smtp.rs",
     "sim/src/worlds/whole/socket.rs",

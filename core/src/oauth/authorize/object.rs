@@ -36,7 +36,7 @@ pub(super) fn open(
     if let Err(problem) = check(on, id, client, &jws, is_under_way) {
         return Ok(Some(Err(problem)));
     }
-    match is_signed_by(on, client.jwks.as_deref(), client.jwks_uri.as_deref(), &jws) {
+    match is_signed_by(on, client.into(), &jws) {
         Ok(true) => Ok(Some(parameters(&jws, id))),
         Err(Stop::Work(work)) => Err(work),
         Ok(false) | Err(_) => Ok(Some(Err("the request object is not signed with one of the client's keys"))),

@@ -231,8 +231,8 @@ pub const OPTIONS: &[Opt] = &[
         key: "directory.claims",
         kind: OptionKind::List,
         default: Some("preferred_username=uid, name=cn, given_name=givenName, family_name=sn, email=mail"),
-        meaning: "Mappings from standard claims to LDAP attributes, as `claim=attribute`. They are applied at a \
-                  user's first sign-in.",
+        meaning: "Mappings from standard claims to LDAP attributes, as `claim=attribute`. Display names and \
+                  `email` are updated at each sign-in; the others are applied only at the first.",
         set: |s, v| {
             let claims = v.list().iter().map(|text| claim(text)).collect::<Result<Vec<_>, String>>()?;
             s.directory.claims = claims;

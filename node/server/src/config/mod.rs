@@ -12,6 +12,7 @@ mod link;
 mod mail;
 pub mod options;
 mod pages;
+mod proxy;
 mod read;
 mod tokens;
 pub mod upstreams;
@@ -38,6 +39,7 @@ pub use link::{LinkSettings, MAX_SECRET_BYTES, SecretError};
 pub use mail::{MailServer, MailSettings};
 use options::{Given, Opt};
 pub use pages::MAX_LANGUAGES;
+pub use proxy::ProxySettings;
 pub use read::{PREFIX, parse, read, text, variables};
 pub use users::{UsersError, meant_admin_group, parse_users, tell_of_admin_group};
 
@@ -85,11 +87,14 @@ pub struct Settings {
     pub mail: MailSettings,
     pub outgoing_ca: Option<PathBuf>,
     pub calls_private_addresses: bool,
+    pub proxies: ProxySettings,
     /// The service account of Kubernetes whose pods may join; empty if none may.
     pub kubernetes_account: String,
     /// The token with which this node joins as a pod.
     pub kubernetes_token_file: PathBuf,
     pub upstreams: Vec<core::Upstream>,
+    /// The file with each provider's client secret, by provider name. See [`upstreams::with_secrets`].
+    pub upstream_secret_files: BTreeMap<String, PathBuf>,
     pub directory: DirectorySettings,
     pub log_level: String,
     pub log_json: bool,
@@ -204,9 +209,11 @@ impl Settings {
             mail: MailSettings::default(),
             outgoing_ca: None,
             calls_private_addresses: false,
+            proxies: ProxySettings::default(),
             kubernetes_account: String::new(),
             kubernetes_token_file: PathBuf::new(),
             upstreams: Vec::new(),
+            upstream_secret_files: BTreeMap::new(),
             directory: DirectorySettings::default(),
             log_level: String::new(),
             log_json: false,
@@ -269,7 +276,8 @@ impl Settings {
             &mut self.mail.password_file,
             &mut self.record_file,
         ];
-        for path in plain.into_iter().chain(maybe.into_iter().flatten()).chain(&mut self.pages_texts) {
+        let lists = self.pages_texts.iter_mut().chain(self.upstream_secret_files.values_mut());
+        for path in plain.into_iter().chain(maybe.into_iter().flatten()).chain(lists) {
             *path = base.join(&*path);
         }
         if self.address.is_empty() {
@@ -307,6 +315,7 @@ impl Settings {
             helper_group: new.helper_group,
             registration: new.registration,
             upstreams: new.upstreams,
+            upstream_secret_files: new.upstream_secret_files,
             mail: new.mail,
             log_level: new.log_level,
             ..self.clone()

@@ -9,8 +9,8 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::options::{self, Given, Opt, OptionKind, find};
-use super::upstreams::{self, SECTION};
-use super::{IssuerPlace, Problem, ProblemLocation, Settings};
+use super::upstreams::{self, Draft, SECTION};
+use super::{IssuerPlace, Problem, ProblemLocation, ProxySettings, Settings};
 use crate::crypto::secret_text;
 
 /// The prefix of the environment variables that set options.
@@ -68,6 +68,8 @@ pub fn parse(
     let mut reader = ConfigReader { path, text, problems, given, upstreams, settings };
     reader.defaults();
     reader.file();
+    let environment: Vec<(String, String)> = environment.into_iter().collect();
+    environment.iter().for_each(|(variable, _)| reader.declare_upstream(variable));
     for (variable, value) in environment {
         reader.variable(variable, &value);
     }
@@ -80,8 +82,8 @@ struct ConfigReader<'a> {
     problems: Vec<Problem>,
     /// The places where keys were set. For each key the last one counts.
     given: Vec<(&'static str, ProblemLocation)>,
-    /// The location in the configuration at which each upstream provider is defined.
-    upstreams: Vec<ProblemLocation>,
+    /// The upstream providers that were read so far.
+    upstreams: Vec<Draft>,
     settings: Settings,
 }
 
@@ -145,7 +147,8 @@ impl ConfigReader<'_> {
                 "expected a separate [[upstream]] table for each provider".to_owned(),
             );
         };
-        let mut upstream = upstreams::blank();
+        // The span of a table under [[upstream]] begins with its header.
+        let mut draft = Draft::new(self.at(value.span()));
         for (key, value) in table {
             let set = upstreams::find(key.get_ref()).and_then(|field| {
                 let given = given(field.kind, value.get_ref());
@@ -155,28 +158,44 @@ impl ConfigReader<'_> {
                 } else {
                     given
                 };
-                (field.set)(&mut upstream, given?)
+                draft.set(field, given?)
             });
             if let Err(message) = set {
                 let place = self.at(key.span());
                 self.problem(place, &format!("{SECTION}.{}", key.get_ref()), message);
             }
         }
-        // The span of a table under [[upstream]] begins with its header.
-        self.upstreams.push(self.at(value.span()));
-        self.settings.upstreams.push(upstream);
+        self.upstreams.push(draft);
+    }
+
+    /// Defines a provider that is not in the file, if this variable sets its client ID. Other variables with an unknown
+    /// name are probably misspelled, and are reported.
+    fn declare_upstream(&mut self, variable: &str) {
+        let name = variable.strip_prefix("SYMBOLON_UPSTREAM__").and_then(|rest| rest.strip_suffix("__CLIENT_ID"));
+        let Some(name) = name.map(upstreams::name_in_variable) else { return };
+        if self.upstreams.iter().all(|draft| draft.name() != name) {
+            let place = ProblemLocation::Environment { variable: variable.to_owned() };
+            let mut draft = Draft::new(place.clone());
+            match upstreams::find("name").and_then(|field| draft.set(field, Given::Text(name))) {
+                Ok(()) => self.upstreams.push(draft),
+                Err(message) => self.problem(place, SECTION, message),
+            }
+        }
     }
 
     /// A field of one upstream provider, as in `SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET`.
     fn upstream_variable(&mut self, name: &str, field: &str, value: &str) -> Result<(), String> {
-        let name = name.to_lowercase().replace('_', "-");
-        let upstream = self.settings.upstreams.iter_mut().find(|upstream| upstream.name == name);
-        let upstream = upstream.ok_or_else(|| format!("no [[upstream]] is named {name:?}"))?;
+        let name = upstreams::name_in_variable(name);
+        let draft = self.upstreams.iter_mut().find(|draft| draft.name() == name);
+        let draft = draft.ok_or_else(|| format!("no [[upstream]] is named {name:?}"))?;
         let field = upstreams::find(&field.to_lowercase())?;
-        (field.set)(upstream, field.kind.parse(value)?)
+        draft.set(field, field.kind.parse(value)?)
     }
 
     fn variable(&mut self, variable: String, value: &str) {
+        if ProxySettings::is_variable(&variable) {
+            return self.settings.notices.extend(self.settings.proxies.set(&variable, value).err());
+        }
         let Some(name) = variable.strip_prefix(PREFIX) else { return };
         let name = SHORT.iter().find(|(short, _)| *short == name).map_or(name, |(_, whole)| whole);
         let Some((section, key)) = name.split_once("__") else { return self.ignored(&variable, name) };
@@ -232,9 +251,8 @@ impl ConfigReader<'_> {
                 let place = place.unwrap_or(ProblemLocation::File { path: self.path.to_owned(), line: None });
                 self.problem(place, key, message);
             }
-            for (at, message) in upstreams::flaws(&self.settings.upstreams) {
-                let place = self.upstreams[at].clone();
-                self.problem(place, SECTION, message);
+            for draft in std::mem::take(&mut self.upstreams) {
+                self.problems.extend(draft.add_to(&mut self.settings));
             }
         }
         if !self.problems.is_empty() {

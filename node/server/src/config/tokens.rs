@@ -123,9 +123,9 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "outgoing.private_addresses",
         kind: OptionKind::Flag,
         default: Some("false"),
-        meaning: "Allow outgoing requests to private and loopback addresses in URLs supplied by apps. Enable this \
-                  only for tests or when dynamic client registration is off, because a registered app could \
-                  otherwise reach your internal network (SSRF).",
+        meaning: "Allow requests to private and loopback addresses in the URLs of apps that registered themselves. \
+                  Such an app can then reach your internal network (SSRF). URLs that an administrator configured \
+                  may always be private.",
         set: |s, v| {
             s.calls_private_addresses = v.flag();
             Ok(())

@@ -218,7 +218,7 @@ texts! {
     }
     upstreams: Upstreams {
         title, lead, account, added_on, removed, too_many(count), add(provider), confirm, confirm_lead(provider, user), done, done_lead, failed, unknown,
-        damaged, stale, declined, unreachable, untrue(reason), stranger, disabled, gone, must_change,
+        damaged, stale, declined, unreachable, untrue(reason), stranger, not_allowed, disabled, gone, must_change,
         ended, unproven, taken, too_late, not_ready
     }
     console: Console {
@@ -362,7 +362,7 @@ texts! {
     app_settings: AppSettings {
         title(app), connected(app), new_secret(app), lead, again_lead, once, once_lead, no_secret(link), or_as_variables,
         or_as_compose, or_as_flags, or_as_file,
-        notes, role(group, about), needs(claim), private_authority(link), loopback(issuer, link), own_recipe(command), not_told, rule_kept, try_it, try_lead,
+        notes, role(group, about), needs(claim), private_authority(link), loopback(issuer, link), own_recipe(command), rule_kept, try_it, try_lead,
         open(app), did_it_work, not_you(app, link)
     }
     app_trial: AppTrial {

@@ -90,15 +90,10 @@ pub fn with_defaults(profile: &mut Map<String, Value>, values: &Values) {
     }
 }
 
-/// Removes a back-channel logout URI that this server may not call, since it would make the whole registration fail.
-/// Returns true if one was removed.
-pub fn leave_out_uncallable(profile: &mut Map<String, Value>) -> bool {
-    let called = profile.get("backchannel_logout_uri").and_then(Value::as_str);
-    let is_uncallable = called.is_some_and(|to| to.starts_with("http://") && !is_on_this_machine(to));
-    if is_uncallable {
-        profile.remove("backchannel_logout_uri");
-    }
-    is_uncallable
+/// A released function that removes nothing, because administrators may register plain-HTTP logout URIs.
+#[doc(hidden)]
+pub fn leave_out_uncallable(_profile: &mut Map<String, Value>) -> bool {
+    false
 }
 
 /// Normalises a typed or pasted address, which may have a trailing slash or lack a scheme.

@@ -56,10 +56,10 @@ impl Drop for JobGuard {
 
 impl BlockingPool for Threads {
     fn work(&self, work: Work) -> Pending<Option<Worked>> {
-        if let Work::Tell { app, address, text, signer } = work {
+        if let Work::Tell { app, address, text, signer, source } = work {
             let fetcher = self.fetcher.clone();
             return Box::pin(async move {
-                let heard = fetcher.send_logout_token(&address, &signer.sign(text)).await;
+                let heard = fetcher.send_logout_token_for(source, &address, &signer.sign(text)).await;
                 Some(Worked::Told { app, heard })
             });
         }
@@ -67,9 +67,9 @@ impl BlockingPool for Threads {
             let fetcher = self.fetcher.clone();
             return Box::pin(async move { Some(fetcher.call(call).await) });
         }
-        if let Work::Fetch { address, max_age } = work {
+        if let Work::Fetch { address, max_age, source } = work {
             let fetcher = self.fetcher.clone();
-            return Box::pin(async move { Some(fetcher.document(address, max_age).await) });
+            return Box::pin(async move { Some(fetcher.document_for(source, address, max_age).await) });
         }
         if let Work::AskDirectory(inquiry) = work {
             let Some(directory) = &self.directory else {

@@ -112,12 +112,7 @@ impl Add {
         values.extend(wanted.chosen.clone());
         warn_of_loopback(&values);
         let (mut came, mut first) = (Ok(()), None);
-        for (suffix, mut profile) in wanted.profiles(&values).map_err(Failure::Usage)? {
-            if wanted::leave_out_uncallable(&mut profile) {
-                eprintln!(
-                    "symbolon: back-channel logout is disabled for this app, because its URL does not use HTTPS"
-                );
-            }
+        for (suffix, profile) in wanted.profiles(&values).map_err(Failure::Usage)? {
             let (id, dot) = of_suffix(&wanted.id, &suffix);
             let (client, applied) = register(node, &id, profile, &self.wait).await?;
             let ClientSecret { client_secret, .. } = applied.reply.decode()?;

@@ -123,6 +123,7 @@ pub fn members() -> Vec<Vec<u8>> {
             is_removed: true,
             changes: 3,
             groups: Some(["it".into()].into()),
+            is_email_verified: Some(true),
         }),
         of(&TrustedIssuer::sample(1)),
         of(&SharedSecrets { texts: vec!["secret".into()] }),

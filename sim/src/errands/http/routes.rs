@@ -80,7 +80,7 @@ const PUBLIC: &[Row] = &[
     ("GET", "/ui/link", Public, ""),
     ("GET", "/ui/link/{unknown}", Public, ""),
     ("GET", "/ui/upstream/{=partner}", Public, ""),
-    ("GET", "/ui/upstream/{=partner}/back", Public, ""),
+    ("GET POST", "/ui/upstream/{=partner}/back", Public, ""),
     ("POST", "/api/auth/login", OwnPage, r#"{"username": "alice", "password": "alice123"}"#),
     ("POST", "/api/login", OwnPage, r#"{"username": "alice", "password": "alice123"}"#),
     ("POST", "/ui/sign-in", OwnPage, "username=alice&password=alice123"),

@@ -166,7 +166,8 @@ pub fn production(settings: &Settings) -> Result<Ports, NodeError> {
     let crypto = crypto::production();
     let clock = Arc::new(SystemClock::default());
     let trust = tls::for_peers(settings.gossip_ca.as_deref())?;
-    let fetcher = Arc::new(Fetcher::new(settings.outgoing_ca.as_deref(), settings.calls_private_addresses)?);
+    let fetcher = Fetcher::new(settings.outgoing_ca.as_deref(), settings.calls_private_addresses)?;
+    let fetcher = Arc::new(fetcher.with_proxies(&settings.proxies));
     let directory = Ldap::of(&settings.directory)?;
     let pods = match settings.kubernetes_account.as_str() {
         "" => None,
@@ -365,7 +366,7 @@ fn replica_config(
     if has_joined && !settings.database().exists() && !settings.peers_file().exists() {
         return Err(NodeError::Belonging { path: settings.peers_file(), doubt: Doubt::Alone });
     }
-    let mut config = settings.replica(users(settings)?, cluster);
+    let mut config = Config { upstreams: upstreams(settings)?, ..settings.replica(users(settings)?, cluster) };
     if let Some(hosts) = &mut config.directory_hosts {
         let path = settings.hosts_file();
         *hosts =
@@ -379,6 +380,15 @@ fn connections(settings: &Settings, ports: usize) -> usize {
     let spare_files =
         settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| HEALTH_CONNECTIONS);
     affordable(settings.connections * ports, spare_files) / ports
+}
+
+/// The upstream providers, with the secrets from their files.
+pub fn upstreams(settings: &Settings) -> Result<Vec<symbolon_core::config::Upstream>, NodeError> {
+    crate::config::upstreams::with_secrets(settings).map_err(|(path, problem)| NodeError::Io {
+        key: "upstream.client_secret_file",
+        path,
+        source: std::io::Error::other(problem),
+    })
 }
 
 /// The users of the static file.

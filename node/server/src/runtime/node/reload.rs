@@ -108,6 +108,7 @@ impl Reloader {
     pub async fn reload(&mut self, new: &Settings) -> Result<Vec<&'static str>, NodeError> {
         let (settings, kept) = self.settings.reloaded(new);
         let config = settings.replica(users(&settings)?, cluster(&settings)?);
+        let config = Config { upstreams: super::upstreams(&settings)?, ..config };
         let secrets = settings.link.secrets()?;
         let mail = mail::SmtpRelay::of(&settings)?;
         let trust = tls::for_peers(settings.gossip_ca.as_deref())?;

@@ -53,6 +53,9 @@ pub fn parts(place: &Path, settings: &Settings) -> Vec<NodeFile> {
     for name in ["ca.pem", "ca.key"] {
         parts.push(part(&format!("tls.{name}"), settings.tls_cert.with_file_name(name), true));
     }
+    for (name, path) in &settings.upstream_secret_files {
+        parts.push(part(&format!("upstream.client_secret_file/{name}"), path.clone(), true));
+    }
     for path in &settings.pages_texts {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         parts.push(part(&format!("pages.texts/{name}"), path.clone(), false));

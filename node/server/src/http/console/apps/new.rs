@@ -21,7 +21,7 @@ use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{self, FormFields, Wait};
 use crate::http::middleware::routing::{Routes, get};
 use crate::i18n::{Texts, Words};
-use crate::recipes::wanted::{WantedApp, leave_out_uncallable, of_suffix, origin, slug, with_defaults};
+use crate::recipes::wanted::{WantedApp, of_suffix, origin, slug, with_defaults};
 use crate::recipes::{Addresses, Recipe, Values, all_known, known};
 
 /// The recipe name in the URL for an app without a recipe.
@@ -217,11 +217,8 @@ async fn by_recipe(
     // A recipe with several clients is registered whole, or not at all.
     must_be_free(console, &ids)?;
     let wait = Wait::chosen(form.get("wait"));
-    let (mut notes, mut last) = (Vec::new(), Receipt::default());
-    for (suffix, mut profile) in profiles {
-        if leave_out_uncallable(&mut profile) {
-            notes.push(console.app.text.app_settings.not_told());
-        }
+    let mut last = Receipt::default();
+    for (suffix, profile) in profiles {
         let (id, dot) = of_suffix(&wanted.id, &suffix);
         let (secret, receipt) = register(console, &id, profile, &wait).await?;
         values.insert(format!("{dot}id"), id);
@@ -232,7 +229,7 @@ async fn by_recipe(
         last = make_group(console, group, fields, &wait).await?.unwrap_or(last);
     }
     last = make_groups(console, form, &wait).await?.unwrap_or(last);
-    Ok(connected(console, &wanted.id, form, values, &last, notes))
+    Ok(connected(console, &wanted.id, form, values, &last))
 }
 
 /// Who may use the app, as fields of its profile. Without a group the field is omitted, so that a rule that a deleted app of this id left
@@ -299,22 +296,16 @@ async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Probl
     let receipt = make_groups(console, form, &wait).await?.unwrap_or(receipt);
     values.insert("id".into(), id.clone());
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
-    Ok(connected(console, &id, form, values, &receipt, Vec::new()))
+    Ok(connected(console, &id, form, values, &receipt))
 }
 
 /// The page with the settings of an app that was just registered.
-fn connected<'a>(
-    console: &'a Console,
-    id: &str,
-    form: &FormFields,
-    values: Values,
-    receipt: &Receipt,
-    notes: Vec<Words<'a>>,
-) -> Response {
+fn connected(console: &Console, id: &str, form: &FormFields, values: Values, receipt: &Receipt) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(id) else { return super::settings::none(console) };
     let has_inherited_rule = rule(form).is_empty() && !view.app_rules(id).is_empty();
-    let shown = SettingsSource { id, client, values, occasion: Occasion::Connected, notes, has_inherited_rule };
+    let shown =
+        SettingsSource { id, client, values, occasion: Occasion::Connected, notes: Vec::new(), has_inherited_rule };
     show(console, &view, shown, &saved(&view, receipt))
 }
 
