@@ -145,6 +145,9 @@ pub enum Mutant {
     MailedLinkOpensAdministrator,
     LinkSessionServed,
     NewAddressStaysVerified,
+    SourceChangeKeepsLinks,
+    SourceTakesAddress,
+    LinkedAccountUpdatesProfile,
     NewPasswordEndsNothing,
     SecondFactorUnasked,
     AnyPasskeyIsTwoFactors,
@@ -164,6 +167,7 @@ pub enum Mutant {
     GroupsToldToAll,
     GroupsUnfiltered,
     DirectoryTakesAll,
+    AllowedGroupsUnchecked,
     FormerMembersReturn,
     // Credentials, and what ends them.
     OfflineOutlivesCutoff,

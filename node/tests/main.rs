@@ -57,6 +57,7 @@ mod names;
 mod node;
 mod openapi;
 mod operator;
+mod outgoing;
 mod own_command;
 mod passkey_users;
 mod password_login;
@@ -80,6 +81,7 @@ mod terminal;
 mod texts;
 mod two_nodes;
 mod upstream;
+mod upstream_types;
 mod welcome;
 mod wycheproof;
 
