@@ -1,8 +1,14 @@
 //! People who have their password in the directory, and sign in without it: with a passkey, or by another provider. They are let in as long as
 //! the directory knows them.
 
+mod recheck;
+
 use std::collections::BTreeSet;
 
+pub(super) use self::recheck::reinstate;
+pub use self::recheck::{
+    DirectoryAccount, DirectoryBatch, DirectoryUser, Recheck, RecheckPlan, RecheckUser, Rechecked,
+};
 use super::upstream::Vouched;
 use crate::ask::{Attested, Change, Context, Inquiry, Outcome, Question, Work};
 use crate::state::Credential;
@@ -34,7 +40,9 @@ pub(super) fn standing(on: &Context<'_>, user: &str) -> DirectoryStatus {
             let (upstream, subject) = (directory.name.clone(), found.clone());
             let who = Vouched { upstream, subject, claims: claims.clone(), authenticated: None };
             let sub = on.state.user(user).map(|user| user.sub);
-            DirectoryStatus::Known(who.memberships(on.state, directory, user, sub))
+            let mut changes = who.memberships(on.state, directory, user, sub);
+            changes.extend(reinstate(on.state, directory, found));
+            DirectoryStatus::Known(changes)
         }
         Some(Attested::Person { .. } | Attested::Nobody) => DirectoryStatus::Gone,
         Some(Attested::Silent) => DirectoryStatus::Silent,

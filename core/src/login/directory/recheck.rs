@@ -1,0 +1,288 @@
+//! Periodic rechecks, which revoke the access of users whose directory account was locked or removed, and update the
+//! groups of the others.
+//!
+//! A recheck has two phases. [`Recheck`] surveys all directory users in batches, and writes nothing. Each user who
+//! seems to need a change is then looked up again, as at a sign-in, and [`RecheckUser`] decides on that second answer.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Map, Value};
+
+use super::{DirectoryStatus, standing};
+use crate::ask::{Attested, Change, Context, Known, Outcome, Question, Worked};
+use crate::config::Upstream;
+use crate::login::upstream::Vouched;
+use crate::mutants::{self, Mutant};
+use crate::state::{Credential, Member, Sub, UpstreamIdentity, View, status};
+use crate::time::Wall;
+
+/// The most users in one batch of a survey.
+const BATCH_USERS: usize = 100;
+
+/// An account that a survey found in the directory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DirectoryAccount {
+    /// The user may sign in. The claims include the groups, and are `None` if those could not be read.
+    Active(Option<Map<String, Value>>),
+    /// The account is locked or has expired.
+    Locked,
+}
+
+/// The directory's complete answer about one batch of users.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DirectoryBatch {
+    /// The accounts by their permanent identifier. A user who is not listed is missing from the directory.
+    pub accounts: BTreeMap<String, DirectoryAccount>,
+    /// Whether the directory shows no users at all, which suggests that the node has lost its read access.
+    pub is_directory_empty: bool,
+}
+
+/// The survey of one recheck. Call [`Recheck::next_batch`] and [`Recheck::receive`] in turn, then [`Recheck::finish`].
+#[derive(Debug, Default)]
+pub struct Recheck {
+    /// The last login name that was put into a batch.
+    after: Arc<str>,
+    batch: Vec<DirectoryUser>,
+    /// The number of users so far, without those whose access an earlier recheck revoked.
+    checked: usize,
+    locked: Vec<DirectoryUser>,
+    missing: Vec<DirectoryUser>,
+    changed: Vec<DirectoryUser>,
+    is_directory_empty: bool,
+    has_failed: bool,
+}
+
+/// A user whom a recheck looks up.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DirectoryUser {
+    /// The login name.
+    pub name: Arc<str>,
+    /// The permanent identifier in the directory.
+    pub subject: String,
+    /// Whether the survey found that the user must lose access. Revoking requires both lookups to agree.
+    may_revoke: bool,
+}
+
+/// The result of a survey.
+#[derive(Debug)]
+pub struct RecheckPlan {
+    /// The number of users who were checked, without those whose access was already revoked.
+    pub checked: usize,
+    /// How many of them the directory did not return.
+    pub missing: usize,
+    /// Whether so many are missing that the answer is not trusted. Only locked accounts are acted on then.
+    pub is_stopped: bool,
+    /// The users to look up again and pass to [`RecheckUser`], revocations first.
+    pub users: Vec<DirectoryUser>,
+}
+
+impl Recheck {
+    /// The time until this node's next recheck. The nodes spread their rechecks evenly over the interval, so that a
+    /// change has replicated before another node would make it again.
+    pub fn pause(view: &View, now: Wall, interval: Duration) -> Duration {
+        let interval_ms = u64::try_from(interval.as_millis()).unwrap_or(u64::MAX).clamp(10, u32::MAX.into());
+        let rank = view.pinned.keys().filter(|peer| **peer < view.identity.node).count() as u64;
+        let offset_ms = interval_ms * rank / (view.pinned.len() as u64 + 1);
+        let least_ms = interval_ms / 10;
+        let phase_ms = now.0.saturating_add(least_ms) % interval_ms;
+        Duration::from_millis(least_ms + (offset_ms + interval_ms - phase_ms) % interval_ms)
+    }
+
+    /// The directory identifiers of the next users to look up, or `None` when the survey is over.
+    pub fn next_batch(&mut self, view: &View) -> Option<Vec<String>> {
+        if self.has_failed {
+            return None;
+        }
+        // A disabled user has no access to lose, and is looked up at the next sign-in.
+        let names = view.ids(Credential::COLLECTION, &self.after).filter(|name| !view.is_denied(status::USERS, name));
+        let users = names.filter_map(|name| {
+            let subject = view.credential(name)?.directory_subject()?.to_owned();
+            Some(DirectoryUser { name: name.clone(), subject, may_revoke: false })
+        });
+        self.batch = users.take(BATCH_USERS).collect();
+        self.after = self.batch.last()?.name.clone();
+        Some(self.batch.iter().map(|user| user.subject.clone()).collect())
+    }
+
+    /// Records the directory's answer about the current batch. `None` stands for any failure, and ends the survey.
+    pub fn receive(&mut self, view: &View, now: Wall, answer: Option<DirectoryBatch>) {
+        let batch = std::mem::take(&mut self.batch);
+        let (Some(mut answer), Some(directory)) = (answer, &view.config.directory) else {
+            self.has_failed = true;
+            self.locked.extend(batch.into_iter().filter(|_| mutants::on(Mutant::OutageSignsOut)));
+            return;
+        };
+        self.is_directory_empty |= answer.is_directory_empty;
+        for user in batch {
+            let Some(account) = Account::of(view, directory, &user) else { continue };
+            let was_revoked = account.was_revoked();
+            self.checked += usize::from(!was_revoked);
+            match answer.accounts.remove(&user.subject) {
+                Some(DirectoryAccount::Active(claims)) => {
+                    if claims.is_some_and(|claims| was_revoked || account.has_other_groups(claims)) {
+                        self.changed.push(user);
+                    }
+                }
+                _ if !account.may_have_access(now) && account.leave_groups().is_empty() => {}
+                None if !was_revoked => self.missing.push(user),
+                Some(DirectoryAccount::Locked) | None => self.locked.push(user),
+            }
+        }
+    }
+
+    /// Ends the survey. The recheck stops if more than a tenth of the users are missing, unless that is a single user,
+    /// or if the directory seems empty. An operator overrides this for up to `accepted_missing` users.
+    pub fn finish(self, accepted_missing: usize) -> RecheckPlan {
+        let Recheck { checked, mut locked, missing, changed, is_directory_empty, has_failed, .. } = self;
+        let tolerated = if is_directory_empty { 0 } else { (checked / 10).max(1) };
+        let count = missing.len();
+        // After a failure the share of missing users is unknown.
+        let is_stopped =
+            !has_failed && count > tolerated.max(accepted_missing) && !mutants::on(Mutant::PartialAnswerSignsOut);
+        let is_trusted = !has_failed && !is_stopped;
+        locked.extend(missing.into_iter().filter(|_| is_trusted));
+        let revoked = locked.into_iter().map(|user| DirectoryUser { may_revoke: true, ..user });
+        let users = revoked.chain(changed.into_iter().filter(|_| is_trusted)).collect();
+        RecheckPlan { checked, missing: count, is_stopped, users }
+    }
+}
+
+/// Applies the directory's current answer about one user of a [`RecheckPlan`]. It never deletes or disables the user.
+#[derive(Debug)]
+pub struct RecheckUser {
+    /// The user.
+    pub user: DirectoryUser,
+    /// The answer to [`Inquiry::Person`](crate::ask::Inquiry::Person).
+    pub answer: Attested,
+}
+
+/// The effect of a [`RecheckUser`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rechecked {
+    /// Nothing had to change, or this node cannot decide that now.
+    Unchanged,
+    /// The user's groups changed, or their account is active again.
+    Updated,
+    /// All sessions, tokens and links of the user were revoked.
+    Revoked,
+}
+
+impl Question for RecheckUser {
+    type Answer = Rechecked;
+
+    const NAME: &'static str = "recheck_user";
+
+    fn subject(&self) -> String {
+        let is_active =
+            matches!(&self.answer, Attested::Person { claims, .. } if !claims.contains_key(Vouched::STAYS_OUT));
+        format!("{} {}", if is_active { "update" } else { "revoke" }, self.user.name)
+    }
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Rechecked> {
+        let state = on.state;
+        // A node that is not ready may lack a revocation that another node has already made.
+        let directory = state.config.directory.as_ref().filter(|_| state.readiness.is_ready() && state.is_caught_up);
+        let Some(account) = directory.and_then(|directory| Account::of(state, directory, &self.user)) else {
+            return Outcome::answer(Rechecked::Unchanged);
+        };
+        let known = Known::from(vec![Worked::Attested(self.answer.clone())]);
+        let (is_revoked, changes) = match standing(&Context { known: &known, ..*on }, &self.user.name) {
+            DirectoryStatus::Known(changes) => (false, changes),
+            DirectoryStatus::Gone if self.user.may_revoke => account.revoke(on.now.wall),
+            DirectoryStatus::Silent if mutants::on(Mutant::OutageSignsOut) => account.revoke(on.now.wall),
+            DirectoryStatus::Gone | DirectoryStatus::Silent | DirectoryStatus::Free | DirectoryStatus::Ask(_) => {
+                (false, Vec::new())
+            }
+        };
+        let answer = match is_revoked {
+            true => Rechecked::Revoked,
+            false if changes.is_empty() => Rechecked::Unchanged,
+            false => Rechecked::Updated,
+        };
+        Outcome::Done { answer, changes }
+    }
+}
+
+/// The change that removes the record of a revocation, if there is one, when the directory confirms the account again.
+/// The cutoff stays, so nothing that was revoked becomes valid.
+pub(in crate::login) fn reinstate(state: &View, directory: &Upstream, subject: &str) -> Option<Change> {
+    let id = revocation_id(directory, subject);
+    state.value(UpstreamIdentity::COLLECTION, &id).map(|_| Change::remove::<UpstreamIdentity>(&id))
+}
+
+/// The cell that records a revocation, so that later rechecks neither repeat it nor count the user as missing.
+fn revocation_id(directory: &Upstream, subject: &str) -> String {
+    UpstreamIdentity::revocation_id(&UpstreamIdentity::id(&directory.issuer, subject))
+}
+
+/// A directory user in the replicated state.
+struct Account<'a> {
+    state: &'a View,
+    directory: &'a Upstream,
+    user: &'a DirectoryUser,
+    sub: Sub,
+}
+
+impl<'a> Account<'a> {
+    /// `None` if the login name no longer belongs to this directory account, as after setting a local password.
+    fn of(state: &'a View, directory: &'a Upstream, user: &'a DirectoryUser) -> Option<Account<'a>> {
+        let sub = *state.get::<Sub>(&user.name)?;
+        let is_same = state.credential(&user.name)?.directory_subject() == Some(user.subject.as_str());
+        is_same.then_some(Account { state, directory, user, sub })
+    }
+
+    fn was_revoked(&self) -> bool {
+        let record = self.state.get::<UpstreamIdentity>(&revocation_id(self.directory, &self.user.subject));
+        record.is_some_and(|record| record.sub == self.sub)
+    }
+
+    /// Older builds do not remove the record of a revocation at sign-in, so the lists of sessions and apps count too.
+    fn may_have_access(&self, now: Wall) -> bool {
+        let (state, name) = (self.state, &*self.user.name);
+        !self.was_revoked()
+            || state.is_signed_in(name, now)
+            || state.last_sign_in(name).is_some() && !state.apps_of(name, now).is_empty()
+    }
+
+    fn with_claims(&self, claims: Map<String, Value>) -> Vouched {
+        let (upstream, subject) = (self.directory.name.clone(), self.user.subject.clone());
+        Vouched { upstream, subject, claims, authenticated: None }
+    }
+
+    fn has_other_groups(&self, claims: Map<String, Value>) -> bool {
+        let (who, name) = (self.with_claims(claims), &*self.user.name);
+        // This comes first, because `memberships` reads the memberships of all users if a group does not exist yet.
+        who.groups(self.state, self.directory).iter().any(|group| !self.state.is_member(name, group))
+            || !who.memberships(self.state, self.directory, name, Some(self.sub)).is_empty()
+    }
+
+    /// The changes that remove the user from all groups that the directory controls.
+    fn leave_groups(&self) -> Vec<Change> {
+        self.with_claims(Map::new()).memberships(self.state, self.directory, &self.user.name, Some(self.sub))
+    }
+
+    /// Returns whether there is any access to revoke, and the changes.
+    fn revoke(&self, now: Wall) -> (bool, Vec<Change>) {
+        let mut changes = self.leave_groups();
+        if !self.may_have_access(now) {
+            return (false, changes);
+        }
+        if !mutants::on(Mutant::RemovedUserKeepsAccess) {
+            changes.extend(Change::end_all_of(&self.user.name, self.state));
+        }
+        let record = UpstreamIdentity {
+            user: self.user.name.to_string(),
+            sub: self.sub,
+            issuer: self.directory.issuer.clone(),
+            name: String::new(),
+            added: now,
+            is_removed: false,
+            changes: 0,
+            groups: None,
+        };
+        changes.extend(Change::put(revocation_id(self.directory, &self.user.subject), &record).ok());
+        (true, changes)
+    }
+}

@@ -1,0 +1,241 @@
+//! Rechecks of directory users on real replicas. The tests supply the directory's answers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde_json::{Map, Value, json};
+use symbolon_core::ask::{Attested, Change, Context, Known, Outcome, Question, Worked};
+use symbolon_core::config::{Config, Upstream};
+use symbolon_core::login::*;
+use symbolon_core::state::Credential;
+use symbolon_core::time::Wall;
+
+use crate::common::cluster::Cluster;
+
+/// A question whose directory lookup has this answer.
+struct WithAnswer<Q>(Q, Attested);
+
+impl<Q: Question> Question for WithAnswer<Q> {
+    type Answer = Q::Answer;
+
+    const NAME: &'static str = Q::NAME;
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Q::Answer> {
+        let mut known = Known::from(vec![Worked::Attested(self.1.clone())]);
+        loop {
+            match self.0.decide(&Context { known: &known, ..*on }) {
+                Outcome::Missing(wanted, _) if !known.is_nowhere(&wanted) => known.learn_nowhere(wanted),
+                outcome => return outcome,
+            }
+        }
+    }
+}
+
+struct Write(Change);
+
+impl Question for Write {
+    type Answer = ();
+
+    const NAME: &'static str = "write";
+
+    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
+        Outcome::Done { answer: (), changes: vec![self.0.clone()] }
+    }
+}
+
+struct Fixture {
+    cluster: Cluster,
+    directory: BTreeMap<String, DirectoryAccount>,
+    cookies: Vec<String>,
+}
+
+fn name(number: usize) -> String {
+    format!("user{number}")
+}
+
+fn claims(number: usize, groups: &[&str]) -> Map<String, Value> {
+    Map::from_iter([("preferred_username".into(), json!(name(number))), ("groups".into(), json!(groups))])
+}
+
+impl Fixture {
+    /// A cluster in which so many directory users are signed in, all of them in the mapped group.
+    fn new(nodes: usize, users: usize) -> Fixture {
+        let mut cluster = Cluster::of(nodes);
+        let directory = Upstream {
+            name: "directory".into(),
+            issuer: "directory".into(),
+            adds_users: true,
+            groups_claim: "groups".into(),
+            groups: vec![("it".into(), "staff".into())],
+            ..Upstream::default()
+        };
+        for place in 0..nodes {
+            let config = Config::clone(&cluster.nodes[place].config);
+            cluster.reconfigure(place, Config { directory: Some(directory.clone()), ..config });
+        }
+        let mut fixture = Fixture { cluster, directory: BTreeMap::new(), cookies: Vec::new() };
+        for number in 0..users {
+            let cookie = fixture.restore_and_sign_in(number);
+            fixture.cookies.push(cookie);
+        }
+        fixture
+    }
+
+    fn restore_and_sign_in(&mut self, number: usize) -> String {
+        self.directory.insert(name(number), DirectoryAccount::Active(Some(claims(number, &["it"]))));
+        let log_in = LogIn { username: name(number), password: "secret".to_owned().into() };
+        let passed = self.cluster.ask(0, WithAnswer(log_in, self.answer(&name(number)))).expect("a sign-in");
+        passed.signed_in().expect("no second factor").cookie.to_string()
+    }
+
+    fn answer(&self, subject: &str) -> Attested {
+        match self.directory.get(subject) {
+            Some(DirectoryAccount::Active(Some(claims))) => {
+                Attested::Person { subject: subject.into(), claims: claims.clone() }
+            }
+            Some(DirectoryAccount::Active(None)) => Attested::Silent,
+            Some(DirectoryAccount::Locked) | None => Attested::Nobody,
+        }
+    }
+
+    /// Surveys all users. The directory fails after `batches` answers.
+    fn survey(&self, place: usize, accepted: usize, batches: usize) -> RecheckPlan {
+        let (view, mut recheck, mut answered) = (&self.cluster.nodes[place].view, Recheck::default(), 0);
+        while let Some(subjects) = recheck.next_batch(view) {
+            assert!(subjects.len() <= 100);
+            let batch =
+                DirectoryBatch { accounts: self.directory.clone(), is_directory_empty: self.directory.is_empty() };
+            recheck.receive(view, self.cluster.now(place).wall, (answered < batches).then_some(batch));
+            answered += 1;
+        }
+        recheck.finish(accepted)
+    }
+
+    fn apply(&mut self, place: usize, plan: RecheckPlan) -> Vec<Rechecked> {
+        let questions = plan.users.into_iter().map(|user| RecheckUser { answer: self.answer(&user.subject), user });
+        Vec::from_iter(questions).into_iter().map(|question| self.cluster.ask(place, question)).collect()
+    }
+
+    fn recheck(&mut self, place: usize) -> Vec<Rechecked> {
+        let plan = self.survey(place, 0, usize::MAX);
+        self.apply(place, plan)
+    }
+
+    fn opens(&mut self, cookie: &str) -> bool {
+        self.cluster.ask(0, OpenSession { cookie: cookie.to_owned().into() }).is_ok()
+    }
+
+    fn signed_in(&mut self) -> Vec<bool> {
+        self.cookies.clone().iter().map(|cookie| self.opens(cookie)).collect()
+    }
+
+    fn is_staff(&self, number: usize) -> bool {
+        self.cluster.nodes[0].view.is_member(&name(number), "staff")
+    }
+}
+
+#[test]
+fn recheck_stops_above_a_tenth_but_tolerates_one_user() {
+    // Users, missing users, the number that the operator accepts, and whether the recheck stops.
+    let cases = [
+        (3, 1, 0, false),
+        (3, 2, 0, true),
+        (3, 2, 2, false),
+        (3, 3, 2, true),
+        (1, 1, 0, true), // The directory shows no one at all.
+        (1, 1, 1, false),
+        (30, 3, 0, false),
+        (30, 4, 0, true),
+    ];
+    for (users, missing, accepted, stops) in cases {
+        let mut fixture = Fixture::new(1, users);
+        fixture.directory.retain(|user, _| !(0..missing).any(|number| name(number) == *user));
+        let plan = fixture.survey(0, accepted, usize::MAX);
+        assert_eq!((plan.checked, plan.missing, plan.is_stopped), (users, missing, stops));
+        fixture.apply(0, plan);
+        assert_eq!(fixture.signed_in(), Vec::from_iter((0..users).map(|number| stops || number >= missing)));
+    }
+}
+
+#[test]
+fn removal_is_written_once_in_a_cluster_and_no_longer_counts_as_missing() {
+    let mut fixture = Fixture::new(2, 3);
+    for number in 0..2 {
+        fixture.directory.remove(&name(number));
+        fixture.cluster.run_ms(5000);
+        let concurrent = fixture.survey(1, 0, usize::MAX);
+        assert_eq!(fixture.recheck(0), [Rechecked::Revoked]);
+        fixture.cluster.run_ms(5000);
+        assert_eq!(fixture.apply(1, concurrent), [Rechecked::Unchanged]);
+        assert_eq!((fixture.recheck(0), fixture.recheck(1)), (vec![], vec![]));
+        assert!(fixture.cluster.nodes[1].view.user(&name(number)).is_some_and(|user| !user.is_disabled));
+    }
+    assert_eq!(fixture.signed_in(), [false, false, true]);
+    assert_eq!([0, 1, 2].map(|number| fixture.is_staff(number)), [false, false, true]);
+}
+
+#[test]
+fn restored_user_signs_in_again_and_can_be_revoked_again_before_the_next_recheck() {
+    let mut fixture = Fixture::new(1, 2);
+    fixture.directory.insert(name(0), DirectoryAccount::Locked);
+    assert_eq!(fixture.recheck(0), [Rechecked::Revoked]);
+    let cookie = fixture.restore_and_sign_in(0);
+    assert!(fixture.opens(&cookie) && fixture.is_staff(0));
+    assert_eq!(fixture.signed_in(), [false, true]);
+    fixture.directory.insert(name(0), DirectoryAccount::Locked);
+    assert_eq!(fixture.recheck(0), [Rechecked::Revoked]);
+    assert!(!fixture.opens(&cookie));
+}
+
+#[test]
+fn stopped_recheck_acts_only_on_locked_accounts() {
+    let mut fixture = Fixture::new(1, 4);
+    fixture.directory = BTreeMap::from([
+        (name(0), DirectoryAccount::Locked),
+        (name(1), DirectoryAccount::Active(Some(claims(1, &[])))),
+    ]);
+    assert_eq!(fixture.recheck(0), [Rechecked::Revoked]);
+    assert_eq!(fixture.signed_in(), [false, true, true, true]);
+    assert!(fixture.is_staff(1));
+}
+
+#[test]
+fn failure_in_a_later_batch_signs_no_missing_user_out() {
+    let mut fixture = Fixture::new(1, 101);
+    fixture.directory.remove(&name(0));
+    for batches in [0, 1] {
+        let plan = fixture.survey(0, usize::MAX, batches);
+        assert!(plan.users.is_empty() && !plan.is_stopped);
+    }
+    assert_eq!(fixture.survey(0, 0, 2).checked, 101);
+}
+
+#[test]
+fn revoking_requires_both_lookups_to_agree_and_no_local_password() {
+    let mut fixture = Fixture::new(1, 4);
+    let all = fixture.directory.clone();
+    fixture.directory.retain(|user, _| *user == name(3));
+    fixture.directory.insert(name(3), DirectoryAccount::Active(Some(claims(3, &[]))));
+    let plan = fixture.survey(0, 3, usize::MAX);
+    // The second lookup finds user0 and fails for user1. user2 has a local password by then, and user3 is missing.
+    fixture.directory = BTreeMap::from([(name(0), all[&name(0)].clone()), (name(1), DirectoryAccount::Active(None))]);
+    let sub = fixture.cluster.nodes[0].view.user(&name(2)).expect("a user").sub;
+    let password = Change::put(name(2), &Credential::new("local".into(), Wall(0), sub)).expect("a valid value");
+    fixture.cluster.ask(0, Write(password));
+    assert_eq!(fixture.apply(0, plan), [Rechecked::Unchanged; 4]);
+    assert_eq!(fixture.signed_in(), [true; 4]);
+}
+
+#[test]
+fn nodes_recheck_at_different_times_of_the_interval() {
+    let (cluster, interval) = (Cluster::of(3), Duration::from_secs(300));
+    let mut phases_s = BTreeSet::new();
+    for now_s in [0, 1, 99, 100, 271, 299, 1_800_000_123] {
+        for node in &cluster.nodes {
+            let pause = Recheck::pause(&node.view, Wall::from_seconds(now_s), interval);
+            assert!((30..330).contains(&pause.as_secs()), "{pause:?}");
+            phases_s.insert((now_s + pause.as_secs()) % 300);
+        }
+    }
+    assert_eq!(phases_s, BTreeSet::from([0, 100, 200]));
+}
