@@ -49,6 +49,7 @@ impl Slapd {
         std::fs::write(home.join("slapd.conf"), configuration(home, tls)).expect("our directory");
         let [ldaps, ldap] = ["ldaps", "ldap"].map(|scheme| format!("{scheme}://{}", free_address()));
         let mut slapd = Slapd { dir, process: None, ldaps, ldap };
+        slapd.configure("");
         slapd.hold(entries);
         slapd
     }
@@ -69,6 +70,20 @@ impl Slapd {
             assert!(since.elapsed() < PATIENCE, "slapd does not listen: {log}");
             std::thread::sleep(Duration::from_millis(20));
         }
+    }
+
+    /// Sets further directives for the database, such as limits and access rules, from the next start on.
+    pub fn configure(&self, directives: &str) {
+        std::fs::write(self.dir.path().join("more.conf"), format!("{directives}\n")).expect("our directory");
+    }
+
+    /// Removes the server's certificate and its requirement of TLS, from the next start on.
+    pub fn remove_tls(&mut self) {
+        let file = self.dir.path().join("slapd.conf");
+        let text = std::fs::read_to_string(&file).expect("our file");
+        let kept = text.lines().filter(|line| !line.starts_with("TLS") && !line.starts_with("security"));
+        std::fs::write(file, kept.map(|line| format!("{line}\n")).collect::<String>()).expect("our file");
+        self.ldaps = self.ldaps.replace("ldaps:", "ldap:");
     }
 
     /// Ends the server. Its entries stay.
@@ -121,6 +136,7 @@ fn configuration(home: &Path, tls: &Path) -> String {
          rootdn \"{name}\"\n\
          rootpw \"{password}\"\n\
          directory {home}/data\n\
+         include {home}/more.conf\n\
          overlay ppolicy\n\
          ppolicy_default cn=policy,dc=example,dc=org\n"
     )

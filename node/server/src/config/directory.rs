@@ -30,6 +30,8 @@ const CLAIMS: &[&str] = &[
 #[derive(Clone, Debug, Default)]
 pub struct DirectorySettings {
     pub urls: Vec<String>,
+    /// Whether `ldap://` connections stay unencrypted.
+    pub is_plain: bool,
     pub ca: Option<PathBuf>,
     pub bind_dn: String,
     pub password_file: Option<PathBuf>,
@@ -49,6 +51,8 @@ pub struct DirectorySettings {
     pub groups: Vec<(String, String)>,
     /// LDAP subtrees whose groups all keep their own names in Symbolon.
     pub group_branches: Vec<String>,
+    /// The time between periodic rechecks of users; zero if there are none.
+    pub recheck_interval: Duration,
     pub nodes: String,
     pub nodes_filter: String,
     pub nodes_attributes: Vec<String>,
@@ -88,6 +92,13 @@ impl DirectorySettings {
         (!self.urls.is_empty() && !self.people.is_empty()).then(provider)
     }
 
+    /// A warning for the operator if passwords cross the network unencrypted.
+    pub fn plaintext_warning(&self) -> Option<&'static str> {
+        self.is_plain.then_some(
+            "directory.plain: passwords are sent to the LDAP server unencrypted; use this only on a private network",
+        )
+    }
+
     /// Contradictions between these options, each with the key that it is about.
     pub(super) fn contradictions(&self) -> Vec<(&'static str, String)> {
         let mut found = Vec::new();
@@ -105,6 +116,9 @@ impl DirectorySettings {
             let message = "must be used together with directory.password_file: set both or neither";
             found.push(("directory.bind_dn", message.into()));
         }
+        if self.is_plain && !self.urls.iter().any(|url| url.starts_with("ldap://")) {
+            found.push(("directory.plain", "requires an ldap:// URL in directory.urls".into()));
+        }
         found
     }
 }
@@ -117,15 +131,26 @@ pub const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "URLs of the LDAP servers, such as `ldaps://ldap.example.org`. They must be replicas of one \
                   directory, and are tried in order. `ldap://` connections are upgraded with StartTLS before any \
-                  data is sent. If empty, LDAP is disabled.",
+                  data is sent, unless `directory.plain` is set. If empty, LDAP is disabled.",
         set: |s, v| urls(v.list()).map(|urls| s.directory.urls = urls),
+    },
+    Opt {
+        key: "directory.plain",
+        kind: OptionKind::Flag,
+        default: Some("false"),
+        meaning: "Whether `ldap://` connections stay unencrypted instead of using StartTLS. The passwords of users \
+                  then cross the network in plaintext, so use this only on a private network.",
+        set: |s, v| {
+            s.directory.is_plain = v.flag();
+            Ok(())
+        },
     },
     Opt {
         key: "directory.ca",
         kind: OptionKind::Path,
         default: Some(""),
-        meaning: "PEM file with the CA certificates used to verify the LDAP servers. Defaults to the system trust \
-                  store.",
+        meaning: "PEM file with the CA certificates used to verify the LDAP servers, or with the servers' own \
+                  certificates. Defaults to the system trust store.",
         set: |s, v| {
             s.directory.ca = v.maybe_path();
             Ok(())
@@ -275,8 +300,9 @@ pub const OPTIONS: &[Opt] = &[
         kind: OptionKind::List,
         default: Some(""),
         meaning: "Mappings from LDAP groups to Symbolon groups. With `\"cn=it,ou=groups,dc=example,dc=org = \
-                  admins\"`, each sign-in adds the user to `admins` or removes them from it, depending on their \
-                  membership in the LDAP group. With a subtree such as `\"ou=groups,dc=example,dc=org\"`, every \
+                  admins\"`, each sign-in and recheck adds the user to `admins` or removes them from it, depending \
+                  on their membership in the LDAP group. With a subtree such as \
+                  `\"ou=groups,dc=example,dc=org\"`, every \
                   group in it maps to a group of the same name, which is created on demand. A subtree mapping \
                   removes only memberships that it added, and never grants administrator rights. Other groups are \
                   not affected.",
@@ -285,6 +311,17 @@ pub const OPTIONS: &[Opt] = &[
                 v.list().into_iter().partition(|text| is_branch(text));
             s.directory.groups = pairs.iter().map(|text| group(text)).collect::<Result<_, String>>()?;
             s.directory.group_branches = branches;
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.recheck_interval_s",
+        kind: number("seconds", 0, 24 * 3600),
+        default: Some("300"),
+        meaning: "Interval at which this node looks up all directory users, signs out those who are locked or \
+                  removed, and updates the groups of the others. 0 disables periodic rechecks.",
+        set: |s, v| {
+            s.directory.recheck_interval = v.seconds();
             Ok(())
         },
     },

@@ -15,13 +15,13 @@ use crate::pki::dn::{self, Dn, folded};
 pub(super) const ATTRIBUTES: &[&str] = &["uid", "objectSid", "primaryGroupID"];
 
 /// The most groups of one person that are read.
-const MAX_GROUPS: usize = 1024;
+pub(super) const MAX_GROUPS: usize = 1024;
 /// The deepest nesting of groups in groups that is followed.
 const MAX_STEPS: usize = 16;
 /// The maximum number of groups in the filter of one LDAP search.
 const AT_ONCE: usize = 50;
 /// The rule of Active Directory that finds members through other groups, too (LDAP_MATCHING_RULE_IN_CHAIN).
-const IN_CHAIN: &str = "member:1.2.840.113556.1.4.1941:";
+pub(super) const IN_CHAIN: &str = "member:1.2.840.113556.1.4.1941:";
 
 /// The groups in Symbolon that a person gets by their groups in the directory.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -30,6 +30,8 @@ pub(super) struct Groups {
     pub mapped: BTreeSet<String>,
     /// Groups that keep their own names in Symbolon.
     pub own: BTreeSet<String>,
+    /// Groups that would keep their names, if those were valid in Symbolon.
+    ignored: Vec<String>,
 }
 
 /// Finds the groups of a person. It searches only if the configuration gives groups of the directory a meaning.
@@ -49,11 +51,15 @@ pub(super) async fn of(
             ServerKind::Ds389 | ServerKind::Usual => found.walk(session, &base, person, settings).await?,
         }
     }
-    Ok(found.meaning(settings))
+    let groups = found.meaning(settings);
+    for group in &groups.ignored {
+        tracing::warn!(group, "ignoring an LDAP group whose name is not a valid group name");
+    }
+    Ok(groups)
 }
 
 /// The search bases for groups: the configured subtrees, or the parent entries of the configured groups.
-fn bases(settings: &config::DirectorySettings) -> Vec<String> {
+pub(super) fn bases(settings: &config::DirectorySettings) -> Vec<String> {
     let named = Some(settings.groups_base.as_str()).filter(|base| !base.is_empty());
     let parents = settings.groups.iter().filter(|_| named.is_none()).filter_map(|(group, _)| dn::parent(group));
     let all = named.into_iter().chain(settings.group_branches.iter().map(String::as_str)).chain(parents);
@@ -66,16 +72,16 @@ fn bases(settings: &config::DirectorySettings) -> Vec<String> {
 
 /// Groups of a person, each once.
 #[derive(Default)]
-struct FoundGroups {
+pub(super) struct FoundGroups {
     /// Groups with a distinguished name, as the directory writes it.
-    entries: BTreeMap<Dn, String>,
+    pub entries: BTreeMap<Dn, String>,
     /// The names of all groups as text, also those that are no distinguished names.
     words: BTreeSet<String>,
 }
 
 impl FoundGroups {
     /// Adds groups by their names. Returns those that are new.
-    fn add<'a>(&mut self, names: impl Iterator<Item = &'a str>) -> Vec<String> {
+    pub(super) fn add<'a>(&mut self, names: impl Iterator<Item = &'a str>) -> Vec<String> {
         let mut new = Vec::new();
         for name in names {
             self.words.insert(folded(name));
@@ -137,7 +143,7 @@ impl FoundGroups {
         Err(format!("groups are nested more than {MAX_STEPS} levels deep"))
     }
 
-    fn meaning(&self, settings: &config::DirectorySettings) -> Groups {
+    pub(super) fn meaning(&self, settings: &config::DirectorySettings) -> Groups {
         let is_theirs = |group: &str| {
             Dn::parse(group).is_some_and(|dn| self.entries.contains_key(&dn)) || self.words.contains(&folded(group))
         };
@@ -145,29 +151,29 @@ impl FoundGroups {
             settings.groups.iter().map(|(group, _)| group).filter(|group| is_theirs(group)).cloned().collect();
         let branches: Vec<Dn> = settings.group_branches.iter().filter_map(|branch| Dn::parse(branch)).collect();
         let below = self.entries.iter().filter(|(dn, _)| branches.iter().any(|branch| dn.is_within(branch)));
-        let own = below.filter_map(|(_, name)| {
-            let group = dn::common_name(name).filter(|group| check_name("group", group).is_ok());
-            if group.is_none() {
-                tracing::warn!(group = name, "ignoring an LDAP group whose name is not a valid group name");
+        let mut groups = Groups { mapped, ..Groups::default() };
+        for (_, name) in below {
+            match dn::common_name(name).filter(|group| check_name("group", group).is_ok()) {
+                Some(group) => groups.own.extend([group]),
+                None => groups.ignored.push(name.clone()),
             }
-            group
-        });
-        Groups { mapped, own: own.collect() }
+        }
+        groups
     }
 }
 
 /// The names of all groups below `base` that match a filter.
-async fn search(session: &mut LdapSession, base: &str, filter: &str) -> Result<Vec<String>, String> {
+pub(super) async fn search(session: &mut LdapSession, base: &str, filter: &str) -> Result<Vec<String>, String> {
     let found = session.search(base, filter, &["1.1"], MAX_GROUPS).await?.ok_or_else(too_many)?;
     Ok(found.into_iter().map(|group| group.dn).collect())
 }
 
 fn too_many() -> String {
-    format!("the user is a member of more than {MAX_GROUPS} groups")
+    format!("the user is a member of more than {MAX_GROUPS} groups, or of more than the server's size limit allows")
 }
 
 /// A filter for the groups that have one of these entries as a member, or a person by their `uid` (RFC 2307).
-fn holders(entries: &[String], uid: Option<&str>) -> String {
+pub(super) fn holders(entries: &[String], uid: Option<&str>) -> String {
     let mut filter = "(|".to_owned();
     for entry in entries {
         let name = ldap_escape(entry.as_str());
@@ -180,14 +186,14 @@ fn holders(entries: &[String], uid: Option<&str>) -> String {
 }
 
 /// The part of a name in Active Directory that names the domain.
-fn domain(name: &str) -> &str {
+pub(super) fn domain(name: &str) -> &str {
     let at = name.to_ascii_lowercase().find(",dc=");
     at.map_or(name, |at| &name[at + 1..])
 }
 
 /// The security identifier of the person's primary group, escaped for a filter: the person's own identifier with another last number. The group
 /// does not list the person as a member, and the person's attributes do not name the group.
-fn primary_group(person: &SearchEntry) -> Option<String> {
+pub(super) fn primary_group(person: &SearchEntry) -> Option<String> {
     let group: u32 = values(person, "primaryGroupID").next()?.parse().ok()?;
     let (domain, _) = bytes(person, "objectSid")?.split_last_chunk::<4>()?;
     let mut text = String::new();

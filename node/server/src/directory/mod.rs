@@ -2,11 +2,13 @@
 //! host is speaking. This module decides nothing; the core judges each answer.
 
 mod account_status;
+mod group_cache;
 mod groups;
 mod hosts;
 pub mod kerberos;
 mod people;
 mod server;
+mod survey;
 mod verdict;
 
 use std::collections::BTreeSet;
@@ -100,6 +102,15 @@ impl ports::Directory for Ldap {
         Box::pin(
             async move { within(settings.timeout, servers.ask(|session| hosts::read(session, &settings))).await },
         )
+    }
+
+    fn recheck_interval(&self) -> Option<Duration> {
+        Some(self.settings.recheck_interval)
+            .filter(|interval| !interval.is_zero() && !self.settings.people.is_empty())
+    }
+
+    fn survey(&self) -> Option<Box<dyn ports::Survey>> {
+        Some(Box::new(survey::LdapSurvey::new(self.servers.clone(), self.settings.clone())))
     }
 }
 

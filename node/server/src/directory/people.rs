@@ -30,6 +30,11 @@ pub(super) async fn attest(
     };
     let Some(person) = found.filter(account_status::is_person) else { return Ok(Attested::Nobody) };
     let subject = subject(&person, &settings.id)?;
+    let is_over = account_status::is_over(&person, now);
+    // Revoking a locked account's access must not depend on reading its groups.
+    if is_over && matches!(inquiry, Inquiry::Person { .. }) {
+        return Ok(Attested::Nobody);
+    }
     let groups = groups::of(&mut session, settings, &person).await?;
     let person_is = |claims| Ok(Attested::Person { subject: subject.clone(), claims });
     let stays_out = |why: &str| person_is(Map::from_iter([(Vouched::STAYS_OUT.to_owned(), json!(why))]));
@@ -37,13 +42,11 @@ pub(super) async fn attest(
         Inquiry::Password { password, .. } => session.bind(&person.dn, password).await?,
         Inquiry::Named { .. } | Inquiry::Person { .. } => BindVerdict::Right,
     };
-    let is_over = account_status::is_over(&person, now);
     match (verdict, inquiry) {
         (BindVerdict::Refused, _) => {
             tracing::debug!(person = person.dn, "the directory rejected a password");
             Ok(Attested::Nobody)
         }
-        (_, Inquiry::Person { .. }) if is_over => Ok(Attested::Nobody),
         (BindVerdict::Ended, _) => stays_out(Vouched::HAS_ENDED),
         _ if is_over => stays_out(Vouched::HAS_ENDED),
         (BindVerdict::MustChange, _) => stays_out(Vouched::MUST_CHANGE),
@@ -55,7 +58,7 @@ pub(super) async fn attest(
 }
 
 /// The settings, with defaults that depend on the kind of the server.
-fn completed(settings: &config::DirectorySettings, kind: ServerKind) -> config::DirectorySettings {
+pub(super) fn completed(settings: &config::DirectorySettings, kind: ServerKind) -> config::DirectorySettings {
     let (id, login): (_, &[&str]) = match kind {
         ServerKind::ActiveDirectory => ("objectGUID", &["sAMAccountName", "userPrincipalName"]),
         ServerKind::Ds389 | ServerKind::Usual => ("entryUUID", &["uid"]),
@@ -97,19 +100,24 @@ async fn find_again(
     settings: &config::DirectorySettings,
     known: &str,
 ) -> Result<Option<SearchEntry>, String> {
-    // An identifier that is no text is stored as hexadecimal digits.
-    let bytes =
-        known.as_bytes().chunks(2).fold(String::new(), |text, byte| text + "\\" + &String::from_utf8_lossy(byte));
-    let is_binary = known.len().is_multiple_of(2) && known.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let values = [Some(ldap_escape(known).into_owned()), is_binary.then_some(bytes)];
-    let filter = filter(settings, values.into_iter().flatten().map(|value| (settings.id.clone(), value)));
+    let filter = format!("(&{}(|{}))", settings.filter, id_terms(settings, known));
     let found = session.search(&settings.people, &filter, &wanted(settings), 1).await?;
     let found = found.and_then(|mut found| found.pop());
     Ok(found.filter(|person| subject(person, &settings.id).is_ok_and(|subject| subject == known)))
 }
 
+/// The filters, one of which matches the entry with this permanent identifier.
+pub(super) fn id_terms(settings: &config::DirectorySettings, known: &str) -> String {
+    // An identifier that is no text is stored as hexadecimal digits.
+    let bytes =
+        known.as_bytes().chunks(2).fold(String::new(), |text, byte| text + "\\" + &String::from_utf8_lossy(byte));
+    let is_binary = known.len().is_multiple_of(2) && known.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let values = [Some(ldap_escape(known).into_owned()), is_binary.then_some(bytes)];
+    values.into_iter().flatten().map(|value| format!("({}={value})", settings.id)).collect()
+}
+
 /// The attributes that are read of a person.
-fn wanted(settings: &config::DirectorySettings) -> Vec<&str> {
+pub(super) fn wanted(settings: &config::DirectorySettings) -> Vec<&str> {
     let own = [&settings.id, &settings.groups_attribute].into_iter().chain(&settings.login);
     let all = own.chain(settings.claims.iter().map(|(_, attribute)| attribute)).map(String::as_str);
     all.chain(account_status::ATTRIBUTES.iter().chain(groups::ATTRIBUTES).copied()).collect()
@@ -125,7 +133,7 @@ fn filter(settings: &config::DirectorySettings, any: impl Iterator<Item = (Strin
 }
 
 /// The permanent identifier of a person in the directory: text as it is, and anything else in hexadecimal digits.
-fn subject(person: &SearchEntry, attribute: &str) -> Result<String, String> {
+pub(super) fn subject(person: &SearchEntry, attribute: &str) -> Result<String, String> {
     let missing = || format!("the entry {:?} has no readable {attribute} attribute; check directory.id", person.dn);
     let is_text = |text: &&str| !text.is_empty() && !text.chars().any(char::is_control);
     if let Some(text) = values(person, attribute).next().filter(is_text) {
@@ -139,7 +147,11 @@ fn subject(person: &SearchEntry, attribute: &str) -> Result<String, String> {
 }
 
 /// The person's attributes as the claims of an OpenID provider. If no attribute gives `preferred_username`, it is the login name.
-fn claims(person: &SearchEntry, settings: &config::DirectorySettings, groups: &groups::Groups) -> Map<String, Value> {
+pub(super) fn claims(
+    person: &SearchEntry,
+    settings: &config::DirectorySettings,
+    groups: &groups::Groups,
+) -> Map<String, Value> {
     let one = |(claim, attribute): &(String, String)| Some((claim.clone(), json!(values(person, attribute).next()?)));
     let mut claims: Map<String, Value> = settings.claims.iter().filter_map(one).collect();
     if let Some(login) = settings.login.first().and_then(|login| values(person, login).next()) {

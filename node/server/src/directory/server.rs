@@ -1,10 +1,11 @@
-//! Connections to LDAP servers, always over TLS. What a server sends is bounded in time and in entries.
+//! Connections to LDAP servers, over TLS unless `directory.plain` is set. What a server sends is bounded in
+//! time and in entries.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use ldap3::controls::RawControl;
-use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, Scope, SearchEntry, SearchOptions};
+use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, SearchEntry, SearchOptions};
 use rustls::ClientConfig;
 use tokio::sync::OnceCell;
 use tokio::task::JoinHandle;
@@ -18,6 +19,14 @@ use crate::runtime::task;
 
 /// The result code of a search that found more than it was allowed to return (RFC 4511, appendix A).
 const SIZE_LIMIT_EXCEEDED: u32 = 4;
+/// The result codes for a DN that this server does not have: referral, noSuchObject and invalidDNSyntax.
+const NOT_HERE: [u32; 3] = [10, 32, 34];
+/// The time limit of one search in a recheck. Sign-ins end earlier, after `directory.timeout_ms`.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(30);
+/// The most entries that one search of [`LdapSession::search_any`] returns.
+const MAX_BATCH_ENTRIES: usize = 1024;
+/// The most entries that [`LdapSession::sample`] returns.
+const SAMPLE_ENTRIES: usize = 10;
 
 /// The value in `supportedCapabilities` by which a server says that it is Active Directory (MS-ADTS, section 3.1.1.3.4.3.1).
 const ACTIVE_DIRECTORY: &str = "1.2.840.113556.1.4.800";
@@ -38,6 +47,8 @@ pub(super) struct Servers {
     /// The kind of the servers, once one of them has answered.
     kind: OnceCell<ServerKind>,
     tls: Arc<ClientConfig>,
+    /// Whether `ldap://` connections stay unencrypted.
+    is_plain: bool,
     /// The entry as which this node binds, and its password; both are empty for an anonymous bind.
     own: (String, Zeroizing<String>),
     timeout: Duration,
@@ -69,7 +80,8 @@ impl Servers {
         // Each server gets an equal share of the time, so that one that does not answer leaves time for the others.
         let timeout = settings.timeout / u32::try_from(urls.len()).unwrap_or(u32::MAX);
         let tls = tls::for_directory(settings.ca.as_deref())?;
-        Ok(Servers { urls, kind: OnceCell::new(), tls, own: (settings.bind_dn.clone(), password), timeout })
+        let own = (settings.bind_dn.clone(), password);
+        Ok(Servers { urls, kind: OnceCell::new(), tls, is_plain: settings.is_plain, own, timeout })
     }
 
     /// Asks the servers in turn, until one answers.
@@ -92,10 +104,17 @@ impl Servers {
         Err(problems.join("; "))
     }
 
+    /// Opens a connection to one server, for queries that have time limits of their own.
+    pub(super) async fn connect(&self, url: &str) -> Result<LdapSession, String> {
+        let opened = tokio::time::timeout(self.timeout, self.open(url)).await;
+        opened.unwrap_or_else(|_| Err("the request timed out".to_owned()))
+    }
+
     async fn open(&self, url: &str) -> Result<LdapSession, String> {
         // An address that begins with ldaps:// uses TLS from the start, regardless of the STARTTLS setting.
-        let settings = LdapConnSettings::new().set_config(self.tls.clone()).set_starttls(true);
-        let (connection, ldap) = LdapConnAsync::with_settings(settings, url).await.map_err(|e| e.to_string())?;
+        let settings = LdapConnSettings::new().set_config(self.tls.clone()).set_starttls(!self.is_plain);
+        let (connection, ldap) =
+            LdapConnAsync::with_settings(settings, url).await.map_err(|e| explain_connection(&e, url))?;
         let _driving = Driving(task::spawn(async move {
             if let Err(problem) = connection.drive().await {
                 tracing::debug!(%problem, "LDAP connection failed");
@@ -111,6 +130,26 @@ impl Servers {
         }
         session.kind = *self.kind.get_or_try_init(|| session.find_kind()).await?;
         Ok(session)
+    }
+}
+
+/// Why a connection could not be opened, with the remedy.
+fn explain_connection(error: &LdapError, url: &str) -> String {
+    let other_scheme = match url.starts_with("ldaps://") {
+        true => "use ldap:// in directory.urls for StartTLS, and set directory.plain = true if the server has no TLS",
+        false => "if the port expects TLS from the start, use ldaps:// in directory.urls",
+    };
+    match error {
+        LdapError::Io { source } => tls::explain_handshake(source, other_scheme),
+        LdapError::LdapResult { result } => format!(
+            "the server does not support StartTLS ({}): enable TLS on the server, or set directory.plain = true to \
+             send passwords unencrypted on a private network",
+            result.text
+        ),
+        LdapError::ResultRecv { .. } | LdapError::EndOfStream => {
+            format!("the server closed the connection: {other_scheme}")
+        }
+        other => other.to_string(),
     }
 }
 
@@ -149,16 +188,73 @@ impl LdapSession {
         attributes: &[&str],
         most: usize,
     ) -> Result<Option<Vec<SearchEntry>>, String> {
-        let limit = i32::try_from(most + 1).unwrap_or(i32::MAX);
-        let options = SearchOptions::new().sizelimit(limit);
-        let search = self.ldap.with_search_options(options).search(base, Scope::Subtree, filter, attributes);
-        let found = search.await.map_err(|e| e.to_string())?;
-        match found.1.rc {
-            0 if found.0.len() <= most => Ok(Some(found.0.into_iter().map(SearchEntry::construct).collect())),
+        let (found, result) = self.query((base, Scope::Subtree), filter, attributes, most + 1).await?;
+        match result.rc {
+            0 if found.len() <= most => Ok(Some(found)),
             0 | SIZE_LIMIT_EXCEEDED => Ok(None),
-            _ => Err(format!("the search under {base:?} failed: {}", found.1)),
+            _ => Err(search_failed(base, &result)),
         }
     }
+
+    /// All entries below `base` that match the filter `condition`, which may be empty, and any of the filters in
+    /// `terms`. A search that exceeds a size limit is split, so an entry may be returned more than once.
+    pub(super) async fn search_any(
+        &mut self,
+        base: &str,
+        condition: &str,
+        terms: &[String],
+        attributes: &[&str],
+    ) -> Result<Vec<SearchEntry>, String> {
+        let (mut found, mut parts) = (Vec::new(), vec![terms]);
+        while let Some(part) = parts.pop().filter(|part| !part.is_empty()) {
+            let filter = format!("(&{condition}(|{}))", part.concat());
+            match self.search(base, &filter, attributes, MAX_BATCH_ENTRIES).await? {
+                Some(entries) => found.extend(entries),
+                None if part.len() > 1 => parts.extend(part.chunks(part.len().div_ceil(2))),
+                None => return Err(format!("a search under {base:?} for a single user exceeded the size limit")),
+            }
+        }
+        Ok(found)
+    }
+
+    /// A few of the entries below `base` that match a filter.
+    pub(super) async fn sample(
+        &mut self,
+        base: &str,
+        filter: &str,
+        attributes: &[&str],
+    ) -> Result<Vec<SearchEntry>, String> {
+        let (found, result) = self.query((base, Scope::Subtree), filter, attributes, SAMPLE_ENTRIES).await?;
+        if [0, SIZE_LIMIT_EXCEEDED].contains(&result.rc) { Ok(found) } else { Err(search_failed(base, &result)) }
+    }
+
+    /// The entry with this DN. `None` if it does not exist, or is hidden from the bind account.
+    pub(super) async fn read(&mut self, name: &str, attributes: &[&str]) -> Result<Option<SearchEntry>, String> {
+        let (mut found, result) = self.query((name, Scope::Base), "(objectClass=*)", attributes, 2).await?;
+        if result.rc == 0 || NOT_HERE.contains(&result.rc) {
+            Ok(found.pop())
+        } else {
+            Err(search_failed(name, &result))
+        }
+    }
+
+    async fn query(
+        &mut self,
+        (base, scope): (&str, Scope),
+        filter: &str,
+        attributes: &[&str],
+        limit: usize,
+    ) -> Result<(Vec<SearchEntry>, LdapResult), String> {
+        let options = SearchOptions::new().sizelimit(i32::try_from(limit).unwrap_or(i32::MAX));
+        let search = self.ldap.with_search_options(options).search(base, scope, filter, attributes);
+        let found = tokio::time::timeout(SEARCH_TIMEOUT, search).await;
+        let found = found.map_err(|_| format!("the search under {base:?} timed out"))?.map_err(|e| e.to_string())?;
+        Ok((found.0.into_iter().map(SearchEntry::construct).collect(), found.1))
+    }
+}
+
+fn search_failed(base: &str, result: &LdapResult) -> String {
+    format!("the search under {base:?} failed: {result}")
 }
 
 /// The bytes of an attribute's first value.

@@ -44,6 +44,10 @@ pub(super) fn verdict(said: &LdapResult) -> Result<BindVerdict, String> {
         0 | 49 if has_expired => Ok(BindVerdict::MustChange),
         0 => Ok(BindVerdict::Right),
         49 => Ok(by_text(&said.text)),
+        // strongerAuthRequired and confidentialityRequired
+        8 | 13 => {
+            Err("the server accepts passwords only over TLS: remove directory.plain, or use ldaps://".to_owned())
+        }
         code if REFUSALS.contains(&code) => Ok(BindVerdict::Refused),
         code => Err(format!("the bind failed with LDAP result code {code}")),
     }

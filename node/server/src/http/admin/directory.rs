@@ -1,0 +1,46 @@
+//! The route with which an administrator rechecks the directory's users immediately.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use serde_json::Value;
+use symbolon_api::directory::{RecheckBody, RecheckResult};
+use symbolon_core::ask::Unavailable;
+use symbolon_core::login::LoginFault;
+use tokio::sync::oneshot;
+
+use super::Admin;
+use crate::http::middleware::read::Json;
+use crate::http::middleware::reply::to_json;
+use crate::http::middleware::routing::{Routes, post};
+use crate::http::{ApiError, App};
+use crate::runtime::task;
+
+/// The request waits this long for the result. A longer recheck continues in the background.
+const WAIT: Duration = Duration::from_secs(8);
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/admin/directory/recheck", post(recheck))
+}
+
+async fn recheck(
+    State(app): State<Arc<App>>,
+    Admin(actor): Admin,
+    Json(body): Json<RecheckBody>,
+) -> Result<axum::Json<Value>, ApiError> {
+    if app.handle.view().config.directory.is_none() {
+        let why = "no directory is configured on this node: set directory.urls and directory.people";
+        return Err(ApiError::new(404, "no_directory", why));
+    }
+    let permit = app.rechecks.requests.clone().try_acquire_owned().map_err(|_| Unavailable::Busy)?;
+    let (sender, result) = oneshot::channel();
+    task::spawn(async move {
+        let _permit = permit;
+        sender.send(app.recheck(actor, body.accept_missing).await).ok();
+    });
+    match tokio::time::timeout(WAIT, result).await {
+        Ok(result) => Ok(to_json(result.ok().flatten().ok_or(LoginFault::NotReady)?)),
+        Err(_) => Ok(to_json(RecheckResult::default())),
+    }
+}

@@ -1,0 +1,171 @@
+//! Runs the rechecks of directory users, periodically and on request, and keeps the alarms of the latest one.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use symbolon_api::directory::RecheckResult;
+use symbolon_core::ask::{Actor, Attested, Inquiry};
+use symbolon_core::login::{DirectoryUser, Recheck, RecheckUser, Rechecked};
+use tokio::sync::{Semaphore, watch};
+
+use crate::http::{App, Responder};
+use crate::runtime::ports::Directory;
+use crate::runtime::shutdown::stopped;
+
+/// The most requested rechecks that may be running or waiting.
+const MAX_REQUESTS: usize = 4;
+/// A recheck ends after this many consecutive lookups of single users have failed.
+const MAX_FAILED_LOOKUPS: usize = 3;
+/// The apps of this many users are notified at once. The periodic scan for pending logouts handles the rest.
+const MAX_NOTIFIED_USERS: usize = 32;
+
+/// The rechecks of one node.
+pub(in crate::http) struct Rechecks {
+    directory: Option<Arc<dyn Directory>>,
+    /// Locked while a recheck runs.
+    running: tokio::sync::Mutex<()>,
+    pub(in crate::http) requests: Arc<Semaphore>,
+    latest: Mutex<RecheckResult>,
+}
+
+impl Rechecks {
+    pub(in crate::http) fn new(directory: Option<Arc<dyn Directory>>) -> Rechecks {
+        let requests = Arc::new(Semaphore::new(MAX_REQUESTS));
+        Rechecks { directory, running: Default::default(), requests, latest: Mutex::default() }
+    }
+
+    /// The alarms of the latest recheck. They are public, so they name no server, user or group.
+    pub(in crate::http) fn alarms(&self) -> Vec<(&'static str, String)> {
+        let latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut alarms = Vec::new();
+        if latest.stopped {
+            let (count, total) = (latest.missing, latest.checked);
+            let detail = format!(
+                "{count} of {total} users are missing from the directory, and have not been signed out: run \
+                 `symbolon directory recheck` for details"
+            );
+            alarms.push(("directory_users_missing", detail));
+        }
+        if latest.problem.is_some() {
+            let detail = "the latest recheck of directory users failed: run `symbolon directory recheck` for details";
+            alarms.push(("directory_recheck_failed", detail.to_owned()));
+        }
+        if !latest.missing_groups.is_empty() {
+            let detail = "a group in directory.groups was not found: run `symbolon directory recheck` for details";
+            alarms.push(("directory_group_missing", detail.to_owned()));
+        }
+        alarms
+    }
+
+    /// Logs a result, and keeps it for the alarms. A problem that persists is logged once.
+    fn record(&self, result: &RecheckResult) {
+        let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
+        let RecheckResult { checked, missing, revoked, updated, .. } = *result;
+        if result.stopped && (!latest.stopped || latest.missing != missing) {
+            tracing::error!(
+                checked,
+                missing,
+                "too many users are missing from the directory, so they were not signed out: check directory.people, \
+                 directory.filter and the bind account's read access, or confirm the removal with `symbolon \
+                 directory recheck --accept-missing {missing}`"
+            );
+        }
+        if let Some(problem) = result.problem.as_ref().filter(|_| result.problem != latest.problem) {
+            tracing::warn!(problem, "the recheck of directory users failed");
+        }
+        for group in result.missing_groups.iter().filter(|group| !latest.missing_groups.contains(group)) {
+            tracing::warn!(group, "an entry of directory.groups does not exist, or the bind account cannot read it");
+        }
+        if revoked + updated > 0 {
+            tracing::info!(checked, revoked, updated, "rechecked directory users");
+        }
+        *latest = result.clone();
+    }
+}
+
+impl App {
+    /// Rechecks all directory users. `None` if this node has no directory, or is not ready.
+    pub(in crate::http) async fn recheck(self: &Arc<App>, actor: Actor, accepted: usize) -> Option<RecheckResult> {
+        let directory = self.rechecks.directory.as_deref()?;
+        let _running = self.rechecks.running.lock().await;
+        if !self.handle.view().readiness.is_ready() || self.handle.is_down() {
+            return None;
+        }
+        let (mut survey, mut recheck) = (directory.survey()?, Recheck::default());
+        let mut result = RecheckResult { finished: true, ..RecheckResult::default() };
+        // The closure releases the view before the lookup begins.
+        let next_batch = |recheck: &mut Recheck| recheck.next_batch(&self.handle.view());
+        while let Some(subjects) = next_batch(&mut recheck) {
+            let answer = survey.look_up(&subjects).await.map_err(|problem| result.problem = Some(problem));
+            recheck.receive(&self.handle.view(), self.now(), answer.ok());
+        }
+        if result.problem.is_none() {
+            match survey.finish().await {
+                Ok(missing) => result.missing_groups = missing,
+                Err(problem) => result.problem = Some(problem),
+            }
+        }
+        let plan = recheck.finish(accepted);
+        (result.checked, result.missing, result.stopped) = (plan.checked, plan.missing, plan.is_stopped);
+        if let Err(problem) = self.recheck_each(directory, actor, plan.users, &mut result).await {
+            result.problem.get_or_insert(problem);
+        }
+        self.rechecks.record(&result);
+        Some(result)
+    }
+
+    /// Looks up each user again and applies the answer, one user at a time so that sign-ins keep their capacity.
+    async fn recheck_each(
+        self: &Arc<App>,
+        directory: &dyn Directory,
+        actor: Actor,
+        users: Vec<DirectoryUser>,
+        result: &mut RecheckResult,
+    ) -> Result<(), String> {
+        let mut failures = 0;
+        for user in users {
+            let name = user.name.clone();
+            let answer = directory.attest(Inquiry::Person { subject: user.subject.clone() }).await;
+            let answer = answer.unwrap_or(Attested::Silent);
+            failures = if answer == Attested::Silent { failures + 1 } else { 0 };
+            if failures > 0 {
+                let problem = "some directory users could not be looked up: see this node's log for details";
+                result.problem.get_or_insert_with(|| problem.to_owned());
+            }
+            if failures == MAX_FAILED_LOOKUPS {
+                break;
+            }
+            let decided = self.ask(actor.clone(), RecheckUser { user, answer }, None).await;
+            match decided.map_err(|unavailable| unavailable.to_string())?.0 {
+                Rechecked::Unchanged => {}
+                Rechecked::Updated => result.updated += 1,
+                Rechecked::Revoked => {
+                    result.revoked += 1;
+                    if result.revoked <= MAX_NOTIFIED_USERS {
+                        self.tell_all_apps(&name);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Responder {
+    /// Rechecks directory users at the directory's interval, until the node stops.
+    pub(crate) async fn keep_rechecking_directory(self, mut stop: watch::Receiver<bool>) {
+        let app = self.app;
+        let Some(interval) = app.rechecks.directory.as_ref().and_then(|it| it.recheck_interval()) else { return };
+        let rechecking = async {
+            loop {
+                let pause = Recheck::pause(&app.handle.view(), app.now(), interval);
+                tokio::time::sleep(pause).await;
+                app.recheck(Actor::Operator, 0).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = stopped(&mut stop) => {}
+            () = rechecking => {}
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! Rechecks of directory users against a real slapd, and connections to it without TLS.
+
+use std::time::Duration;
+
+use http_body_util::Full;
+use hyper::Request;
+use serde_json::{Value, json};
+use symbolon_core::ask::{Attested, Inquiry};
+use symbolon_core::login::DirectoryAccount;
+use symbolon_server::directory::Ldap;
+
+use crate::common::slapd::{self, Slapd};
+use crate::common::{PATIENCE, World, at, directory, free_address, symbolon};
+
+const BASE: &str = "dc=example,dc=org";
+const LOCKED: &str = "pwdAccountLockedTime: 000001010000Z\n";
+/// The node binds as an ordinary entry, to which size limits and access rules apply.
+const BIND: &str = "dn: uid=node,dc=example,dc=org\nobjectClass: account\nobjectClass: simpleSecurityObject\n\
+                    uid: node\nuserPassword: reader\n\n";
+
+fn uuid(number: usize) -> String {
+    format!("00000000-0000-4000-8000-{number:012}")
+}
+
+fn user(number: usize, more: &str) -> String {
+    format!(
+        "dn: uid=u{number},{BASE}\nobjectClass: inetOrgPerson\nuid: u{number}\ncn: U\nsn: U\nuserPassword: secret\n\
+         entryUUID: {}\n{more}\n",
+        uuid(number)
+    )
+}
+
+fn group(name: &str, members: &[&str]) -> String {
+    let members: String = members.iter().map(|member| format!("member: {member},{BASE}\n")).collect();
+    format!("dn: cn={name},{BASE}\nobjectClass: groupOfNames\ncn: {name}\n{members}\n")
+}
+
+/// The bind account, these users, and the group `it` with u0 and u1.
+fn entries(users: &[usize]) -> String {
+    let users: String = users.iter().map(|number| user(*number, "")).collect();
+    format!("{BIND}{users}{}", group("it", &["uid=u0", "uid=u1"]))
+}
+
+/// Starts slapd and a node whose administrator is signed in. `more` continues the section `directory`.
+async fn start(entries: &str, more: &str) -> (Slapd, World) {
+    let dir = directory();
+    let slapd = Slapd::start(&dir.path().join("node/tls"), "", entries);
+    let file = dir.path().join("node/symbolon.toml");
+    let text = std::fs::read_to_string(&file).expect("init wrote it");
+    let section = format!(
+        "[directory]\nurls = [\"ldaps://{}\", \"{}\"]\nca = \"tls/ca.pem\"\npeople = \"{BASE}\"\n\
+         bind_dn = \"uid=node,{BASE}\"\npassword = \"reader\"\n{more}",
+        free_address(),
+        slapd.ldaps
+    );
+    std::fs::write(&file, format!("{text}\n{section}\n")).expect("a writable file");
+    let world = World::of(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
+    world.login("alice", "alice123").await.expect(200);
+    (slapd, world)
+}
+
+/// Signs a directory user in, and returns the session cookie.
+async fn sign_in(world: &World, number: usize) -> String {
+    let body = json!({ "username": format!("u{number}"), "password": "secret" });
+    let request = Request::post("/api/auth/login").header("content-type", "application/json");
+    let answer = world.send(request.body(Full::from(body.to_string())).expect("a request")).await.expect(200);
+    answer.header("set-cookie").split(';').next().expect("a cookie").to_owned()
+}
+
+/// The groups of each session's user, or `null` if the session has ended.
+async fn groups(world: &World, cookies: &[String]) -> Value {
+    let mut all = Vec::new();
+    for cookie in cookies {
+        let request = Request::get("/api/auth/session").header("cookie", cookie);
+        all.push(world.send(request.body(Full::default()).expect("a request")).await.json()["groups"].clone());
+    }
+    json!(all)
+}
+
+async fn recheck(world: &World, accept_missing: usize) -> Value {
+    let body = json!({ "accept_missing": accept_missing });
+    world.json("POST", "/api/admin/directory/recheck", Some(body)).await.expect(200).json()
+}
+
+async fn alarms(world: &World) -> Vec<String> {
+    let ready = world.get("/readyz").await.expect(200).json();
+    let names = ready["alarms"].as_array().expect("alarms").iter().filter_map(|alarm| alarm["name"].as_str());
+    names.filter(|name| name.starts_with("directory_")).map(str::to_owned).collect()
+}
+
+const MAPPED: &str = "recheck_interval_s = 0\ngroups = [\"CN=IT, DC=Example, DC=org = crew\"]";
+
+#[tokio::test]
+async fn users_who_are_removed_locked_or_filtered_out_lose_access_until_they_sign_in_again() {
+    if !slapd::is_here() {
+        return;
+    }
+    let filter = "filter = \"(&(objectClass=person)(!(employeeType=former)))\"";
+    let (mut slapd, world) = start(&entries(&[0, 1, 2]), &format!("{MAPPED}\n{filter}")).await;
+    let other = sign_in(&world, 1).await;
+    for entry in [String::new(), user(0, LOCKED), user(0, "employeeType: former\n")] {
+        let cookies = [sign_in(&world, 0).await, other.clone()];
+        assert_eq!(groups(&world, &cookies).await, json!([["crew"], ["crew"]]));
+        slapd.hold(&(entries(&[1, 2]) + &entry));
+        assert_eq!(recheck(&world, 0).await["revoked"], 1, "{entry}");
+        assert_eq!(groups(&world, &cookies).await, json!([null, ["crew"]]), "{entry}");
+        let kept = world.json("GET", "/api/admin/users/u0", None).await.expect(200).json();
+        assert_eq!((&kept["groups"], &kept["disabled"]), (&json!([]), &json!(false)));
+        let again = recheck(&world, 0).await;
+        assert_eq!([&again["checked"], &again["revoked"], &again["updated"]], [1, 0, 0]);
+        slapd.hold(&entries(&[0, 1, 2]));
+        assert_eq!(recheck(&world, 0).await["updated"], 1);
+        assert_eq!(groups(&world, &cookies).await, json!([null, ["crew"]]));
+    }
+    assert!(alarms(&world).await.is_empty());
+}
+
+#[tokio::test]
+async fn failures_and_partial_answers_sign_no_one_out() {
+    if !slapd::is_here() {
+        return;
+    }
+    let all = entries(&[0, 1, 2]);
+    let (mut slapd, world) = start(&all, MAPPED).await;
+    let cookies = [sign_in(&world, 0).await, sign_in(&world, 1).await, sign_in(&world, 2).await];
+    let unchanged = json!([["crew"], ["crew"], []]);
+    let hide = |what: &str| format!("access to {what} by * none\naccess to * by * read");
+    let (failed, missing) = (&["directory_recheck_failed"][..], &["directory_users_missing"][..]);
+    let cases = [
+        (all.replace("userPassword: reader", "userPassword: other"), String::new(), failed),
+        (all.clone(), "sizelimit 1".to_owned(), &[][..]),
+        (all.clone(), hide("filter=(|(uid=u0)(uid=u1))"), missing),
+        (all.clone(), hide("attrs=entryUUID"), missing),
+        (all.clone(), String::new(), &[][..]),
+    ];
+    for (entries, directives, expected) in cases {
+        slapd.configure(&directives);
+        slapd.hold(&entries);
+        let result = recheck(&world, 0).await;
+        assert_eq!(alarms(&world).await, expected, "{directives}: {result}");
+        assert_eq!(groups(&world, &cookies).await, unchanged, "{directives}: {result}");
+    }
+    slapd.stop();
+    assert!(recheck(&world, 3).await["problem"].is_string());
+    assert_eq!(groups(&world, &cookies).await, unchanged);
+
+    // After a real mass removal, the operator confirms the number.
+    slapd.hold(&entries(&[2]));
+    assert_eq!(recheck(&world, 1).await["stopped"], true);
+    assert_eq!(recheck(&world, 2).await["revoked"], 2);
+    assert_eq!(groups(&world, &cookies).await, json!([null, null, []]));
+    assert_eq!(recheck(&world, 0).await["missing"], 0);
+    assert!(alarms(&world).await.is_empty());
+}
+
+#[tokio::test]
+async fn periodic_recheck_updates_groups_reports_missing_ones_and_revokes_access() {
+    if !slapd::is_here() {
+        return;
+    }
+    let (mut slapd, world) = start(&entries(&[0, 1, 2]), &MAPPED.replace("_s = 0", "_s = 1")).await;
+    let cookies = [sign_in(&world, 0).await, sign_in(&world, 1).await, sign_in(&world, 2).await];
+    let users = user(1, "") + &user(2, "");
+    let steps = [
+        (format!("{BIND}{users}{}", group("it", &["uid=u2"])), json!([null, [], ["crew"]]), &[][..]),
+        (format!("{BIND}{users}"), json!([null, [], []]), &["directory_group_missing"][..]),
+    ];
+    for (entries, expected, expected_alarms) in steps {
+        slapd.hold(&entries);
+        let applied = async {
+            while groups(&world, &cookies).await != expected || alarms(&world).await != expected_alarms {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        tokio::time::timeout(PATIENCE, applied).await.unwrap_or_else(|_| panic!("expected {expected}"));
+    }
+}
+
+#[tokio::test]
+async fn survey_finds_the_same_groups_as_a_sign_in() {
+    if !slapd::is_here() {
+        return;
+    }
+    let more = [
+        group("outer", &["CN=IT", "cn=cycle"]),
+        group("cycle", &["cn=outer", "UID=U2"]),
+        format!("dn: cn=unix,{BASE}\nobjectClass: posixGroup\ncn: unix\ngidNumber: 7\nmemberUid: u3\n\n"),
+        format!("dn: cn=unique,{BASE}\nobjectClass: groupOfUniqueNames\ncn: unique\nuniqueMember: uid=u3,{BASE}\n\n"),
+    ];
+    let mapping = format!("groups = [\"cn=outer,{BASE} = crew\", \"cn=typo,{BASE} = other\", \"{BASE}\"]");
+    let (_slapd, world) = start(&(entries(&[0, 1, 2, 3, 4]) + &more.concat()), &mapping).await;
+    let ldap = Ldap::of(&world.settings.directory).expect("valid files").expect("a directory");
+    let mut survey = ldap.survey().expect("LDAP supports rechecks");
+    let mut counts = Vec::new();
+    for subjects in Vec::from_iter((0..5).map(uuid)).chunks(3) {
+        let batch = survey.look_up(subjects).await.expect("an answer");
+        for subject in subjects {
+            let single = ldap.attest(Inquiry::Person { subject: subject.clone() }).await;
+            let Some(Attested::Person { claims, .. }) = single else { panic!("{single:?}") };
+            counts.push(claims["symbolon:groups"].as_array().expect("groups").len());
+            assert_eq!(batch.accounts[subject], DirectoryAccount::Active(Some(claims)));
+        }
+    }
+    assert_eq!(counts, [3, 3, 2, 2, 0]);
+    assert_eq!(survey.finish().await, Ok(vec![format!("cn=typo,{BASE}")]));
+}
+
+#[tokio::test]
+async fn server_without_tls_requires_the_plain_option() {
+    if !slapd::is_here() {
+        return;
+    }
+    let dir = directory();
+    let mut slapd = Slapd::start(&dir.path().join("node/tls"), "", BIND);
+    slapd.remove_tls();
+    slapd.hold(&entries(&[0]));
+    let config = at(dir.path(), "node/symbolon.toml");
+    let text = std::fs::read_to_string(&config).expect("init wrote it");
+    let as_ldaps = slapd.ldap.replace("ldap:", "ldaps:");
+    for (url, is_plain) in [(&slapd.ldap, false), (&as_ldaps, false), (&slapd.ldap, true)] {
+        let section = format!("[directory]\nurls = [\"{url}\"]\npeople = \"{BASE}\"\nplain = {is_plain}");
+        std::fs::write(&config, format!("{text}\n{section}\n")).expect("a writable file");
+        let ldap =
+            Ldap::of(&crate::common::settings(dir.path(), &[]).directory).expect("valid").expect("a directory");
+        match ldap.survey().expect("LDAP supports rechecks").look_up(&[uuid(0)]).await {
+            Ok(batch) => assert!(is_plain && batch.accounts.len() == 1, "{url}"),
+            Err(problem) => assert!(!is_plain && problem.contains("directory.plain"), "{url}: {problem}"),
+        }
+        let checked = symbolon(&["config", "check", "--config", &config]);
+        assert!(checked.status.success(), "{checked:?}");
+        assert_eq!(String::from_utf8_lossy(&checked.stdout).contains("warning: directory.plain"), is_plain);
+    }
+}
