@@ -1,0 +1,227 @@
+//! The operation in which the directory changes while its users are signed in. A user who is removed or locked must
+//! lose access permanently, and an outage or a partial answer must sign no one out.
+
+use symbolon_core::admin::{CreateGiven, Given, new_client};
+use symbolon_core::ask::{Attested, Inquiry, Work};
+use symbolon_core::login::{DirectoryAccount, DirectoryBatch, LogIn, LoggedIn, OpenSession, Recheck, RecheckUser};
+use symbolon_core::oauth::{Authorize, NotifyApps};
+
+use super::authorization::{parameters, returned};
+use super::codes::VERIFIER;
+use super::keys::claims_of;
+use super::providers::{DIRECTORY_PASSWORD, SUPPORT};
+use super::request::Request;
+use super::*;
+use crate::worlds::simulated;
+
+/// The user whose directory account changes, and one whose account stays.
+const EMPLOYEE: &str = "employee";
+const COLLEAGUE: &str = "colleague";
+const REDIRECT_URI: &str = "https://intranet.example/back";
+/// The time in which a running node must complete a recheck, and the pause between two looks at its progress.
+const DEADLINE_MS: u64 = 3000;
+const POLL_MS: u64 = 20;
+
+/// The condition of the simulated directory. Between operations it is normal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum DirectoryState {
+    #[default]
+    Normal,
+    Unreachable,
+    /// Searches succeed, but omit two users.
+    Partial,
+    /// Searches succeed, but return no one.
+    Empty,
+    EmployeeLeftGroup,
+    EmployeeLocked,
+    EmployeeRemoved,
+}
+
+impl DirectoryState {
+    pub fn attest(self, inquiry: &Inquiry) -> Attested {
+        use DirectoryState::*;
+        let Attested::Person { subject, mut claims } = directory(inquiry) else { return Attested::Nobody };
+        match (self, subject.as_str()) {
+            (Unreachable, _) => return Attested::Silent,
+            (Empty, _) | (Partial, EMPLOYEE | COLLEAGUE) | (EmployeeLocked | EmployeeRemoved, EMPLOYEE) => {
+                return Attested::Nobody;
+            }
+            (EmployeeLeftGroup, EMPLOYEE) => claims["groups"] = json!([]),
+            _ => {}
+        }
+        Attested::Person { subject, claims }
+    }
+
+    /// The answer to a survey; `None` during an outage.
+    pub fn answer_survey(self, subjects: &[String]) -> Option<DirectoryBatch> {
+        let account = |subject: &String| match self.attest(&Inquiry::Person { subject: subject.clone() }) {
+            Attested::Person { claims, .. } => Some((subject.clone(), DirectoryAccount::Active(Some(claims)))),
+            _ if self == DirectoryState::EmployeeLocked => Some((subject.clone(), DirectoryAccount::Locked)),
+            _ => None,
+        };
+        let accounts = subjects.iter().filter_map(account).collect();
+        let batch = DirectoryBatch { accounts, is_directory_empty: self == DirectoryState::Empty };
+        (self != DirectoryState::Unreachable).then_some(batch)
+    }
+}
+
+/// The directory's entry for a user of this operation. Both are in the group that maps to the help desk.
+pub(super) fn entry(name: &str) -> Attested {
+    let claims = [("preferred_username".to_owned(), json!(name)), ("groups".to_owned(), json!([SUPPORT]))];
+    match name {
+        EMPLOYEE | COLLEAGUE => Attested::Person { subject: name.to_owned(), claims: claims.into_iter().collect() },
+        _ => Attested::Nobody,
+    }
+}
+
+/// What the employee received at one sign-in.
+struct Access {
+    /// The numbers of the session and the refresh token in the ledger.
+    credentials: [usize; 2],
+    sid: [u8; 16],
+    cookie: String,
+    refresh: Request,
+    id_token: Value,
+}
+
+impl Probe {
+    fn opens(&self, cookie: &str) -> bool {
+        self.ask(OpenSession { cookie: cookie.to_owned().into() }).is_ok()
+    }
+}
+
+impl Caller {
+    pub async fn leave_directory(&mut self) -> Result<()> {
+        use DirectoryState::*;
+        let app = self.add_intranet().await?;
+        let colleague = self.sign_in_to_directory(COLLEAGUE).await?.cookie;
+        let access = self.use_intranet(&app).await?;
+
+        let fault = self.one_of(&[Unreachable, Partial, Empty]);
+        self.recheck_with(fault).await?;
+        self.ledger.present_all(&self.probe()).with_context(|| format!("the directory's answer is {fault:?}"))?;
+
+        if self.once_in(2) {
+            self.recheck_with(EmployeeLeftGroup).await?;
+            ensure!(!self.probe().grants(&access.refresh), "a user keeps a group that the directory no longer gives");
+            ensure!(self.probe().opens(&access.cookie), "a user was signed out for leaving a directory group");
+            self.recheck_with(Normal).await?;
+            self.ledger.present_all(&self.probe())?;
+        }
+
+        self.remove_employee(&access).await?;
+        if self.once_in(2) {
+            // The user returns and leaves again, possibly without a recheck in between.
+            self.set_directory(Normal);
+            let access = self.use_intranet(&app).await?;
+            self.remove_employee(&access).await?;
+        }
+        self.recheck_with(Normal).await?;
+        ensure!(self.probe().opens(&colleague), "a user was signed out although their directory account is active");
+        ensure!(self.probe().log_in(EMPLOYEE, DIRECTORY_PASSWORD).is_some(), "a restored user cannot sign in");
+        Ok(())
+    }
+
+    /// Registers an app that admits only the mapped group, and returns its client ID.
+    async fn add_intranet(&self) -> Result<String> {
+        let profile = json!({
+            "client_name": "Intranet",
+            "token_endpoint_auth_method": "none",
+            "grant_types": ["authorization_code", "refresh_token"],
+            "redirect_uris": [REDIRECT_URI],
+            "backchannel_logout_uri": "https://intranet.example/logout",
+        });
+        let id = Some(format!("intranet-{}", self.ledger.errands));
+        let given = Given { id, rule: json!({ "for": [HELPERS] }), ..Given::default() };
+        Ok(self.ask(CreateGiven(new_client(&profile)?, given)).await?.id)
+    }
+
+    async fn sign_in_to_directory(&self, name: &str) -> Result<LoggedIn> {
+        let passed =
+            self.ask(LogIn { username: name.into(), password: DIRECTORY_PASSWORD.to_owned().into() }).await?;
+        passed.signed_in().context("a second factor is required, but the user has none")
+    }
+
+    /// Signs the employee in to the app, and records the session and the refresh token in the ledger.
+    async fn use_intranet(&mut self, app: &str) -> Result<Access> {
+        let LoggedIn { cookie, session } = self.sign_in_to_directory(EMPLOYEE).await?;
+        let query = parameters(app, REDIRECT_URI, "openid").query();
+        let answer = self.replica.pose(Authorize::new(&query, Some(cookie.clone()))).await?;
+        let code = returned(&answer, "code").context("a directory user in a mapped group did not receive a code")?;
+        let grant = |kind: &str| Request::default().with("client_id", app).with("grant_type", kind);
+        let redeem = grant("authorization_code").with("code", code).with("code_verifier", VERIFIER);
+        let reply = self.tokens(&redeem.with("redirect_uri", REDIRECT_URI)).await?;
+        let refresh_token = reply.refresh_token.context("the response contains no refresh token")?;
+        let id_token = claims_of(&reply.id_token.context("the response contains no ID token")?);
+        let (cookie, refresh) = (cookie.to_string(), grant("refresh_token").with("refresh_token", refresh_token));
+        let (shown, sent) = (cookie.clone(), refresh.clone());
+        let credentials = [
+            self.hold(Credential::new("a directory user's session".into(), move |probe, _| Ok(probe.opens(&shown))))?,
+            self.hold(Credential::new("a directory user's refresh token".into(), move |probe, _| {
+                Ok(probe.grants(&sent))
+            }))?,
+        ];
+        Ok(Access { credentials, sid: session.sid, cookie, refresh, id_token })
+    }
+
+    async fn remove_employee(&mut self, access: &Access) -> Result<()> {
+        self.recheck_with(self.one_of(&[DirectoryState::EmployeeLocked, DirectoryState::EmployeeRemoved])).await?;
+        for number in access.credentials {
+            self.ledger.end(Tie::Credential(number), "the user was removed from the directory or locked there");
+        }
+        self.ledger.present_just_ended(&self.probe())?;
+        let fits = |token: &Value| ["aud", "sub", "sid"].iter().all(|name| token[name] == access.id_token[name]);
+        let mut is_notified = false;
+        match self.replica.http() {
+            Some(node) => is_notified = node.sends_logout_token(fits).await,
+            None => {
+                self.probe().ask_with(NotifyApps { sid: access.sid }, &mut |work| {
+                    is_notified |= matches!(&work, Work::Tell { text, .. } if fits(&claims_of(text)));
+                    simulated::work(work)
+                });
+            }
+        }
+        ensure!(is_notified, "an app did not receive a logout token for a user who left the directory");
+        Ok(())
+    }
+
+    fn set_directory(&self, state: DirectoryState) {
+        if let Some(node) = self.replica.http() {
+            (0..node.gateway.nodes()).for_each(|index| node.gateway.outside(index).set_directory(state));
+        }
+    }
+
+    /// Changes the directory, and waits for a recheck. In turmoil mode the nodes run it on their own schedule. A bare
+    /// replica has no timer for it, so the operation drives it.
+    async fn recheck_with(&self, state: DirectoryState) -> Result<()> {
+        self.replica.await_agreement().await;
+        let Some(node) = self.replica.http() else { return self.drive_recheck(state).await };
+        self.set_directory(state);
+        let gateway = &node.gateway;
+        let before: Vec<u64> = (0..gateway.nodes()).map(|index| gateway.outside(index).surveys()).collect();
+        // When a node begins its second survey, its first complete one has been applied.
+        let is_done = |index: usize| gateway.outside(index).surveys() >= before[index] + 2;
+        for _ in 0..DEADLINE_MS / POLL_MS {
+            if (0..gateway.nodes()).all(|index| is_done(index) || gateway.view(index).is_none()) {
+                break;
+            }
+            gateway.sleep(POLL_MS).await;
+        }
+        ensure!(is_done(node.index), "the node does not recheck directory users periodically");
+        self.replica.await_agreement().await;
+        Ok(())
+    }
+
+    async fn drive_recheck(&self, state: DirectoryState) -> Result<()> {
+        let view = self.replica.view().context("the node stopped during the operation")?;
+        let mut recheck = Recheck::default();
+        while let Some(subjects) = recheck.next_batch(&view) {
+            recheck.receive(&view, self.replica.now().wall, state.answer_survey(&subjects));
+        }
+        for user in recheck.finish(0).users {
+            let answer = state.attest(&Inquiry::Person { subject: user.subject.clone() });
+            self.replica.pose(RecheckUser { user, answer }).await?;
+        }
+        Ok(())
+    }
+}
