@@ -20,13 +20,13 @@ use crate::common::{self, World, at, directory, settings, symbolon};
 
 const WITH_PASSWORD: Manners = Manners { tls: Tls::FromTheStart, asks_password: true, ..PLAIN };
 
-fn message(to: &str) -> Message {
+pub fn message(to: &str) -> Message {
     let [place, subject, text, html] = ["Example", "A word", "Hello", "<p>Hello</p>"].map(str::to_owned);
     Message { to: to.to_owned(), place, subject, text, html, date: Wall(1_798_000_000_000), id: [7; 16] }
 }
 
 /// A mailer that sends through this server, whose certificate it may or may not trust.
-fn mailer(node: &Path, server: &Smtp, more: &[(&str, &str)]) -> (Mailer, Arc<Meters>) {
+pub fn mailer(node: &Path, server: &Smtp, more: &[(&str, &str)]) -> (Mailer, Arc<Meters>) {
     let (url, meters) = (server.url(), Arc::new(Meters::default()));
     let environment = [&[("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", ACCOUNT.0)], more].concat();
     let server = SmtpRelay::of(&settings(node, &environment)).expect("its files can be used");

@@ -3,8 +3,8 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -12,7 +12,7 @@ use symbolon_server::net::dial::Stream;
 use symbolon_server::pki::tls;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 use tokio_rustls::TlsAcceptor;
 
 use super::PATIENCE;
@@ -28,6 +28,17 @@ pub enum Tls {
     OnRequest,
 }
 
+/// What the server does when it has received a whole message.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum AfterDot {
+    Accept,
+    /// Accepts the message after [`Smtp::release`].
+    Wait,
+    Defer,
+    HangUp,
+    AcceptAndHangUp,
+}
+
 /// What the server does.
 #[derive(Clone, Copy)]
 pub struct Manners {
@@ -38,10 +49,19 @@ pub struct Manners {
     pub puts_off: usize,
     /// Never says a word.
     pub is_silent: bool,
+    pub offers_utf8: bool,
+    pub after_dot: AfterDot,
 }
 
 /// A polite server without TLS.
-pub const PLAIN: Manners = Manners { tls: Tls::Never, asks_password: false, puts_off: 0, is_silent: false };
+pub const PLAIN: Manners = Manners {
+    tls: Tls::Never,
+    asks_password: false,
+    puts_off: 0,
+    is_silent: false,
+    offers_utf8: false,
+    after_dot: AfterDot::Accept,
+};
 
 /// A mail that arrived.
 #[derive(Debug)]
@@ -97,6 +117,14 @@ pub struct Smtp {
     pub address: SocketAddr,
     manners: Manners,
     arrived: mpsc::UnboundedReceiver<Arrived>,
+    control: Arc<Control>,
+}
+
+/// What a test changes while the server runs.
+struct Control {
+    /// The access token that XOAUTH2 accepts.
+    token: Mutex<String>,
+    releases: Semaphore,
 }
 
 impl Smtp {
@@ -108,15 +136,32 @@ impl Smtp {
             tls::server(&tls.join("server.pem"), &tls.join("server.key")).expect("a certificate").config.clone();
         let (sender, arrived) = mpsc::unbounded_channel();
         let puts_off = Arc::new(AtomicUsize::new(manners.puts_off));
+        let control = Arc::new(Control { token: Mutex::default(), releases: Semaphore::new(0) });
+        let shared = control.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let acceptor = TlsAcceptor::from(config.clone());
-                let session = Session { manners, acceptor, puts_off: puts_off.clone(), arrived: sender.clone() };
+                let session = Session {
+                    manners,
+                    acceptor,
+                    puts_off: puts_off.clone(),
+                    arrived: sender.clone(),
+                    control: shared.clone(),
+                };
                 // A client that hangs up ends its session, and no other.
                 tokio::spawn(async move { session.serve(stream).await.ok() });
             }
         });
-        Smtp { address, manners, arrived }
+        Smtp { address, manners, arrived, control }
+    }
+
+    pub fn accept_token(&self, token: &str) {
+        token.clone_into(&mut self.control.token.lock().expect("no panic"));
+    }
+
+    /// Accepts so many messages that are waiting after their final dot.
+    pub fn release(&self, count: usize) {
+        self.control.releases.add_permits(count);
     }
 
     /// As `mail.server` has it.
@@ -141,6 +186,7 @@ struct Session {
     acceptor: TlsAcceptor,
     puts_off: Arc<AtomicUsize>,
     arrived: mpsc::UnboundedSender<Arrived>,
+    control: Arc<Control>,
 }
 
 impl Session {
@@ -164,7 +210,8 @@ impl Session {
             let (verb, rest) = line.trim_end().split_once(' ').unwrap_or((line.trim_end(), ""));
             let reply = match verb {
                 "EHLO" if self.manners.tls == Tls::OnRequest && !over_tls => "250-mail.example.org\r\n250 STARTTLS",
-                "EHLO" => "250-mail.example.org\r\n250-AUTH CRAM-MD5 PLAIN LOGIN\r\n250 8BITMIME",
+                "EHLO" if self.manners.offers_utf8 => "250-mail.example.org\r\n250 SMTPUTF8",
+                "EHLO" => "250-mail.example.org\r\n250-AUTH CRAM-MD5 PLAIN LOGIN XOAUTH2\r\n250 8BITMIME",
                 "STARTTLS" => {
                     stream.write_all(b"220 2.0.0 Ready\r\n").await?;
                     stream = BufReader::new(Box::new(self.acceptor.accept(stream.into_inner()).await?));
@@ -172,8 +219,7 @@ impl Session {
                     continue;
                 }
                 "AUTH" => {
-                    let right = STANDARD.encode(format!("\0{}\0{}", ACCOUNT.0, ACCOUNT.1));
-                    is_known = rest == format!("PLAIN {right}");
+                    is_known = self.authenticate(&mut stream, rest).await?;
                     if is_known { "235 2.7.0 Welcome" } else { "535 5.7.8 Bad user name or password" }
                 }
                 "MAIL" if !is_known => "530 5.7.0 Who are you?",
@@ -181,14 +227,7 @@ impl Session {
                     from = rest.to_owned();
                     "250 2.1.0 Ok"
                 }
-                "RCPT"
-                    if self
-                        .puts_off
-                        .fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1))
-                        .is_ok() =>
-                {
-                    "451 4.7.1 Greylisted, try again later"
-                }
+                "RCPT" if self.greylists() => "451 4.7.1 Greylisted, try again later",
                 "RCPT" => {
                     to = rest.to_owned();
                     "250 2.1.5 Ok"
@@ -197,13 +236,51 @@ impl Session {
                     stream.write_all(b"354 Go on\r\n").await?;
                     let text = read_text(&mut stream).await?;
                     self.arrived.send(Arrived { from: from.clone(), to: to.clone(), text, over_tls }).ok();
-                    "250 2.0.0 Ok: queued as 4F2A"
+                    let Some(reply) = self.after_dot(&mut stream).await? else { return Ok(()) };
+                    reply
                 }
                 "QUIT" => "221 2.0.0 Bye",
                 _ => "502 5.5.2 No such command",
             };
             stream.write_all(format!("{reply}\r\n").as_bytes()).await?;
         }
+    }
+
+    fn greylists(&self) -> bool {
+        self.puts_off.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok()
+    }
+
+    async fn authenticate(&self, stream: &mut BufReader<Box<dyn Stream>>, command: &str) -> std::io::Result<bool> {
+        let Some(response) = command.strip_prefix("XOAUTH2 ") else {
+            return Ok(command == format!("PLAIN {}", STANDARD.encode(format!("\0{}\0{}", ACCOUNT.0, ACCOUNT.1))));
+        };
+        let token = self.control.token.lock().expect("no panic").clone();
+        if response == STANDARD.encode(format!("user={}\x01auth=Bearer {token}\x01\x01", ACCOUNT.0)) {
+            return Ok(true);
+        }
+        // Like Gmail, the server sends the error as a challenge and expects an empty response.
+        stream.write_all(b"334 eyJzdGF0dXMiOiI0MDEifQ==\r\n").await?;
+        let mut line = String::new();
+        stream.read_line(&mut line).await?;
+        if line == "\r\n" { Ok(false) } else { Err(std::io::ErrorKind::InvalidData.into()) }
+    }
+
+    /// The reply to the final dot, or `None` to close the connection.
+    async fn after_dot(&self, stream: &mut BufReader<Box<dyn Stream>>) -> std::io::Result<Option<&'static str>> {
+        const ACCEPTED: &str = "250 2.0.0 Ok: queued as 4F2A";
+        Ok(match self.manners.after_dot {
+            AfterDot::Accept => Some(ACCEPTED),
+            AfterDot::Wait => {
+                self.control.releases.acquire().await.expect("it is never closed").forget();
+                Some(ACCEPTED)
+            }
+            AfterDot::Defer => Some("451 4.3.0 Try again later"),
+            AfterDot::HangUp => None,
+            AfterDot::AcceptAndHangUp => {
+                stream.write_all(format!("{ACCEPTED}\r\n").as_bytes()).await?;
+                None
+            }
+        })
     }
 }
 

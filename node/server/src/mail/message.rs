@@ -4,9 +4,13 @@ use mail_builder::MessageBuilder;
 use mail_builder::headers::address::Address;
 use mail_builder::headers::raw::Raw;
 use symbolon_core::time::Wall;
+use unicode_normalization::UnicodeNormalization;
+use unicode_normalization::char::is_combining_mark;
 
 /// The longest address (RFC 5321, section 4.5.3.1.3, without the brackets).
 const MAX_ADDRESS_BYTES: usize = 254;
+/// The longest label of a domain name (RFC 1035, section 2.3.4).
+const MAX_LABEL_BYTES: usize = 63;
 /// The maximum length of a mail's subject, in characters. Longer subjects are truncated.
 const MAX_SUBJECT_CHARS: usize = 150;
 
@@ -60,6 +64,32 @@ impl Sender {
 /// Whether mails can go to this address. Quoted names and IP addresses in brackets are refused: nobody uses them, and servers may read them in
 /// another way.
 pub fn is_address(text: &str) -> bool {
+    with_ascii_domain(text).is_some()
+}
+
+/// The address as it is sent to a mail server, with an international domain in Punycode (RFC 5890), which every server
+/// accepts. `None` if the address is invalid.
+pub(crate) fn with_ascii_domain(text: &str) -> Option<String> {
+    let (name, domain) = text.rsplit_once('@').filter(|_| is_well_formed(text))?;
+    if domain.is_ascii() {
+        return Some(text.to_owned());
+    }
+    // This approximates the mapping of UTS 46 without its tables. Characters that need those tables are refused.
+    let mapped: String = domain.nfkc().flat_map(char::to_lowercase).nfc().collect();
+    let labels = mapped.split(['.', '\u{3002}']).map(ascii_label).collect::<Option<Vec<_>>>()?;
+    Some(format!("{name}@{}", labels.join("."))).filter(|address| is_well_formed(address))
+}
+
+fn ascii_label(label: &str) -> Option<String> {
+    if !label.chars().all(|char| char.is_alphanumeric() || char == '-' || is_combining_mark(char)) {
+        return None;
+    }
+    let label =
+        if label.is_ascii() { label.to_owned() } else { format!("xn--{}", idna::punycode::encode_str(label)?) };
+    Some(label).filter(|label| label.len() <= MAX_LABEL_BYTES)
+}
+
+fn is_well_formed(text: &str) -> bool {
     let is_plain = |part: &str| {
         let is_odd = |char: char| char.is_whitespace() || char.is_control() || "<>()[]\\,;:\"@".contains(char);
         !part.is_empty()
@@ -73,13 +103,13 @@ pub fn is_address(text: &str) -> bool {
 }
 
 impl Message {
-    /// Encodes the mail in the Internet Message Format (RFC 5322).
-    pub(crate) fn bytes(&self, from: &Sender) -> Vec<u8> {
+    /// Encodes the mail in the Internet Message Format (RFC 5322), with the addresses of its envelope.
+    pub(crate) fn bytes(&self, from: &Sender, to: &str) -> Vec<u8> {
         let host = from.address.rsplit_once('@').map_or("localhost", |(_, host)| host);
         let name = from.name.as_deref().unwrap_or(&self.place);
         let mail = MessageBuilder::new()
             .from(Address::new_address(Some(one_line(name)), from.address.as_str()))
-            .to(Address::new_address(None::<&str>, self.to.as_str()))
+            .to(Address::new_address(None::<&str>, to))
             .subject(one_line(&self.subject))
             .date(self.date.seconds())
             .message_id(format!("{:032x}@{host}", u128::from_be_bytes(self.id)))

@@ -2,12 +2,14 @@
 //! modules decide who gets a mail.
 
 pub mod message;
+mod oauth;
 mod smtp;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 
 pub use smtp::{MailError, Smtp, SmtpRelay};
 
@@ -18,8 +20,12 @@ use crate::telemetry::Meters;
 
 /// The maximum number of queued mails. Further ones are not sent.
 pub const MAX_WAITING: usize = 256;
-/// The maximum number of mails that are sent concurrently.
+/// The maximum number of mails that are sent concurrently, not counting slow ones.
 const AT_ONCE: usize = 4;
+/// An attempt that takes longer than this continues, but no longer delays other mails.
+const SLOW_AFTER: Duration = Duration::from_secs(5);
+/// How long [`Mailer::submit`] waits for the first attempt.
+const FIRST_ATTEMPT_WAIT: Duration = Duration::from_secs(3);
 /// The pauses after failures. Many servers accept a mail from an unknown sender only after some minutes (greylisting).
 const PAUSES: [Duration; 4] =
     [Duration::from_secs(60), Duration::from_secs(300), Duration::from_secs(600), Duration::from_secs(1200)];
@@ -31,13 +37,23 @@ pub struct Mailer {
     room: Arc<Semaphore>,
     ways: Arc<Semaphore>,
     pauses: Arc<[Duration]>,
+    /// Set while attempts take too long to wait for, so that a series of requests does not wait for each one.
+    is_slow: Arc<AtomicBool>,
+}
+
+/// Why a mail will not be sent. The log has the details.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NotSent {
+    QueueFull,
+    /// The first attempt failed permanently.
+    Undeliverable,
 }
 
 impl Mailer {
     /// By this server.
     pub fn new(server: Arc<dyn Mail>, meters: Arc<Meters>) -> Mailer {
         let (room, ways) = (Arc::new(Semaphore::new(MAX_WAITING)), Arc::new(Semaphore::new(AT_ONCE)));
-        Mailer { server, meters, room, ways, pauses: PAUSES.into() }
+        Mailer { server, meters, room, ways, pauses: PAUSES.into(), is_slow: Arc::default() }
     }
 
     /// Sets the pauses between delivery attempts.
@@ -60,35 +76,71 @@ impl Mailer {
 
     /// Queues a mail, and does not wait until it is sent. Returns false if the queue is full.
     pub fn post(&self, mail: Message) -> bool {
+        self.enqueue(mail).is_some()
+    }
+
+    /// Queues a mail, and waits briefly for the first attempt, so that the caller does not announce a mail that cannot
+    /// be sent. Success means that the mail was sent, or is still being tried.
+    ///
+    /// # Errors
+    /// The mail will not be sent.
+    pub async fn submit(&self, mail: Message) -> Result<(), NotSent> {
+        let has_failed = self.enqueue(mail).ok_or(NotSent::QueueFull)?;
+        if self.is_slow.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let outcome = tokio::time::timeout(FIRST_ATTEMPT_WAIT, has_failed).await;
+        self.is_slow.store(outcome.is_err(), Ordering::Relaxed);
+        if outcome == Ok(Ok(true)) { Err(NotSent::Undeliverable) } else { Ok(()) }
+    }
+
+    /// Returns `None` if the queue is full. Otherwise the receiver learns whether the first attempt failed permanently.
+    fn enqueue(&self, mail: Message) -> Option<oneshot::Receiver<bool>> {
         let waiting = QueuedMail { to: masked(&mail.to), meters: self.meters.clone(), is_over: false };
         let Ok(place) = self.room.clone().try_acquire_owned() else {
             waiting.end("dropped", &format!("the mail queue is full ({MAX_WAITING} messages)"));
-            return false;
+            return None;
         };
-        let (server, ways, pauses, mail) =
-            (self.server.clone(), self.ways.clone(), self.pauses.clone(), Arc::new(mail));
+        let (server, ways, pauses) = (self.server.clone(), self.ways.clone(), self.pauses.clone());
+        let (mail, is_slow) = (Arc::new(mail), self.is_slow.clone());
+        let (first, has_failed) = oneshot::channel();
         task::spawn(async move {
             let _place = place;
-            let mut pauses = pauses.iter();
+            let (mut pauses, mut first) = (pauses.iter(), Some(first));
             loop {
-                let sent = {
-                    let _way = ways.acquire().await;
-                    server.send(mail.clone()).await
+                let began = tokio::time::Instant::now();
+                let (outcome, problem) = match attempt(&*server, &ways, mail.clone()).await {
+                    Ok(_) => (Some("sent"), String::new()),
+                    Err(Unsent { problem, .. }) if smtp::is_unconfirmed(&problem) => (Some("unconfirmed"), problem),
+                    Err(Unsent { is_final, problem }) => {
+                        ((is_final || !server.is_there()).then_some("failed"), problem)
+                    }
                 };
-                let problem = match sent {
-                    Ok(_) => return waiting.end("sent", ""),
-                    Err(Unsent { problem, .. }) if !server.is_there() => return waiting.end("failed", &problem),
-                    Err(Unsent { is_final: true, problem }) => return waiting.end("failed", &problem),
-                    Err(Unsent { problem, .. }) => problem,
+                is_slow.fetch_and(began.elapsed() >= FIRST_ATTEMPT_WAIT, Ordering::Relaxed);
+                if let Some(first) = first.take() {
+                    first.send(outcome == Some("failed")).ok();
+                }
+                let Some(pause) = pauses.next().filter(|_| outcome.is_none()) else {
+                    return waiting.end(outcome.unwrap_or("failed"), &problem);
                 };
-                let Some(pause) = pauses.next() else { return waiting.end("failed", &problem) };
                 let (to, problem, again_in) = (&waiting.to, blurred(&problem), pause.as_secs());
                 tracing::info!(to, problem, again_in, "email delivery failed; will retry");
                 tokio::time::sleep(*pause).await;
             }
         });
-        true
+        Some(has_failed)
     }
+}
+
+/// Sends a mail once, when one of the concurrent slots is free.
+async fn attempt(server: &dyn Mail, slots: &Semaphore, mail: Arc<Message>) -> Result<String, Unsent> {
+    let slot = slots.acquire().await;
+    let mut sending = server.send(mail);
+    if let Ok(outcome) = tokio::time::timeout(SLOW_AFTER, &mut sending).await {
+        return outcome;
+    }
+    drop(slot);
+    sending.await
 }
 
 /// A mail that is not sent yet. If the node stops before it is sent, the log says so.
@@ -105,6 +157,7 @@ impl QueuedMail {
         let to = &self.to;
         match outcome {
             "sent" => tracing::info!(to, "email sent"),
+            "unconfirmed" => tracing::warn!(to, problem = blurred(problem), "email delivery is unconfirmed"),
             _ => tracing::warn!(to, problem = blurred(problem), "email not sent"),
         }
     }

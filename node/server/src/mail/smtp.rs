@@ -1,4 +1,5 @@
-//! Sends mails over SMTP, each on a connection of its own. Passwords and mails leave this machine only over TLS.
+//! Sends mails over SMTP, each on a connection of its own. Passwords and mails leave this machine only over TLS,
+//! unless `mail.plain` is set.
 
 use std::io;
 use std::net::IpAddr;
@@ -7,19 +8,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use mail_send::smtp::AssertReply;
 use mail_send::smtp::message::Parameters;
 use mail_send::{Credentials, SmtpClient};
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
-use smtp_proto::{AUTH_LOGIN, AUTH_PLAIN, EXT_SMTP_UTF8, EXT_START_TLS, Response};
+use smtp_proto::{AUTH_LOGIN, AUTH_PLAIN, AUTH_XOAUTH2, EXT_SMTP_UTF8, EXT_START_TLS, EhloResponse, Response};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use zeroize::Zeroizing;
 
+use super::oauth::TokenSource;
 use crate::config::{self, MailServer, Settings};
 use crate::crypto::secret_text;
-use crate::mail::message::{Message, Sender, is_address};
+use crate::mail::message::{Message, Sender, with_ascii_domain};
 use crate::net::dial::Stream;
 use crate::net::urls;
 use crate::pki::tls::{self, TlsError};
@@ -27,6 +31,12 @@ use crate::runtime::ports::{Mail, Pending, Relay, Unsent};
 
 /// The longest wait for the reply to a command.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
+/// The longest time for transmitting a message (RFC 5321, section 4.5.3.2.5).
+const DATA_TIMEOUT: Duration = Duration::from_secs(180);
+/// The longest wait for the reply to the final dot (RFC 5321, section 4.5.3.2.6).
+const ACCEPTANCE_TIMEOUT: Duration = Duration::from_secs(600);
+/// The end of the error message for a mail that the server may have accepted.
+const UNCONFIRMED: &str = "the message may have been delivered, so it is not sent again";
 /// The longest wait for the reply to `QUIT`, which does not matter.
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The longest part of a server's reply that is shown, in characters.
@@ -41,7 +51,12 @@ pub enum MailError {
     /// The file with the password.
     #[error("mail.password_file: {path}: {problem}", path = path.display())]
     Password { path: PathBuf, problem: String },
+    /// The file with the OAuth client secret or refresh token.
+    #[error("{key}: {path}: {problem}", path = path.display())]
+    OAuthSecret { key: &'static str, path: PathBuf, problem: String },
 }
+
+type Client = SmtpClient<Box<dyn Stream>>;
 
 /// A mail server, and the settings with which this node connects to it.
 pub struct SmtpRelay {
@@ -52,6 +67,9 @@ pub struct SmtpRelay {
     tls: Arc<ClientConfig>,
     /// Whether `mail.ca` is set. Then the node uses TLS even with a server on this machine.
     has_ca: bool,
+    is_plain: bool,
+    /// The source of access tokens, if they replace the password.
+    tokens: Option<TokenSource>,
     /// The name by which this node introduces itself (`EHLO`).
     name: String,
 }
@@ -63,7 +81,8 @@ impl SmtpRelay {
     /// # Errors
     /// A file cannot be used.
     pub fn of(settings: &Settings) -> Result<Option<Arc<dyn Relay>>, MailError> {
-        let config::MailSettings { server, from, user, password_file, password, ca } = &settings.mail;
+        let config::MailSettings { server, from, user, password_file, password, ca, is_plain, oauth } =
+            &settings.mail;
         let (Some(at), Some(from)) = (server.clone(), from.clone()) else { return Ok(None) };
         let password = match (&password.0, password_file) {
             (given, Some(path)) if given.is_empty() => {
@@ -73,40 +92,88 @@ impl SmtpRelay {
         };
         let (tls, has_ca) = (tls::for_mail(ca.as_deref())?, ca.is_some());
         let name = introduction(&settings.issuer);
-        Ok(Some(Arc::new(SmtpRelay { at, from, user: user.clone(), password, tls, has_ca, name })))
+        let (user, is_plain) = (user.clone(), *is_plain);
+        let tokens = TokenSource::of(oauth, settings.outgoing_ca.as_deref())?;
+        Ok(Some(Arc::new(SmtpRelay { at, from, user, password, tls, has_ca, is_plain, tokens, name })))
     }
 
     /// Sends one mail. Returns the last reply of the server.
     async fn deliver(&self, mail: &Message) -> Result<String, Unsent> {
-        if !is_address(&mail.to) {
-            return Err(Unsent { is_final: true, problem: "the recipient is not a valid email address".to_owned() });
+        let invalid = |what| Unsent { is_final: true, problem: format!("{what} is not a valid email address") };
+        let to = with_ascii_domain(&mail.to).ok_or_else(|| invalid("the recipient"))?;
+        let address = with_ascii_domain(&self.from.address).ok_or_else(|| invalid("mail.from"))?;
+        let from = Sender { address, name: self.from.name.clone() };
+        let (mut client, offered) = self.open_session().await?;
+        let mut parameters = Parameters::new();
+        if !(to.is_ascii() && from.address.is_ascii()) {
+            if !offered.has_capability(EXT_SMTP_UTF8) {
+                let whose = if to.is_ascii() { "mail.from" } else { "the recipient's address" };
+                let problem = format!(
+                    "{} does not support SMTPUTF8, which is required because {whose} has non-ASCII characters before \
+                     its domain: use an ASCII address, or another mail server",
+                    self.at
+                );
+                return Err(Unsent { is_final: true, problem });
+            }
+            parameters.add("SMTPUTF8");
         }
+        let begun = client.mail_from(&from.address, &parameters).await;
+        begun.map_err(|e| self.refused("rejected the sender address in mail.from", e))?;
+        let known = client.rcpt_to(&to, &Parameters::new()).await;
+        known.map_err(|e| self.refused("rejected the recipient address", e))?;
+        let reply = self.transmit(&mut client, &mail.bytes(&from, &to)).await?;
+        tokio::time::timeout(GOODBYE_TIMEOUT, client.quit()).await.ok();
+        Ok(words_of(&reply))
+    }
+
+    /// Connects and authenticates. Returns the connection and the server's extensions.
+    async fn open_session(&self) -> Result<(Client, EhloResponse<String>), Unsent> {
+        let Some(tokens) = &self.tokens else {
+            let (mut client, offered) = self.connect().await?;
+            self.present_password(&mut client, &offered).await?;
+            return Ok((client, offered));
+        };
+        // The provider may have revoked a cached token, so a rejected one is replaced once.
+        let mut may_retry = true;
+        loop {
+            let (token, was_cached) = tokens.access_token().await?;
+            let (mut client, offered) = self.connect().await?;
+            let Err(unsent) = self.present_token(&mut client, &offered, &token).await else {
+                return Ok((client, offered));
+            };
+            tokens.discard(&token).await;
+            if !(was_cached && std::mem::take(&mut may_retry)) {
+                return Err(unsent);
+            }
+        }
+    }
+
+    async fn connect(&self) -> Result<(Client, EhloResponse<String>), Unsent> {
         let (host, port) = (self.at.host.as_str(), self.at.port);
         let connecting = tokio::time::timeout(COMMAND_TIMEOUT, TcpStream::connect((host, port)));
         let stream = connecting.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         let stream = stream.map_err(|problem| self.away(&format!("cannot be reached: {problem}")))?;
         let is_near = stream.peer_addr().is_ok_and(|peer| peer.ip().to_canonical().is_loopback());
         stream.set_nodelay(true).ok();
-        let mut client: SmtpClient<Box<dyn Stream>> = client(Box::new(stream));
+        let mut client: Client = client(Box::new(stream));
         if self.at.is_tls {
             client = self.secure(client).await?;
             self.hear_greeting(&mut client).await?;
         } else {
             self.hear_greeting(&mut client).await?;
-            if !is_near || self.has_ca {
+            if !self.is_plain && (!is_near || self.has_ca) {
                 client = self.turn_to_tls(client).await?;
             }
         }
-        self.hand_over(client, mail).await
+        let offered = client.ehlo(&self.name).await.map_err(|e| self.refused("rejected EHLO", e))?;
+        Ok((client, offered))
     }
 
-    async fn turn_to_tls(
-        &self,
-        mut client: SmtpClient<Box<dyn Stream>>,
-    ) -> Result<SmtpClient<Box<dyn Stream>>, Unsent> {
+    async fn turn_to_tls(&self, mut client: Client) -> Result<Client, Unsent> {
         let offered = client.ehlo(&self.name).await.map_err(|e| self.refused("rejected EHLO", e))?;
         if !offered.has_capability(EXT_START_TLS) {
-            let why = "does not offer STARTTLS, which is required because emails can contain sign-in links";
+            let why = "does not offer STARTTLS, which is required because emails can contain sign-in links: enable TLS \
+                       on the server, or set mail.plain = true and no mail.ca for a relay on a private network";
             return Err(Unsent { is_final: true, problem: format!("{} {why}", self.at) });
         }
         let turned = client.cmd(b"STARTTLS\r\n").await.and_then(AssertReply::assert_positive_completion);
@@ -116,55 +183,85 @@ impl SmtpRelay {
 
     /// Does the TLS handshake. Everything that the server sent before the handshake is discarded, since it was not
     /// authenticated.
-    async fn secure(&self, client: SmtpClient<Box<dyn Stream>>) -> Result<SmtpClient<Box<dyn Stream>>, Unsent> {
+    async fn secure(&self, client: Client) -> Result<Client, Unsent> {
         let name = ServerName::try_from(self.at.host.clone()).map_err(|e| self.away(&e.to_string()))?;
         let handshake = TlsConnector::from(self.tls.clone()).connect(name, client.stream);
         let shaken = tokio::time::timeout(COMMAND_TIMEOUT, handshake).await;
         let stream = shaken.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|problem| {
-            let hint = match problem.to_string() {
-                text if text.contains("UnknownIssuer") => "; set mail.ca to the server's CA certificate",
-                text if text.contains("InvalidContentType") => {
-                    "; if the server uses STARTTLS, use smtp:// in mail.server"
-                }
-                _ => "",
-            };
-            self.away(&format!("failed the TLS handshake: {problem}{hint}"))
+            let remedy =
+                "use smtp:// in mail.server for STARTTLS, and set mail.plain = true if the server has no TLS";
+            self.away(&format!("failed the TLS handshake: {}", tls::explain_handshake(&problem, remedy)))
         })?;
         Ok(self::client(Box::new(stream)))
     }
 
-    async fn hear_greeting(&self, client: &mut SmtpClient<Box<dyn Stream>>) -> Result<(), Unsent> {
+    async fn hear_greeting(&self, client: &mut Client) -> Result<(), Unsent> {
         let greeting = tokio::time::timeout(COMMAND_TIMEOUT, client.read()).await;
         let greeting = greeting.unwrap_or(Err(mail_send::Error::Timeout));
-        let heard = greeting.and_then(AssertReply::assert_positive_completion);
-        heard.map_err(|e| self.refused("did not send a valid greeting", e))
+        let what = match greeting {
+            Err(_) if !self.at.is_tls => {
+                "sent no valid greeting (use smtps:// in mail.server if the port expects TLS)"
+            }
+            Ok(_) | Err(_) => "did not send a valid greeting",
+        };
+        greeting.and_then(AssertReply::assert_positive_completion).map_err(|e| self.refused(what, e))
     }
 
-    async fn hand_over(&self, mut client: SmtpClient<Box<dyn Stream>>, mail: &Message) -> Result<String, Unsent> {
-        let mut offered = client.ehlo(&self.name).await.map_err(|e| self.refused("rejected EHLO", e))?;
-        if !self.user.is_empty() {
-            // All other mechanisms need credentials that this node does not have, or are made for connections without TLS.
-            offered.auth_mechanisms &= AUTH_PLAIN | AUTH_LOGIN;
-            let credentials = Credentials::new(self.user.as_str(), self.password.as_str());
-            let known = client.authenticate(&credentials, &offered).await.map(drop);
-            known.map_err(|e| self.refused("rejected the credentials of mail.user", e))?;
+    async fn present_password(&self, client: &mut Client, offered: &EhloResponse<String>) -> Result<(), Unsent> {
+        if self.user.is_empty() {
+            return Ok(());
         }
-        let mut parameters = Parameters::new();
-        if !(mail.to.is_ascii() && self.from.address.is_ascii()) {
-            if !offered.has_capability(EXT_SMTP_UTF8) {
-                let problem = format!("{} does not support non-ASCII addresses (SMTPUTF8)", self.at);
-                return Err(Unsent { is_final: true, problem });
-            }
-            parameters.add("SMTPUTF8");
+        // All other mechanisms need credentials that this node does not have, or are made for connections without TLS.
+        let mut offered = offered.clone();
+        offered.auth_mechanisms &= AUTH_PLAIN | AUTH_LOGIN;
+        let credentials = Credentials::new(self.user.as_str(), self.password.as_str());
+        let known = client.authenticate(&credentials, &offered).await.map(drop);
+        known.map_err(|e| self.refused("rejected the credentials of mail.user", e))
+    }
+
+    async fn present_token(
+        &self,
+        client: &mut Client,
+        offered: &EhloResponse<String>,
+        token: &str,
+    ) -> Result<(), Unsent> {
+        if offered.auth_mechanisms & AUTH_XOAUTH2 == 0 {
+            let why = "does not offer XOAUTH2: use mail.password_file instead of mail.oauth_token_url";
+            return Err(Unsent { is_final: true, problem: format!("{} {why}", self.at) });
         }
-        let begun = client.mail_from(&self.from.address, &parameters).await;
-        begun.map_err(|e| self.refused("rejected the sender address in mail.from", e))?;
-        let known = client.rcpt_to(&mail.to, &Parameters::new()).await;
-        known.map_err(|e| self.refused("rejected the recipient address", e))?;
-        let taken = client.data(mail.bytes(&self.from)).await;
-        let taken = taken.map_err(|e| self.refused("rejected the message", e))?;
-        tokio::time::timeout(GOODBYE_TIMEOUT, client.quit()).await.ok();
-        Ok(words_of(&taken))
+        let credentials = Zeroizing::new(format!("user={}\x01auth=Bearer {token}\x01\x01", self.user));
+        let encoded = Zeroizing::new(STANDARD.encode(credentials.as_bytes()));
+        let mut reply = client.cmd(Zeroizing::new(format!("AUTH XOAUTH2 {}\r\n", *encoded)).as_bytes()).await;
+        // Google reports a failure as a challenge, and sends the error code after an empty response.
+        if reply.as_ref().is_ok_and(|reply| reply.code == 334) {
+            reply = client.cmd(b"\r\n").await;
+        }
+        let redacted = reply.map(|reply| Response {
+            message: reply.message.replace(encoded.as_str(), "(redacted)").replace(token, "(redacted)"),
+            ..reply
+        });
+        let accepted = redacted.and_then(|reply| reply.assert_code(235));
+        accepted.map_err(|e| self.refused("rejected the OAuth access token for mail.user", e))
+    }
+
+    /// Transmits the message, and returns the server's acceptance. Once the final dot is sent, only an explicit
+    /// temporary rejection allows another attempt, because any other could deliver a duplicate.
+    async fn transmit(&self, client: &mut Client, message: &[u8]) -> Result<Response<String>, Unsent> {
+        let rejected = |error| self.refused("rejected the message", error);
+        client.cmd(b"DATA\r\n").await.and_then(|reply| reply.assert_code(354)).map_err(rejected)?;
+        let written = tokio::time::timeout(DATA_TIMEOUT, client.write_message(message)).await;
+        let written = written.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+        written.map_err(|problem| self.away(&format!("did not receive the whole message: {problem}")))?;
+        let why = match tokio::time::timeout(ACCEPTANCE_TIMEOUT, client.read()).await {
+            Ok(Ok(reply)) if (200..300).contains(&reply.code) => return Ok(reply),
+            Ok(Ok(reply)) if reply.code >= 400 => return Err(rejected(mail_send::Error::UnexpectedReply(reply))),
+            Ok(_) => "closed the connection or sent an invalid response".to_owned(),
+            Err(_) => format!("did not respond within {} s", ACCEPTANCE_TIMEOUT.as_secs()),
+        };
+        Err(Unsent {
+            is_final: true,
+            problem: format!("{} {why} after the end of the message: {UNCONFIRMED}", self.at),
+        })
     }
 
     /// The failure to reach the server, which may be back soon.
@@ -188,6 +285,7 @@ impl SmtpRelay {
             other => (false, other.to_string()),
         };
         let hint = match words.contains("STARTTLS") && !self.has_ca {
+            true if self.is_plain => "; to use STARTTLS, remove mail.plain",
             true => "; to use STARTTLS with a local server, set mail.ca to its CA certificate",
             false => "",
         };
@@ -195,7 +293,12 @@ impl SmtpRelay {
     }
 }
 
-fn client(stream: Box<dyn Stream>) -> SmtpClient<Box<dyn Stream>> {
+/// Whether a failed attempt ended after the whole message was transmitted, without a reply.
+pub(super) fn is_unconfirmed(problem: &str) -> bool {
+    problem.ends_with(UNCONFIRMED)
+}
+
+fn client(stream: Box<dyn Stream>) -> Client {
     SmtpClient { stream, timeout: COMMAND_TIMEOUT }
 }
 

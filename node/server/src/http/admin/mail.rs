@@ -47,7 +47,11 @@ async fn test(
         Ok(Ok(answer)) => Ok(to_json(TestMailResult { to: to.to_owned(), answer })),
         Ok(Err(unsent)) => Err(failed(unsent.problem)),
         Err(_) => {
-            let why = format!("the mail server did not respond within {} s: check mail.server", PATIENCE.as_secs());
+            let why = format!(
+                "the mail server did not respond within {} s: check mail.server, and use smtps:// if its port \
+                 expects TLS",
+                PATIENCE.as_secs()
+            );
             Err(failed(why))
         }
     }
