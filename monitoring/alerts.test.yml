@@ -109,6 +109,24 @@ tests:
         eval_time: 5m
         exp_alerts: []
 
+  - name: missing directory users alert until the alarm clears
+    interval: 15s
+    input_series:
+      - series: 'symbolon_alarm{job="symbolon", instance="n1", alarm="directory_users_missing"}'
+        values: '1x8 stale'
+    alert_rule_test:
+      - alertname: SymbolonDirectoryUsersMissing
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: symbolon, instance: n1, severity: critical, alarm: directory_users_missing}
+            exp_annotations:
+              summary: "too many users are missing from the directory, so n1 does not sign them out"
+              description: "Run `symbolon directory recheck` for details. Removed users keep their sessions until you fix the search or confirm the removal."
+              runbook: docs/operate/alerts.md#directory-users-missing
+      - alertname: SymbolonDirectoryUsersMissing
+        eval_time: 5m
+        exp_alerts: []
+
   - name: an unconfirmed database alerts after a minute, until it is confirmed
     interval: 15s
     input_series:

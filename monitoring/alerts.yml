@@ -142,6 +142,15 @@ groups:
           description: "This may be a password-guessing attack. `symbolon audit --since 1h` shows the source addresses and the targeted users."
           runbook: docs/operate/alerts.md#password-guessing
 
+      - alert: SymbolonDirectoryUsersMissing
+        expr: symbolon_alarm{alarm="directory_users_missing"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "too many users are missing from the directory, so {{ $labels.instance }} does not sign them out"
+          description: "Run `symbolon directory recheck` for details. Removed users keep their sessions until you fix the search or confirm the removal."
+          runbook: docs/operate/alerts.md#directory-users-missing
+
       - alert: SymbolonNobodyToAsk
         expr: sum by (job, instance, way) (increase(symbolon_sign_ins_total{outcome=~"directory_silent|provider_silent"}[10m])) > 0
         labels:

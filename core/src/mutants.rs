@@ -159,6 +159,10 @@ pub enum Mutant {
     GroupsUnfiltered,
     DirectoryTakesAll,
     FormerMembersReturn,
+    // Rechecks of directory users.
+    RemovedUserKeepsAccess,
+    OutageSignsOut,
+    PartialAnswerSignsOut,
     // Credentials, and what ends them.
     OfflineOutlivesCutoff,
     EndedSessionReturns,

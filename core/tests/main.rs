@@ -36,6 +36,7 @@ mod login_listed;
 mod login_names;
 mod login_namesakes;
 mod login_operator;
+mod login_recheck;
 mod login_session;
 mod login_upstream;
 mod members_bounds;

@@ -243,11 +243,13 @@ fn a_users_file_names_its_line_too() {
 #[test]
 fn a_running_node_takes_up_some_options_and_names_all_others() {
     let directory =
-        "[directory]\nurls = [\"ldaps://a\"]\npeople = \"dc=a\"\nbind_dn = \"cn=a\"\npassword_file = \"a\"\n";
-    let mail = "[mail]\nserver = \"smtps://a\"\nfrom = \"a@a.example\"\nuser = \"a\"\npassword_file = \"a\"\n";
-    let text = &format!("{directory}{mail}");
-    let before = read(text, &[]).expect("there is a default for everything else");
+        "[directory]\nurls = [\"ldap://a\"]\npeople = \"dc=a\"\nbind_dn = \"cn=a\"\npassword_file = \"a\"\n";
+    let mail = "[mail]\nserver = \"smtp://a\"\nfrom = \"a@a.example\"\nuser = \"a\"\n";
+    let oauth = "oauth_token_url = \"https://a\"\noauth_client_id = \"a\"\noauth_client_secret_file = \"a\"\n";
     for option in options::all() {
+        let credentials = if option.key.starts_with("mail.oauth_") { oauth } else { "password_file = \"a\"\n" };
+        let text = &format!("{directory}{mail}{credentials}");
+        let before = read(text, &[]).expect("there is a default for everything else");
         let variable = format!("SYMBOLON_{}", option.key.replace('.', "__").to_uppercase());
         let default = option.default.unwrap_or_default();
         let changed = match option.kind {
@@ -280,7 +282,10 @@ fn a_running_node_takes_up_some_options_and_names_all_others() {
         let new = read(text, &[(&variable, &changed)]).expect(option.key);
         let (after, kept) = before.reloaded(&new);
         // Secrets show themselves nowhere.
-        let is_new_secret = after.mail.password.0 != before.mail.password.0;
+        let secrets = |Settings { mail, .. }: &Settings| {
+            [&mail.password, &mail.oauth.client_secret, &mail.oauth.refresh_token].map(|secret| secret.0.clone())
+        };
+        let is_new_secret = secrets(&after) != secrets(&before);
         let has_changed = is_new_secret || format!("{after:?}") != format!("{before:?}");
         assert_eq!(has_changed, option.reloads(), "{}", option.key);
         assert_eq!(kept, if option.reloads() { vec![] } else { vec![option.key] });

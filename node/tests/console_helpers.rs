@@ -112,7 +112,7 @@ async fn somebody_gets_in_by_the_link_of_a_helper() {
     let made = bob.post("/ui/people/eva/link", &[]).await.expect(200);
     assert_eq!(made.header("cache-control"), "no-store");
     let made = html(&made);
-    assert!(made.contains("Emailed to") && made.contains("share the link yourself"), "{made}");
+    assert!(made.contains("Email to") && made.contains("share the link yourself"), "{made}");
     assert!(!made.contains("/ui/people/new"), "helpers invite nobody");
     let link = made.split_once(&format!("<code>{ISSUER}")).and_then(|(_, rest)| rest.split('<').next());
     let mut eva = Browser::new(&world);

@@ -23,7 +23,9 @@ pub use account::{
     NewPasskey, NewRecoveryCodes, RemovePasskey, SetUpAuthenticator, SetUpStarted, StopSecondFactor, UntieUpstream,
 };
 pub use browser::KeepInBrowser;
-pub use directory::HasEnded;
+pub use directory::{
+    DirectoryAccount, DirectoryBatch, DirectoryUser, HasEnded, Recheck, RecheckPlan, RecheckUser, Rechecked,
+};
 pub(crate) use directory::{Newcomer, newcomer};
 pub use link::{
     AddPasskeyByLink, ForgotPassword, Forgotten, Link, LinkFault, LinkPurpose, MakeLink, MakeMailedLink,

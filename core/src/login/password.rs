@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
+use super::directory::reinstate;
 use super::second::{self, Passed};
 use super::session::{Session, amr};
 use super::upstream::{self, UpstreamFault, Vouched};
@@ -142,14 +143,16 @@ impl LogIn {
             }
         };
         let who = Vouched { upstream: directory.name.clone(), subject, claims, authenticated: None };
-        upstream::let_in(&who, directory, on, amr::PASSWORD).map_err(|stop| {
+        let (passed, mut changes) = upstream::let_in(&who, directory, on, amr::PASSWORD).map_err(|stop| {
             stop.map(|fault| match fault {
                 UpstreamFault::NotReady => LoginFault::NotReady,
                 UpstreamFault::MustChange => LoginFault::MustChange,
                 UpstreamFault::Ended => LoginFault::Ended,
                 _ => LoginFault::BadCredentials,
             })
-        })
+        })?;
+        changes.extend(reinstate(on.state, directory, &who.subject));
+        Ok((passed, changes))
     }
 }
 

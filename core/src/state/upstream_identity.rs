@@ -77,6 +77,11 @@ impl UpstreamIdentity {
     pub fn groups_id(account: &str) -> String {
         format!("{BETWEEN}groups{BETWEEN}{account}")
     }
+
+    /// The id of the cell that records that a recheck revoked the access of a directory account's owner.
+    pub fn revocation_id(account: &str) -> String {
+        format!("{BETWEEN}revoked{BETWEEN}{account}")
+    }
 }
 
 impl Member for UpstreamIdentity {

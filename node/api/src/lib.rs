@@ -15,6 +15,7 @@ pub mod access;
 pub mod audit;
 pub mod auth;
 pub mod clients;
+pub mod directory;
 pub mod error;
 pub mod groups;
 pub mod keys;

@@ -26,6 +26,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     }
     let notices: String = notices(&settings).iter().map(|notice| format!("note: {notice}\n")).collect();
     let notices = notices + &language_warnings(&settings);
+    let notices = settings.plaintext_warnings().fold(notices, |text, line| format!("{text}warning: {line}\n"));
     let flaws = flaws_of_certificate(&settings);
     let warnings: String = flaws.iter().map(|flaw| format!("warning: tls.cert: {flaw}\n")).collect();
     let verdict =

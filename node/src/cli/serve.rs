@@ -157,6 +157,7 @@ impl Process {
     fn begin(settings: &Settings) -> Result<Process, Failure> {
         let log_level = telemetry::start_logging(&settings.log_level, settings.log_json);
         settings.notices.iter().for_each(|notice| tracing::warn!("{notice}"));
+        settings.plaintext_warnings().for_each(|warning| tracing::warn!("{warning}"));
         let socket = opened_socket(settings).map_err(Failure::Usage)?;
         let manager = Manager::at(variable("NOTIFY_SOCKET").as_deref())
             .map_err(|problem| Failure::Usage(format!("NOTIFY_SOCKET: {problem}")))?;

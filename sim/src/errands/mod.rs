@@ -28,6 +28,7 @@ mod mailed_links;
 mod passkeys;
 mod providers;
 mod races;
+mod rechecks;
 mod registration;
 mod request;
 mod services;
@@ -47,6 +48,7 @@ pub use apps::App;
 pub use http::{Browsers, check_route_table};
 pub use ledger::{Ledger, Who};
 pub use providers::directory;
+pub use rechecks::DirectoryState;
 pub use transport::Transport;
 
 use self::caller::{Caller, Probe};
@@ -89,6 +91,7 @@ tasks! {
     SignOutAtApp sign_out_at_app 1 "APP signs PERSON out",
     SignInElsewhere sign_in_elsewhere 1 "a user with the same name as PERSON signs in through an upstream provider",
     SignInByDirectory sign_in_by_directory 1 "a directory user signs in with a password",
+    LeaveDirectory leave_directory 1 "a signed-in user is removed from the directory or locked there",
     EndSessions end_sessions 1 "end all sessions of PERSON",
     EndEverything end_everything 1 "revoke all sessions and tokens in the cluster",
     ChangePassword change_password 1 "PERSON changes their password",

@@ -20,9 +20,9 @@ use crate::worlds::{ADMINS, simulated};
 pub(super) const PROVIDER: &str = "partner";
 pub(super) const DIRECTORY: &str = "directory";
 const CLIENT_ID: &str = "symbolon";
-const DIRECTORY_PASSWORD: &str = "directory user password";
+pub(super) const DIRECTORY_PASSWORD: &str = "directory user password";
 /// The only group of the upstream provider that is mapped to a local group. Its members become helpers.
-const SUPPORT: &str = "support";
+pub(super) const SUPPORT: &str = "support";
 
 /// The data that a node gets when a person returns from the provider: the browser's query and cookie, and the
 /// provider's ID token and userinfo.
@@ -59,7 +59,7 @@ pub fn directory(inquiry: &Inquiry) -> Attested {
     let claim = match name.as_str() {
         "clerk" => ("preferred_username".to_owned(), json!(name)),
         "retired" => (Vouched::STAYS_OUT.to_owned(), json!(Vouched::HAS_ENDED)),
-        _ => return Attested::Nobody,
+        _ => return rechecks::entry(name),
     };
     Attested::Person { subject: name.clone(), claims: [claim].into_iter().collect() }
 }

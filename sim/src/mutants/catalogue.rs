@@ -312,6 +312,15 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("taken-back-served", Core(TakenBackServed), BySeeds(941))
         .does("An app can refresh its tokens after the user has revoked consent.")
         .breaks("guarantee: revoking consent revokes the app's tokens"),
+    bug("removed-user-keeps-access", Core(RemovedUserKeepsAccess), BySeeds(0))
+        .does("A user who was removed from the directory or locked there keeps their sessions and tokens.")
+        .breaks("guarantee: a recheck revokes the access of users who left the directory"),
+    bug("outage-signs-out", Core(OutageSignsOut), BySeeds(0))
+        .does("A recheck signs out all directory users when the directory is unreachable.")
+        .breaks("guarantee: a directory outage signs no one out"),
+    bug("partial-answer-signs-out", Core(PartialAnswerSignsOut), BySeeds(0))
+        .does("A recheck signs out missing users however many there are.")
+        .breaks("guarantee: a recheck stops when more than a tenth of the users are missing"),
     bug("refused-device-served", Core(RefusedDeviceServed), BySeeds(109))
         .does("A device gets tokens although the user denied the request.")
         .breaks("RFC 8628, section 3.5"),

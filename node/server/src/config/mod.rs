@@ -35,7 +35,7 @@ use crate::net::urls;
 pub use accent::Accent;
 pub use directory::DirectorySettings;
 pub use link::{LinkSettings, MAX_SECRET_BYTES, SecretError};
-pub use mail::{MailServer, MailSettings};
+pub use mail::{MailOAuth, MailServer, MailSettings};
 use options::{Given, Opt};
 pub use pages::MAX_LANGUAGES;
 pub use read::{PREFIX, parse, read, text, variables};
@@ -246,6 +246,11 @@ impl Settings {
         found
     }
 
+    /// Warnings about options that turn off TLS for the directory or the mail server.
+    pub fn plaintext_warnings(&self) -> impl Iterator<Item = &'static str> {
+        self.directory.plaintext_warning().into_iter().chain(self.mail.plaintext_warning())
+    }
+
     /// The files with the authorities for client certificates, and with their revocation lists.
     pub fn authorities(&self) -> (Option<&Path>, Option<&Path>) {
         (self.mtls_ca.as_deref(), self.mtls_revoked.as_deref())
@@ -267,6 +272,8 @@ impl Settings {
             &mut self.directory.password_file,
             &mut self.mail.ca,
             &mut self.mail.password_file,
+            &mut self.mail.oauth.client_secret_file,
+            &mut self.mail.oauth.refresh_token_file,
             &mut self.record_file,
         ];
         for path in plain.into_iter().chain(maybe.into_iter().flatten()).chain(&mut self.pages_texts) {

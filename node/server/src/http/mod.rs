@@ -77,6 +77,7 @@ struct App {
     registrations: limit::Limiter<IpAddr>,
     joining: limit::Limiter<IpAddr>,
     guesses: Arc<guesses::Guesses>,
+    rechecks: login::recheck::Rechecks,
     mailer: Mailer,
     reminders: forgot::Reminders,
     /// Limits the links that help desk members have mailed to one user.
@@ -156,6 +157,7 @@ impl Responder {
             crypto: ports.crypto,
             signer,
             clock: ports.clock,
+            rechecks: login::recheck::Rechecks::new(ports.directory),
             mailer: Mailer::new(ports.mail, meters.clone()),
             reminders: forgot::Reminders::new(key),
             mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),

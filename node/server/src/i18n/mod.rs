@@ -314,6 +314,7 @@ texts! {
     }
     actions: Actions {
         signed_in(person), signed_out(person), session_ended(person), sessions_ended(person),
+        left_directory(person), directory_synced(person),
         everything_ended, link_made(person), link_used(person), passkey_by_link(person),
         password_changed(person), password_forgotten(person), authenticator_added(person), codes_made(person),
         second_step_ended(person), passkey_added(person), passkey_removed(person), account_added(person),

@@ -28,7 +28,7 @@ const ALIASES: &[(&str, &str)] = &[
 ];
 
 /// A distinguished name, as its RDNs from the entry up to the root. Each RDN has one or more attributes.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Dn(Vec<BTreeSet<(String, String)>>);
 
 impl Dn {

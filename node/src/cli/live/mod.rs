@@ -6,6 +6,7 @@ mod audit;
 mod changed;
 mod check;
 mod clients;
+mod directory;
 mod fields;
 mod groups;
 mod issuer_warning;
@@ -70,6 +71,9 @@ pub(super) enum LiveCommand {
     /// List, rotate and revoke signing keys.
     #[command(subcommand)]
     Key(keys::KeyCommand),
+    /// Recheck the users of the LDAP directory.
+    #[command(subcommand)]
+    Directory(directory::DirectoryCommand),
     /// Test the mail server configuration.
     #[command(subcommand)]
     Mail(mail::MailCommand),
@@ -162,6 +166,7 @@ pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
         LiveCommand::Client(command) => command.run(node).await,
         LiveCommand::Session(command) => command.run(node).await,
         LiveCommand::Key(command) => command.run(node).await,
+        LiveCommand::Directory(command) => command.run(node).await,
         LiveCommand::Mail(command) => command.run(node).await,
         LiveCommand::Status(args) => args.run(node).await,
         LiveCommand::Audit(args) => args.run(node).await,

@@ -230,6 +230,7 @@ const ADMIN_API: &[Row] = &[
     ("GET", "/api/admin/nodes", Admin, ""),
     ("POST", "/api/admin/nodes/seed", FreshAdmin, "{}"),
     ("POST", "/api/admin/database/accept", FreshAdmin, ""),
+    ("POST", "/api/admin/directory/recheck", FreshAdmin, "{}"),
     ("GET", "/api/admin/status", Admin, ""),
     ("GET", "/api/admin/audit", Admin, ""),
     ("GET", "/api/admin/members", Admin, ""),

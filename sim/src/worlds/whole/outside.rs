@@ -2,19 +2,26 @@
 
 use std::collections::BTreeSet;
 use std::future::ready;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use symbolon_core::ask::{Attested, Inquiry};
 use symbolon_server::mail::message::Message;
-use symbolon_server::runtime::ports::{Directory, Mail, Pending, Unsent};
+use symbolon_server::runtime::ports::{Directory, Mail, Pending, PendingBatch, Survey, Unsent};
 
-use crate::errands;
+use crate::errands::DirectoryState;
+
+/// Short, so that an operation can wait for several rechecks.
+const RECHECK_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Accepts and stores everything that one node sends to other servers.
 #[derive(Default)]
 pub struct Outside {
     mails: Mutex<Vec<Arc<Message>>>,
     logout_tokens: Mutex<Vec<String>>,
+    directory: Mutex<DirectoryState>,
+    surveys: AtomicU64,
 }
 
 impl Outside {
@@ -25,6 +32,19 @@ impl Outside {
 
     pub fn logout_tokens(&self) -> Vec<String> {
         self.logout_tokens.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub fn set_directory(&self, state: DirectoryState) {
+        *self.directory.lock().unwrap_or_else(PoisonError::into_inner) = state;
+    }
+
+    /// The number of directory surveys that the node has begun.
+    pub fn surveys(&self) -> u64 {
+        self.surveys.load(Ordering::Relaxed)
+    }
+
+    fn directory(&self) -> DirectoryState {
+        *self.directory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn receive_logout_token(&self, token: &str) {
@@ -45,10 +65,29 @@ impl Mail for Outside {
 
 impl Directory for Outside {
     fn attest(&self, inquiry: Inquiry) -> Pending<Option<Attested>> {
-        Box::pin(ready(Some(errands::directory(&inquiry))))
+        Box::pin(ready(Some(self.directory().attest(&inquiry))))
     }
 
     fn hosts(&self) -> Pending<Result<BTreeSet<String>, String>> {
         Box::pin(ready(Ok(BTreeSet::new())))
+    }
+
+    fn recheck_interval(&self) -> Option<Duration> {
+        Some(RECHECK_INTERVAL)
+    }
+
+    fn survey(&self) -> Option<Box<dyn Survey>> {
+        self.surveys.fetch_add(1, Ordering::Relaxed);
+        Some(Box::new(self.directory()))
+    }
+}
+
+impl Survey for DirectoryState {
+    fn look_up<'a>(&'a mut self, subjects: &'a [String]) -> PendingBatch<'a> {
+        Box::pin(ready(self.answer_survey(subjects).ok_or_else(|| "the directory is unreachable".to_owned())))
+    }
+
+    fn finish(self: Box<Self>) -> Pending<Result<Vec<String>, String>> {
+        Box::pin(ready(Ok(Vec::new())))
     }
 }

@@ -3,6 +3,7 @@
 
 mod access;
 mod clients;
+mod directory;
 mod groups;
 pub(super) mod issuer_url;
 mod keys;
@@ -54,6 +55,7 @@ pub(super) fn routes() -> Routes {
         .merge(plain::routes())
         .merge(users::routes())
         .merge(groups::routes())
+        .merge(directory::routes())
         .merge(keys::routes())
         .merge(nodes::routes())
         .merge(recovery::routes())

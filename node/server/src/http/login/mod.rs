@@ -7,6 +7,7 @@ pub(super) mod forgot;
 pub(super) mod guesses;
 pub(super) mod link;
 pub(super) mod people;
+pub(super) mod recheck;
 pub(super) mod second_step;
 pub(super) mod session;
 pub(super) mod sign_in;

@@ -5,6 +5,7 @@ use symbolon_api::access::AccessVerdict;
 use symbolon_api::audit::AuditLog;
 use symbolon_api::auth::{Credentials, CurrentSession};
 use symbolon_api::clients::{ClientSecret, CreatedClient};
+use symbolon_api::directory::{RecheckBody, RecheckResult};
 use symbolon_api::keys::{KeyList, NewWrappingKey, SigningKeyInfo, WrappingKeyInfo};
 use symbolon_api::mail::{TestMailBody, TestMailResult};
 use symbolon_api::members::{Founding, LeaveResult, MemberList, NodeInvitation, Statements};
@@ -25,7 +26,7 @@ pub(super) fn operations() -> Vec<Operation> {
         let names = (sent_name(plain.noun), told_name(plain.noun));
         collection(kind.name, "{id}", &plain.noun.replace('-', " "), &names.0, &names.1, (plain.sample)(1))
     });
-    let parts = [sessions(), clients(), users(), groups(), plain.collect(), keys(), nodes(), mail()];
+    let parts = [sessions(), clients(), users(), groups(), plain.collect(), keys(), nodes(), directory(), mail()];
     parts.into_iter().flatten().collect()
 }
 
@@ -95,6 +96,13 @@ fn collection(name: &str, id: &str, noun: &str, sent: &str, told: &str, example:
     ]
 }
 
+fn directory() -> Vec<Operation> {
+    let about = "Signs out users whose directory account is locked or removed, and updates the groups of the others.";
+    let recheck = post("/api/admin/directory/recheck", about).by(Admin);
+    let recheck = recheck.json(request::<RecheckBody>(), json!({ "accept_missing": 0 })).fails(&[404]);
+    vec![recheck.gives(200, response::<RecheckResult>())]
+}
+
 fn mail() -> Vec<Operation> {
     let test = post("/api/admin/mail/test", "Sends a test email and returns the mail server's response.").by(Admin);
     let test = test.json(request::<TestMailBody>(), json!({ "to": "eva@example.org" })).fails(&[404, 502]);
@@ -153,7 +161,7 @@ fn users() -> Vec<Operation> {
     let link = response::<PasswordLink>();
     let by_mail = ("mail?", "Set to `false` to return the link without emailing it to the user.", json!(false));
     let makes_link = |operation: Operation| {
-        operation.by(Admin).asks(std::slice::from_ref(&by_mail)).fails(&[400, 404]).gives(201, link.clone())
+        operation.by(Admin).asks(std::slice::from_ref(&by_mail)).fails(&[400, 404, 502]).gives(201, link.clone())
     };
     let (disabled, member) = ("/api/admin/users/{name}/disabled", "/api/admin/users/{name}/groups/{group}");
     vec![

@@ -47,7 +47,8 @@ pub(super) fn readiness(app: &App) -> Readiness {
         |(name, detail): &(&'static str, String)| Condition { name: (*name).to_owned(), detail: detail.clone() };
     let reasons: Vec<Condition> = app.handle.reasons().iter().map(told).collect();
     let of_certificate = served(app).map_or_else(Vec::new, |certificate| certificate.flaws(app.now()));
-    let alarms = view.readiness.alarms.iter().chain(&of_certificate).map(told).collect();
+    let alarms =
+        view.readiness.alarms.iter().chain(&of_certificate).chain(&app.rechecks.alarms()).map(told).collect();
     Readiness { ready: reasons.is_empty(), reasons, alarms, version: env!("CARGO_PKG_VERSION").to_owned() }
 }
 

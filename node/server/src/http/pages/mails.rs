@@ -9,6 +9,7 @@ use crate::http::account::moment;
 use crate::http::pages::Site;
 use crate::http::{ApiError, App};
 use crate::i18n::Words;
+use crate::mail::NotSent;
 use crate::mail::message::{Message, is_address};
 
 /// The most links that help desk members can have mailed to one user in a burst.
@@ -87,11 +88,18 @@ impl App {
             LinkPurpose::Invitation => About::Invitation((&link).into()),
             LinkPurpose::Reset => About::Reset((&link).into()),
         };
-        if self.mailer.post(self.compose(Recipient { user, email: email.to_owned() }, "", &about)) {
-            return Ok(());
-        }
-        let why = "this node's mail queue is full, so the link was not sent: try again later";
-        Err(ApiError::new(503, "unavailable", why).retry())
+        let mail = self.compose(Recipient { user, email: email.to_owned() }, "", &about);
+        self.mailer.submit(mail).await.map_err(|reason| match reason {
+            NotSent::QueueFull => {
+                let why = "this node's mail queue is full, so the link was not sent: try again later";
+                ApiError::new(503, "unavailable", why).retry()
+            }
+            NotSent::Undeliverable => {
+                let why = "the link could not be emailed: an administrator can find the cause with `symbolon mail \
+                           test` or in this node's log";
+                ApiError::new(502, "mail_refused", why)
+            }
+        })
     }
 
     /// Like [`App::mail_link`], for a help desk member. The number of mails to one user is limited, so that a mailbox

@@ -2,6 +2,7 @@
 //! providers, apps, directories.
 
 mod flaws;
+mod pinning;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -24,6 +25,8 @@ use x509_cert::der::Decode;
 
 pub(crate) use self::flaws::bare_host;
 pub use self::flaws::{CertificateFlaw, ENDS_SOON, ExpectedCertificate, JudgedCertificate};
+use self::pinning::PinningVerifier;
+pub(crate) use self::pinning::explain_handshake;
 use crate::config::Settings;
 use crate::pki::pem;
 
@@ -220,8 +223,14 @@ pub fn for_outgoing(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
 /// the system's trust store is used.
 fn for_others(key: &'static str, ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     let roots = ca.map_or_else(|| Ok(of_system(key)), |path| authorities(key, path))?;
+    let pinned = ca.map_or_else(|| Ok(Vec::new()), |path| certificates(key, path))?;
+    let verifier = PinningVerifier { key, roots, pinned, algorithms: provider().signature_verification_algorithms };
     let config = ClientConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13, &TLS12]);
-    Ok(config.map_err(TlsError::Pair)?.with_root_certificates(roots).with_no_client_auth())
+    Ok(config
+        .map_err(TlsError::Pair)?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier))
+        .with_no_client_auth())
 }
 
 fn authorities(key: &'static str, path: &Path) -> Result<RootCertStore, TlsError> {

@@ -307,6 +307,7 @@ impl Node {
             stop: stop.subscribe(),
         };
         let responder = Responder::new(handle.clone(), ports.clone(), signer, links.clone(), members.clone(), front);
+        task::spawn(responder.clone().keep_rechecking_directory(stop.subscribe()));
 
         let mail = ports.mail.clone();
         let for_clients = for_clients.map(|(listener, tls)| Server {

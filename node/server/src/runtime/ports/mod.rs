@@ -2,6 +2,7 @@
 //! rest of a node is the same code in production and in simulations, and reaches the world only through them.
 
 mod store_error;
+mod survey;
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -23,6 +24,7 @@ use tokio::sync::mpsc;
 use zeroize::Zeroizing;
 
 pub use self::store_error::StoreError;
+pub use self::survey::{PendingBatch, Survey};
 use crate::mail::message::Message;
 
 /// A boxed future, so that ports are trait objects.
@@ -237,6 +239,16 @@ pub trait Directory: Send + Sync {
 
     /// Host names of the nodes that the directory admits, in lower case, or an error message.
     fn hosts(&self) -> Pending<Result<BTreeSet<String>, String>>;
+
+    /// The time between periodic rechecks of users; `None` if there are none.
+    fn recheck_interval(&self) -> Option<Duration> {
+        None
+    }
+
+    /// Begins the survey of one recheck; `None` if this directory supports no rechecks.
+    fn survey(&self) -> Option<Box<dyn Survey>> {
+        None
+    }
 }
 
 /// The mail server through which this node sends email.

@@ -171,6 +171,12 @@ impl Teller<'_> {
                 let (who, is_out) = (person(name), what == "disable");
                 [if is_out { done.disabled(&who) } else { done.enabled(&who) }, not.person_changed(&who)]
             }
+            "recheck_user" => {
+                let (what, name) = subject.split_once(' ')?;
+                let who = person(name);
+                let told = if what == "revoke" { done.left_directory(&who) } else { done.directory_synced(&who) };
+                [told, not.person_changed(&who)]
+            }
             "make_link" => {
                 let who = person(subject.split_once(' ')?.1);
                 [done.link_made(&who), not.link_made(&who)]
