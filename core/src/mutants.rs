@@ -169,6 +169,10 @@ pub enum Mutant {
     DirectoryTakesAll,
     AllowedGroupsUnchecked,
     FormerMembersReturn,
+    // Rechecks of directory users.
+    RemovedUserKeepsAccess,
+    OutageSignsOut,
+    PartialAnswerSignsOut,
     // Credentials, and what ends them.
     OfflineOutlivesCutoff,
     EndedSessionReturns,

@@ -40,6 +40,7 @@ mod login_namesakes;
 mod login_operator;
 mod login_renewal;
 mod login_passkey_hosts;
+mod login_recheck;
 mod login_session;
 mod login_sources;
 mod login_upstream;

@@ -24,7 +24,9 @@ pub use account::{
     NewPasskey, NewRecoveryCodes, RemovePasskey, SetUpAuthenticator, SetUpStarted, StopSecondFactor, UntieUpstream,
 };
 pub use browser::KeepInBrowser;
-pub use directory::HasEnded;
+pub use directory::{
+    DirectoryAccount, DirectoryBatch, DirectoryUser, HasEnded, Recheck, RecheckPlan, RecheckUser, Rechecked,
+};
 pub(crate) use directory::{Newcomer, newcomer};
 pub use link::{
     AddPasskeyByLink, ForgotPassword, ForgotPasswordForApp, Forgotten, Link, LinkFault, LinkPurpose, MakeLink,

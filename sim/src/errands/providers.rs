@@ -22,9 +22,9 @@ use crate::worlds::{ADMINS, simulated};
 pub(super) const PROVIDER: &str = "partner";
 pub(super) const DIRECTORY: &str = "directory";
 const CLIENT_ID: &str = "symbolon";
-const DIRECTORY_PASSWORD: &str = "directory user password";
+pub(super) const DIRECTORY_PASSWORD: &str = "directory user password";
 /// The only group of the upstream provider that is mapped to a local group. Its members become helpers.
-const SUPPORT: &str = "support";
+pub(super) const SUPPORT: &str = "support";
 /// Only members of this group at the upstream provider may sign in.
 const STAFF: &str = "staff";
 
@@ -65,7 +65,7 @@ pub fn directory(inquiry: &Inquiry) -> Attested {
     let claim = match name.as_str() {
         "clerk" => ("preferred_username".to_owned(), json!(name)),
         "retired" => (Vouched::STAYS_OUT.to_owned(), json!(Vouched::HAS_ENDED)),
-        _ => return Attested::Nobody,
+        _ => return rechecks::entry(name),
     };
     Attested::Person { subject: name.clone(), claims: [claim].into_iter().collect() }
 }

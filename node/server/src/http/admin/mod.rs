@@ -4,6 +4,7 @@
 mod access;
 mod audit;
 mod clients;
+mod directory;
 mod groups;
 pub(super) mod input;
 pub(super) mod issuer_url;
@@ -52,6 +53,7 @@ pub(super) fn routes() -> Routes {
         .merge(plain::routes())
         .merge(users::routes())
         .merge(groups::routes())
+        .merge(directory::routes())
         .merge(keys::routes())
         .merge(nodes::routes())
         .merge(recovery::routes())

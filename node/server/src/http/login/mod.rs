@@ -9,6 +9,7 @@ pub(super) mod guesses;
 pub(super) mod link;
 pub(super) mod pending;
 pub(super) mod people;
+pub(super) mod recheck;
 pub(super) mod second_step;
 pub(super) mod session;
 pub(super) mod shown_user;
