@@ -1,11 +1,11 @@
-//! Splits and assembles URIs as they are written, without normalizing them.
+//! Splits and assembles URIs as they are written, and normalizes them for the comparisons that allow it.
 //!
 //! The `url` crate cannot do this. Its WHATWG parser strips tabs and newlines, reads backslashes as slashes, rewrites
 //! numeric hosts and resolves dot segments, and it rejects some values that are already stored. Redirect URIs and
 //! issuers are compared as exact strings, and nodes of all versions must agree on validity, pairwise subjects and
 //! admission. For the same reason, similar functions here must keep their different handling of malformed input.
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode, utf8_percent_encode};
 
 /// Everything except the unreserved characters (RFC 3986, section 2.3).
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -51,11 +51,17 @@ pub fn without_default_port<'a>(scheme: &str, authority: &'a str) -> &'a str {
     authority.strip_suffix(if scheme == "https" { ":443" } else { ":80" }).unwrap_or(authority)
 }
 
-/// The authority of a redirect URI, or else its scheme, for display.
+/// The authority of a redirect URI, or else its scheme, for display. A private-use scheme is always included, because
+/// it selects the app, and its authority can imitate any website.
 pub(crate) fn authority_or_scheme(uri: &str) -> &str {
     let (scheme, rest) = uri.split_once(':').unwrap_or((uri, ""));
     let host = rest.strip_prefix("//").and_then(|rest| rest.split(['/', '?']).next());
-    host.filter(|host| !host.is_empty()).unwrap_or(scheme)
+    let is_web = Components::of(uri).is_some_and(|uri| uri.default_port().is_some());
+    match host.filter(|host| !host.is_empty()) {
+        Some(host) if is_web => host,
+        Some(host) => &uri[..scheme.len() + "://".len() + host.len()],
+        None => scheme,
+    }
 }
 
 /// The host and port in the text after a scheme's colon. The host is empty unless the text starts with `//`.
@@ -85,15 +91,95 @@ pub(crate) fn domain_and_origin(issuer: &str) -> Option<(String, String)> {
     is_name.then(|| (host.to_owned(), origin))
 }
 
-/// A URL in normal form, for comparison: without query and fragment (RFC 9449, section 4.3), with scheme and host in lower case, and without the
-/// default port.
+/// The components of a URI (RFC 3986, section 3), as written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Components<'a> {
+    pub scheme: &'a str,
+    /// The user information with its `@`; usually empty.
+    pub user: &'a str,
+    /// `None` if the URI has no authority.
+    pub host: Option<&'a str>,
+    pub port: Option<&'a str>,
+    pub path: &'a str,
+    /// The query and the fragment, with their delimiters.
+    pub suffix: &'a str,
+}
+
+impl<'a> Components<'a> {
+    /// `None` if the text has no scheme.
+    pub fn of(uri: &'a str) -> Option<Components<'a>> {
+        let (scheme, rest) = uri.split_once(':').filter(|(scheme, _)| is_scheme(scheme))?;
+        let (rest, suffix) = rest.split_at(rest.find(['?', '#']).unwrap_or(rest.len()));
+        let Some(rest) = rest.strip_prefix("//") else {
+            return Some(Components { scheme, user: "", host: None, port: None, path: rest, suffix });
+        };
+        let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+        let (user, place) = authority.split_at(authority.rfind('@').map_or(0, |at| at + 1));
+        let split = place.rsplit_once(':').filter(|(_, port)| port.bytes().all(|byte| byte.is_ascii_digit()));
+        let (host, port) = split.map_or((place, None), |(host, port)| (host, Some(port)));
+        Some(Components { scheme, user, host: Some(host), port, path, suffix })
+    }
+
+    /// The default port of the scheme; `None` unless it is http or https.
+    pub fn default_port(&self) -> Option<u16> {
+        let mut ports = [("https", 443), ("http", 80)].into_iter();
+        ports.find(|(scheme, _)| self.scheme.eq_ignore_ascii_case(scheme)).map(|(_, port)| port)
+    }
+}
+
+/// The normal form of an http or https URL (RFC 3986, sections 6.2.2 and 6.2.3), for comparison only. `None` for any
+/// other text. An internationalized host is not converted, because that mapping is not part of RFC 3986.
+pub fn normalized(url: &str) -> Option<String> {
+    let url = Components::of(url)?;
+    let (default_port, host) = (url.default_port()?, url.host.filter(|host| !host.is_empty())?);
+    let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')?.parse::<core::net::Ipv6Addr>().ok());
+    let host = match address {
+        Some(address) => format!("[{address}]"),
+        None => with_normal_escapes(host)?.to_ascii_lowercase(),
+    };
+    let port = url.port.filter(|port| !port.is_empty()).map_or(Ok(default_port), str::parse).ok()?;
+    let port = if port == default_port { String::new() } else { format!(":{port}") };
+    let (path, suffix) = (without_dot_segments(&with_normal_escapes(url.path)?), with_normal_escapes(url.suffix)?);
+    Some(format!("{}://{}{host}{port}{path}{suffix}", url.scheme.to_ascii_lowercase(), url.user))
+}
+
+/// Whether two texts are identical, or are http or https URLs with the same [normal form](normalized). Redirect URIs
+/// and the claims of a JWT must not be compared in this way.
+pub fn are_equivalent(one: &str, other: &str) -> bool {
+    one == other || normalized(one).is_some_and(|one| Some(one) == normalized(other))
+}
+
+/// Decodes unreserved characters, and writes all other escapes in upper case. `None` if an escape is malformed.
+fn with_normal_escapes(text: &str) -> Option<String> {
+    let mut pieces = text.split('%');
+    let mut normal = pieces.next()?.to_owned();
+    for piece in pieces {
+        let digits = piece.get(..2).filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
+        normal.extend(percent_encode(&[u8::from_str_radix(digits, 16).ok()?], ESCAPED));
+        normal.push_str(&piece[2..]);
+    }
+    Some(normal)
+}
+
+/// Resolves `.` and `..` in an absolute path (RFC 3986, section 5.2.4). An empty path becomes `/`.
+fn without_dot_segments(path: &str) -> String {
+    let mut segments = Vec::new();
+    for segment in path.split('/').skip(1) {
+        match segment {
+            "." => {}
+            ".." => segments.truncate(segments.len().saturating_sub(1)),
+            _ => segments.push(segment),
+        }
+    }
+    if path.ends_with("/.") || path.ends_with("/..") {
+        segments.push("");
+    }
+    format!("/{}", segments.join("/"))
+}
+
+/// The normal form of a URL without its query and fragment (RFC 9449, section 4.3).
 pub(crate) fn dpop_target(address: &str) -> Option<String> {
-    let address = address.split(['?', '#']).next()?;
-    let (scheme, rest) = address.split_once("://")?;
-    let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let (scheme, host) = (scheme.to_ascii_lowercase(), host.to_ascii_lowercase());
-    let host = without_default_port(&scheme, &host);
-    Some(format!("{scheme}://{host}{}", if path.is_empty() { "/" } else { path }))
+    normalized(address.split(['?', '#']).next()?)
 }
 
 /// The host that identifies a sector. Pairwise subjects are derived from it, so the result must never change.
@@ -191,12 +277,12 @@ mod tests {
     }
 
     #[test]
-    fn dpop_targets_ignore_only_case_default_port_query_and_fragment() {
+    fn dpop_targets_are_normalized_without_query_and_fragment() {
         for (uri, is_same) in [
             ("HTTPS://ID.example:443/token?a#b", true),
             ("https://id.example:80/token", false),
             ("https://id.example/Token", false),
-            ("https://id.example/a/../token", false),
+            ("https://id.example/a/../%74oken", true),
             ("https://id.example\\token", false),
             ("https://id.example/to\tken", false),
         ] {

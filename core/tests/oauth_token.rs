@@ -284,7 +284,7 @@ fn a_resource_narrows_the_audience_and_never_widens_it() {
     assert_eq!(aud("resource=https://b.example"), "https://b.example");
     assert_eq!(aud("audience=https://a.example"), "https://a.example");
     assert_eq!(aud("resource=https://a.example&resource=https://b.example"), both);
-    for bad in [ISSUER, "https://c.example", "https://a.example/", "x&resource=https://a.example"] {
+    for bad in [ISSUER, "https://c.example", "https://a.example/a", "x&resource=https://a.example"] {
         refused(world.token(Some(&app()), &format!("{GRANT}&resource={bad}")), "invalid_target", 400);
     }
     let many = "&resource=https://a.example".repeat(20);

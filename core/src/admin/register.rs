@@ -14,6 +14,7 @@ use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop, Work};
 use crate::config::Registration;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
+use crate::oauth::near_miss::{NearMiss, explained};
 use crate::oauth::{BY_SECRET, FOREIGN_ALGORITHMS, Flaw, OAuthError, Proof, VerifiedToken, pairwise, verify};
 use crate::state::text::check_address;
 use crate::state::{Client, ClientAuthMethod, ClientSecret, DataKey, SharedSecrets, Sub, status};
@@ -276,10 +277,10 @@ fn check_sector(on: &Context<'_>, client: &Client) -> Result<(), Stop<OAuthError
         return Err(Stop::Work(Work::Fetch { address: address.clone(), max_age: Duration::ZERO }));
     };
     let listed: Vec<String> = text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
-    match client.redirect_uris.iter().all(|uri| listed.contains(uri)) {
-        true => Ok(()),
-        false => Err(invalid_metadata("the list at sector_identifier_uri must include every redirect URI").into()),
-    }
+    let Some(missing) = client.redirect_uris.iter().find(|uri| !listed.contains(uri)) else { return Ok(()) };
+    let near_miss = NearMiss::among(&listed, missing);
+    let problem = explained!("the list at sector_identifier_uri must include every redirect URI", near_miss);
+    Err(invalid_metadata(problem).into())
 }
 
 /// The answer with the whole registration (RFC 7591, section 3.2.1; RFC 7592, section 3).

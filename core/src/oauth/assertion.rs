@@ -8,6 +8,7 @@ use super::OAuthError;
 use super::client::secret_matches;
 use super::client_keys::is_signed_by;
 use super::jose::{Jws, STRONG_ALGORITHMS};
+use super::near_miss::{NearMiss, explained};
 use super::once::Once;
 use crate::ask::{Context, Stop};
 use crate::state::{Client, ClientAuthMethod};
@@ -60,13 +61,20 @@ impl<'a> Assertion<'a> {
             None => true,
         };
         let is_strong = STRONG_ALGORITHMS.contains(&jws.algorithm) || !is_strict;
-        if !may_sign || !is_strong || !self.is_for_us(on, is_strict) {
+        let is_for_us = self.is_for_us(on, is_strict);
+        let near_miss = if is_for_us { None } else { self.near_miss(on, is_strict) };
+        if !may_sign || !is_strong || !is_for_us && near_miss.is_none() {
             return Ok(false);
         }
         let is_made = match client.auth_method {
             ClientAuthMethod::SecretJwt => self.is_made_with_secret(on),
             _ => is_signed_by(on, client.jwks.as_deref(), client.jwks_uri.as_deref(), jws)?,
         };
+        // Only a caller who has the client's key learns why the assertion is refused.
+        if is_made && !is_for_us {
+            let problem = explained!("the client assertion's aud claim does not identify this server", near_miss);
+            return Err(OAuthError::invalid_client(problem).into());
+        }
         Ok(is_made && once.is_first(on, self.client(), name, Wall::from_seconds(ends))?)
     }
 
@@ -96,6 +104,14 @@ impl<'a> Assertion<'a> {
             None => Some(says).filter(|says| *says <= latest_s.saturating_add(MAX_AGE_S))?,
         };
         (now_s < ends).then_some(ends)
+    }
+
+    /// How `aud` differs from an accepted value. It has to be identical (RFC 7523, section 3).
+    fn near_miss(&self, on: &Context<'_>, is_strict: bool) -> Option<NearMiss> {
+        let issuer = &on.state.config.issuer;
+        let paths = ENDPOINTS.iter().filter(|_| !is_strict);
+        let accepted = paths.map(|path| format!("{}{path}", issuer.trim_end_matches('/'))).chain([issuer.clone()]);
+        accepted.filter_map(|accepted| NearMiss::in_audience(&accepted, self.0.claims.get("aud"))).min()
     }
 
     /// Whether `aud` names this server. With `fapi2` it has to be the issuer, and nothing else.

@@ -8,6 +8,7 @@ use sha2::{Digest, Sha256};
 
 use super::OAuthError;
 use super::jose::{Jws, STRONG_ALGORITHMS, thumbprint};
+use super::near_miss::{NearMiss, explained};
 use super::once::Once;
 use super::sealed::{self, SealedKind};
 use crate::ask::{Context, Known};
@@ -67,11 +68,13 @@ impl KeyProof {
         let name = jws.text("jti").filter(|name| !name.is_empty() && name.len() <= MAX_NAME_BYTES);
         let name = name.ok_or(wrong("jti is missing"))?;
         let named = jws.text("htu").and_then(dpop_target);
-        let is_here =
-            |origin: &String| dpop_target(&format!("{}{}", origin.trim_end_matches('/'), shown.path)) == named;
-        let mut origins = [&on.state.config.issuer].into_iter().chain(&on.state.config.certificates_at);
-        if jws.text("htm") != Some(shown.method) || named.is_none() || !origins.any(is_here) {
-            return Err(wrong("htm and htu must match the request's method and URL"));
+        let origins = [&on.state.config.issuer].into_iter().chain(&on.state.config.certificates_at);
+        let own =
+            origins.filter_map(|origin| dpop_target(&format!("{}{}", origin.trim_end_matches('/'), shown.path)));
+        let is_here = own.clone().any(|own| Some(&own) == named.as_ref());
+        if jws.text("htm") != Some(shown.method) || !is_here {
+            let near_miss = named.filter(|_| !is_here).and_then(|named| NearMiss::among(own, &named));
+            return Err(wrong(explained!("htm and htu must match the request's method and URL", near_miss)));
         }
         let hash = |token: &str| URL_SAFE_NO_PAD.encode(Sha256::digest(token));
         if shown.token.is_some_and(|token| jws.text("ath") != Some(&hash(token))) {

@@ -7,7 +7,8 @@ use super::pushed::{RawParams, UNSIGNED};
 use super::redirect::Redirect;
 use crate::ask::Context;
 use crate::oauth::claims::{OFFLINE_ACCESS, may_have};
-use crate::oauth::grants::RequestedClaims;
+use crate::oauth::grants::{RequestedClaims, find_target};
+use crate::oauth::near_miss::{NearMiss, explained};
 use crate::oauth::{Form, OAuthError, details, jwt};
 use crate::state::{Client, Scope};
 
@@ -17,6 +18,8 @@ const MAX_STATE_BYTES: usize = 4096;
 const MAX_NONCE_BYTES: usize = 1024;
 /// The most bytes of all scopes in an authorization code.
 pub(in crate::oauth) const MAX_SCOPE_BYTES: usize = 1024;
+/// The most bytes of the dropped scopes that a grant records.
+const MAX_DROPPED_SCOPE_BYTES: usize = 256;
 /// Claims that one request names.
 const MAX_CLAIMS: usize = 64;
 /// The most bytes of the name of a claim.
@@ -32,6 +35,7 @@ pub(in crate::oauth) const UNKNOWN_SCOPES: &str =
 /// The validated parameters of an authorization request, for which a code can be issued.
 pub(super) struct Params<'a> {
     pub scope: String,
+    pub dropped_scope: Option<String>,
     pub nonce: Option<&'a str>,
     pub challenge: Option<[u8; 32]>,
     /// `prompt=none`: an error instead of a page.
@@ -82,6 +86,7 @@ impl<'a> Params<'a> {
             return wrong("dpop_jkt must be a base64url-encoded SHA-256 JWK thumbprint");
         }
         Ok(Params {
+            dropped_scope: dropped(form.get("scope"), &scope),
             scope,
             nonce,
             challenge: challenge(form, client)?,
@@ -176,9 +181,12 @@ fn challenge(form: &Form, client: &Client) -> Result<Option<[u8; 32]>, OAuthErro
 fn resources(form: &Form, client: &Client) -> Result<Vec<String>, OAuthError> {
     let mut named: Vec<String> = Vec::new();
     for resource in form.all("resource") {
-        if !client.audience.iter().any(|known| known == resource) {
-            return Err(OAuthError::invalid_target("a requested resource is not in this client's audience"));
-        }
+        let Some(resource) = find_target(&client.audience, resource) else {
+            return Err(OAuthError::invalid_target(explained!(
+                "a requested resource is not in this client's audience",
+                NearMiss::among(&client.audience, resource)
+            )));
+        };
         if named.len() == MAX_RESOURCES {
             return Err(OAuthError::invalid_target("at most 16 resources may be requested"));
         }
@@ -226,4 +234,16 @@ pub(in crate::oauth) fn granted(on: &Context<'_>, client: &Client, asked: Option
     names.sort_unstable();
     names.dedup();
     names.join(" ")
+}
+
+/// The requested scopes that are not among the granted ones, as many as a grant has room for. The record lets a refresh
+/// ignore them even after an administrator has made them available to the client.
+pub(in crate::oauth) fn dropped(asked: Option<&str>, granted: &str) -> Option<String> {
+    let mut list = String::new();
+    for name in asked?.split(' ').filter(|name| !name.is_empty()) {
+        if list.len() + name.len() <= MAX_DROPPED_SCOPE_BYTES && !granted.split(' ').any(|granted| granted == name) {
+            list.extend([name, " "]);
+        }
+    }
+    list.pop().map(|_| list)
 }

@@ -6,6 +6,7 @@ use super::{Authorization, broken};
 use crate::ask::{Context, Stop};
 use crate::crypto::JwsAlgorithm;
 use crate::oauth::Form;
+use crate::oauth::near_miss::{NearMiss, explained};
 use crate::state::{Client, DataKey};
 use crate::uri;
 
@@ -61,7 +62,11 @@ impl<'a> Redirect<'a> {
             (None, _) => return Err(broken(app, "the redirect_uri parameter is missing", "").into()),
             (Some(named), _) => {
                 // The redirect URI may have been registered on another node a moment ago.
-                let answer = broken(app, UNKNOWN_ADDRESS, named);
+                let problem = explained!(
+                    "the redirect URI is not registered for this client",
+                    near_miss(client, &client.redirect_uris, named)
+                );
+                let answer = broken(app, problem, named);
                 return Err(Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer));
             }
         };
@@ -130,9 +135,19 @@ impl Redirect<'_> {
 
 /// Whether a redirect URI is the registered one, compared character by character. On the person's own machine an app may use any port (RFC 8252,
 /// section 7.3). Many apps call that machine `localhost`, which `fapi2` does not allow, since a name can lead elsewhere.
-fn is_same(client: &Client, known: &str, named: &str) -> bool {
+pub(in crate::oauth) fn is_same(client: &Client, known: &str, named: &str) -> bool {
+    known == named || without_port(client, known).is_some_and(|known| Some(known) == without_port(client, named))
+}
+
+/// How a redirect URI differs from the most similar of the `known` ones, apart from the port of a loopback address.
+pub(in crate::oauth) fn near_miss(client: &Client, known: &[String], named: &str) -> Option<NearMiss> {
+    let compared = |uri: &str| without_port(client, uri).map_or(uri.to_owned(), |(host, rest)| [host, rest].concat());
+    NearMiss::among(known.iter().map(|known| compared(known)), &compared(named))
+}
+
+/// The text before and after the port of a loopback address on which this client may use any port.
+fn without_port<'a>(client: &Client, address: &'a str) -> Option<(&'a str, &'a str)> {
     let hosts = ["http://127.0.0.1", "http://[::1]", "http://localhost"];
     let hosts = &hosts[..if client.fapi2 == Some(true) { 2 } else { 3 }];
-    let without_port = |address| hosts.iter().find_map(|host| Some((*host, uri::after_any_port(address, host)?)));
-    known == named || without_port(known).is_some_and(|known| Some(known) == without_port(named))
+    hosts.iter().find_map(|host| Some((*host, uri::after_any_port(address, host)?)))
 }

@@ -8,6 +8,7 @@ use subtle::ConstantTimeEq;
 
 use super::super::OAuthError;
 use super::super::listed::listed;
+use super::super::near_miss::{NearMiss, explained};
 use super::super::sealed::{SealedKind, UnsealFault};
 use super::super::token::Issued;
 use super::sign_in::SignIn;
@@ -89,7 +90,8 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
         return Err(void("the authorization code was issued to another client"));
     }
     if code.redirect_uri.as_deref() != form.get("redirect_uri") {
-        return Err(void("redirect_uri does not match the authorization request"));
+        let near_miss = form.get("redirect_uri").and_then(|named| NearMiss::among(&code.redirect_uri, named));
+        return Err(void(explained!("redirect_uri does not match the authorization request", near_miss)));
     }
     if !proves(form.get("code_verifier"), code.challenge.as_ref()) {
         return Err(void("code_verifier does not match the authorization request's code_challenge"));

@@ -2,12 +2,14 @@
 //! trusts to identify it. So a build or a container gets tokens here without a stored secret.
 
 use super::super::OAuthError;
+use super::super::jose::Jws;
+use super::super::near_miss::{NearMiss, explained};
 use super::super::outside;
 use super::super::token::Issued;
 use super::access::{self, Owner};
 use super::{Grant, GrantRequest, client_credentials};
 use crate::ask::{Decided, Stop};
-use crate::state::DataKey;
+use crate::state::{DataKey, TrustedIssuer, View};
 
 /// The line of this grant in the table of all grants.
 pub(super) const GRANT: Grant = Grant {
@@ -26,7 +28,9 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let refused = |why| Stop::Missing(on.state.newer(DataKey::Client(caller.id.to_string())), invalid(why));
     let Some(outside) = outside::judge(on, shown)? else {
         return Err(refused(
-            "the assertion is not signed by a trusted issuer, has the wrong audience, or has expired",
+            Jws::read(shown)
+                .and_then(|jws| mismatch(on.state, &jws))
+                .unwrap_or("the assertion is not signed by a trusted issuer, has the wrong audience, or has expired"),
         ));
     };
     let subject = outside.claims.get("sub").and_then(|sub| sub.as_str()).unwrap_or_default();
@@ -35,6 +39,19 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     }
     let scope = client_credentials::granted(on.state, caller.client, form.get("scope"))?;
     Ok((access::issue(request, &Owner::Client, scope)?, Vec::new()))
+}
+
+/// Describes an `iss` or `aud` claim that almost has the value that a trusted issuer requires.
+fn mismatch(view: &View, jws: &Jws<'_>) -> Option<&'static str> {
+    let named = jws.text("iss")?;
+    let issuers = || view.all::<TrustedIssuer>("").map(|(_, issuer)| issuer);
+    let Some(issuer) = issuers().find(|issuer| issuer.issuer == named) else {
+        let near_miss = NearMiss::among(issuers().map(|issuer| &issuer.issuer), named)?;
+        return Some(explained!("the assertion's iss claim does not match a trusted issuer", Some(near_miss)));
+    };
+    let audience = issuer.audience.as_ref().unwrap_or(&view.config.issuer);
+    let near_miss = NearMiss::in_audience(audience, jws.claims.get("aud"))?;
+    Some(explained!("the assertion's aud claim does not match the trusted issuer's audience", Some(near_miss)))
 }
 
 fn invalid(why: &str) -> OAuthError {

@@ -10,7 +10,7 @@ pub(super) mod refresh_token;
 mod sign_in;
 mod token_exchange;
 
-pub(super) use access::{allowed, targets};
+pub(super) use access::{allowed, find_target, targets};
 pub(super) use authorization_code::Code;
 pub(super) use sign_in::{CLASSES, RequestedClaims, SignIn};
 

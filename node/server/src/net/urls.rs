@@ -5,7 +5,7 @@
 //! rewrite or reject (see [`symbolon_core::uri`]). Hosts to connect to are parsed by [`Uri`], as in the HTTP client.
 
 use hyper::Uri;
-use symbolon_core::uri::{authority, host, without_default_port, without_scheme};
+use symbolon_core::uri::{are_equivalent, authority, host, without_default_port, without_scheme};
 use url::{Host, Url};
 
 /// The origin of an https URL, if none of its characters has a meaning in a `Content-Security-Policy`.
@@ -39,8 +39,14 @@ pub(crate) fn origin_as_written(address: &str) -> Option<String> {
 
 /// Whether an `Origin` header and a `Host` header name the same host and port.
 pub(crate) fn is_at(origin: &str, host: &str) -> bool {
-    let Some((scheme, place)) = origin.split_once("://") else { return false };
-    !host.is_empty() && without_default_port(scheme, place).eq_ignore_ascii_case(without_default_port(scheme, host))
+    let Some((scheme, _)) = origin.split_once("://") else { return false };
+    !host.is_empty() && is_same_origin(origin, &format!("{scheme}://{host}"))
+}
+
+/// Whether two texts are origins with the same scheme, host and port (RFC 6454, section 5).
+pub(crate) fn is_same_origin(one: &str, other: &str) -> bool {
+    let is_origin = |text: &str| origin_as_written(text).as_deref() == Some(text);
+    is_origin(one) && is_origin(other) && are_equivalent(one, other)
 }
 
 /// The host of a valid URL. An IPv6 address keeps its brackets.
@@ -120,6 +126,22 @@ mod tests {
             assert_eq!(origin_of(issuer), origin);
             assert_eq!(parsed_host(issuer).as_deref(), Some(host));
             assert_eq!(path_prefix(issuer), prefix);
+        }
+    }
+
+    #[test]
+    fn origins_are_compared_by_scheme_host_and_port() {
+        for (one, other, expected) in [
+            ("https://id.example", "HTTPS://ID.example:443", true),
+            ("https://[2001:db8::1]:8443", "https://[2001:DB8:0::1]:8443", true),
+            ("https://id.example", "http://id.example", false),
+            ("https://id.example", "https://id.example:8443", false),
+            ("https://id.example", "https://id.example.", false),
+            ("https://id.example", "https://id.example/", false),
+            ("https://id.example", "https://evil.example@id.example", false),
+            ("null", "null", false),
+        ] {
+            assert_eq!(is_same_origin(one, other), expected, "{one} and {other}");
         }
     }
 

@@ -12,7 +12,7 @@ use symbolon_core::uri;
 
 use super::error::ErrorContent;
 use crate::http::{ApiError, App};
-use crate::net::urls::is_at;
+use crate::net::urls::{is_at, is_same_origin};
 
 /// The name of the refusal.
 pub(in crate::http) const FOREIGN: &str = "foreign_origin";
@@ -46,7 +46,7 @@ fn is_ours(headers: &HeaderMap, own: &str) -> bool {
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     headers.get_all(ORIGIN).iter().all(|origin| match origin.to_str() {
         Ok("null") => is_from_here,
-        Ok(origin) => origin.eq_ignore_ascii_case(own) || is_at(origin, host),
+        Ok(origin) => is_same_origin(origin, own) || is_at(origin, host),
         Err(_) => false,
     })
 }
@@ -55,8 +55,7 @@ fn is_ours(headers: &HeaderMap, own: &str) -> bool {
 /// plain HTTP. Browsers make an exception for their own machine.
 pub(in crate::http) fn keeps_no_session(app: &App, headers: &HeaderMap) -> bool {
     let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok()).unwrap_or_default();
-    let place = origin.strip_prefix("http://").filter(|_| app.origin.starts_with("https://"));
-    place.is_some_and(|place| !["localhost", "127.", "[::1]"].iter().any(|own| place.starts_with(own)))
+    origin.starts_with("http://") && app.origin.starts_with("https://") && !uri::is_on_this_machine(origin)
 }
 
 /// The refusal, which also names what a proxy has to change.
