@@ -5,7 +5,17 @@ use super::browser::SetCookie;
 use super::*;
 
 /// The paths that any web page may read (CORS). None of them uses cookies.
-const CROSS_ORIGIN: [&str; 7] = ["/token", "/revoke", "/userinfo", "/par", "/jwks", "/api/pkeys", "/.well-known/"];
+const CROSS_ORIGIN: [&str; 9] = [
+    "/token",
+    "/revoke",
+    "/userinfo",
+    "/par",
+    "/device_authorization",
+    "/register",
+    "/jwks",
+    "/api/pkeys",
+    "/.well-known/",
+];
 /// Parts of a JSON response that mark it as containing a secret or a user's claims.
 const SECRETS: [&str; 8] = [
     "\"access_token\":",
@@ -42,15 +52,15 @@ pub(super) fn check(request: &HttpRequest, page: &Page, probe: &Probe) -> Result
 }
 
 fn check_cors(request: &HttpRequest, page: &Page) -> Result<()> {
-    let is_open = CROSS_ORIGIN.iter().any(|path| request.path.starts_with(path));
+    let is_open =
+        CROSS_ORIGIN.iter().any(|path| request.path.starts_with(path)) && !request.path.contains("change-password");
     let allowed = page.header("access-control-allow-origin");
     ensure!(
         page.header("access-control-allow-credentials").is_empty(),
         "the CORS headers allow other sites to send cookies"
     );
     ensure!(is_open || allowed.is_empty(), "the CORS headers allow other sites to read the response");
-    let is_for_apps = is_open && !request.path.contains("change-password") && !request.path.contains("webfinger");
-    ensure!(!is_for_apps || allowed == "*", "the CORS headers prevent browser apps from reading the response");
+    ensure!(!is_open || allowed == "*", "the CORS headers prevent browser apps from reading the response");
     Ok(())
 }
 

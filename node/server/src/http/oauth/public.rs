@@ -8,10 +8,7 @@ use axum::extract::{ConnectInfo, Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
-use hyper::header::{
-    ACCEPT, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS, AUTHORIZATION,
-    CACHE_CONTROL, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE,
-};
+use hyper::header::{ACCEPT, AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use hyper::http::Extensions;
 use hyper::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
@@ -27,6 +24,7 @@ use symbolon_core::time::Wall;
 
 use super::device;
 use crate::http::App;
+use crate::http::middleware::cors::preflight;
 use crate::http::middleware::error::{OAuthFailure, no_store};
 use crate::http::middleware::read::{self, Params};
 use crate::http::middleware::routing::{Routes, get, post};
@@ -48,32 +46,19 @@ pub(in crate::http) fn routes(app: Option<&Arc<App>>) -> Routes {
         .route("/.well-known/openid-configuration", get(discovery).options(preflight))
         .route("/.well-known/oauth-authorization-server", get(discovery).options(preflight))
         .route("/par", post(push).options(preflight))
-        .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, for_apps)))
+        .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, with_nonce)))
         .route("/introspect", post(introspect))
 }
 
-/// CORS: lets apps in a browser read the answers, whatever the origin of their pages. Cookies have no effect here, so a page learns only what any
-/// program could ask for. All callers get these headers, since a cache may keep the answer for a page.
-///
 /// If the request has a DPoP proof, the answer also brings a nonce for the next one (RFC 9449, section 8.2).
-async fn for_apps(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+async fn with_nonce(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let has_proof = request.headers().contains_key(DPOP);
     let mut response = next.run(request).await;
-    let headers = response.headers_mut();
-    headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
-    // A page reads only those headers of an answer that are named here.
-    let readable = HeaderValue::from_static("dpop-nonce, www-authenticate");
-    headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, readable);
     let nonce = has_proof.then(|| oauth::fresh_nonce(&app.handle.view(), app.clock.now(), &app.crypto)).flatten();
     if let Some(nonce) = nonce.and_then(|nonce| HeaderValue::try_from(nonce).ok()) {
-        headers.insert("dpop-nonce", nonce);
+        response.headers_mut().insert("dpop-nonce", nonce);
     }
     response
-}
-
-/// Answers the preflight request of a browser (CORS).
-async fn preflight() -> impl IntoResponse {
-    (StatusCode::NO_CONTENT, [(ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, dpop")])
 }
 
 async fn issue(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {

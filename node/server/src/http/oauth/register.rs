@@ -16,6 +16,7 @@ use zeroize::Zeroizing;
 
 use super::public::{fail, render};
 use crate::http::App;
+use crate::http::middleware::cors::preflight;
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::net::callers::network;
@@ -28,7 +29,9 @@ pub(in crate::http) const BURST: u64 = 200;
 const REFILL_MS: u64 = 5000;
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/register", post(register)).route("/register/{id}", get(manage).put(manage).delete(manage))
+    Routes::new()
+        .route("/register", post(register).options(preflight))
+        .route("/register/{id}", get(manage).put(manage).delete(manage).options(preflight))
 }
 
 async fn register(

@@ -1,0 +1,37 @@
+//! Cross-origin resource sharing (CORS) for apps that run in a browser. The open endpoints ignore cookies and never
+//! allow credentials, so a page learns only what any program could request.
+
+use axum::response::IntoResponse;
+use hyper::header::{
+    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
+    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, HeaderValue,
+};
+use hyper::{HeaderMap, StatusCode};
+
+/// The open endpoints, besides well-known documents and the registrations of clients.
+const ENDPOINTS: [&str; 8] =
+    ["/token", "/par", "/revoke", "/userinfo", "/device_authorization", "/register", "/jwks", "/api/pkeys"];
+
+/// Whether pages of any origin may read the responses for this path. Unknown well-known documents are included,
+/// because clients probe for them and must be able to read the 404.
+pub(in crate::http) fn is_open(path: &str) -> bool {
+    let is_document = path.strip_prefix("/.well-known/").is_some_and(|name| name != "change-password");
+    ENDPOINTS.contains(&path) || path.starts_with("/register/") || is_document
+}
+
+/// Makes a response readable. The headers do not depend on the request, because a cache may serve it to any page.
+pub(in crate::http) fn allow(headers: &mut HeaderMap) {
+    headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    let exposed = HeaderValue::from_static("dpop-nonce, www-authenticate, retry-after");
+    headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
+}
+
+/// Answers a preflight request. The wildcard allows any request header except `Authorization`, which must be named.
+pub(in crate::http) async fn preflight() -> impl IntoResponse {
+    let headers = [
+        (ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, dpop, *"),
+        (ACCESS_CONTROL_ALLOW_METHODS, "GET,POST,PUT,DELETE"),
+        (ACCESS_CONTROL_MAX_AGE, "7200"),
+    ];
+    (StatusCode::NO_CONTENT, headers)
+}
