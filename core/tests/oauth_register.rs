@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
-use symbolon_core::admin::{Manage, ManageRegistration, Register};
+use symbolon_core::admin::{EditClient, Manage, ManageRegistration, Register};
 use symbolon_core::ask::{Change, Outcome, Work};
 use symbolon_core::config::{Config, Registration};
 use symbolon_core::oauth::Authorization;
@@ -114,6 +114,47 @@ fn what_cannot_be_is_refused() {
     let document = json!({ "redirect_uris": [BACK], "sector_identifier_uri": "https://new.example/all" });
     let question = Register::new(document, None);
     assert!(matches!(flow.world.decide(&question), Outcome::Work(Work::Fetch { .. })), "the list is read first");
+}
+
+#[test]
+fn native_apps_register_private_use_schemes_but_no_system_schemes() {
+    let mut flow = Flow::new();
+    open(&mut flow, Registration::Open);
+    let document = |uri: &str| json!({ "token_endpoint_auth_method": "none", "redirect_uris": [uri] });
+    for (uri, place) in [
+        ("cursor://anysphere.cursor-mcp/oauth/callback", "cursor://anysphere.cursor-mcp"),
+        ("vscode://accounts.example/callback", "vscode://accounts.example"),
+        ("myapp:/callback", "myapp"),
+        ("com.example.app:/callback", "com.example.app"),
+        ("ms-app://s-1-15-2-1/", "ms-app://s-1-15-2-1"),
+    ] {
+        let record = register(&mut flow, document(uri), None).expect(uri);
+        let id = record["client_id"].as_str().expect("an ID");
+        let query = flow.query("").replace("web&redirect_uri=https%3A%2F%2Fapp.example%2Fback", id);
+        let Authorization::Consent(asking) = flow.authorize(&query, true) else { panic!("{uri} needs no consent") };
+        assert_eq!(asking.place, place);
+    }
+    let schemes = "javascript JavaScript data file blob vbscript about view-source filesystem jar intent ftp ws smb \
+                   mailto chrome ms-msdt search-ms microsoft-edge x-safari-https c";
+    for scheme in schemes.split(' ') {
+        let refused = register(&mut flow, document(&format!("{scheme}://app.example/callback")), None);
+        assert_eq!(refused, Err((400, "invalid_redirect_uri")), "{scheme}");
+    }
+}
+
+#[test]
+fn self_registered_apps_cannot_have_access_token_claims() {
+    let mut flow = Flow::new();
+    open(&mut flow, Registration::Open);
+    let document = json!({ "redirect_uris": [BACK], "access_token_claims": true });
+    let record = register(&mut flow, document, None).expect("unknown metadata is ignored");
+    let id = record["client_id"].as_str().expect("an ID");
+    assert_eq!(flow.world.view.get::<Client>(id).expect("it is registered").access_token_claims, None);
+    for (id, is_allowed) in [(id, false), ("web", true)] {
+        let edit = EditClient { id: id.into(), profile: json!({ "access_token_claims": true }) };
+        let Outcome::Done { answer, .. } = flow.world.decide(&edit) else { panic!("nothing is missing") };
+        assert_eq!(answer.is_ok(), is_allowed, "{id}");
+    }
 }
 
 #[test]

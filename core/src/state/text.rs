@@ -57,11 +57,24 @@ pub(crate) fn check_token(field: &'static str, name: &str) -> Result<(), Invalid
 
 /// Schemes that browsers and systems run or open by themselves, so that no app is behind them.
 const OF_NO_APP: [&str; 8] = ["about", "blob", "data", "file", "filesystem", "javascript", "vbscript", "view-source"];
+/// Schemes of network protocols, browsers and operating systems. A self-registered client could use them to make a
+/// browser contact another service or start a system program.
+#[rustfmt::skip]
+const SYSTEM_SCHEMES: &[&str] = &[
+    "afp", "android-app", "chrome", "content", "dav", "davs", "edge", "facetime", "ftp", "ftps", "gopher", "help",
+    "imap", "intent", "itms-services", "jar", "ldap", "ldaps", "livescript", "mailto", "mhtml", "mk", "mocha",
+    "nfs", "rdp", "res", "resource", "search", "search-ms", "sftp", "shell", "smb", "sms", "ssh", "tel", "telnet",
+    "tftp", "vnc", "webdav", "ws", "wss",
+];
+/// Prefixes of further system schemes, and of schemes that open a URL in a particular browser.
+const SYSTEM_PREFIXES: [&str; 6] = ["firefox", "googlechrome", "microsoft-edge", "ms-", "x-apple", "x-safari-"];
+/// Schemes with such a prefix that Windows assigns to apps for their redirect URIs.
+const WINDOWS_APP_SCHEMES: [&str; 2] = ["ms-app", "ms-appx-web"];
 /// An example of a public address, for error messages.
 const EXAMPLE: &str = "https://app.example/callback";
 
-/// Checks a redirect URI: a web address, or a private-use scheme of an app. Such a scheme must contain a dot (RFC 8252, section 7.1),
-/// unless an administrator registers the app, since many apps have none. A fragment is never allowed (RFC 6749, section 3.1.2).
+/// Checks a redirect URI: a web address, or a private-use scheme of an app. RFC 8252, section 7.1, asks for a dot in such a
+/// scheme, but many apps have none. Only an administrator may register a system scheme. A fragment is never allowed (RFC 6749, section 3.1.2).
 pub(crate) fn check_redirect_uri(field: &'static str, uri: &str, is_vouched_for: bool) -> Result<(), Invalid> {
     let refuse = |problem: &str| Err(Invalid::new(field, format!("{uri:?}: {problem}")));
     check_characters(field, uri)?;
@@ -82,10 +95,10 @@ pub(crate) fn check_redirect_uri(field: &'static str, uri: &str, is_vouched_for:
     if OF_NO_APP.contains(&scheme.as_str()) {
         return refuse(&format!("the scheme {scheme} is not allowed: use https, http or the app's custom scheme"));
     }
-    if !is_vouched_for && !scheme.contains('.') {
+    if !is_vouched_for && is_system_scheme(&scheme) {
         return refuse(
-            "the scheme must be http, https or a custom scheme that contains a dot, such as com.example.app (RFC \
-             8252)",
+            "this scheme is reserved for browsers and operating systems: use https, http or the app's own scheme, \
+             such as com.example.app",
         );
     }
     match rest.split(['/', '?']).next().unwrap_or_default() {
@@ -95,6 +108,13 @@ pub(crate) fn check_redirect_uri(field: &'static str, uri: &str, is_vouched_for:
         }
         _ => Ok(()),
     }
+}
+
+/// A scheme with a dot is a reversed domain name, and so belongs to an app. A single letter is a Windows drive.
+fn is_system_scheme(scheme: &str) -> bool {
+    let has_prefix = SYSTEM_PREFIXES.iter().any(|prefix| scheme.starts_with(prefix));
+    let is_listed = SYSTEM_SCHEMES.contains(&scheme) || has_prefix && !WINDOWS_APP_SCHEMES.contains(&scheme);
+    scheme.len() == 1 || is_listed && !scheme.contains('.')
 }
 
 /// Checks an address that pages link to, or that nodes call. It must use https, so that nobody on the way can change the content.
