@@ -359,6 +359,9 @@ impl Decision for RotateSecret {
 /// Checks the rules that concern several fields of a profile. URLs that are `known` already are not checked again: they met the rules of their time.
 pub(super) fn check(client: &Client, known: &Client) -> Result<(), Refusal> {
     check_addresses(client, known)?;
+    if client.access_token_claims == Some(true) && client.is_self_registered == Some(true) {
+        return Err(Refusal::invalid("access_token_claims", "this setting is not available to self-registered apps"));
+    }
     for name in &client.grants {
         let Some(grant) = Grant::parse(name) else {
             let names: Vec<&str> = grants::ALL.iter().map(|grant| grant.name).collect();

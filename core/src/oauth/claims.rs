@@ -1,4 +1,4 @@
-//! The claims that an app gets about a person, at userinfo and in ID tokens: those of the granted scopes, and those that the app asked for by name.
+//! The claims that an app gets about a person, at userinfo and in tokens: those of the granted scopes, and those that the app asked for by name.
 
 use std::collections::BTreeSet;
 
@@ -40,6 +40,11 @@ const CLAIMS: [(&str, &[&str]); 5] = [
     (GROUPS, &[GROUPS]),
 ];
 
+/// The claims of access tokens and introspection responses that [`TOKEN_CLAIMS`] does not reserve. A custom claim with
+/// such a name is left out of both.
+const ACCESS_TOKEN_FIELDS: [&str; 8] =
+    ["cut", "grant", "person", "origin", "authorization_details", "active", "username", "token_type"];
+
 /// `claims_supported` of the metadata document.
 pub(super) fn claims_supported() -> Vec<&'static str> {
     let of_scopes = CLAIMS.iter().flat_map(|(_, claims)| claims.iter().copied());
@@ -55,6 +60,21 @@ pub(super) fn may_have(client: &Client, scope: &str) -> bool {
 /// Whether the ID tokens of a client carry the claims that userinfo returns. With `fapi2` they never do, nor for a client that registered itself.
 pub(super) fn fills_id_tokens(client: &Client) -> bool {
     client.id_token_claims == Some(true) && client.fapi2 != Some(true) && client.is_self_registered != Some(true)
+}
+
+/// The current claims about a user for an access token of this client, and for the token's introspection. There are
+/// none unless the client has `access_token_claims`.
+pub(super) fn for_access_token(view: &View, client: &Client, user: &str, scope: Option<&str>) -> Map<String, Value> {
+    if client.access_token_claims != Some(true) || client.is_self_registered == Some(true) {
+        return Map::new();
+    }
+    let scopes: Vec<&str> = match mutants::on(Mutant::AccessTokenClaimsUnscoped) {
+        true => STANDARD_SCOPES.to_vec(),
+        false => scope.unwrap_or_default().split(' ').collect(),
+    };
+    let mut claims = ClaimsFor { view, client: Some(client), scopes: &scopes, named: &[] }.of(user);
+    claims.retain(|name, _| !ACCESS_TOKEN_FIELDS.contains(&name.as_str()));
+    claims
 }
 
 /// The claims for one app.

@@ -5,16 +5,18 @@ use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
 
+use super::claims::for_access_token;
 use super::client::{Caller, authenticate};
 use super::outside::{self, Outside};
-use super::person::{Gone, person};
+use super::pairwise;
+use super::person::{Gone, Person, person};
 use super::verify::{Flaw, Proof, VerifiedToken, verify};
 use super::{
     AccessTokenClaims, ActClaim, Audience, Confirmation, OAuthError, Presentation, UnsignedJwt, chosen, signer_for,
 };
 use crate::ask::{Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, DataKey};
+use crate::state::{Client, DataKey, View};
 
 /// The introspection response. It serialises to the JSON of RFC 7662, section 2.2.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,6 +67,9 @@ pub struct ActiveToken {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<Map<String, Value>>")]
     pub authorization_details: Vec<Value>,
+    /// The current claims about the user, if the token's client has `access_token_claims`.
+    #[serde(flatten)]
+    pub user_claims: Map<String, Value>,
 }
 
 #[derive(Serialize)]
@@ -148,8 +153,7 @@ impl Introspect {
                     unknown(on.state.newer_use(&person.name, &caller.id))
                 }
                 Ok(person) => {
-                    let username = person.map(|person| person.name);
-                    told(Introspection::Active(Box::new(ActiveToken::of(claims, username))))
+                    told(Introspection::Active(Box::new(ActiveToken::of(on.state, &caller, claims, person))))
                 }
                 Err(Gone::Missing(wanted)) => unknown(wanted),
                 Err(Gone::Void) => told(Introspection::Inactive),
@@ -210,10 +214,22 @@ pub(super) fn concerns(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool 
     claims.client_id == caller.id || is_meant
 }
 
+/// Whether the caller is a client with pairwise subjects that asks about its own token without the scope `profile`.
+/// The username would identify the user across sectors.
+fn hides_username(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
+    let is_pairwise = caller.client.subject_type.as_deref() == Some(pairwise::TYPES[1]);
+    let has_profile = claims.scope.as_deref().unwrap_or_default().split(' ').any(|scope| scope == "profile");
+    is_pairwise && claims.client_id == caller.id && !has_profile && !caller.client.introspects_all
+}
+
 impl ActiveToken {
-    fn of(claims: AccessTokenClaims, username: Option<String>) -> ActiveToken {
+    fn of(view: &View, caller: &Caller<'_>, claims: AccessTokenClaims, person: Option<Person>) -> ActiveToken {
+        let owner = view.get::<Client>(&claims.client_id).zip(person.as_ref());
+        let user_claims =
+            owner.map(|(client, person)| for_access_token(view, client, &person.name, claims.scope.as_deref()));
         ActiveToken {
-            username,
+            user_claims: user_claims.unwrap_or_default(),
+            username: person.map(|person| person.name).filter(|_| !hides_username(caller, &claims)),
             active: true,
             scope: claims.scope,
             client_id: claims.client_id,

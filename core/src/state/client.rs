@@ -238,6 +238,11 @@ pub struct Client {
     #[n(49)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recipe: Option<BTreeMap<String, String>>,
+    /// Whether access tokens and introspection responses include the claims of the granted scopes, as userinfo
+    /// responses do.
+    #[n(50)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub access_token_claims: Option<bool>,
 }
 
 impl Client {

@@ -20,6 +20,7 @@ impl Caller {
             "audience": [ISSUER],
             "introspects_all": true,
             "consent_required": false,
+            "access_token_claims": true,
         });
         let own = Request::grant(&self.probe(), &self.ledger, App::Stranger, "client_credentials");
         let ordinary = self.tokens(&own.with("scope", "read")).await?.access_token;
@@ -31,6 +32,7 @@ impl Caller {
         }
         let permit = self.tokens(&own.with("scope", "register_clients")).await?.access_token;
         let answer = self.register_app(&document, permit).await?;
+        ensure!(answer["access_token_claims"] != true, "a self-registered app enabled access_token_claims");
         let [id, secret, token] = ["client_id", "client_secret", "registration_access_token"]
             .map(|name| answer[name].as_str().unwrap_or_default());
         let manage =

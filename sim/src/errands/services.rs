@@ -4,7 +4,7 @@ use symbolon_core::admin::{EditClient, RemovePlain};
 use symbolon_core::oauth::IssueToken;
 
 use super::apps::{FILES, STOCK, collection};
-use super::grants::scopes_in;
+use super::grants::{Terms, scopes_in};
 use super::keys::{Jwt, OWN, altered, claims_of};
 use super::request::Request;
 use super::*;
@@ -123,6 +123,9 @@ impl Caller {
             scopes_in(&claims) == &scopes_in(&first) & &["read", "email"].into(),
             "a token exchange returns the wrong scopes"
         );
+        let scopes = grant.terms.scopes.iter().copied().filter(|scope| *scope == "email").collect();
+        let terms = Terms { app: App::Orders, scopes, ..grant.terms.clone() };
+        terms.check_access_claims(&self.ledger, &claims).context("the exchanged token")?;
         let credential = bind(introspected(format!("{who}'s exchanged token"), next)).at(who, App::Orders);
         self.hold(credential.until(expires_s.min(self.now_s() + App::Orders.access_ttl_s())))?;
         if self.once_in(3) { self.revoke().await } else { Ok(()) }

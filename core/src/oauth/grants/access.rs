@@ -6,18 +6,32 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use serde_json::Value;
+use serde::Serialize;
+use serde_json::{Map, Value};
 
+use super::super::claims::{GROUPS, for_access_token};
+use super::super::near_miss::{NearMiss, explained};
 use super::super::person::Person;
 use super::super::sealed::{SealedKind, Unsealed};
 use super::super::token::Issued;
 use super::super::{AccessTokenClaims, ActClaim, Audience, Form, OAuthError, details};
 use super::GrantRequest;
 use crate::ask::Stop;
+use crate::codec;
 use crate::state::{Client, GrantId, KnownCutoffs, MAX_ACCESS_TTL_S, Subject, View};
+use crate::uri;
 
 /// The most targets (`resource`, `audience`) in one request.
 const MAX_TARGETS: usize = 16;
+/// The most bytes of the claims about the user in an access token.
+const MAX_USER_CLAIMS_BYTES: usize = 4096;
+/// Claims about the user are added only up to this payload size. With its encoding, header and signature, the token
+/// then stays below [`crate::oauth::MAX_TOKEN_BYTES`], and fits the 8 KiB that proxies allow for a header line.
+const MAX_PAYLOAD_BYTES: usize = 5600;
+/// An upper bound for the bytes that encryption and its name add to the claim `person`.
+const PERSON_OVERHEAD_BYTES: usize = 128;
+/// The room for the custom claims that the password login adds to its tokens.
+const PASSWORD_LOGIN_BYTES: usize = 2560;
 
 /// The audience of a token: one name, or a list.
 pub(super) enum AudienceOf<'a> {
@@ -164,16 +178,51 @@ pub(super) fn issue_within(
         cnf: bound.cloned(),
         authorization_details: details,
     };
+    let (user_claims, lacks_groups) = match owner {
+        Owner::Person { person, .. } => user_claims(request, person, &claims),
+        Owner::Service { .. } | Owner::Client => (Map::new(), false),
+    };
     Ok(Issued {
         claims,
+        user_claims,
         person,
         more: BTreeMap::new(),
         signer: (*signer).clone(),
         id_token: None,
-        lacks_groups: None,
+        lacks_groups: lacks_groups.then(|| caller.id.to_string()),
         refresh_token: None,
+        kept_refresh_token: None,
         issued_token_type: None,
     })
+}
+
+/// The claims about the user that fit into a token, and whether the groups were left out. The largest claims are left
+/// out first, and always whole: a service could mistake a shortened list for a complete one.
+fn user_claims(request: &GrantRequest<'_>, person: &Person, token: &AccessTokenClaims) -> (Map<String, Value>, bool) {
+    let (view, caller) = (request.on.state, request.caller);
+    let mut claims = for_access_token(view, caller.client, &person.name, token.scope.as_deref());
+    if claims.is_empty() {
+        return (claims, false);
+    }
+    let used = json_bytes(token) + codec::bytes_of(person).len() * 4 / 3 + PERSON_OVERHEAD_BYTES;
+    let reserved = if caller.id == view.config.tokens.password_login { PASSWORD_LOGIN_BYTES } else { 0 };
+    let mut room = MAX_PAYLOAD_BYTES.saturating_sub(used + reserved).min(MAX_USER_CLAIMS_BYTES);
+    let mut sizes: Vec<(usize, String)> = claims.iter().map(|claim| (json_bytes(&claim), claim.0.clone())).collect();
+    sizes.sort_unstable();
+    let mut lacks_groups = false;
+    for (size, name) in sizes {
+        if size <= room {
+            room -= size;
+        } else {
+            claims.remove(&name);
+            lacks_groups |= name == GROUPS;
+        }
+    }
+    (claims, lacks_groups)
+}
+
+fn json_bytes(value: &impl Serialize) -> usize {
+    serde_json::to_vec(value).expect("claims are valid JSON").len()
 }
 
 /// The cutoffs that were known when the token was issued, as a claim; most tokens have none.
@@ -199,18 +248,33 @@ pub(in crate::oauth) fn targets<'a>(
 ) -> Result<Vec<&'a str>, OAuthError> {
     let mut named = Vec::new();
     for target in form.all("resource").chain(form.all("audience")) {
-        let target = allowed.into_iter().find(|allowed| *allowed == target);
-        let target = target.ok_or_else(|| {
-            OAuthError::invalid_target("a requested resource or audience is not allowed for this client")
+        let target = find_target(allowed, target).ok_or_else(|| {
+            OAuthError::invalid_target(explained!(
+                "a requested resource or audience is not allowed for this client",
+                NearMiss::among(allowed, target)
+            ))
         })?;
         if named.len() == MAX_TARGETS {
             return Err(OAuthError::invalid_target("at most 16 resources may be requested"));
         }
-        if !named.contains(&target.as_str()) {
+        if !named.contains(&target) {
             named.push(target);
         }
     }
     Ok(named)
+}
+
+/// The allowed target that a request names, by the same text or else by an equivalent URL. The result has the registered
+/// spelling, because resource servers and access rules compare `aud` exactly.
+pub(in crate::oauth) fn find_target<'a>(
+    allowed: impl IntoIterator<Item = &'a String> + Copy,
+    requested: &str,
+) -> Option<&'a str> {
+    let equivalent = || {
+        let requested = uri::normalized(requested)?;
+        allowed.into_iter().find(|allowed| uri::normalized(allowed).as_ref() == Some(&requested))
+    };
+    allowed.into_iter().find(|allowed| *allowed == requested).or_else(equivalent).map(String::as_str)
 }
 
 /// The audience of a token: the targets that the request names, or all that are allowed.
