@@ -19,14 +19,18 @@ fn an_app_with_a_secret_gets_fresh_tokens_while_the_person_is_signed_in() {
     let first = flow.redeem(&code, "").expect("the code is good");
     let refresh = first.refresh_token.clone().expect("the app has a secret");
     let fresh = flow.refresh(&web, &refresh, "").expect("she is signed in");
-    assert_eq!((&fresh.scope, &fresh.refresh_token), (&first.scope, &None), "the one that it has stays good");
+    assert_eq!(
+        (&fresh.scope, &fresh.refresh_token),
+        (&first.scope, &first.refresh_token),
+        "the one that it has stays good"
+    );
     let [before, after] = [&first, &fresh].map(|reply| claims(reply.id_token.as_deref().expect("openid")));
     assert_eq!(
         (&after["sub"], &after["auth_time"], &after["nonce"]),
         (&before["sub"], &before["auth_time"], &Json::Null)
     );
     assert_eq!(flow.refresh(&web, &refresh, "&scope=read").expect("less is fine").scope.as_deref(), Some("read"));
-    assert_eq!(flow.refresh(&web, &refresh, "&scope=read+write").map(|_| ()), Err("invalid_scope"));
+    assert_eq!(flow.refresh(&web, &refresh, "&scope=read+phone").map(|_| ()), Err("invalid_scope"));
     assert_eq!(flow.refresh(&web, &code, "").map(|_| ()), Err("invalid_grant"), "a code is no refresh token");
 
     let other = flow.world.view.get::<Client>("web").expect("it is registered").clone();

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use symbolon_core::oauth::TokenReply;
-use symbolon_core::state::{EntryId, KeyStage, View};
+use symbolon_core::state::{Client, EntryId, KeyStage, View};
 use symbolon_core::time::Wall;
 
 use crate::oauth_fixture::flow::{Flow, VERIFIER, later};
@@ -82,7 +82,7 @@ fn a_key_keeps_a_refresh_token_from_thieves() {
     assert_eq!(flow.token_with("", &form, stolen).map(drop), Err("invalid_grant"));
     assert_eq!(flow.token_with("", &form, None).map(drop), Err("invalid_grant"));
     let reply = flow.token_with("", &form, own).expect("it is good");
-    assert_eq!(reply.refresh_token, None, "it may be used again");
+    assert_eq!(reply.refresh_token, Some(token), "it may be used again");
 }
 
 #[test]
@@ -109,4 +109,32 @@ fn an_app_can_stay_connected_while_the_person_is_away() {
     assert!(flow.refresh(&web, &last, "").is_ok());
     flow.world.now = later(29 * 24 * 3600 + 1);
     assert_eq!(flow.refresh(&web, &last, "").map(drop), Err("invalid_grant"), "it ends after 29 days");
+}
+
+#[test]
+fn refresh_ignores_scopes_that_were_dropped_and_never_widens_the_grant() {
+    let mut flow = Flow::new();
+    let query = flow.query("").replace("openid+email+read", "openid+email+write+unknown");
+    let code = flow.back(&query, true)[0].1.clone();
+    let token = next(&flow.redeem(&code, "").expect("the code is valid"));
+    for allows_write in [false, true] {
+        let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
+        web.scopes.extend(allows_write.then(|| "write".to_owned()));
+        flow.world.register("web", web);
+        for (scope, expected) in [
+            ("", Ok("email openid")),
+            ("openid+email+write+unknown", Ok("email openid")),
+            ("openid++write", Ok("openid")),
+            ("email+never-requested", Ok("email")),
+            ("openid+read", Err("invalid_scope")),
+            ("openid+profile", Err("invalid_scope")),
+            ("openid+offline_access", Err("invalid_scope")),
+            ("write", Err("invalid_scope")),
+            ("unknown", Err("invalid_scope")),
+        ] {
+            let reply = flow.refresh(&basic("web", SECRET), &token, &format!("&scope={scope}"));
+            let granted = reply.map(|reply| (claims(&reply.access_token)["scope"].clone(), next(&reply)));
+            assert_eq!(granted, expected.map(|scope| (json!(scope), token.clone())), "{scope}, {allows_write}");
+        }
+    }
 }

@@ -105,6 +105,13 @@ impl Terms {
         }
         Ok(())
     }
+
+    /// Checks the claims about the person in an access token or its introspection response. Only apps with
+    /// `access_token_claims` get any.
+    pub fn check_access_claims(&self, ledger: &Ledger, claims: &Value) -> Result<()> {
+        let scopes = if self.app.has_access_token_claims() { self.scopes.clone() } else { Vec::new() };
+        Terms { scopes, ..self.clone() }.check_claims(ledger, claims)
+    }
 }
 
 impl Caller {
@@ -125,7 +132,8 @@ impl Caller {
         let access = (self.hold(access)?, reply.access_token);
         let former = self.ledger.grants.extract_if(.., |grant| grant.code == code).next();
         let mut refresh = former.map(|grant| grant.refresh).unwrap_or_default();
-        if let Some(token) = reply.refresh_token {
+        // A token that is only repeated keeps its entry in the ledger, and so its expiry.
+        if let Some(token) = reply.refresh_token.filter(|token| refresh.last().is_none_or(|last| last.1 != *token)) {
             let held = token.clone();
             let credential = Credential::new(format!("{who}'s refresh token for {app}"), move |probe, ledger| {
                 Ok(probe.grants(&refreshing(probe, ledger, app, &held)))
@@ -153,6 +161,7 @@ impl Caller {
                 ensure!(found[name] == own[name], "introspection returns a {name} that differs from the token's");
             }
             ensure!(userinfo["sub"] == own["sub"], "userinfo returns a sub that differs from the token's");
+            terms.check_access_claims(ledger, &found).context("the introspection response")?;
             terms.check_claims(ledger, &userinfo).map(|()| true)
         });
         credential.at(who, app).until(self.now_s() + app.access_ttl_s())
@@ -199,7 +208,7 @@ impl Caller {
         let details = json!(terms.is_payment.then(|| payment(5)));
         ensure!(claims["authorization_details"] == details, "the access token is for another payment");
         ensure!(reply.expires_in == self.app.access_ttl_s(), "expires_in does not match the token's lifetime");
-        Ok(())
+        terms.check_access_claims(&self.ledger, &claims).context("the access token")
     }
 
     fn try_stolen_access_token(&self, reply: &TokenReply) -> Result<()> {
@@ -257,8 +266,11 @@ impl Caller {
         flawed.extend((app == App::Wallet).then(|| ("with a different DPoP key", right.by_key_of_thief(&probe))));
         probe.grants_none("a refresh token", flawed.into_iter().chain(terms.exceeded(&right)))?;
         probe.grants_none("a refresh token", right.unproven(&probe, app))?;
-        let reply = self.tokens(&right).await?;
-        ensure!(app != App::Phone || reply.refresh_token.is_some(), "the refresh token for {app} was not rotated");
+        // Some apps send a list that includes scopes which they cannot get.
+        let listed = right.with("scope", format!("{} payroll unknown", terms.scopes.join(" ")));
+        let reply = self.tokens(if matches!(app, App::Shop | App::Phone) { &listed } else { &right }).await?;
+        let next = reply.refresh_token.as_ref().context("the response to a refresh contains no refresh token")?;
+        ensure!(app != App::Phone || next != token, "the refresh token for {app} was not rotated");
         self.hold_grant(code, terms, reply)?;
         if app != App::Phone {
             return Ok(());

@@ -38,6 +38,9 @@ pub(in crate::oauth) struct DeviceCode {
     pub user_code: [u8; 16],
     #[n(3)]
     pub expires: Wall,
+    /// The requested scopes that were not granted.
+    #[n(4)]
+    pub dropped_scope: Option<String>,
 }
 
 /// The request of a device. It is replicated to all nodes in the entry of its user code.
@@ -97,7 +100,8 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     if on.state.is_over(grant) {
         return Err(invalid("this device's tokens have been revoked").into());
     }
-    let sign_in = SignIn { scope: asked.scope, resources: asked.resources, ..sign_in };
+    let sign_in =
+        SignIn { scope: asked.scope, resources: asked.resources, dropped_scope: code.dropped_scope, ..sign_in };
     sign_in.judge(request)?;
     let mut issued = sign_in.tokens(request, grant, &sign_in.scope, None)?;
     issued.refresh_token = refresh_token::first(request, grant, &sign_in, redemption);

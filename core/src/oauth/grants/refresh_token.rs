@@ -124,19 +124,31 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     if on.state.has_expired(refresh.issued.after(IDLE), on.now.wall) {
         return Err(invalid("the refresh token has expired due to inactivity").into());
     }
-    let had = &refresh.sign_in.scope;
-    let asked = form.get("scope").unwrap_or(had);
-    if !asked.split(' ').all(|name| had.split(' ').any(|had| had == name)) && !mutants::on(Mutant::RefreshWidensScope)
-    {
-        return Err(
-            OAuthError::invalid_scope("the requested scopes exceed those granted to the refresh token").into()
-        );
-    }
+    let scope = narrowed(request, &refresh.sign_in)?;
     let changes = spend(on, &refresh)?;
-    let scope = granted(on, caller.client, Some(asked));
     let mut issued = refresh.sign_in.tokens(request, grant, &scope, None)?;
     issued.refresh_token = successor(request, &refresh);
+    // Some clients discard their refresh token if the response has none.
+    issued.kept_refresh_token = (refresh.index == 0).then(|| presented.to_owned().into());
     Ok((issued, changes))
+}
+
+/// The scopes of the new access token: those of the grant that the request names and the client may still have.
+///
+/// Many clients repeat the list from their authorization request, so scopes that were dropped there, or would be
+/// dropped now, are ignored. Any other scope outside the grant is an error (RFC 6749, section 6).
+fn narrowed(request: &GrantRequest<'_>, sign_in: &SignIn) -> Result<String, OAuthError> {
+    let GrantRequest { on, caller, form, .. } = request;
+    let Some(asked) = form.get("scope") else { return Ok(granted(on, caller.client, Some(&sign_in.scope))) };
+    let has = |list: &str, name: &str| list.split_whitespace().any(|listed| listed == name);
+    let is_in_grant = |name: &str| has(&sign_in.scope, name) || mutants::on(Mutant::RefreshWidensScope);
+    let was_dropped = |name: &str| has(sign_in.dropped_scope.as_deref().unwrap_or_default(), name);
+    let available = granted(on, caller.client, Some(asked));
+    let (kept, excess): (Vec<&str>, Vec<&str>) = available.split_whitespace().partition(|name| is_in_grant(name));
+    if !excess.into_iter().all(was_dropped) || !asked.split(' ').any(is_in_grant) {
+        return Err(OAuthError::invalid_scope("the requested scopes exceed those granted to the refresh token"));
+    }
+    Ok(kept.join(" "))
 }
 
 /// Opens a refresh token. If the key that signed it is gone, the redemption of its code proves that it is genuine: all

@@ -54,6 +54,9 @@ pub(in crate::oauth) struct SignIn {
     #[n(10)]
     #[cbor(default)]
     pub details: String,
+    /// The requested scopes that were not granted, separated by spaces. A refresh request may repeat them.
+    #[n(11)]
+    pub dropped_scope: Option<String>,
 }
 
 /// Claims that an app asks for by name (OpenID Connect Core, section 5.5).
@@ -113,6 +116,7 @@ impl SignIn {
             resources: Vec::new(),
             amr: session.amr.clone(),
             details: String::new(),
+            dropped_scope: None,
         }
     }
 
@@ -160,7 +164,9 @@ impl SignIn {
         if scope.split(' ').any(|name| name == "openid") {
             let (told, is_complete) = self.told_in_id_token(request, scope);
             issued.id_token = Some(self.id_token(request, &sub, nonce, issued.expires_in(), told)?);
-            issued.lacks_groups = (!is_complete).then(|| request.caller.id.to_string());
+            if !is_complete {
+                issued.lacks_groups = Some(request.caller.id.to_string());
+            }
         }
         Ok(issued)
     }
