@@ -308,6 +308,17 @@ fn a_mistake_outside_the_acts_is_reported_at_its_line() {
 fn characters_from_word_processors_are_named() {
     refused("until = \u{201c}1s\u{201d}\n", "U+201C, a typographic quote");
     refused("until\u{a0}= \"1s\"\n", "U+00A0, a non-ASCII space");
+    for (acts, line, character) in [
+        ("\u{feff}[[step]]\n", 3, "U+FEFF"),
+        ("until = \"1s\u{a0}\"\n", 3, "U+00A0"),
+        ("\"until\u{200b}\" = \"1s\"\n", 3, "U+200B"),
+        ("[[step]]\non = [\"n1\u{2060}\"]\ndo = { kill = true }\n", 4, "U+2060"),
+        ("[[step]]\ndo = { create-client = \"shop\u{200b}\" }\n", 4, "U+200B"),
+    ] {
+        refused(acts, &format!("p.toml:{line}: "));
+        refused(acts, character);
+    }
+    assert!(plan("[[step]]\nscene = \"\u{201c}Act\u{a0}1\u{201d}\"\ndo = { kill = true }\n").is_ok());
 }
 
 #[test]

@@ -3,10 +3,14 @@
 use std::ops::Range;
 
 use serde::Deserialize;
+use symbolon_core::characters::Suspect;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error, ValueDeserializer};
 
 use super::{Act, Expect, MAX_ACTS, On, Plan, Span, Step, VERSION, Verb, What, hints};
+
+/// The keys whose text is only displayed.
+const PROSE: [&str; 4] = ["story", "scene", "name", "description"];
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{file}:{line}: {problem}")]
@@ -70,6 +74,7 @@ fn plan(text: &str) -> Result<Plan, Broken> {
     let whole = document.span();
     let mut table = document.into_inner();
     version(&table)?;
+    check_characters(text, &table)?;
     let steps = tables(&mut table, "step")?;
     let expects = tables(&mut table, "expect")?;
     let mut plan = head(Spanned::new(whole, table))?;
@@ -122,6 +127,30 @@ fn version(table: &DeTable<'_>) -> Result<(), Broken> {
                 format!("unsupported scenario format version {found}; this simulator reads version {VERSION}");
             Err(at(version.span(), problem))
         }
+    }
+}
+
+/// Refuses unintended characters in keys, names and durations. Two names that only look alike would be two things.
+fn check_characters(text: &str, table: &DeTable<'_>) -> Result<(), Broken> {
+    table.iter().try_for_each(|(key, value)| {
+        let name: &str = key.get_ref();
+        match Suspect::in_identifier(name, text.get(key.span()).unwrap_or(name)) {
+            Some(suspect) => Err(at(key.span(), format!("the key {name:?} contains {suspect}"))),
+            None if PROSE.contains(&name) => Ok(()),
+            None => check_value(text, name, value),
+        }
+    })
+}
+
+fn check_value(text: &str, key: &str, value: &Spanned<DeValue<'_>>) -> Result<(), Broken> {
+    match value.get_ref() {
+        DeValue::Table(table) => check_characters(text, table),
+        DeValue::Array(items) => items.iter().try_for_each(|item| check_value(text, key, item)),
+        DeValue::String(string) => match Suspect::in_identifier(string, text.get(value.span()).unwrap_or(string)) {
+            Some(suspect) => Err(at(value.span(), format!("the value of `{key}` contains {suspect}"))),
+            None => Ok(()),
+        },
+        _ => Ok(()),
     }
 }
 

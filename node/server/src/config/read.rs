@@ -5,22 +5,30 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
 
+use symbolon_core::characters::{Suspect, explain_name};
 use toml::Spanned;
-use toml::de::{DeTable, DeValue};
+use toml::de::DeValue;
+use zeroize::Zeroizing;
 
 use super::options::{self, Given, Opt, OptionKind, find};
+use super::suspects::{self, Consequence};
 use super::upstreams::{self, SECTION};
-use super::{IssuerPlace, Problem, ProblemLocation, Settings};
-use crate::crypto::secret_text;
+use super::{IssuerPlace, Problem, ProblemLocation, Settings, saved};
 
 /// The prefix of the environment variables that set options.
 pub const PREFIX: &str = "SYMBOLON_";
 
 /// The variables of this program in an environment file of systemd: a line is `NAME=value`, and the value may stand in quotation marks.
 pub fn variables(text: &str) -> BTreeMap<String, String> {
-    let lines = text.lines().filter_map(|line| line.trim().split_once('='));
-    let ours = lines.filter(|(name, _)| name.starts_with(PREFIX));
-    ours.map(|(name, value)| (name.to_owned(), without_quotes(value.trim()).to_owned())).collect()
+    let lines = text.lines().filter_map(|line| line.trim_ascii().split_once('='));
+    let ours = lines.filter(|(name, _)| is_variable(name));
+    ours.map(|(name, value)| (name.to_owned(), without_quotes(value.trim_ascii()).to_owned())).collect()
+}
+
+/// Whether an environment variable is meant for this program. An editor may have put an invisible character, such as a
+/// byte order mark, before its name.
+pub fn is_variable(name: &str) -> bool {
+    name.chars().filter(char::is_ascii).take(PREFIX.len()).eq(PREFIX.chars())
 }
 
 fn without_quotes(value: &str) -> &str {
@@ -45,17 +53,13 @@ pub fn read(path: &Path, environment: impl IntoIterator<Item = (String, String)>
     if length > MAX_FILE_BYTES {
         return Err(cannot(format!("is larger than {MAX_FILE_BYTES} bytes")));
     }
-    let text = text(path).map_err(|e| cannot(format!("cannot be read: {e}")))?;
-    parse(path, &text, environment)
-}
-
-/// Reads a hand-edited text file, dropping a byte order mark and decoding UTF-16 if needed.
-///
-/// # Errors
-/// The file cannot be read, or has an unsupported encoding.
-pub fn text(path: &Path) -> std::io::Result<String> {
-    let other = |_| std::io::Error::other("the file is not valid UTF-8: save it as UTF-8 in your editor");
-    String::from_utf8(secret_text::meant(&std::fs::read(path)?).to_vec()).map_err(other)
+    let bytes = Zeroizing::new(std::fs::read(path).map_err(|e| cannot(format!("cannot be read: {e}")))?);
+    let text = saved::decode(&bytes).map_err(|(line, message)| {
+        vec![Problem { place: ProblemLocation::File { path: path.to_owned(), line: Some(line) }, key: None, message }]
+    })?;
+    let mut settings = parse_with(path, &text, environment, Path::exists)?;
+    settings.notices.extend(suspects::in_secret_files(&settings));
+    Ok(settings)
 }
 
 /// Parses the text of the file at `path` and applies the environment variables, which take precedence.
@@ -64,8 +68,17 @@ pub fn parse(
     text: &str,
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> Result<Settings, Vec<Problem>> {
+    parse_with(path, text, environment, |_| true)
+}
+
+fn parse_with(
+    path: &Path,
+    text: &str,
+    environment: impl IntoIterator<Item = (String, String)>,
+    exists: fn(&Path) -> bool,
+) -> Result<Settings, Vec<Problem>> {
     let (problems, given, upstreams, settings) = (Vec::new(), Vec::new(), Vec::new(), Settings::blank());
-    let mut reader = ConfigReader { path, text, problems, given, upstreams, settings };
+    let mut reader = ConfigReader { path, text, exists, problems, given, upstreams, settings };
     reader.defaults();
     reader.file();
     for (variable, value) in environment {
@@ -77,6 +90,8 @@ pub fn parse(
 struct ConfigReader<'a> {
     path: &'a Path,
     text: &'a str,
+    /// Whether a file or directory exists.
+    exists: fn(&Path) -> bool,
     problems: Vec<Problem>,
     /// The places where keys were set. For each key the last one counts.
     given: Vec<(&'static str, ProblemLocation)>,
@@ -98,11 +113,11 @@ impl ConfigReader<'_> {
     }
 
     fn file(&mut self) {
-        match DeTable::parse(self.text) {
-            Ok(table) => table.get_ref().iter().for_each(|(name, value)| self.section(name, value)),
-            Err(error) => {
-                let place = self.at(error.span().unwrap_or_default());
-                self.problems.push(Problem { place, key: None, message: error.message().to_owned() });
+        match saved::parse_toml(self.text) {
+            Ok(table) => table.iter().for_each(|(name, value)| self.section(name, value)),
+            Err((offset, message)) => {
+                let place = self.at(offset..offset);
+                self.problems.push(Problem { place, key: None, message });
             }
         }
     }
@@ -130,7 +145,7 @@ impl ConfigReader<'_> {
         let place = self.at(span);
         let Some(option) = find(&key) else { return self.problem(place, &key, unknown(&key)) };
         let checked = given(option.kind, value.get_ref()).and_then(|given| self.set(option, given));
-        match checked {
+        match self.check_value(&place, &key, option.kind, value, checked) {
             Ok(()) => self.given.push((option.key, place)),
             Err(message) => self.problem(place, &key, message),
         }
@@ -147,7 +162,9 @@ impl ConfigReader<'_> {
         };
         let mut upstream = upstreams::blank();
         for (key, value) in table {
-            let set = upstreams::find(key.get_ref()).and_then(|field| {
+            let (place, name) = (self.at(key.span()), format!("{SECTION}.{}", key.get_ref()));
+            let field = upstreams::find(key.get_ref()).map_err(|message| explain_name(key.get_ref(), message));
+            let set = field.and_then(|field| {
                 let given = given(field.kind, value.get_ref());
                 // The message must not repeat the value, which may be the secret itself.
                 let given = if field.key == "client_secret" {
@@ -155,11 +172,11 @@ impl ConfigReader<'_> {
                 } else {
                     given
                 };
-                (field.set)(&mut upstream, given?)
+                let outcome = given.and_then(|given| (field.set)(&mut upstream, given));
+                self.check_value(&place, &name, field.kind, value, outcome)
             });
             if let Err(message) = set {
-                let place = self.at(key.span());
-                self.problem(place, &format!("{SECTION}.{}", key.get_ref()), message);
+                self.problem(place, &name, message);
             }
         }
         // The span of a table under [[upstream]] begins with its header.
@@ -168,27 +185,41 @@ impl ConfigReader<'_> {
     }
 
     /// A field of one upstream provider, as in `SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET`.
-    fn upstream_variable(&mut self, name: &str, field: &str, value: &str) -> Result<(), String> {
+    fn upstream_variable(
+        &mut self,
+        place: &ProblemLocation,
+        name: &str,
+        field: &str,
+        value: &str,
+    ) -> Result<(), String> {
         let name = name.to_lowercase().replace('_', "-");
         let upstream = self.settings.upstreams.iter_mut().find(|upstream| upstream.name == name);
         let upstream = upstream.ok_or_else(|| format!("no [[upstream]] is named {name:?}"))?;
         let field = upstreams::find(&field.to_lowercase())?;
-        (field.set)(upstream, field.kind.parse(value)?)
+        let value = without_brackets(field.kind, value);
+        let outcome = field.kind.parse(value).and_then(|given| (field.set)(upstream, given));
+        self.check_variable(place, &format!("{SECTION}.{}", field.key), field.kind, value, outcome)
     }
 
     fn variable(&mut self, variable: String, value: &str) {
+        if let Some(suspect) = Suspect::in_invalid(&variable).filter(|_| is_variable(&variable)) {
+            let (place, message) =
+                (ProblemLocation::Environment { variable }, format!("the name contains {suspect}"));
+            return self.problems.push(Problem { place, key: None, message });
+        }
         let Some(name) = variable.strip_prefix(PREFIX) else { return };
         let name = SHORT.iter().find(|(short, _)| *short == name).map_or(name, |(_, whole)| whole);
         let Some((section, key)) = name.split_once("__") else { return self.ignored(&variable, name) };
         let place = ProblemLocation::Environment { variable: variable.clone() };
         if let Some((name, field)) = key.split_once("__").filter(|_| section.eq_ignore_ascii_case(SECTION)) {
-            if let Err(message) = self.upstream_variable(name, field, value) {
+            if let Err(message) = self.upstream_variable(&place, name, field, value) {
                 self.problem(place, SECTION, message);
             }
             return;
         }
         let key = format!("{section}.{key}").to_lowercase();
         if let Some(taken) = self.settings.link.take_secret(&key, value) {
+            let taken = self.check_variable(&place, &key, OptionKind::Text, value, taken);
             return taken.unwrap_or_else(|message| self.problem(place, &key, message));
         }
         let Some(option) = find(&key) else { return self.problem(place, &key, unknown(&key)) };
@@ -197,7 +228,9 @@ impl ConfigReader<'_> {
             ProblemLocation::Environment { variable } if *given == option.key => Some(variable.clone()),
             _ => None,
         });
-        match option.kind.parse(value).and_then(|given| self.set(option, given)) {
+        let value = without_brackets(option.kind, value);
+        let outcome = option.kind.parse(value).and_then(|given| self.set(option, given));
+        match self.check_variable(&place, &key, option.kind, value, outcome) {
             Ok(()) => self.given.push((option.key, place)),
             Err(message) => return self.problem(place, &key, message),
         }
@@ -216,6 +249,65 @@ impl ConfigReader<'_> {
             self.settings
                 .notices
                 .push(format!("the environment variable {variable} is ignored; did you mean {right}?"));
+        }
+    }
+
+    /// Applies [`ConfigReader::report`] to a value in the file.
+    fn check_value(
+        &mut self,
+        place: &ProblemLocation,
+        key: &str,
+        kind: OptionKind,
+        value: &Spanned<DeValue<'_>>,
+        outcome: Result<(), String>,
+    ) -> Result<(), String> {
+        let strings: Vec<&str> = match value.get_ref() {
+            DeValue::Array(items) => items.iter().filter_map(|item| item.get_ref().as_str()).collect(),
+            other => other.as_str().into_iter().collect(),
+        };
+        let found = suspects::find(key, kind, &strings, self.text.get(value.span()).unwrap_or_default());
+        self.report(place, key, found, outcome)
+    }
+
+    /// Applies [`ConfigReader::report`] to the value of an environment variable.
+    fn check_variable(
+        &mut self,
+        place: &ProblemLocation,
+        key: &str,
+        kind: OptionKind,
+        value: &str,
+        outcome: Result<(), String>,
+    ) -> Result<(), String> {
+        let list = (kind == OptionKind::List).then(|| kind.parse(value));
+        let strings: Vec<&str> = match &list {
+            Some(Ok(Given::List(items))) => items.iter().map(String::as_str).collect(),
+            _ => vec![value],
+        };
+        self.report(place, key, suspects::find_in_variable(key, kind, &strings, value), outcome)
+    }
+
+    /// Names an unintended character in a value: as the cause if setting the option failed, and otherwise as an error or
+    /// a warning of its own.
+    fn report(
+        &mut self,
+        place: &ProblemLocation,
+        key: &str,
+        found: Option<(Suspect, Consequence)>,
+        outcome: Result<(), String>,
+    ) -> Result<(), String> {
+        let Some((suspect, consequence)) = found else { return outcome };
+        let message = format!("the value contains {suspect}");
+        outcome.map_err(|problem| format!("{problem} ({message})"))?;
+        match consequence {
+            Consequence::ErrorUnlessExists(path) if (self.exists)(&self.path.with_file_name("").join(&path)) => {
+                Ok(())
+            }
+            Consequence::Error | Consequence::ErrorUnlessExists(_) => Err(message),
+            Consequence::Warning => {
+                let warning = Problem { place: place.clone(), key: Some(key.to_owned()), message };
+                self.settings.notices.push(warning.to_string());
+                Ok(())
+            }
         }
     }
 
@@ -266,10 +358,15 @@ impl ConfigReader<'_> {
     }
 
     fn at(&self, span: Range<usize>) -> ProblemLocation {
-        let before = self.text.get(..span.start).unwrap_or(self.text);
-        let line = before.bytes().filter(|byte| *byte == b'\n').count() + 1;
+        let line = saved::line_at(self.text.as_bytes(), span.start);
         ProblemLocation::File { path: self.path.to_owned(), line: Some(line) }
     }
+}
+
+/// Removes the brackets of a list that is not JSON, such as `[a, b]`, so that they do not become part of its items.
+fn without_brackets(kind: OptionKind, value: &str) -> &str {
+    let inner = value.trim().strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    inner.filter(|_| kind == OptionKind::List && serde_json::from_str::<Vec<String>>(value).is_err()).unwrap_or(value)
 }
 
 fn given(kind: OptionKind, value: &DeValue<'_>) -> Result<Given, String> {
@@ -291,6 +388,9 @@ fn given(kind: OptionKind, value: &DeValue<'_>) -> Result<Given, String> {
 }
 
 fn unknown(key: &str) -> String {
+    if let Some(suspect) = Suspect::in_invalid(key) {
+        return format!("unknown key: it contains {suspect}");
+    }
     let sections = options::all().filter_map(|option| option.key.split_once('.')).map(|(section, _)| section);
     let keys = options::all().map(|option| option.key);
     let candidates: Vec<&str> = if key.contains('.') { keys.collect() } else { sections.chain(keys).collect() };

@@ -1,15 +1,16 @@
 //! The section `users`, and the static users file. A hash that would cost more than [`crate::crypto::password`] allows is refused here, not at log-in.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
+use symbolon_core::characters::Suspect;
 use symbolon_core::config::StaticUser;
 use symbolon_core::state::text::check_name;
 use symbolon_core::state::{Group, View, name};
 
-use super::Settings;
 use super::options::{Opt, OptionKind, filled};
+use super::{Settings, saved};
 use crate::crypto::password;
 
 /// Users in one file.
@@ -81,22 +82,35 @@ struct User {
 /// Users from the text of a file at `path`.
 pub fn parse_users(path: &Path, text: &str) -> Result<Vec<StaticUser>, UsersError> {
     let error = |start: Option<usize>, problem: String| {
-        let line = start.and_then(|start| text.get(..start)).map(|before| before.matches('\n').count() + 1);
+        let line = start.map(|start| saved::line_at(text.as_bytes(), start));
         UsersError { path: path.to_owned(), line, problem }
     };
+    saved::check_toml(text, |_, value, source| Suspect::in_identifier(value, source))
+        .map_err(|(start, problem)| error(Some(start), problem))?;
     let users: Users =
         toml::from_str(text).map_err(|e| error(e.span().map(|span| span.start), e.message().to_owned()))?;
     if users.user.len() > MAX_USERS {
         return Err(error(None, format!("contains more than {MAX_USERS} users")));
     }
-    let mut names = BTreeSet::new();
+    let mut names = BTreeMap::new();
     let mut all = Vec::with_capacity(users.user.len());
     for user in users.user {
         let start = user.span().start;
         let User { name, password_hash, groups, protected } = user.into_inner();
         check_name("name", &name).map_err(|invalid| error(Some(start), invalid.to_string()))?;
-        if !names.insert(name.clone()) {
-            return Err(error(Some(start), format!("name: {name:?} is used by more than one user")));
+        if let Some(earlier) = names.insert(name::form(&name), name.clone()) {
+            let problem = match earlier == name {
+                true => format!("name: {name:?} is used by more than one user"),
+                false => format!(
+                    "name: {name:?} and {earlier:?} are the same user name, because case and Unicode form are \
+                     ignored: remove one of the two entries"
+                ),
+            };
+            return Err(error(Some(start), problem));
+        }
+        for group in &groups {
+            check_name("groups", group)
+                .map_err(|invalid| error(Some(start), format!("{invalid}; found {group:?}")))?;
         }
         if let Err(problem) = password::check_form(&password_hash) {
             return Err(error(Some(start), format!("password_hash of {name:?}: {problem}")));

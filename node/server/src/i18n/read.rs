@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::Path;
 
-use toml::de::{DeTable, DeValue};
+use symbolon_core::characters::{Suspect, explain_name};
+use toml::de::DeValue;
 
 use super::catalog::CATALOG;
 use super::messages::{self, Messages};
 use super::pattern::Pattern;
 use super::sentence::Sentence;
 use super::{KEYS, Texts, built_in};
-use crate::config::{Problem, ProblemLocation};
+use crate::config::{Problem, ProblemLocation, saved};
 
 /// The maximum size of a language file, in bytes.
 pub const MAX_TEXTS_BYTES: u64 = 256 << 10;
@@ -48,9 +49,9 @@ struct Findings {
 /// # Errors
 /// The place and the cause, if the file is no TOML or has something else than sections of sentences.
 pub(super) fn table(text: &str) -> Result<BTreeMap<String, TextEntry>, (usize, String)> {
-    let root = DeTable::parse(text).map_err(|e| (e.span().unwrap_or_default().start, e.message().to_owned()))?;
+    let root = saved::parse_toml(text)?;
     let mut lines = BTreeMap::new();
-    for (section, table) in root.get_ref() {
+    for (section, table) in &root {
         let DeValue::Table(table) = table.get_ref() else {
             return Err((
                 section.span().start,
@@ -86,22 +87,24 @@ pub(super) fn read(path: &Path) -> Result<(Texts, Vec<Problem>), TextsError> {
     if bytes.len() as u64 > MAX_TEXTS_BYTES {
         return Err(whole(format!("the file is larger than {} KiB", MAX_TEXTS_BYTES >> 10)));
     }
-    let text = String::from_utf8(bytes).map_err(|_| whole("the file is not valid UTF-8".to_owned()))?;
-    let line_of = |at: usize| Some(text.as_bytes()[..at].iter().filter(|byte| **byte == b'\n').count() + 1);
+    let text =
+        saved::decode(&bytes).map_err(|(line, message)| TextsError(vec![problem(Some(line), None, message)]))?;
+    let line_of = |at: usize| Some(saved::line_at(text.as_bytes(), at));
     let own = table(&text).map_err(|(at, message)| TextsError(vec![problem(line_of(at), None, message)]))?;
 
     let mut findings = Findings::default();
     let messages = Messages::with(language, own_messages(&own, &mut findings));
     for (key, line) in &own {
         if message_key(key).is_none() && !KEYS.iter().any(|(known, _)| known == key) {
-            findings.warnings.push((line.at, key.clone(), unknown(key)));
+            findings.warnings.push((line.at, key.clone(), explain_name(key, unknown(key))));
         }
     }
     let errors = RefCell::new(findings.errors);
     let others = built_in(language);
     let texts = Texts::made(language, messages, |key, values| {
         let translated = own.get(key).and_then(|line| {
-            let parsed = Sentence::parse(&line.text, values);
+            let parsed =
+                Sentence::parse(&line.text, values).map_err(|message| explain_placeholders(&line.text, message));
             parsed.map_err(|message| errors.borrow_mut().push((line.at, key.to_owned(), message))).ok()
         });
         translated.unwrap_or_else(|| others(key, values))
@@ -129,9 +132,10 @@ fn own_messages(lines: &BTreeMap<String, TextEntry>, findings: &mut Findings) ->
     for (key, line) in lines {
         let finding = |message: &str| (line.at, format!("{}.{key:?}", messages::SECTION), message.to_owned());
         let Some(entry) = CATALOG.index_of_key(key) else {
-            findings
-                .warnings
-                .push(finding("unknown message, ignored; `symbolon config texts` lists the message IDs"));
+            let message = "unknown message, ignored; `symbolon config texts` lists the message IDs".to_owned();
+            // A key may also be an English sentence, in which quotes are normal.
+            let message = if Suspect::hidden(key, key).is_some() { explain_name(key, message) } else { message };
+            findings.warnings.push(finding(&message));
             continue;
         };
         match messages::parse_translation(entry, &line.text) {
@@ -141,10 +145,19 @@ fn own_messages(lines: &BTreeMap<String, TextEntry>, findings: &mut Findings) ->
             Ok(pattern) => {
                 translations.insert(entry, pattern);
             }
-            Err(message) => findings.errors.push(finding(&message)),
+            Err(message) => findings.errors.push(finding(&explain_placeholders(&line.text, message))),
         }
     }
     translations
+}
+
+/// Adds the likely cause to the message about a translation: a hidden character in one of its placeholders.
+fn explain_placeholders(text: &str, message: String) -> String {
+    let mut names = text.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
+    match names.find_map(|name| Suspect::hidden(name, name)) {
+        Some(suspect) => format!("{message} (a placeholder contains {suspect})"),
+        None => message,
+    }
 }
 
 /// Whether this could be the tag of a language (RFC 5646).
