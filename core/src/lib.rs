@@ -8,6 +8,7 @@
 pub mod admin;
 pub mod admission;
 pub mod ask;
+pub mod characters;
 mod codec;
 pub mod config;
 pub mod crdt;

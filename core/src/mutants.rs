@@ -157,6 +157,7 @@ pub enum Mutant {
     // Groups of people.
     GroupsToldToAll,
     GroupsUnfiltered,
+    AccessTokenClaimsUnscoped,
     DirectoryTakesAll,
     FormerMembersReturn,
     // Credentials, and what ends them.

@@ -353,3 +353,19 @@ fn names_of_the_users_file_stay_as_they_are() {
     }
     assert!(!people.0.view.is_unheard_of("EVA"));
 }
+
+#[test]
+fn the_users_file_adds_no_user_beside_one_with_the_same_normalized_name() {
+    for (known, in_file) in [("eva", "Eva"), ("Eva", "eva"), ("Eva", "EVA"), ("jörg", "Jo\u{308}rg")] {
+        let mut people = People::new().has(known, json!({}));
+        let groups = ["admins".to_owned()].into();
+        let user = StaticUser { name: in_file.into(), password_hash: "of the file".into(), groups, protected: false };
+        std::sync::Arc::make_mut(&mut people.0.view.config).users = vec![user];
+        let changes = take_up(&people.0.view, NOW);
+        people.carry_out(changes);
+        let view = &people.0.view;
+        assert!(view.user(in_file).is_none() && !view.is_admin(known), "{in_file}");
+        assert_eq!(view.find_user(in_file).as_deref(), Some(known));
+        assert!(take_up(view, NOW).is_empty(), "{in_file} is examined only once");
+    }
+}

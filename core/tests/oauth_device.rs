@@ -305,3 +305,17 @@ fn a_node_holds_a_bounded_number_of_codes() {
     flow.world.view.entries.purge(later(600));
     assert!(flow.begin("", "client_id=tv").is_ok(), "there is room again");
 }
+
+#[test]
+fn a_device_may_repeat_a_dropped_scope_after_it_became_available() {
+    let (mut flow, board) = (Flow::new(), basic("board", SECRET));
+    let code = flow.begin(&board, "scope=read+write").expect("it may have the grant");
+    assert_eq!(flow.answer(&code.user_code, "board", true), Ok(()));
+    let token = flow.poll(&board, &code, "").expect("eva allowed it").refresh_token.expect("it has the grant");
+    let mut client = flow.world.view.get::<Client>("board").expect("it is registered").clone();
+    client.scopes.insert("write".into());
+    flow.world.register("board", client);
+    let form = format!("grant_type=refresh_token&refresh_token={token}&scope=read+write");
+    let Verdict::Done(reply) = flow.world.token(Some(&board), &form) else { panic!("the refresh is refused") };
+    assert_eq!(reply.scope.as_deref(), Some("read"));
+}

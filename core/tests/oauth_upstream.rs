@@ -287,7 +287,11 @@ fn keys_that_were_kept_are_read_anew_when_none_fits() {
 fn another_issuer_ends_the_sign_in_before_the_redirect() {
     let address = "/.well-known/openid-configuration";
     let wrong = [
-        ("issuer", "https://accounts.example/", "does not match the configured issuer"),
+        (
+            "issuer",
+            "https://accounts.example/",
+            "configured issuer URL: it differs from the expected URL only by a trailing slash",
+        ),
         ("token_endpoint", "http://accounts.example/token", "does not use HTTPS"),
     ];
     for (field, value, why) in wrong {

@@ -190,6 +190,13 @@ async fn an_app_is_changed_gets_another_secret_and_is_deleted() {
     assert_eq!(told, (&json!("Store"), &json!(150), &json!("orders.read")));
     assert_eq!(shop["id_token_claims"], json!(true), "what the form does not name stays");
 
+    let (listed, checked) = (("has_access_token_claims", "yes"), ("access_token_claims", "on"));
+    for (more, expected) in [(&[listed, checked][..], true), (&[], true), (&[listed], false)] {
+        alice.post("/ui/apps/shop", &[&right[..], more].concat()).await.expect(303);
+        let page = html(&alice.get("/ui/apps/shop").await.expect(200));
+        assert_eq!(page.contains("name=\"access_token_claims\" checked"), expected, "{more:?}");
+    }
+
     assert!(!html(&alice.get("/ui/apps/shop/secret").await.expect(200)).contains("<code>"), "nothing is made yet");
     let page = html(&alice.post("/ui/apps/shop/secret", &[]).await.expect(200));
     assert!(!page.contains("THE_SECRET") && page.contains("Client secret"), "{page}");

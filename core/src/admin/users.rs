@@ -208,7 +208,7 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
         let mut put = || -> Result<Vec<Change>, Refusal> {
             check_name("user", &user.name)?;
             let mut changes = vec![Change::put(user.name.as_str(), &Origin {})?];
-            if state.user(&user.name).is_some() {
+            if state.namesake(&user.name).is_some() {
                 return Ok(changes);
             }
             let profile = Profile { protected: user.protected.then_some(true), ..Profile::default() };

@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 
-use super::authorize::{MAX_SCOPE_BYTES, OFFLINE_TTL, UNKNOWN_SCOPES, granted};
+use super::authorize::{MAX_SCOPE_BYTES, OFFLINE_TTL, UNKNOWN_SCOPES, dropped, granted};
 use super::claims::OFFLINE_ACCESS;
 use super::client::authenticate;
 use super::grants::{
@@ -152,6 +152,7 @@ impl Decision for AuthorizeDevice {
         if scope.len() > MAX_SCOPE_BYTES {
             return Err(OAuthError::invalid_scope("the requested scopes must not exceed 1024 bytes in total").into());
         }
+        let dropped_scope = dropped(form.get("scope"), &scope);
         let device = *on.crypto.bytes();
         let asked = DeviceParams {
             device,
@@ -170,7 +171,7 @@ impl Decision for AuthorizeDevice {
         let user_code = drawn.into_iter().find(|code| !on.state.entries.contains(&code.entry()));
         let user_code = user_code.ok_or_else(unavailable)?;
         let (entry, expires) = (user_code.entry(), Wall(on.now.wall.0.saturating_add(TTL_S * 1000)));
-        let code = DeviceCode { device, client: caller.id.to_string(), user_code: entry.id, expires };
+        let code = DeviceCode { device, client: caller.id.to_string(), user_code: entry.id, expires, dropped_scope };
         let answer = DeviceAuthorization {
             device_code: sealed::seal(on, SealedKind::Device, signer, &code).ok_or_else(unavailable)?,
             user_code: user_code.to_string(),

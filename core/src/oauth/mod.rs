@@ -23,6 +23,7 @@ mod jws;
 mod jwt;
 mod listed;
 mod logout_schedule;
+pub(crate) mod near_miss;
 mod once;
 mod outside;
 pub(crate) mod pairwise;

@@ -25,7 +25,7 @@ const MAX_TURNS: u32 = 1024;
 /// The most bytes of all claims in one token.
 const MAX_CLAIMS_BYTES: usize = 2048;
 /// Claims that only access tokens of this cluster have. A user's claim with such a name is left out of the token.
-const OWN_CLAIMS: [&str; 4] = ["cut", "grant", "person", "authorization_details"];
+const OWN_CLAIMS: [&str; 5] = ["cut", "grant", "person", "origin", "authorization_details"];
 
 /// The user's claims that the caller requires, and those that it wants in the token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value};
+use zeroize::Zeroizing;
 
 use super::client::authenticate;
 use super::dpop::ProofTarget;
@@ -28,14 +29,18 @@ pub struct Issued {
     pub(super) claims: AccessTokenClaims,
     /// The person of the access token.
     pub(super) person: Option<Unsealed>,
+    /// The claims about the user in the access token (`access_token_claims`).
+    pub(super) user_claims: Map<String, Value>,
     /// Further claims of the access token.
     pub(super) more: BTreeMap<String, String>,
     /// Who signs the access token.
     pub(super) signer: Signer,
     pub(super) id_token: Option<UnsignedJwt>,
-    /// The client, if its ID token has no room for the groups of the person.
+    /// The client, if its ID token or access token has no room for the groups of the person.
     pub(super) lacks_groups: Option<String>,
     pub(super) refresh_token: Option<Unsealed>,
+    /// The presented refresh token, if it stays valid. The response repeats it unless there is a new one.
+    pub(super) kept_refresh_token: Option<Zeroizing<String>>,
     /// The `issued_token_type` (RFC 8693), if the token comes from an exchange.
     pub(super) issued_token_type: Option<&'static str>,
 }
@@ -45,6 +50,8 @@ pub struct Issued {
 struct AllClaims<'a> {
     #[serde(flatten)]
     claims: &'a AccessTokenClaims,
+    #[serde(flatten)]
+    user_claims: &'a Map<String, Value>,
     #[serde(flatten)]
     more: &'a BTreeMap<String, String>,
 }
@@ -67,7 +74,7 @@ pub struct TokenReply {
     /// The ID token (OpenID Connect Core, section 3.1.3.3). Present only if the `openid` scope was granted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id_token: Option<String>,
-    /// The refresh token. Present only if a new one was issued.
+    /// The refresh token to use next. After a refresh without rotation, it is the token that was presented.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refresh_token: Option<String>,
     /// The granted authorization details (RFC 9396, section 7). Present only if the client requested them.
@@ -165,7 +172,7 @@ impl Issued {
         self.id_token.as_ref().is_some_and(UnsignedJwt::is_slow)
     }
 
-    /// The client whose ID token leaves the groups of the person to userinfo, since they are too many.
+    /// The client whose ID token or access token leaves the groups of the person to userinfo, since they are too many.
     pub fn lacks_groups(&self) -> Option<&str> {
         self.lacks_groups.as_deref()
     }
@@ -173,9 +180,14 @@ impl Issued {
     /// Signs and seals the tokens.
     pub fn sign(self) -> TokenReply {
         let expires_in = self.expires_in();
-        let Issued { person, more, signer, id_token, refresh_token, issued_token_type, .. } = self;
+        let Issued { person, user_claims, mut more, signer, id_token, refresh_token, issued_token_type, .. } = self;
+        more.retain(|name, _| !user_claims.contains_key(name));
+        let kept = self.kept_refresh_token.map(|token| token.to_string());
         let claims = AccessTokenClaims { person: person.map(Unsealed::seal), ..self.claims };
-        let unsigned = jwt::unsigned(&signer.access_header, &AllClaims { claims: &claims, more: &more });
+        let unsigned = jwt::unsigned(
+            &signer.access_header,
+            &AllClaims { claims: &claims, user_claims: &user_claims, more: &more },
+        );
         TokenReply {
             access_token: jwt::sign(unsigned, &*signer.key),
             issued_token_type,
@@ -183,7 +195,7 @@ impl Issued {
             expires_in,
             scope: claims.scope,
             id_token: id_token.map(UnsignedJwt::sign),
-            refresh_token: refresh_token.map(Unsealed::seal),
+            refresh_token: refresh_token.map(Unsealed::seal).or(kept),
             authorization_details: claims.authorization_details,
         }
     }

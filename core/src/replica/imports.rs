@@ -51,7 +51,7 @@ impl Replica {
             return;
         }
         let view = self.journal.head();
-        let is_known = |name: &str| view.get::<Origin>(name).is_some() || view.user(name).is_some();
+        let is_known = |name: &str| view.get::<Origin>(name).is_some() || view.namesake(name).is_some();
         for user in view.config.users.iter().filter(|user| is_known(&user.name)) {
             self.recovery.note_imported(&user.name);
         }
@@ -71,6 +71,6 @@ impl Replica {
     fn is_importable(&self, user: &StaticUser) -> bool {
         let is_recorded = self.recovery.imported().contains(&user.name) && !mutants::on(Mutant::UsersFileReimported);
         let view = self.journal.head();
-        view.get::<Origin>(&user.name).is_none() && (!is_recorded || view.user(&user.name).is_some())
+        view.get::<Origin>(&user.name).is_none() && (!is_recorded || view.namesake(&user.name).is_some())
     }
 }

@@ -100,7 +100,7 @@ fn small(text: &str) -> String {
 }
 
 /// Returns true for invisible characters: control characters, and those that programs may ignore (`Default_Ignorable_Code_Point`).
-fn is_invisible(char: char) -> bool {
+pub(crate) fn is_invisible(char: char) -> bool {
     match char {
         '\u{ad}' | '\u{34f}' | '\u{61c}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}' => true,
         '\u{180b}'..='\u{180f}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' => true,

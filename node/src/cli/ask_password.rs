@@ -3,6 +3,7 @@
 use std::io::{self, BufRead, IsTerminal, Write};
 
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
+use symbolon_core::characters::Suspect;
 use zeroize::Zeroizing;
 
 use super::Failure;
@@ -16,8 +17,11 @@ pub(super) fn ask_password(prompt: &str) -> Result<Zeroizing<String>, Failure> {
         // Without a standard error nobody sees the prompt, and the password can be typed all the same.
         write!(io::stderr(), "{prompt}: ").unwrap_or_default();
     }
-    let mut line = Zeroizing::new(String::new());
-    stdin.lock().read_line(&mut line).map_err(failed)?;
+    let mut line = Zeroizing::new(Vec::new());
+    stdin.lock().read_until(b'\n', &mut line).map_err(failed)?;
+    let line = std::str::from_utf8(&line).ok().filter(|line| !line.contains('\0')).ok_or_else(|| {
+        Failure::Failed("standard input is UTF-16 or another unsupported encoding: convert it to UTF-8".into())
+    })?;
     // A file that was piped in may begin with a byte order mark.
     Ok(Zeroizing::new(line.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned()))
 }
@@ -29,6 +33,11 @@ pub(super) fn ask_new_password(prompt: &str) -> Result<Zeroizing<String>, Failur
         return Err(Failure::Failed(
             "the password is empty: type one, or pipe it to standard input; nothing was changed".into(),
         ));
+    }
+    // Other kinds of spaces count as ordinary ones when a password is hashed.
+    let form = symbolon_core::state::name::password_form(&first);
+    if let Some(suspect) = Suspect::hidden(&form, &form) {
+        eprintln!("symbolon: warning: the password contains {suspect}");
     }
     if io::stdin().is_terminal() && first != ask_password("Repeat password")? {
         return Err(Failure::Usage("the passwords do not match; nothing was changed".into()));

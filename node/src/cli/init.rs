@@ -224,8 +224,9 @@ impl ClusterBasics {
             return Err(Failure::Usage(format!("{taken}: choose a different name with --name")));
         }
         let file = settings.users_file.unwrap_or_else(|| dir.join("users.toml"));
-        let users =
-            fs::read_to_string(&file).map_err(|e| Failure::Usage(format!("--like: {}: {e}", file.display())))?;
+        let users = symbolon_server::config::text(&file)
+            .map_err(|e| Failure::Usage(format!("--like: {}: {e}", file.display())))?
+            + "\n";
         Ok(ClusterBasics {
             whose: format!(
                 "The users were copied from {}. They can sign in after `symbolon node bootstrap` has \

@@ -228,7 +228,7 @@ fn unusable(problems: &[Problem]) -> Failure {
 fn environment() -> Result<Vec<(String, String)>, Failure> {
     let mut ours = Vec::new();
     for (name, value) in std::env::vars_os() {
-        let Some(name) = name.into_string().ok().filter(|name| name.starts_with(config::PREFIX)) else { continue };
+        let Some(name) = name.into_string().ok().filter(|name| config::is_variable(name)) else { continue };
         let value =
             value.into_string().map_err(|_| Failure::Usage(format!("{name}: the value is not valid UTF-8")))?;
         ours.push((name, value));

@@ -50,6 +50,9 @@ fn families(log: &Log) -> BTreeMap<&str, [RefreshChain<'_>; 2]> {
     for logged in log.calls() {
         let Call::Refresh { client, how, token } = &logged.call else { continue };
         let Heard::Tokens { refresh: Some(refresh), .. } = &logged.heard else { continue };
+        if refresh == token {
+            continue;
+        }
         let line = &mut families.entry(&how.code).or_default()[usize::from(how.stolen)];
         line.by.insert(logged.node);
         // A late answer is ignored if another node has exchanged the same token meanwhile.

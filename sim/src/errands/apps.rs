@@ -52,6 +52,10 @@ impl App {
         matches!(self, App::Phone | App::Wallet)
     }
 
+    pub(super) fn has_access_token_claims(self) -> bool {
+        matches!(self, App::Wiki | App::Shop | App::Orders)
+    }
+
     pub(super) fn uses_dpop(self) -> bool {
         matches!(self, App::Wallet | App::Bank)
     }
@@ -81,6 +85,7 @@ impl App {
             "scope": "read write",
             "audience": [ORDERS, FILES],
             "access_token_ttl_s": self.access_ttl_s(),
+            "access_token_claims": self.has_access_token_claims(),
             "authorization_details_types": ["payment"],
             "redirect_uris": [self.address("back")],
             "post_logout_redirect_uris": [self.address("bye")],

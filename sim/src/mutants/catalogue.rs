@@ -440,6 +440,9 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("refresh-widens-scope", Core(RefreshWidensScope), BySeeds(65))
         .does("A refresh grants more scopes than the user consented to.")
         .breaks("guarantee: an app gets only the scopes that it was granted"),
+    bug("access-token-claims-unscoped", Core(AccessTokenClaimsUnscoped), BySeeds(0))
+        .does("Access tokens and introspection responses contain the claims of scopes that were not granted.")
+        .breaks("guarantee: a token contains only the claims that were granted"),
     bug("exchange-own-grant", Core(ExchangeOwnGrant), BySeeds(125))
         .does("An exchanged token outlives the grant of the original token.")
         .breaks("guarantee: revoking a grant revokes all tokens derived from it"),

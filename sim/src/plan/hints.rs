@@ -1,5 +1,6 @@
 //! Turns mistakes in a plan file into messages that name the key, the expected form and the likely intention.
 
+use symbolon_core::characters::explain_syntax;
 use toml::de::{DeTable, DeValue};
 
 use super::Verb;
@@ -54,7 +55,7 @@ fn closest<'a>(typed: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a 
 
 /// Improves a message of the TOML parser or of serde about the byte at `offset`. Other messages stay as they are.
 pub(super) fn explain(text: &str, offset: usize, message: String) -> String {
-    let Ok(document) = DeTable::parse(text) else { return syntax(text, offset, message) };
+    let Ok(document) = DeTable::parse(text) else { return explain_syntax(text, offset, &message) };
     if message.starts_with("unknown field") || message.starts_with("unknown variant") {
         // Serde quotes the unknown name and then all valid ones.
         let mut names = message.split('`').skip(1).step_by(2);
@@ -113,19 +114,4 @@ fn key_at<'a>(table: &'a DeTable<'_>, offset: usize) -> Option<&'a str> {
     table.iter().find_map(|(key, value)| {
         inside(value.get_ref(), offset).or_else(|| value.span().contains(&offset).then(|| key.get_ref().as_ref()))
     })
-}
-
-/// Names a character in the line of a syntax error that word processors and web pages substitute for a plain one.
-fn syntax(text: &str, offset: usize, message: String) -> String {
-    let start = text.get(..offset).and_then(|before| before.rfind('\n')).map_or(0, |newline| newline + 1);
-    let cause = text[start..].lines().next().unwrap_or_default().chars().find_map(|c| match c {
-        '\u{2018}'..='\u{201f}' | '«' | '»' => Some((c, "a typographic quote; replace it with \"")),
-        '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' => Some((c, "an invisible character; delete it")),
-        _ if c.is_whitespace() && !c.is_ascii() => Some((c, "a non-ASCII space; replace it with a regular space")),
-        _ => None,
-    });
-    match cause {
-        Some((c, what)) => format!("{message}: the line contains U+{:04X}, {what}", u32::from(c)),
-        None => message,
-    }
 }

@@ -34,6 +34,7 @@ const CORE: &[(&str, &[&str])] = &[
     ("admin", &["oauth", "login", "ask", "state", "crdt", "config", "crypto", "fault", "time", "uri", "mutants"]),
     ("oauth", &["login", "ask", "keys", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"]),
     ("login", &["ask", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"]),
+    ("characters", &["state"]),
     ("ask", &["state", "crdt", "crypto", "fault", "time", "mutants"]),
     ("admission", &["wire", "state", "crdt", "config", "crypto", "fault", "time", "mutants"]),
     ("gossip", &["wire", "state", "crdt", "config", "crypto", "fault", "time", "mutants"]),

@@ -36,7 +36,7 @@ use crate::state::{Capability, DenialReason, EntryId, View};
 use crate::time::Wall;
 
 pub(super) use self::fresh::Reauthentication;
-pub(super) use self::params::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, granted};
+pub(super) use self::params::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, dropped, granted};
 
 /// An authorization code is valid for this long.
 const CODE_TTL_MS: u64 = 50_000;
@@ -274,6 +274,7 @@ impl AuthorizationRequest<'_> {
                 told: params.told.clone(),
                 resources: params.resources.clone(),
                 details: params.details_as_text(),
+                dropped_scope: params.dropped_scope.clone(),
                 ..SignIn::new(on, session, redirect.id, params.scope.clone())
             },
             key: params.key.map(str::to_owned),

@@ -7,6 +7,7 @@ use crate::ask::{Context, Stop, Work};
 use crate::oauth::Form;
 use crate::oauth::client_keys::is_signed_by;
 use crate::oauth::jose::{Jws, STRONG_ALGORITHMS};
+use crate::oauth::near_miss::{NearMiss, explained};
 use crate::state::Client;
 
 /// `nbf` may be this far in the future, since the clocks of apps may run fast.
@@ -60,9 +61,10 @@ fn check(on: &Context<'_>, id: &str, client: &Client, jws: &Jws<'_>, is_under_wa
     };
     let names = |claim: &str| jws.claims.get(claim).is_none_or(|name| name.as_str() == Some(id));
     if !is_for_us || !names("iss") || !names("client_id") {
-        return Err(
+        return Err(explained!(
             "the request object's iss and client_id must be the client ID, and its aud must be the issuer URL",
-        );
+            NearMiss::in_audience(&on.state.config.issuer, jws.claims.get("aud"))
+        ));
     }
     let now = on.now.wall.seconds();
     let begins = jws.date("nbf").map_or(Some(now), |begins| begins);

@@ -28,8 +28,14 @@ impl Authorization {
                     format!("{problem}: {received:?}; if the URI belongs to the client, add it to redirect_uris")
                 }
                 UNKNOWN_CLIENT => format!("{problem}: {received:?}"),
-                // Other values may hold names of people, so they are left out.
-                _ => (*problem).to_owned(),
+                _ => match problem.strip_prefix(UNKNOWN_ADDRESS).and_then(|rest| rest.strip_prefix(": ")) {
+                    Some(difference) => format!(
+                        "the redirect URI is not registered for this client: {received:?}; {difference}, so correct \
+                         it in the app or add it to redirect_uris"
+                    ),
+                    // Other values may hold names of people, so they are left out.
+                    None => (*problem).to_owned(),
+                },
             }),
             Authorization::SignIn { .. } | Authorization::Consent(_) | Authorization::NotNow(_) => None,
             // Nothing is wrong with the request.

@@ -11,6 +11,7 @@ use crate::ask::{Call, Context, Outcome, Question, Stop};
 use crate::config::Upstream;
 use crate::login::{UpstreamFault, Vouched};
 use crate::oauth::Form;
+use crate::oauth::near_miss::{NearMiss, explained};
 use crate::oauth::sealed::{self, SealedKind, UnsealFault};
 use crate::time::Wall;
 
@@ -83,7 +84,9 @@ impl ComeBack {
     fn person(&self, on: &Context<'_>, journey: &Journey) -> Result<Vouched, Stop<UpstreamFault>> {
         let upstream = provider(on.state, &self.upstream)?;
         if self.answer.get("iss").is_some_and(|issuer| issuer != upstream.issuer) {
-            return Err(UpstreamFault::Untrue("the iss parameter does not match the provider's issuer URL").into());
+            let near_miss = NearMiss::among(self.answer.get("iss"), &upstream.issuer);
+            let problem = explained!("the iss parameter does not match the provider's issuer URL", near_miss);
+            return Err(UpstreamFault::Untrue(problem).into());
         }
         let code = self.answer.get("code").filter(|_| self.answer.get("error").is_none());
         let code = code.ok_or(UpstreamFault::Declined)?;

@@ -7,6 +7,7 @@ use crate::ask::{Call, Context, Stop, Work};
 use crate::config::Upstream;
 use crate::login::UpstreamFault;
 use crate::oauth::jose::Jws;
+use crate::oauth::near_miss::{NearMiss, explained};
 
 /// The `iat` of an ID token may be this old.
 const MAX_AGE_S: u64 = 600;
@@ -63,8 +64,12 @@ fn flaw(token: &Jws<'_>, expected: &ExpectedClaims<'_>, now_s: u64) -> Option<&'
     let lasts = token.date("exp").flatten().is_some_and(|exp| exp.saturating_add(LEEWAY_S) > now_s);
     let made = token.date("iat").flatten();
     let is_new = made.is_some_and(|iat| iat <= now_s + LEEWAY_S && iat.saturating_add(MAX_AGE_S) >= now_s);
+    let near_miss = NearMiss::among(token.text("iss"), &expected.upstream.issuer);
     let checks = [
-        (token.text("iss") == Some(&expected.upstream.issuer), "the ID token has the wrong issuer"),
+        (
+            token.text("iss") == Some(&expected.upstream.issuer),
+            explained!("the ID token has the wrong issuer", near_miss),
+        ),
         (is_for_us && is_party, "the ID token was issued to another client"),
         (is_named, "the ID token's sub claim is missing or invalid"),
         (lasts, "the ID token has expired"),

@@ -15,6 +15,7 @@ use minicbor::{Decode, Encode};
 use serde::Deserialize;
 
 use super::authorize::hash;
+use super::near_miss::{NearMiss, explained};
 use crate::ask::{Call, Context, Stop, Work};
 use crate::config::Upstream;
 use crate::login::UpstreamFault;
@@ -104,9 +105,10 @@ impl Metadata {
             .into());
         }
         if metadata.issuer != upstream.issuer {
-            return Err(UpstreamFault::Untrue(
+            return Err(UpstreamFault::Untrue(explained!(
                 "the issuer in the discovery document does not match the configured issuer URL",
-            )
+                NearMiss::between(&upstream.issuer, &metadata.issuer)
+            ))
             .into());
         }
         let Metadata { authorization_endpoint, token_endpoint, userinfo_endpoint, jwks_uri, .. } = &metadata;

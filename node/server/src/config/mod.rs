@@ -13,6 +13,8 @@ mod mail;
 pub mod options;
 mod pages;
 mod read;
+pub(crate) mod saved;
+mod suspects;
 mod tokens;
 pub mod upstreams;
 mod users;
@@ -38,7 +40,8 @@ pub use link::{LinkSettings, MAX_SECRET_BYTES, SecretError};
 pub use mail::{MailServer, MailSettings};
 use options::{Given, Opt};
 pub use pages::MAX_LANGUAGES;
-pub use read::{PREFIX, parse, read, text, variables};
+pub use read::{PREFIX, is_variable, parse, read, variables};
+pub use saved::text;
 pub use users::{UsersError, meant_admin_group, parse_users, tell_of_admin_group};
 
 /// All settings of a node. Paths are relative to the directory of the file until [`parse`] has resolved them.

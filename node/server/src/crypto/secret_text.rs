@@ -67,6 +67,9 @@ pub fn password(path: &Path) -> Result<Zeroizing<String>, String> {
     let secret = read(path, MAX_PASSWORD_BYTES as u64).map_err(|flaw| flaw.to_string())?;
     match std::str::from_utf8(&secret) {
         Ok("") => Err("is empty".to_owned()),
+        Ok(password) if password.contains('\0') => {
+            Err("contains NUL bytes, as UTF-16 without a byte order mark does: save it as UTF-8".to_owned())
+        }
         Ok(password) => Ok(Zeroizing::new(password.to_owned())),
         Err(_) => Err("is not valid UTF-8".to_owned()),
     }

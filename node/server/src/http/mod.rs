@@ -35,7 +35,7 @@ use self::account::ways_in;
 use self::admin::{operator, trail};
 use self::login::{forgot, guesses, link, people, second_step, session, upstream};
 use self::middleware::routing::Routes;
-use self::middleware::{error, front, limit, origin};
+use self::middleware::{cors, error, front, limit, origin};
 use self::oauth::{device, password_login, public, register, signing_queue};
 use self::ops::{authority, setup};
 use self::pages::{branding, mails};
@@ -203,6 +203,7 @@ impl server::Respond for Responder {
         Box::pin(async move {
             front::lead(&self.app, &mut request);
             let route = Route::of(request.uri().path());
+            let is_open = cors::is_open(request.uri().path());
             let began = self.app.clock.micros();
             let reader = error::is_for_people(request.headers())
                 .then(|| pages::Pages::new(&self.app, request.headers(), request.uri()));
@@ -217,6 +218,10 @@ impl server::Respond for Responder {
                 if let Some(reader) = reader {
                     response = people::instead_of(&response, &told, &reader);
                 }
+            }
+            // Unlike a layer of the router, this also covers the errors that no handler produces.
+            if is_open {
+                cors::allow(response.headers_mut());
             }
             response.headers_mut().insert(DATE, date(self.app.now()));
             let micros = self.app.clock.micros().saturating_sub(began);

@@ -379,6 +379,7 @@ texts! {
     one_app: OneApp {
         settings, new_secret, not_saved, ways_back, ways_back_help, after_sign_out, after_sign_out_help,
         sign_out_call, sign_out_call_help, scopes, scopes_help, life, life_help(minutes), minutes, wrong_minutes,
+        token_claims, token_claims_help,
         about, id, issuer, end, end_lead, delete, gone, gone_lead(link), out_of_use, put_out, is_out, is_back,
         back_for(groups), back_for_all, people, people_lead(link), nobody, keeps_nothing, counting(link), end_for(name),
         ended

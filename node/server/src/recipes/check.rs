@@ -5,9 +5,11 @@ use std::fmt;
 
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::new_client;
+use symbolon_core::characters::Suspect;
 
 use super::fill::next;
 use super::{Addresses, Recipe};
+use crate::config::saved;
 
 /// Values that every recipe has, beside its own roles and parameters, and the endpoints of the metadata.
 const VALUES: [&str; 10] =
@@ -44,6 +46,7 @@ impl fmt::Display for Mistake {
 /// # Errors
 /// All mistakes in the recipe.
 pub fn read(text: &str) -> Result<Recipe, Vec<Mistake>> {
+    saved::check_toml(text, suspect).map_err(|(at, problem)| vec![Mistake { line: line_at(text, at), problem }])?;
     let recipe: Recipe = toml::from_str(text).map_err(|problem| {
         let at = problem.span().map_or(0, |span| span.start).min(text.len());
         vec![Mistake { line: line_at(text, at), problem: problem.message().to_owned() }]
@@ -56,6 +59,18 @@ pub fn read(text: &str) -> Result<Recipe, Vec<Mistake>> {
     match mistakes.all.is_empty() {
         true => Ok(recipe),
         false => Err(mistakes.all),
+    }
+}
+
+/// Looks for unintended characters in the strings that are registered or copied into an app's settings.
+fn suspect(keys: &[&str], value: &str, source: &str) -> Option<Suspect> {
+    match keys {
+        ["client", .., "client_name"] => None,
+        ["client", ..] | ["start" | "needs" | "guide"] | ["role", "name" | "group"] => {
+            Suspect::in_identifier(value, source)
+        }
+        ["setting", "text" | "fields"] | ["ask", _, "default"] => Suspect::hidden(value, source),
+        _ => None,
     }
 }
 

@@ -2,16 +2,23 @@
 //! follows from the schema of its type, so digits are text where text is wanted, and one value is a list of one.
 
 use serde_json::{Map, Value, json};
+use symbolon_core::characters::{Suspect, explain_name};
 
 use super::reach::RemoteNode;
 use crate::cli::Failure;
-use symbolon_server::config::claim;
+use symbolon_server::config::{self, claim};
 
 /// The help text for the field arguments of a command.
 pub(super) const HELP: &str = "Fields as name=value. Write a list as comma-separated values or JSON, and change it \
                                with name+=value or name-=value. `name=` clears a field";
 /// List fields whose values may contain spaces, so only commas separate the values.
 const OF_PHRASES: [&str; 4] = ["contacts", "token_groups", "groups", FOR];
+/// Fields whose text is only displayed, and so may contain any kind of space or invisible character.
+#[rustfmt::skip]
+const PROSE: [&str; 12] = [
+    "address", "claims", "client_name", "contacts", "description", "family_name", "gender", "given_name",
+    "middle_name", "name", "nickname", "phone_number",
+];
 /// The field that lists who may use an app. An empty list means nobody, so it does not remove the field.
 pub(super) const FOR: &str = "for";
 /// What takes it away.
@@ -132,7 +139,8 @@ impl Fields {
             // Unlike other shells, cmd.exe does not strip single quotes.
             let typed = typed.strip_prefix('\'').and_then(|typed| typed.strip_suffix('\'')).unwrap_or(typed);
             let wrong = || {
-                Failure::Usage(format!("{typed:?} is not a valid field: use name=value, such as {}", self.example()))
+                let message = format!("{typed:?} is not a valid field: use name=value, such as {}", self.example());
+                Failure::Usage(explain_name(typed, message))
             };
             let (name, value) = typed.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or_else(wrong)?;
             let (name, how) = match (name.strip_suffix('+'), name.strip_suffix('-')) {
@@ -153,14 +161,17 @@ impl Fields {
         let Some((name, schema)) = self.find(outer) else { return Err(self.unknown(typed)) };
         let kind = kind_of(name, schema);
         if let (Some(inner), FieldKind::Object) = (inner, kind) {
-            let value = read_member(schema, inner, value);
+            if let Some(suspect) = Suspect::in_identifier(inner, inner) {
+                return Err(Failure::Usage(format!("{typed}: the name contains {suspect}")));
+            }
+            let value = self.checked(name, value, read_member(schema, inner, value));
             let value = value.map_err(|right| Failure::Usage(format!("{typed}: {right}")))?;
             if let Value::Object(members) = all.fields.entry(name.clone()).or_insert_with(|| json!({})) {
                 members.insert(inner.to_owned(), value);
             }
             return Ok(());
         }
-        let value = read_as(name, kind, schema, value);
+        let value = self.checked(name, value, read_as(name, kind, schema, value));
         let value = value.map_err(|right| Failure::Usage(format!("{name}: {right}")))?;
         match (how, kind) {
             (How::Put, _) => {
@@ -170,6 +181,25 @@ impl Fields {
             _ => return Err(Failure::Usage(format!("{name}: += and -= apply only to lists; use {name}=…"))),
         }
         Ok(())
+    }
+
+    /// Refuses a parsed value with an unintended character, or names that character if parsing failed.
+    fn checked(&self, name: &str, typed: &str, parsed: Result<Value, String>) -> Result<Value, String> {
+        let value = parsed.map_err(|problem| match Suspect::in_invalid(typed) {
+            Some(suspect) => format!("{problem} (the value contains {suspect})"),
+            None => problem,
+        })?;
+        // Shells split arguments only at ASCII spaces, so the next field may be part of this value.
+        let mut spaces = typed.match_indices(|char: char| char.is_whitespace() && !char.is_ascii());
+        let joined = spaces.find(|(at, space)| self.is_field(&typed[at + space.len()..]));
+        let suspect = joined.and_then(|(_, space)| Suspect::hidden(space, space)).or_else(|| match name {
+            _ if PROSE.contains(&name) => Suspect::enclosing(typed),
+            // The node removes spaces and invisible characters around an address, and reads key sets in several forms.
+            "email" if symbolon_core::state::name::email_address(typed).is_ok() => Suspect::enclosing(typed),
+            "jwks" => json_suspect(typed),
+            _ => suspect_in(&value, typed),
+        });
+        suspect.map_or(Ok(value), |suspect| Err(format!("the value contains {suspect}")))
     }
 
     /// A field by the name that somebody typed: `Redirect-URIs` is `redirect_uris`.
@@ -182,10 +212,11 @@ impl Fields {
         let name = typed.to_ascii_lowercase().replace('-', "_");
         let likeness = self.properties.keys().map(|known| (strsim::jaro_winkler(&name, known), known));
         let nearest = likeness.max_by(|(a, _), (b, _)| a.total_cmp(b)).filter(|(alike, _)| *alike >= ALIKE);
-        Failure::Usage(match nearest {
+        let message = match nearest {
             Some((_, known)) => format!("unknown field {typed}; did you mean {known}?"),
             None => format!("unknown field {typed}; --help lists all fields"),
-        })
+        };
+        Failure::Usage(explain_name(typed, message))
     }
 
     /// The list after this change.
@@ -211,6 +242,24 @@ impl Fields {
             false => "description=TEXT",
         }
     }
+}
+
+/// The first unintended character in the strings of a value that was parsed from `typed`.
+fn suspect_in(value: &Value, typed: &str) -> Option<Suspect> {
+    match value {
+        Value::String(text) => Suspect::in_identifier(text, typed),
+        Value::Array(items) => items.iter().find_map(|item| suspect_in(item, typed)),
+        Value::Object(members) => members
+            .iter()
+            .find_map(|(name, value)| Suspect::in_identifier(name, typed).or_else(|| suspect_in(value, typed))),
+        Value::Null | Value::Bool(_) | Value::Number(_) => None,
+    }
+}
+
+/// The likely cause if text begins like a JSON object but is not valid JSON.
+fn json_suspect(text: &str) -> Option<Suspect> {
+    let is_broken = text.starts_with('{') && serde_json::from_str::<Value>(text.trim()).is_err();
+    Suspect::in_invalid(&text.replace(['\r', '\n'], "")).filter(|_| is_broken)
 }
 
 /// The values of a list, even if the list is stored as one string.
@@ -296,15 +345,20 @@ fn read_as(name: &str, kind: FieldKind, schema: &Value, typed: &str) -> Result<V
 
 /// The secret in a file, without the line end and the byte order mark that editors leave.
 fn secret_in(path: &str) -> Result<String, String> {
-    let text = std::fs::read_to_string(path).map_err(|problem| format!("{path}: {problem}"))?;
-    Ok(text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned())
+    let text = config::text(path.as_ref()).map_err(|problem| format!("{path}: {problem}"))?;
+    match Suspect::in_invalid(&text) {
+        Some(suspect) => Err(format!("{path}: the secret contains {suspect}")),
+        None => Ok(text),
+    }
 }
 
 fn object(schema: &Value, json: Option<Value>, typed: &str) -> Result<Value, String> {
     if let Some(path) = typed.strip_prefix('@') {
-        let text = std::fs::read_to_string(path).map_err(|problem| format!("{path}: {problem}"))?;
-        let text = text.trim_start_matches('\u{feff}');
-        return Ok(serde_json::from_str(text).unwrap_or_else(|_| text.into()));
+        let text = config::text(path.as_ref()).map_err(|problem| format!("{path}: {problem}"))?;
+        if let Some(suspect) = json_suspect(&text) {
+            return Err(format!("{path}: the file is not valid JSON, and contains {suspect}"));
+        }
+        return Ok(serde_json::from_str(&text).unwrap_or_else(|_| text.into()));
     }
     let schema = solid(schema);
     if schema["properties"].get("formatted").is_some() {

@@ -96,12 +96,13 @@ pub(super) fn found(name: &str) -> Result<Option<Recipe>, Failure> {
     if !name.contains('/') && !name.ends_with(".toml") {
         return Ok(recipes::find(name));
     }
-    let text = std::fs::read_to_string(name).map_err(|problem| Failure::Usage(format!("{name}: {problem}")))?;
+    let text = symbolon_server::config::text(name.as_ref())
+        .map_err(|problem| Failure::Usage(format!("{name}: {problem}")))?;
     let wrong = |mistakes: Vec<recipes::Mistake>| {
         let lines: Vec<String> = mistakes.iter().map(|mistake| format!("{name}:{mistake}")).collect();
         Failure::Usage(lines.join("\n"))
     };
-    read(text.trim_start_matches('\u{feff}')).map(Some).map_err(wrong)
+    read(&text).map(Some).map_err(wrong)
 }
 
 /// The certificate of this server's CA, if apps do not trust that CA by default: the file beside `tls.cert`, or the one

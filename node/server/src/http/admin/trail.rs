@@ -137,7 +137,7 @@ impl App {
             tracing::warn!(
                 client,
                 advice,
-                "the user has too many groups for an ID token; they are available from the userinfo endpoint"
+                "the user has too many groups for a token; they are available from the userinfo endpoint"
             );
         }
     }

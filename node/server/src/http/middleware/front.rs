@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use hyper::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CACHE_CONTROL, CONTENT_TYPE};
+use hyper::header::{CACHE_CONTROL, CONTENT_TYPE};
 use hyper::{Method, Request, Uri};
 use serde_json::json;
 
+use super::cors::preflight;
 use super::read::Params;
 use super::routing::{Routes, get};
 use crate::http::login::people::go;
@@ -25,7 +26,7 @@ const METADATA: [&str; 2] = ["oauth-authorization-server", "openid-configuration
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
         .route("/.well-known/change-password", get(to_password))
-        .route("/.well-known/webfinger", get(webfinger))
+        .route("/.well-known/webfinger", get(webfinger).options(preflight))
         .route(link::PATH, get(setup::done).post(setup::done))
 }
 
@@ -48,18 +49,14 @@ async fn webfinger(
     let is_wanted = all("rel").next().is_none() || all("rel").any(|rel| rel == ISSUER);
     let issuer = json!({ "rel": ISSUER, "href": app.handle.view().config.issuer });
     let links: Vec<_> = is_wanted.then_some(issuer).into_iter().collect();
-    let headers = [
-        (CONTENT_TYPE, "application/jrd+json"),
-        (ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
-        (CACHE_CONTROL, "public, max-age=3600"),
-    ];
+    let headers = [(CONTENT_TYPE, "application/jrd+json"), (CACHE_CONTROL, "public, max-age=3600")];
     Ok((headers, json!({ "subject": subject, "links": links }).to_string()).into_response())
 }
 
 /// Corrects the path of a request with a slash too many. Only pages and well-known documents have more than one spelling: a proxy that blocks other
 /// endpoints by their paths would not know the further ones.
 pub(in crate::http) fn lead<B>(app: &App, request: &mut Request<B>) {
-    if !matches!(*request.method(), Method::GET | Method::HEAD) {
+    if !matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS) {
         return;
     }
     let Some(path) = meant(request.uri().path(), &app.handle.view().config.issuer) else { return };

@@ -1,5 +1,6 @@
 //! What all routes share: routing, request parsing, errors, rate limits and CSRF protection.
 
+pub(super) mod cors;
 pub(super) mod error;
 pub(super) mod front;
 pub(super) mod limit;

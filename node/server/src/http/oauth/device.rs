@@ -20,6 +20,7 @@ use super::public;
 use crate::http::login::consent::{place_of, words_of};
 use crate::http::login::people::{after_form, again, letter_of, not_now, render, sign_in_for};
 use crate::http::login::session::{SameOrigin, open};
+use crate::http::middleware::cors::preflight;
 use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get, post};
@@ -43,7 +44,7 @@ const GUESS_FROM_ADDRESS_REFILL_MS: u64 = 10_000;
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
-        .route("/device_authorization", post(begin))
+        .route("/device_authorization", post(begin).options(preflight))
         .route(PAGE, get(ask_for_code))
         .route("/ui/device/confirm", post(confirm))
 }

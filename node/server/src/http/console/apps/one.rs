@@ -84,6 +84,7 @@ struct AppForm {
     /// Minutes.
     ttl: String,
     scopes: BTreeSet<String>,
+    access_token_claims: bool,
 }
 
 impl AppPage<'_> {
@@ -123,6 +124,7 @@ impl AppForm {
             backchannel_logout_uri: client.backchannel_logout_uri.clone().unwrap_or_default(),
             ttl: client.access_token_ttl_s.map(minutes).unwrap_or_default(),
             scopes: client.scopes.clone(),
+            access_token_claims: client.access_token_claims == Some(true),
         }
     }
 
@@ -138,6 +140,11 @@ impl AppForm {
             backchannel_logout_uri: text("backchannel_logout_uri"),
             ttl: text("ttl").replace(',', "."),
             scopes: unlisted.chain(form.all("scope").map(str::to_owned)).collect(),
+            // Browsers omit an unchecked box, so a hidden field shows that the form had it.
+            access_token_claims: match form.get("has_access_token_claims") {
+                Some(_) => form.get("access_token_claims").is_some(),
+                None => client.access_token_claims == Some(true),
+            },
         }
     }
 
@@ -164,6 +171,9 @@ impl AppForm {
         if self.scopes != before.scopes {
             let scopes: Vec<&str> = self.scopes.iter().map(String::as_str).collect();
             changed.insert("scope".into(), json!(scopes.join(" ")));
+        }
+        if self.access_token_claims != before.access_token_claims {
+            changed.insert("access_token_claims".into(), json!(self.access_token_claims));
         }
         Ok(Value::Object(changed))
     }

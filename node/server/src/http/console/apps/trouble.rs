@@ -62,7 +62,7 @@ impl Cause {
             ("invalid_scope", _) => Cause::Scope,
             ("invalid_request", _) if why.starts_with(no_pkce) => Cause::Pkce,
             (_, "code_verifier does not match the authorization request's code_challenge") => Cause::Verifier,
-            (_, "redirect_uri does not match the authorization request") => Cause::OtherAddress,
+            _ if why.starts_with("redirect_uri does not match the authorization request") => Cause::OtherAddress,
             (_, "the user's session has ended or access was revoked") => Cause::SignedOut,
             ("invalid_grant", _) => Cause::Code,
             ("unsupported_response_type" | "unauthorized_client" | "unsupported_grant_type", _) => Cause::Flow,

@@ -83,6 +83,7 @@ impl Teller<'_> {
             "backchannel_logout_uri" => page.sign_out_call(),
             "scope" => page.scopes(),
             "access_token_ttl_s" => page.life(),
+            "access_token_claims" => page.token_claims(),
             other => Words::of(other),
         };
         label.into_owned()
