@@ -166,6 +166,7 @@ pub enum Mutant {
     // Groups of people.
     GroupsToldToAll,
     GroupsUnfiltered,
+    AccessTokenClaimsUnscoped,
     DirectoryTakesAll,
     AllowedGroupsUnchecked,
     FormerMembersReturn,

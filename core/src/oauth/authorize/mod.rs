@@ -36,7 +36,7 @@ use crate::state::{Capability, DenialReason, EntryId, View};
 use crate::time::Wall;
 
 pub(super) use self::fresh::Reauthentication;
-pub(super) use self::params::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, granted};
+pub(super) use self::params::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, dropped, granted};
 pub(super) use self::redirect::is_same;
 
 /// An authorization code is valid for this long.
@@ -275,6 +275,7 @@ impl AuthorizationRequest<'_> {
                 told: params.told.clone(),
                 resources: params.resources.clone(),
                 details: params.details_as_text(),
+                dropped_scope: params.dropped_scope.clone(),
                 ..SignIn::new(on, session, redirect.id, params.scope.clone())
             },
             key: params.key.map(str::to_owned),

@@ -54,6 +54,9 @@ pub(in crate::oauth) struct SignIn {
     #[n(10)]
     #[cbor(default)]
     pub details: String,
+    /// The requested scopes that were not granted, separated by spaces. A refresh request may repeat them.
+    #[n(11)]
+    pub dropped_scope: Option<String>,
 }
 
 /// Claims that an app asks for by name (OpenID Connect Core, section 5.5).
@@ -113,6 +116,7 @@ impl SignIn {
             resources: Vec::new(),
             amr: session.amr.clone(),
             details: String::new(),
+            dropped_scope: None,
         }
     }
 
@@ -162,7 +166,9 @@ impl SignIn {
             issued.id_token = Some(self.id_token(request, &sub, nonce, issued.expires_in(), told)?);
             let logout_uri = request.caller.client.backchannel_logout_uri.as_ref();
             issued.session_state = logout_uri.map(|_| session_at(self.sid, &request.caller.id));
-            issued.lacks_groups = (!is_complete).then(|| request.caller.id.to_string());
+            if !is_complete {
+                issued.lacks_groups = Some(request.caller.id.to_string());
+            }
         }
         Ok(issued)
     }

@@ -6,6 +6,7 @@ use super::{asked, github};
 use crate::ask::{Call, Context, Stop};
 use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use crate::login::UpstreamFault;
+use crate::oauth::near_miss::{NearMiss, explained};
 
 /// Google and the values of `prompt` that it supports. It refuses all others, `login` too, and its metadata do not list them.
 const GOOGLE: (&str, [&str; 3]) = ("https://accounts.google.com", ["none", "consent", "select_account"]);
@@ -58,9 +59,10 @@ impl Metadata {
             .into());
         }
         if metadata.issuer != upstream.issuer {
-            return Err(UpstreamFault::Untrue(
+            return Err(UpstreamFault::Untrue(explained!(
                 "the issuer in the discovery document does not match the configured issuer URL",
-            )
+                NearMiss::between(&upstream.issuer, &metadata.issuer)
+            ))
             .into());
         }
         if upstream.skips_userinfo {

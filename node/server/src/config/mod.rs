@@ -14,6 +14,8 @@ pub mod options;
 mod pages;
 mod proxy;
 mod read;
+pub(crate) mod saved;
+mod suspects;
 mod tokens;
 pub mod upstreams;
 mod users;
@@ -40,7 +42,8 @@ pub use mail::{MailOAuth, MailServer, MailSettings};
 use options::{Given, Opt};
 pub use pages::MAX_LANGUAGES;
 pub use proxy::ProxySettings;
-pub use read::{PREFIX, parse, read, text, variables};
+pub use read::{PREFIX, is_variable, parse, read, variables};
+pub use saved::text;
 pub use users::{UsersError, meant_admin_group, parse_users, tell_of_admin_group};
 
 /// All settings of a node. Paths are relative to the directory of the file until [`parse`] has resolved them.
