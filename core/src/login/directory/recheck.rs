@@ -281,6 +281,7 @@ impl<'a> Account<'a> {
             is_removed: false,
             changes: 0,
             groups: None,
+            is_email_verified: None,
         };
         changes.extend(Change::put(revocation_id(self.directory, &self.user.subject), &record).ok());
         (true, changes)

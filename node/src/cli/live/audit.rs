@@ -168,8 +168,8 @@ fn key((line, _): &(AuditLine, Value)) -> (u64, [Option<String>; 5]) {
 /// An audit line with its time and outcome formatted for people.
 fn in_words((entry, mut line): (AuditLine, Value)) -> Value {
     line["time"] = date_time(Wall(entry.at_ms)).into();
-    if let Some((user, actor)) = entry.authenticated_as.zip(entry.actor) {
-        line["actor"] = actor.replacen("anonymous", &user, 1).into();
+    if let Some((user, actor)) = entry.authenticated_as.as_deref().zip(entry.actor.as_deref()) {
+        line["actor"] = actor.replacen("anonymous", user, 1).into();
     }
     if let Some(subject) = subject_in_words(&entry) {
         line["subject"] = subject.into();
