@@ -4,7 +4,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rcgen::KeyPair;
 use zeroize::Zeroizing;
 
 use super::{Failure, live, print, settings};
@@ -91,10 +90,9 @@ fn issue(
 ) -> Result<(), Failure> {
     let settings = settings(config)?;
     let (cert, key) = (&settings.tls_cert, &settings.tls_key);
-    let pair = match fs::read_to_string(key).map(Zeroizing::new) {
-        Ok(text) if !is_key_new => KeyPair::from_pem(&text)
-            .map_err(|e| Failure::Usage(format!("{}: {e}: pass --new-key to replace the key", key.display())))?,
-        Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(failed(key)(e)),
+    let pair = match key.try_exists().map_err(failed(key))? {
+        true if !is_key_new => authority::read_key(key)
+            .map_err(|problem| Failure::Usage(format!("{problem}\nTo replace the key, pass --new-key")))?,
         _ => {
             let pair = authority::new_key().map_err(unmade)?;
             create_parent(key)?;
@@ -103,7 +101,7 @@ fn issue(
         }
     };
     let now = SystemClock::default().now().wall;
-    let validity = authority::from_now(now, length);
+    let validity = authority::from_now(now, length.min(authority::MAX_LENGTH));
     let mut hosts = authority::hosts(&settings);
     hosts.extend(further);
     let is_renewed = cert.exists();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData, SignatureAlgorithm, date_time_ymd,
+    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData, SerialNumber, SignatureAlgorithm, date_time_ymd,
 };
 use symbolon_core::crypto::PublicPoint;
 use symbolon_core::time::Wall;
@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 use crate::config::Settings;
 use crate::date;
 use crate::net::urls;
-use crate::pki::pem;
+use crate::pki::{key_type, pem};
 
 /// The file name of a CA's certificate in the CA's directory.
 pub const CERTIFICATE: &str = "ca.pem";
@@ -31,6 +31,14 @@ pub(crate) const SUBJECT: &str = "CN=Symbolon development CA";
 /// Certificates are valid from an hour before they are made, for callers whose clocks are slow.
 const BACKDATED: Duration = Duration::from_secs(3600);
 
+/// The lifetime of the certificates that nodes issue and renew automatically.
+pub const LIFETIME: Duration = Duration::from_secs(365 * 24 * 3600);
+/// The longest lifetime of a server certificate that Apple devices accept, even from a private CA.
+pub const MAX_LIFETIME: Duration = Duration::from_secs(825 * 24 * 3600);
+/// The longest length for [`from_now`] that stays within [`MAX_LIFETIME`], which includes the backdating and the last
+/// second.
+pub const MAX_LENGTH: Duration = Duration::from_secs(MAX_LIFETIME.as_secs() - BACKDATED.as_secs() - 1);
+
 /// An authority with its private key.
 pub struct Authority {
     /// Its certificate, PEM.
@@ -41,7 +49,7 @@ pub struct Authority {
 /// When a certificate is good.
 #[derive(Clone, Copy, Debug)]
 pub enum Validity {
-    /// The certificate is valid for twenty years, regardless of the clock. For development.
+    /// The certificate is valid for twenty years, regardless of the clock. Too long for a server certificate.
     Long,
     /// The certificate is valid between these two times.
     Between(Wall, Wall),
@@ -54,7 +62,9 @@ impl Authority {
     /// An error of `rcgen`.
     pub fn generate() -> Result<Authority, rcgen::Error> {
         let pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
-        Ok(Authority { certificate: params()?.self_signed(&pair)?.pem(), pair })
+        let mut params = params()?;
+        params.serial_number = Some(random_serial()?);
+        Ok(Authority { certificate: params.self_signed(&pair)?.pem(), pair })
     }
 
     /// Reads the authority in a directory.
@@ -62,13 +72,9 @@ impl Authority {
     /// # Errors
     /// A message that names the file.
     pub fn read(directory: &Path) -> Result<Authority, String> {
-        let read = |name: &str| {
-            let path = directory.join(name);
-            fs::read_to_string(&path).map_err(|e| format!("{}: {e}", path.display()))
-        };
-        let key = Zeroizing::new(read(KEY)?);
-        let pair = KeyPair::from_pem(&key).map_err(|e| format!("{}: {e}", directory.join(KEY).display()))?;
-        let certificate = read(CERTIFICATE)?;
+        let pair = read_key(&directory.join(KEY))?;
+        let path = directory.join(CERTIFICATE);
+        let certificate = fs::read_to_string(&path).map_err(|e| format!("{}: {e}", path.display()))?;
         let signed = parsed(&certificate);
         let point = signed.as_ref().map(|signed| signed.tbs_certificate().subject_public_key_info());
         match point.is_none_or(|key| key.subject_public_key.as_bytes() == Some(pair.public_key_raw())) {
@@ -104,6 +110,7 @@ impl Authority {
     ) -> Result<String, rcgen::Error> {
         let mut wanted = CertificateParams::new(hosts)?;
         wanted.distinguished_name = common_name(name);
+        wanted.serial_number = Some(random_serial()?);
         limit(&mut wanted, validity);
         wanted.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         wanted.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
@@ -118,6 +125,31 @@ impl Authority {
 /// An error of `rcgen`.
 pub fn new_key() -> Result<KeyPair, rcgen::Error> {
     KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
+}
+
+/// Reads the private key of a CA or a node.
+///
+/// # Errors
+/// A message that names the file and the cause.
+pub fn read_key(path: &Path) -> Result<KeyPair, String> {
+    let read = || {
+        let key = Zeroizing::new(pem::private_key(path)?);
+        KeyPair::try_from(&*key).map_err(|_| {
+            key_type::unsupported(&key)
+                .unwrap_or_else(|| "contains a damaged private key: copy the file again".into())
+        })
+    };
+    read().map_err(|problem: String| format!("{}: {problem}", path.display()))
+}
+
+/// A serial number that is unique for its CA (RFC 5280, section 4.1.2.2). By default, `rcgen` derives it from the public
+/// key, which a renewal keeps, and Firefox rejects a second certificate with the same issuer and serial number.
+fn random_serial() -> Result<SerialNumber, rcgen::Error> {
+    let mut bytes = [0_u8; 16];
+    aws_lc_rs::rand::fill(&mut bytes).map_err(|_| rcgen::Error::RingUnspecified)?;
+    // The number is positive and has no leading zero.
+    bytes[0] = (bytes[0] & 0x7f) | 0x40;
+    Ok(SerialNumber::from_slice(&bytes))
 }
 
 /// A public key of another node: a point of P-256.

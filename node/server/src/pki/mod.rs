@@ -3,5 +3,6 @@
 pub mod authority;
 pub mod certificate;
 pub mod dn;
+pub(crate) mod key_type;
 pub(crate) mod pem;
 pub mod tls;

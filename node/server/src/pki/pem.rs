@@ -7,12 +7,19 @@ use rustls::crypto::CryptoProvider;
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
+use x509_cert::Certificate;
+use x509_cert::der::asn1::AnyRef;
+use x509_cert::der::{Decode, Tag, Tagged};
 use zeroize::Zeroizing;
 
 use crate::crypto::secret_text;
+use crate::pki::key_type::{self, fields};
 
 /// The longest file that is read, in bytes: the authorities of a system take a quarter of a megabyte.
 const MAX_BYTES: u64 = 16 << 20;
+
+/// The problem with a certificate signing request in place of a certificate.
+const REQUEST: &str = "contains a certificate signing request: use the certificate that the CA issued for it";
 
 /// A format of certificates and keys that is not accepted here.
 struct OtherForm {
@@ -50,8 +57,9 @@ pub(crate) fn certificates_in(text: &[u8]) -> Result<Vec<CertificateDer<'static>
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
     match found {
         Ok(found) if !found.is_empty() => Ok(found),
-        Ok(_) if has(text, "BEGIN CERTIFICATE REQUEST") => {
-            Err("contains a certificate signing request: use the certificate that the CA issued for it".to_owned())
+        Ok(_) if has(text, "CERTIFICATE REQUEST") => Err(REQUEST.to_owned()),
+        Ok(_) if has(text, "BEGIN TRUSTED CERTIFICATE") => {
+            Err("contains a certificate with OpenSSL trust settings: remove them with `openssl x509`".to_owned())
         }
         Ok(_) if has(text, "PRIVATE KEY") => Err("contains a private key but no PEM certificate".to_owned()),
         Ok(_) => Err("contains no PEM certificate".to_owned()),
@@ -75,10 +83,28 @@ pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, String>
         let right = "decrypt it with `openssl pkey -in FILE -out server.key`";
         return Err(format!("is encrypted with a passphrase: {right}"));
     }
-    PrivateKeyDer::from_pem_slice(&text).map_err(|_| match has(&text, "BEGIN CERTIFICATE") {
-        true => "contains a certificate but no private key".to_owned(),
-        false => "contains no PEM private key".to_owned(),
-    })
+    PrivateKeyDer::from_pem_slice(&text).map_err(|_| missing_key(&text))
+}
+
+/// Describes what a file contains instead of a usable private key.
+fn missing_key(text: &[u8]) -> String {
+    let unsupported = |kind: &str| format!("contains {kind}, which is not supported: {}", key_type::REMEDY);
+    match () {
+        () if has(text, "BEGIN OPENSSH PRIVATE KEY") => unsupported("an OpenSSH key"),
+        () if has(text, "BEGIN DSA PRIVATE KEY") => unsupported("a key of type DSA"),
+        () if has(text, "PRIVATE KEY") => "contains a damaged private key: copy the file again".to_owned(),
+        () if has(text, "CERTIFICATE REQUEST") => {
+            "contains a certificate signing request: use the private key that the request was created with".to_owned()
+        }
+        () if has(text, "BEGIN CERTIFICATE") => "contains a certificate but no private key".to_owned(),
+        () if has(text, "PUBLIC KEY") => "contains a public key: use the matching private key".to_owned(),
+        () => "contains no PEM private key".to_owned(),
+    }
+}
+
+/// Whether the file for the certificate contains the key, and the other way around.
+pub(crate) fn are_swapped(cert: &Path, key: &Path) -> bool {
+    read(cert).is_ok_and(|text| has(&text, "PRIVATE KEY")) && certificates(key).is_ok() && private_key(key).is_err()
 }
 
 /// The chain as callers need it, with the certificate of this key in front; `None` if none of them belongs to the key.
@@ -101,6 +127,17 @@ pub(crate) fn chain(
     Some(found)
 }
 
+/// The server's own certificate in a chain that is not empty, in any order: the first one that issued none of the others.
+pub(crate) fn leaf(mut found: Vec<CertificateDer<'static>>) -> CertificateDer<'static> {
+    let parsed: Vec<Option<Certificate>> = found.iter().map(|der| Certificate::from_der(der).ok()).collect();
+    let is_issuer = |one: &Certificate| {
+        let subject = one.tbs_certificate().subject();
+        parsed.iter().flatten().any(|other| other != one && other.tbs_certificate().issuer() == subject)
+    };
+    let own = parsed.iter().position(|one| !one.as_ref().is_some_and(is_issuer));
+    found.swap_remove(own.unwrap_or_default())
+}
+
 /// Reads a text file, dropping a byte order mark and decoding UTF-16 if an editor saved it that way.
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     let length = std::fs::metadata(path).map_err(|e| e.to_string())?.len();
@@ -108,6 +145,9 @@ fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
         return Err(format!("is larger than {MAX_BYTES} bytes"));
     }
     let bytes = Zeroizing::new(std::fs::read(path).map_err(|e| e.to_string())?);
+    if is_der_request(&bytes) {
+        return Err(REQUEST.to_owned());
+    }
     if let Some(form) = OTHER_FORMS.iter().find(|form| (form.is_it)(&bytes)) {
         let mend = form.mend.replace("FILE", &path.display().to_string());
         return Err(format!("is {}, but PEM is required: convert it with {mend}", form.name));
@@ -133,7 +173,20 @@ fn is_der(bytes: &[u8]) -> bool {
 }
 
 fn is_der_certificate(bytes: &[u8]) -> bool {
-    content(bytes).is_some_and(|inner| inner.starts_with(&[0x30]))
+    signed_fields(bytes).is_some()
+}
+
+/// A request has four fields, and a certificate at least six (RFC 2986, section 4.1; RFC 5280, section 4.1).
+fn is_der_request(bytes: &[u8]) -> bool {
+    signed_fields(bytes).is_some_and(|signed| signed.len() == 4 && signed[3].tag().is_context_specific())
+}
+
+/// The fields under the signature of a DER-encoded certificate or request.
+fn signed_fields(bytes: &[u8]) -> Option<Vec<AnyRef<'_>>> {
+    match fields(bytes)?[..] {
+        [signed, _, signature] if signature.tag() == Tag::BitString => signed.decode_as().ok(),
+        _ => None,
+    }
 }
 
 fn is_pfx(bytes: &[u8]) -> bool {

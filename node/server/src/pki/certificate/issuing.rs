@@ -18,7 +18,7 @@ use crate::pki::pem;
 use crate::pki::tls::{self, ExpectedCertificate, JudgedCertificate};
 
 /// The validity of a certificate that one member signed for another. The other member renews it when a third is left.
-pub const VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
+pub const VALIDITY: Duration = authority::LIFETIME;
 
 /// What a node wants signed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -107,8 +107,7 @@ impl CertificateFiles {
 
     /// A request for a new certificate with the same key; `None` if members cannot sign for a key of this kind.
     pub(super) fn wanted(&self, authority: Option<&[u8]>) -> Option<CertificateRequest> {
-        let key =
-            rcgen::KeyPair::from_pem(&zeroize::Zeroizing::new(std::fs::read_to_string(&self.key).ok()?)).ok()?;
+        let key = authority::read_key(&self.key).ok()?;
         let point = key.public_key_raw().try_into().ok()?;
         let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
         Some(CertificateRequest { key: encode(&spki_der_p256(&point)), authority: authority.map(encode) })

@@ -26,6 +26,12 @@ const NOTICE: Duration = Duration::from_secs(30 * 24 * 3600);
 /// third is left, so operators are warned only if a renewal failed.
 const SHARE: u32 = 4;
 
+/// Certificates of the cluster CA with a longer lifetime are replaced, because Apple devices reject them. The extra day
+/// allows for backdating.
+const MAX_LIFETIME: Duration = Duration::from_secs(authority::MAX_LIFETIME.as_secs() + 24 * 3600);
+
+/// How messages refer to the host in `http.address`.
+const OWN_ADDRESS: &str = "this node's address";
 /// The name of the flaw that a host is not covered.
 const NAME: &str = "certificate_name";
 /// The name of the only flaw that callers do not notice yet.
@@ -39,6 +45,9 @@ pub type CertificateFlaw = (&'static str, String);
 pub struct ExpectedCertificate<'a> {
     /// The hosts that the certificate has to cover, each with a description for messages.
     pub hosts: Vec<(String, &'static str)>,
+    /// The node's own host, if peers do not verify it. Only a certificate of the cluster CA has to cover it, because a
+    /// public CA cannot sign an internal name.
+    pub unverified_host: Option<String>,
     /// The file with the authorities by which nodes verify each other (`gossip.ca`).
     pub ca: Option<&'a Path>,
     /// The key identifier of the authority that callers trust already, for a certificate that replaces another one.
@@ -64,12 +73,12 @@ pub struct JudgedCertificate {
 impl<'a> ExpectedCertificate<'a> {
     /// What callers expect of a node with these settings. Behind a proxy people see the proxy's certificate, so this one need not cover the issuer.
     pub fn of(settings: &'a Settings) -> ExpectedCertificate<'a> {
-        let mut hosts = vec![(bare_host(&settings.address), "this node's address")];
-        if settings.callers.proxies.is_empty() {
-            hosts.push((bare_host(&settings.issuer), "the issuer's host"));
-        }
-        hosts.dedup_by(|one, other| one.0 == other.0);
-        ExpectedCertificate { hosts, ca: settings.gossip_ca.as_deref(), authority: None }
+        let (own, ca) = (bare_host(&settings.address), settings.gossip_ca.as_deref());
+        let issuer = Some(bare_host(&settings.issuer)).filter(|_| settings.callers.proxies.is_empty());
+        let is_verified = ca.is_some() || issuer.as_ref() == Some(&own);
+        let mut hosts = Vec::from_iter(is_verified.then(|| (own.clone(), OWN_ADDRESS)));
+        hosts.extend(issuer.filter(|issuer| *issuer != own).map(|issuer| (issuer, "the issuer's host")));
+        ExpectedCertificate { hosts, unverified_host: (!is_verified).then_some(own), ca, authority: None }
     }
 }
 
@@ -80,7 +89,12 @@ impl JudgedCertificate {
         let read = Certificate::from_der(own).ok()?;
         let told = read.tbs_certificate();
         let seconds = |time: x509_cert::time::Time| Wall::from_seconds(time.to_unix_duration().as_secs());
-        let mut lasting: Vec<CertificateFlaw> = uncovered(own, &expected.hosts).into_iter().collect();
+        let (hosts, issuer) = (hosts(&read), told.issuer().to_string());
+        let mut required = expected.hosts.clone();
+        if issuer == authority::SUBJECT {
+            required.extend(expected.unverified_host.clone().map(|host| (host, OWN_ADDRESS)));
+        }
+        let mut lasting: Vec<CertificateFlaw> = uncovered(own, &hosts, &required).into_iter().collect();
         let standing = standing(&read, others, expected.ca);
         if let ChainStatus::Incomplete(name) = &standing {
             let right = "append that CA's certificate to tls.cert";
@@ -96,9 +110,9 @@ impl JudgedCertificate {
             ends: seconds(told.validity().not_after),
             lasting,
             stranger: if let ChainStatus::Stranger(name) = standing { Some(name) } else { None },
-            issuer: told.issuer().to_string(),
+            issuer,
             authority: key,
-            hosts: hosts(&read),
+            hosts,
         })
     }
 
@@ -129,9 +143,11 @@ impl JudgedCertificate {
         self.authority.as_deref().filter(|_| self.issuer == authority::SUBJECT)
     }
 
-    /// Whether the certificate should be renewed: a third of its life is left.
+    /// Whether the certificate should be renewed: a third of its life is left, its lifetime is too long for some
+    /// clients, or it was issued by a clock that was ahead.
     pub(crate) fn is_due(&self, now: Wall) -> bool {
-        now >= self.ends.before(self.ends.distance(self.begins) / 3)
+        let lifetime = self.ends.distance(self.begins);
+        now >= self.ends.before(lifetime / 3) || lifetime > MAX_LIFETIME || now < self.begins
     }
 
     /// The names and addresses in the certificate.
@@ -201,7 +217,7 @@ fn standing(own: &Certificate, others: &[CertificateDer<'_>], ca: Option<&Path>)
 }
 
 /// The names and addresses in a certificate.
-fn hosts(own: &Certificate) -> Vec<String> {
+pub(super) fn hosts(own: &Certificate) -> Vec<String> {
     let names = own.tbs_certificate().get_extension::<SubjectAltName>().ok().flatten();
     let names = names.map(|(_, SubjectAltName(names))| names).unwrap_or_default();
     let host = |name: GeneralName| match name {
@@ -215,8 +231,12 @@ fn hosts(own: &Certificate) -> Vec<String> {
     names.into_iter().filter_map(host).collect()
 }
 
-/// The hosts that a certificate does not cover, in one sentence.
-fn uncovered(own: &CertificateDer<'_>, hosts: &[(String, &'static str)]) -> Option<CertificateFlaw> {
+/// The hosts that a certificate with these `names` does not cover, in one sentence.
+fn uncovered(
+    own: &CertificateDer<'_>,
+    names: &[String],
+    hosts: &[(String, &'static str)],
+) -> Option<CertificateFlaw> {
     let parsed = ParsedCertificate::try_from(own).ok()?;
     let is_covered = |host: &str| {
         // A host that is no valid server name for TLS is not a flaw of the certificate.
@@ -225,7 +245,12 @@ fn uncovered(own: &CertificateDer<'_>, hosts: &[(String, &'static str)]) -> Opti
     let lacking: BTreeSet<String> =
         hosts.iter().filter(|(host, _)| !is_covered(host)).map(|(host, whose)| format!("{host} ({whose})")).collect();
     let lacking = Vec::from_iter(lacking).join(" and ");
-    let problem = format!("the certificate is not valid for {lacking}, so clients that connect there will reject it");
+    let cause = match names.is_empty() {
+        true => "it has no subjectAltName, and clients ignore the common name".to_owned(),
+        false => format!("it covers only {}", names.join(", ")),
+    };
+    let problem =
+        format!("the certificate is not valid for {lacking}, so clients that connect there will reject it: {cause}");
     (!lacking.is_empty()).then_some((NAME, problem))
 }
 

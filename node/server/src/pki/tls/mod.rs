@@ -2,6 +2,7 @@
 //! providers, apps, directories.
 
 mod flaws;
+mod mismatch;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -136,10 +137,7 @@ pub fn server_for_clients(
     (cert, key): (&Path, &Path),
     (ca, revoked): (Option<&Path>, Option<&Path>),
 ) -> Result<Arc<ServerTls>, TlsError> {
-    let mut roots = RootCertStore::empty();
-    for root in ca.map_or_else(|| Ok(Vec::new()), |path| certificates("mtls.ca", path))? {
-        roots.add(root).map_err(TlsError::Pair)?;
-    }
+    let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| authorities("mtls.ca", path))?;
     let lists = revoked.map_or_else(
         || Ok(Vec::new()),
         |path| pem::revocations(path).map_err(|problem| file("mtls.revoked", path, problem)),
@@ -162,10 +160,13 @@ type Chain = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
 
 /// Reads the certificate chain and the private key with which a node serves.
 pub(crate) fn chain_of(cert: &Path, key: &Path) -> Result<Chain, TlsError> {
-    let found = certificates("tls.cert", cert)?;
+    let found = certificates("tls.cert", cert).map_err(|problem| match pem::are_swapped(cert, key) {
+        true => file("tls.cert", cert, "contains the private key, and tls.key contains the certificate: swap them"),
+        false => problem,
+    })?;
     let private = pem::private_key(key).map_err(|problem| file("tls.key", key, problem))?;
-    let chain = pem::chain(found, &private, &provider());
-    let chain = chain.ok_or_else(|| TlsError::Strangers { cert: cert.to_owned(), key: key.to_owned() })?;
+    let chain = pem::chain(found.clone(), &private, &provider());
+    let chain = chain.ok_or_else(|| mismatch::explain((cert, &found), (key, &private)))?;
     Ok((chain, private))
 }
 
@@ -291,11 +292,8 @@ pub fn for_peers(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
 /// The TLS configuration of commands. It trusts a server that has the key of the certificate in this file, whatever name the certificate is for,
 /// and the certificates that the CA signed, if there is one.
 pub fn client_of(certificate: &Path, ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    let certificate = certificates("tls.cert", certificate)?.remove(0);
-    let mut roots = RootCertStore::empty();
-    for root in ca.map_or_else(|| Ok(Vec::new()), |path| certificates("gossip.ca", path))? {
-        roots.add(root).map_err(TlsError::Pair)?;
-    }
+    let certificate = pem::leaf(certificates("tls.cert", certificate)?);
+    let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| authorities("gossip.ca", path))?;
     let others = match roots.is_empty() {
         true => None,
         false => WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build().ok(),
