@@ -21,7 +21,7 @@ tests:
         values: '2000000+100x240'
       - series: 'symbolon_disk_free_bytes{job="symbolon", instance="n1"}'
         values: '9000000000-100x240'
-      - series: 'symbolon_certificate_expires_seconds{job="symbolon", instance="n1"}'
+      - series: 'symbolon_certificate_expiry_timestamp_seconds{job="symbolon", instance="n1"}'
         values: '7776000x240'
       - series: 'symbolon_gossip_rejects_total{job="symbolon", instance="n1", reason="clock_drift"}'
         values: '0x240'
@@ -53,7 +53,7 @@ tests:
         values: '2000000+100x240'
       - series: 'symbolon_disk_free_bytes{job="symbolon", instance="n2"}'
         values: '9000000000-100x240'
-      - series: 'symbolon_certificate_expires_seconds{job="symbolon", instance="n2"}'
+      - series: 'symbolon_certificate_expiry_timestamp_seconds{job="symbolon", instance="n2"}'
         values: '7776000x240'
       - series: 'symbolon_gossip_rejects_total{job="symbolon", instance="n2", reason="clock_drift"}'
         values: '0x240'
@@ -75,6 +75,37 @@ tests:
       - expr: count_over_time(ALERTS{alertstate="firing"}[1h])
         eval_time: 1h
         exp_samples: []
+
+  - name: an expiring certificate alerts once per node, under either metric name
+    interval: 15s
+    input_series:
+      - series: 'symbolon_certificate_expiry_timestamp_seconds{job="symbolon", instance="n1"}'
+        values: '3660x8'
+      - series: 'symbolon_certificate_expires_seconds{job="symbolon", instance="n1"}'
+        values: '3660x8'
+      - series: 'symbolon_certificate_expires_seconds{job="symbolon", instance="n2"}'
+        values: '3660x8'
+      - series: 'symbolon_certificate_expiry_timestamp_seconds{job="symbolon", instance="n3"}'
+        values: '3660x8'
+    alert_rule_test:
+      - alertname: SymbolonCertificateEnds
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: symbolon, instance: n1, severity: critical}
+            exp_annotations:
+              summary: "the TLS certificate of n1 expires in 1h 0m 0s"
+              description: "Renew the certificate now. A running node loads the new file within a minute."
+              runbook: docs/operate/alerts.md#certificate-problem
+          - exp_labels: {job: symbolon, instance: n2, severity: critical}
+            exp_annotations:
+              summary: "the TLS certificate of n2 expires in 1h 0m 0s"
+              description: "Renew the certificate now. A running node loads the new file within a minute."
+              runbook: docs/operate/alerts.md#certificate-problem
+          - exp_labels: {job: symbolon, instance: n3, severity: critical}
+            exp_annotations:
+              summary: "the TLS certificate of n3 expires in 1h 0m 0s"
+              description: "Renew the certificate now. A running node loads the new file within a minute."
+              runbook: docs/operate/alerts.md#certificate-problem
 
   - name: data that differ ring
     interval: 15s

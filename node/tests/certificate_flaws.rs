@@ -67,8 +67,10 @@ async fn every_tool_of_the_operator_tells_what_callers_find() {
     };
     assert_eq!(alarms().await, "certificate_expired certificate_name");
     let metrics = get("/metrics").await;
-    let line = format!("symbolon_certificate_expires_seconds {}", ended.seconds());
-    assert!(metrics.lines().any(|found| found == line), "{metrics}");
+    for name in ["symbolon_certificate_expiry_timestamp_seconds", "symbolon_certificate_expires_seconds"] {
+        let line = format!("{name} {}", ended.seconds());
+        assert!(metrics.lines().any(|found| found == line), "{metrics}");
+    }
 
     let ask = async |arguments: Vec<&'static str>| {
         let arguments =

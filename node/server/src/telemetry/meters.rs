@@ -149,6 +149,8 @@ impl Meters {
 
     /// Sets the gauge for the expiry time of the certificate that callers see.
     pub fn certificate_ends(&self, at: Wall) {
+        self.gauge("symbolon_certificate_expiry_timestamp_seconds", at.seconds() as f64);
+        // The released name.
         self.gauge("symbolon_certificate_expires_seconds", at.seconds() as f64);
     }
 
