@@ -17,6 +17,7 @@ use zeroize::Zeroizing;
 
 use crate::crypto::password::{MAX_PASSWORD_BYTES, derive, new_derivation};
 use crate::crypto::secret_text;
+use crate::storage::permissions::OTHERS;
 
 const HEADER: &str = "symbolon-identity-v1";
 /// The first line of a file that is protected by a key. The second says how the key is derived, the third holds the encrypted content.
@@ -37,7 +38,7 @@ pub enum IdentityError {
         /// The error of the operating system.
         source: io::Error,
     },
-    /// Other users may access the file.
+    /// Users outside the file's group may access the file.
     #[error(
         "node.identity_file: {path} has mode {mode:03o} but contains private keys: run chmod 600 on it",
         path = path.display()
@@ -127,12 +128,13 @@ pub fn is_protected_text(bytes: &[u8]) -> bool {
     bytes.starts_with(PROTECTED.as_bytes())
 }
 
-/// Reads the identity. The key is used only if the file is protected.
+/// Reads the identity. The key is used only if the file is protected. The file's group may have access, because that is
+/// how a node reads a file that another user owns.
 pub fn load(path: &Path, key: Option<&ProtectionKey>, crypto: &Crypto) -> Result<IdentityKeys, IdentityError> {
     let io = |source| IdentityError::Io { path: path.to_owned(), source };
     let metadata = fs::metadata(path).map_err(io)?;
     let mode = metadata.permissions().mode() & 0o777;
-    if mode & 0o077 != 0 {
+    if mode & OTHERS != 0 {
         return Err(IdentityError::Mode { path: path.to_owned(), mode });
     }
     if metadata.len() > MAX_FILE_BYTES {

@@ -1,5 +1,5 @@
-//! Opens the database. It ensures that only one process uses it, that other users cannot access the file, and that
-//! the schema version is supported. It does not check the content.
+//! Opens the database. It ensures that only one process uses it, that users outside the file's group cannot access it,
+//! and that the schema version is supported. It does not check the content.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::ErrorKind;
@@ -16,6 +16,7 @@ use super::trail_index::TrailIndex;
 use super::writer::StoreWriter;
 use super::{former, imports, pins, trail};
 use crate::runtime::ports::{Clock, DiskSpace, Past, Report, Storage, Store, StoreError};
+use crate::storage::permissions::OTHERS;
 
 /// The version of the tables, stored in `user_version`.
 const SCHEMA_VERSION: u32 = 1;
@@ -138,7 +139,7 @@ pub(super) fn create_private(path: &Path) -> Result<(), StoreError> {
     };
     let file = OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(path).map_err(io)?;
     let mode = file.metadata().map_err(io)?.permissions().mode() & 0o777;
-    match mode & 0o077 {
+    match mode & OTHERS {
         0 => Ok(()),
         _ => Err(StoreError::Mode { path: path.to_owned(), mode }),
     }

@@ -1,0 +1,58 @@
+//! Removes excess permissions from private files. Kubernetes, for example, gives the pod's `fsGroup` access to every
+//! file on a volume.
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::path::Path;
+
+/// All permissions of the group and of other users.
+pub const GROUP_AND_OTHERS: u32 = 0o077;
+/// All permissions of users who are neither the owner nor in the group.
+pub const OTHERS: u32 = 0o007;
+/// The write permission of the group and of other users.
+pub const SHARED_WRITE: u32 = 0o022;
+
+/// The mode bit of directories that are meant to be shared, such as `/tmp`.
+const STICKY: u32 = 0o1000;
+
+/// The result of [`restrict`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Restriction {
+    /// There was nothing to remove.
+    Unchanged,
+    /// The permissions were removed.
+    Tightened {
+        /// The previous permission bits.
+        from: u32,
+        /// The new permission bits.
+        to: u32,
+    },
+    /// Another user owns the file, so it keeps its mode. That also applies if this process runs as root.
+    NotOwned {
+        /// The permission bits.
+        mode: u32,
+    },
+}
+
+/// Removes the `excess` permission bits from a file or directory that this process's user owns. Missing files, special
+/// files and sticky directories are left unchanged.
+///
+/// # Errors
+/// An error of the file system, for example because it is read-only.
+pub fn restrict(path: &Path, excess: u32) -> io::Result<Restriction> {
+    let metadata = match fs::metadata(path) {
+        Err(problem) if problem.kind() == io::ErrorKind::NotFound => return Ok(Restriction::Unchanged),
+        metadata => metadata?,
+    };
+    let mode = metadata.mode() & 0o7777;
+    let is_eligible = metadata.is_file() || (metadata.is_dir() && mode & STICKY == 0);
+    if !is_eligible || mode & excess == 0 {
+        return Ok(Restriction::Unchanged);
+    }
+    if metadata.uid() != rustix::process::geteuid().as_raw() {
+        return Ok(Restriction::NotOwned { mode: mode & 0o777 });
+    }
+    fs::set_permissions(path, Permissions::from_mode(mode & !excess))?;
+    Ok(Restriction::Tightened { from: mode & 0o777, to: mode & !excess & 0o777 })
+}
