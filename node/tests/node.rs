@@ -316,8 +316,8 @@ fn the_command_line_says_what_is_wrong_and_how_bad() {
     std::fs::write(&identity, whole).expect("our file");
     let mode = std::os::unix::fs::PermissionsExt::from_mode(0o644);
     std::fs::set_permissions(&identity, mode).expect("our file");
-    let (code, error) = run(&["serve", "--config", &config]);
-    assert!(code == Some(1) && error.contains("has mode 644 but contains private keys"), "{error}");
+    let (code, error) = run(&["config", "check", "--config", &config]);
+    assert!(code == Some(2) && error.contains("has mode 644 but contains private keys"), "{error}");
 }
 
 #[test]

@@ -2,18 +2,22 @@
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::http::HeaderMap;
 use axum::routing::post;
 use axum::{Json, Router};
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use symbolon_server::cluster::join::join;
 use symbolon_server::cluster::kubernetes::Interface;
+use symbolon_server::net::client::Client;
 use symbolon_server::runtime::ports::{Pods, Ports};
 use tempfile::TempDir;
 
-use crate::common::{Gate, World, at, directory, free_address, settings};
+use crate::common::{Gate, PATIENCE, Process, World, at, directory, free_address, settings};
 
 const SECRET: &str = "c2l4dGVlbiBieXRlcyBhbmQgc2l4dGVlbiBtb3JlIQ";
 
@@ -51,13 +55,17 @@ fn write_secret(path: &Path, text: &str) {
 
 /// A member that lets pods join, if `with_pods` gives it a Kubernetes API.
 async fn member(with_pods: bool) -> World {
-    let (dir, listen) = (directory(), free_address().to_string());
+    member_at(&free_address().to_string(), with_pods, "permissive").await
+}
+
+async fn member_at(listen: &str, with_pods: bool, link_mode: &str) -> World {
+    let dir = directory();
     let interface = interface(&dir).await;
     let environment = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
-        ("SYMBOLON_HTTP__LISTEN", &*listen),
+        ("SYMBOLON_HTTP__LISTEN", listen),
         ("SYMBOLON_LINK__SECRET", SECRET),
-        ("SYMBOLON_LINK__MODE", "permissive"),
+        ("SYMBOLON_LINK__MODE", link_mode),
     ];
     let pods = with_pods.then(|| Arc::new(Arc::new(interface)) as Arc<dyn Pods>);
     let world = World::begin_on(dir, &environment, Gate::default(), |ports: &mut Ports| ports.pods = pods).await;
@@ -115,5 +123,95 @@ async fn where_no_account_is_named_no_pod_joins() {
     let knows = [("SYMBOLON_LINK__SECRET", SECRET), ("SYMBOLON_LINK__MODE", "required")];
     let refused = comes(&member, "right", &knows).await.expect_err("pods are off");
     assert!(refused.contains("kubernetes.account"), "{refused}");
+    member.stop().await;
+}
+
+/// `symbolon serve` with an empty volume and the variables that the Helm chart sets.
+struct Pod {
+    process: Process,
+    dir: TempDir,
+    origin: String,
+    health: String,
+}
+
+impl Pod {
+    fn start(name: &str, service: &str, token: &str) -> Pod {
+        let dir = tempfile::tempdir().expect("a directory");
+        let (listen, health) = (free_address().to_string(), free_address().to_string());
+        write_secret(&dir.path().join("token"), token);
+        let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
+        command.arg("serve").envs([
+            ("SYMBOLON_DIR", &*at(dir.path(), "node")),
+            ("SYMBOLON_NODE__NAME", name),
+            ("SYMBOLON_HTTP__PLAIN", "true"),
+            ("SYMBOLON_HTTP__LISTEN", &*listen),
+            ("SYMBOLON_HEALTH__LISTEN", &*health),
+            ("SYMBOLON_LINK__SECRET", SECRET),
+            ("SYMBOLON_LINK__MODE", "required"),
+            ("SYMBOLON_KUBERNETES__TOKEN_FILE", &*at(dir.path(), "token")),
+            ("SYMBOLON_JOIN", &*format!("kubernetes:http://{service}")),
+        ]);
+        let process = Process(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the binary runs"));
+        Pod { process, dir, origin: format!("http://{listen}"), health: format!("http://{health}") }
+    }
+
+    /// Waits until the pod is not ready for this reason or, without one, until it is ready.
+    async fn reports(&self, reason: Option<&str>) {
+        until(&format!("/readyz reports {reason:?}"), async || {
+            get(&self.health, "/readyz").await.is_some_and(|(status, body)| {
+                (status == 200, body["reasons"][0]["name"].as_str()) == (reason.is_none(), reason)
+            })
+        })
+        .await;
+    }
+}
+
+async fn get(origin: &str, path: &str) -> Option<(u16, Value)> {
+    let response = Client::of_anybody().expect("a client").ask(origin, ("GET", path), None, None).await.ok()?;
+    Some((response.status, response.body))
+}
+
+async fn until(what: &str, is_met: impl AsyncFn() -> bool) {
+    let waiting = async {
+        while !is_met().await {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, waiting).await.expect(what);
+}
+
+#[tokio::test]
+async fn pods_that_start_before_the_cluster_wait_and_then_join_it() {
+    let service = free_address().to_string();
+    let first = Pod::start("id-0", &service, "right");
+    let (second, mut tenth) = (Pod::start("id-1", &service, "expired"), Pod::start("id-10", &service, "right"));
+    first.reports(Some("not_set_up")).await;
+    for pod in [&second, &tenth] {
+        pod.reports(Some("waiting_to_join")).await;
+        assert_eq!(get(&pod.health, "/livez").await.map(|(status, _)| status), Some(200));
+        assert!(get(&pod.origin, "/ui/setup").await.is_none(), "only the first pod offers setup");
+        assert!(!pod.dir.path().join("node/identity.key").exists());
+    }
+    kill_process(Pid::from_child(&tenth.process.0), Signal::TERM).expect("our process");
+    assert_eq!(tenth.process.0.wait().expect("it exits").code(), Some(0));
+
+    // The first pod closes its setup page, which could otherwise create a second cluster.
+    let member = member_at(&service, true, "required").await;
+    first.reports(None).await;
+    assert!(!first.dir.path().join("node/setup.key").exists());
+
+    // A pod that is refused keeps trying.
+    member.login("alice", "alice123").await.expect(200);
+    let audit_log = async || member.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let is_refusal = |line: &Value| line["subject"] == "a pod" && line["refused"].is_string();
+    until("the token is refused", async || {
+        audit_log().await["lines"].as_array().is_some_and(|lines| lines.iter().any(is_refusal))
+    })
+    .await;
+    second.reports(Some("waiting_to_join")).await;
+    write_secret(&second.dir.path().join("token"), "right");
+    second.reports(None).await;
+    let members = member.json("GET", "/api/admin/members", None).await.expect(200).json();
+    assert_eq!(members["members"].as_array().map(Vec::len), Some(3), "{members}");
     member.stop().await;
 }

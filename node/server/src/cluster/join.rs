@@ -60,14 +60,7 @@ const MAX_INVITATION_BYTES: u64 = 4096;
 /// # Errors
 /// A message: what is wrong with the invitation, the ticket, the answer or the configuration.
 pub async fn join(settings: &Settings, string: &str) -> Result<(), String> {
-    let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production());
-    let keys = keys.map_err(|e| e.to_string())?;
-    let secrets = settings.link.secrets().map_err(|e| e.to_string())?;
-    let transport: Transport = Box::new(|origin, request| {
-        Box::pin(async move { Client::trusting(Trust::Anybody, None)?.exchange(&origin, request).await })
-    });
-    let mut newcomer =
-        Newcomer::new(keys, &settings.address, cluster_of(settings), secrets, crypto::production(), transport);
+    let mut newcomer = newcomer(settings)?;
     newcomer.certificate_files = CertificateFiles::of(settings);
     let string = string.trim();
     let welcome = match (string.strip_prefix(BY_TICKET), string.strip_prefix(BY_POD)) {
@@ -82,6 +75,25 @@ pub async fn join(settings: &Settings, string: &str) -> Result<(), String> {
     welcome.keep(settings).map_err(|e| format!("{}: {e}", settings.cluster_file().display()))?;
     take_certificate(settings, welcome.certificate.as_ref());
     Ok(())
+}
+
+/// Exchanges this pod's service account token for an invitation from the member at `origin`.
+///
+/// # Errors
+/// A message: the token or the link secret is missing or rejected, or the member cannot invite nodes yet.
+pub async fn request_pod_invitation(settings: &Settings, origin: &str) -> Result<Zeroizing<String>, String> {
+    newcomer(settings)?.ask_for_invitation(origin, &settings.kubernetes_token_file).await
+}
+
+/// The node with these settings, on the real network.
+fn newcomer(settings: &Settings) -> Result<Newcomer<'_>, String> {
+    let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production());
+    let keys = keys.map_err(|e| e.to_string())?;
+    let secrets = settings.link.secrets().map_err(|e| e.to_string())?;
+    let transport: Transport = Box::new(|origin, request| {
+        Box::pin(async move { Client::trusting(Trust::Anybody, None)?.exchange(&origin, request).await })
+    });
+    Ok(Newcomer::new(keys, &settings.address, cluster_of(settings), secrets, crypto::production(), transport))
 }
 
 /// Installs the certificate that a member signed, so that clients that trust the other nodes trust this one, too. If

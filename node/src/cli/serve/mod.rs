@@ -1,40 +1,35 @@
 //! `symbolon serve`: runs the production node until a signal stops it.
 
-use std::net::{SocketAddr, TcpListener};
+mod file_modes;
+mod pod;
+mod process;
+
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::runtime::Runtime;
-use tokio::signal::unix::{Signal, SignalKind, signal};
-use zeroize::Zeroizing;
+use tokio::signal::unix::Signal;
 
+use self::process::{Process, SetupEnd, Signals};
 use super::place::{self, ServeTarget};
-use super::{Failure, identity, init, print, variable};
+use super::{Failure, identity, init, variable};
 use symbolon_server::cluster::join;
 use symbolon_server::config::Settings;
-use symbolon_server::http::SetupResponder;
 use symbolon_server::net::listeners::Listeners;
 use symbolon_server::net::server::DRAIN;
 use symbolon_server::runtime::handle::Handle;
 use symbolon_server::runtime::node::{Node, Reloader, cluster, knows_its_peers, production, users};
-use symbolon_server::runtime::systemd::{self, Manager};
+use symbolon_server::runtime::systemd::Manager;
 use symbolon_server::runtime::task;
-use symbolon_server::setup::first_start::{self, CONFIG, NodeDirectory, PendingSetup, SetupServer};
-use symbolon_server::telemetry::{self, LogLevel};
+use symbolon_server::setup::first_start::{self, CONFIG, NodeDirectory, PendingSetup};
+use symbolon_server::telemetry::LogLevel;
 
 /// The variable that holds an invitation.
 const INVITATION: &str = "SYMBOLON_JOIN";
 /// The variable that sets http.listen.
 const LISTEN: &str = "SYMBOLON_HTTP__LISTEN";
-/// Blocking threads beside those for password hashes, for the file system calls of the runtime.
-const SPARE_BLOCKING_THREADS: usize = 2;
-/// How long an idle blocking thread lives before it exits and frees its allocator's memory.
-const KEEP_ALIVE: Duration = Duration::from_secs(2);
 /// How often the certificate files are checked for changes.
 const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(60);
-/// Stack of a worker, in bytes.
-const STACK_BYTES: usize = 1 << 20;
 
 #[derive(clap::Args)]
 pub(super) struct ServeArgs {
@@ -63,33 +58,49 @@ pub(super) fn run(args: ServeArgs) -> Result<(), Failure> {
     let invitation = args.join.or_else(|| variable(INVITATION));
     let (config, vacant) = match place::of_server(args.config, args.dir)? {
         ServeTarget::File(config) => (config, None),
-        ServeTarget::Home(dir) => {
-            match first_start::look_at(&dir, environment(&dir, args.listen)?).map_err(Failure::Usage)? {
-                NodeDirectory::Node => (dir.join(CONFIG), None),
-                NodeDirectory::Vacant(vacant) => (dir.join(CONFIG), Some(vacant)),
-            }
-        }
+        ServeTarget::Home(dir) => (dir.join(CONFIG), pending_setup(&dir, args.listen)?),
     };
-    let settings = || settings(&config).and_then(identity::unlocked);
     let Some(vacant) = vacant else {
-        let settings = settings()?;
+        let settings = settings(&config)?;
         let process = Process::begin(&settings)?;
-        return process.serve(config, settings, None, args.accept_clock, invitation.as_deref());
+        file_modes::tighten(&config, &settings);
+        return process.serve(config, identity::unlocked(settings)?, None, args.accept_clock, invitation.as_deref());
     };
     let mut process = Process::begin(&vacant.settings)?;
-    let invitation = match invitation {
-        Some(invitation) => prepare_to_join(&vacant, &invitation)?.then_some(invitation),
-        None => None,
-    };
-    let listeners = match invitation {
-        Some(_) => None,
-        None => match process.set_up(*vacant, &config)? {
-            Some(listeners) => Some(listeners),
-            None => return Ok(()),
+    file_modes::tighten(&config, &vacant.settings);
+    let created = match invitation.as_deref() {
+        Some(invitation) if join::is_for_pods(invitation) => {
+            create_pod(&mut process, vacant, &config, args.listen, invitation)?
+        }
+        Some(invitation) => Some(prepare_to_join(&vacant, invitation).map(|()| NewNode::Invited)?),
+        None => match process.set_up(vacant, &config, None)? {
+            Some(SetupEnd::Completed(listeners)) => Some(NewNode::SetUp(listeners)),
+            Some(SetupEnd::MemberFound(_)) | None => None,
         },
     };
-    let settings = settings()?;
+    let (listeners, invitation) = match created {
+        Some(NewNode::SetUp(listeners)) => (Some(listeners), None),
+        Some(NewNode::Invited) => (None, invitation),
+        None => return Ok(()),
+    };
+    let settings = identity::unlocked(settings(&config)?)?;
     process.serve(config, settings, listeners, args.accept_clock, invitation.as_deref())
+}
+
+/// How the files of a new node were created.
+enum NewNode {
+    /// By the setup page, which was served on these sockets. The node starts a cluster.
+    SetUp(Listeners),
+    /// For joining an existing cluster.
+    Invited,
+}
+
+/// The setup that this directory is waiting for; `None` if it contains a node.
+fn pending_setup(dir: &Path, listen: Option<SocketAddr>) -> Result<Option<PendingSetup>, Failure> {
+    Ok(match first_start::look_at(dir, environment(dir, listen)?).map_err(Failure::Usage)? {
+        NodeDirectory::Node => None,
+        NodeDirectory::Vacant(vacant) => Some(*vacant),
+    })
 }
 
 /// The settings of the node in this process. Only the environment of this process counts.
@@ -108,154 +119,81 @@ fn environment(dir: &Path, listen: Option<SocketAddr>) -> Result<Vec<(String, St
     Ok(environment)
 }
 
-/// Makes a node as `init --join` does. Returns false for the first of all pods, if there is no member yet that it could
-/// ask: that pod starts the cluster.
-fn prepare_to_join(vacant: &PendingSetup, invitation: &str) -> Result<bool, Failure> {
+/// Makes a node as `init --join` does.
+fn prepare_to_join(vacant: &PendingSetup, invitation: &str) -> Result<(), Failure> {
     let unread = "--join: invalid invitation: run `symbolon node invite` on a member to create one";
     let member = join::member(invitation).ok_or_else(|| Failure::Usage(unread.to_owned()))?;
-    let (cluster, issuer) = match init::terms(&member) {
-        Ok(terms) => terms,
-        Err(problem) if join::is_for_pods(invitation) && vacant.settings.node_name.ends_with("-0") => {
-            tracing::info!(problem, "no member is reachable and this is the first pod, so it is waiting for setup");
-            return Ok(false);
+    let (cluster, issuer) = init::terms(&member).map_err(|problem| Failure::Failed(format!("--join: {problem}")))?;
+    vacant.join(&cluster, &issuer, invitation).map_err(Failure::Failed)
+}
+
+/// Creates the node of a pod with an empty volume; `None` if the process has to end. Until a member responds, the first
+/// pod serves the setup page, and all others wait.
+fn create_pod(
+    process: &mut Process,
+    vacant: PendingSetup,
+    config: &Path,
+    listen: Option<SocketAddr>,
+    join_string: &str,
+) -> Result<Option<NewNode>, Failure> {
+    let service = pod::service(join_string)?;
+    let end = if !pod::is_first(&vacant.settings) {
+        process.wait(&vacant.settings, pod::wait_for_member(&service))?.map(SetupEnd::MemberFound)
+    } else {
+        match process.runtime.block_on(service.find_member(0)) {
+            Ok(member) => Some(SetupEnd::MemberFound(member)),
+            Err(problem) => {
+                tracing::info!(
+                    problem,
+                    "no member is reachable and this is the first pod, so it is waiting for setup"
+                );
+                process.set_up(vacant, config, Some(&service))?
+            }
         }
-        Err(problem) => return Err(Failure::Failed(format!("--join: {problem}"))),
     };
-    vacant.join(&cluster, &issuer, invitation).map_err(Failure::Failed)?;
-    Ok(true)
-}
-
-/// Process-wide resources: threads, log and signals, and the service manager with the socket that it opened.
-struct Process {
-    runtime: Runtime,
-    log_level: LogLevel,
-    /// The signals that this process handles, from the setup page on, or else from the start of the node. Until then a signal ends the process at
-    /// once.
-    signals: Option<Signals>,
-    manager: Manager,
-    socket: Option<Arc<TcpListener>>,
-}
-
-struct Signals {
-    terminate: Signal,
-    interrupt: Signal,
-    hangup: Signal,
-}
-
-impl Signals {
-    fn begin(runtime: &Runtime) -> Result<Signals, Failure> {
-        let _inside = runtime.enter();
-        let hear = |kind| {
-            signal(kind).map_err(|problem| Failure::Failed(format!("cannot install signal handlers: {problem}")))
-        };
-        let (terminate, interrupt) = (hear(SignalKind::terminate())?, hear(SignalKind::interrupt())?);
-        Ok(Signals { terminate, interrupt, hangup: hear(SignalKind::hangup())? })
+    let member = match end {
+        Some(SetupEnd::MemberFound(member)) => member,
+        Some(SetupEnd::Completed(listeners)) => return Ok(Some(NewNode::SetUp(listeners))),
+        None => return Ok(None),
+    };
+    tracing::info!(member = member.origin, "found an existing cluster; joining it");
+    // A restore or the setup form may have created a node during the wait.
+    if let Some(vacant) = pending_setup(config.parent().unwrap_or(config), listen)? {
+        vacant.join(&member.cluster, &member.issuer, join_string).map_err(Failure::Failed)?;
     }
+    Ok(Some(NewNode::Invited))
 }
 
 impl Process {
-    fn begin(settings: &Settings) -> Result<Process, Failure> {
-        let log_level = telemetry::start_logging(&settings.log_level, settings.log_json);
-        settings.notices.iter().for_each(|notice| tracing::warn!("{notice}"));
-        let socket = opened_socket(settings).map_err(Failure::Usage)?;
-        let manager = Manager::at(variable("NOTIFY_SOCKET").as_deref())
-            .map_err(|problem| Failure::Usage(format!("NOTIFY_SOCKET: {problem}")))?;
-        let failed = |e: std::io::Error| Failure::Failed(format!("cannot start the async runtime: {e}"));
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .enable_all()
-            .max_blocking_threads(settings.password_hashes + SPARE_BLOCKING_THREADS)
-            .thread_keep_alive(KEEP_ALIVE)
-            .thread_stack_size(STACK_BYTES)
-            .build()
-            .map_err(failed)?;
-        Ok(Process { runtime, log_level, signals: None, manager, socket })
-    }
-
-    /// Serves the setup page of a new node. Returns the sockets, on which the node is served next, or `None` if the
-    /// process has to end.
-    fn set_up(&mut self, mut vacant: PendingSetup, config: &Path) -> Result<Option<Listeners>, Failure> {
-        let Process { runtime, manager, socket, signals, .. } = self;
-        let signals = signals.insert(Signals::begin(runtime)?);
-        vacant.settings.socket.clone_from(socket);
-        runtime.block_on(async {
-            let open =
-                vacant.open(SetupResponder::new, SetupResponder::for_health_checks).await.map_err(Failure::Failed)?;
-            announce(&open, config.parent().unwrap_or(config))?;
-            manager.waiting();
-            let mut made = std::pin::pin!(open.made());
-            loop {
-                tokio::select! {
-                    listeners = &mut made => return Ok(Some(listeners)),
-                    _ = signals.terminate.recv() => return Ok(None),
-                    _ = signals.interrupt.recv() => return Ok(None),
-                    _ = signals.hangup.recv() => tracing::info!("SIGHUP: nothing to reload before setup"),
-                }
-            }
-        })
-    }
-
     fn serve(
-        self,
+        mut self,
         config: PathBuf,
         mut settings: Settings,
         listeners: Option<Listeners>,
         accept_clock: bool,
         invitation: Option<&str>,
     ) -> Result<(), Failure> {
-        let Process { runtime, log_level, signals, manager, socket } = self;
-        settings.socket = socket;
+        settings.socket = self.socket.take();
         // A node with a database was a member before, or began a cluster.
         let has_served = settings.database().exists();
-        if !has_served {
-            runtime.block_on(enter(&settings, invitation)).map_err(Failure::Failed)?;
+        match invitation {
+            _ if has_served => {}
+            Some(join_string) if join::is_for_pods(join_string) && !knows_its_peers(&settings) => {
+                let service = pod::service(join_string)?;
+                if self.wait(&settings, pod::join_cluster(&settings, &service))?.is_none() {
+                    return Ok(());
+                }
+                join::forget_invitation(&settings).map_err(Failure::Failed)?;
+            }
+            _ => self.runtime.block_on(enter(&settings, invitation)).map_err(Failure::Failed)?,
         }
-        let signals = signals.map_or_else(|| Signals::begin(&runtime), Ok)?;
+        let signals = self.take_signals()?;
+        let Process { runtime, log_level, manager, .. } = self;
         let is_invited_late = has_served && invitation.is_some_and(|invitation| !join::is_for_pods(invitation));
         let start = StartOptions { accept_clock, is_invited_late, listeners };
         let source = Source { config, log_level, manager };
         runtime.block_on(serve(source, settings, start, signals)).map_err(|e| Failure::Failed(e.to_string()))
     }
-}
-
-/// Prints the link to the setup page, and logs it too, for operators who see only the log.
-fn announce(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
-    let (dir, link, another) = (dir.display(), &*open.link, place::command_for_link(dir));
-    let elsewhere = match &open.here {
-        Some(here) => format!("If that address does not point to this host yet, replace it with {here}.\n"),
-        None if open.is_anywhere => {
-            "To open the link on another computer, replace localhost with this host's name.\n".into()
-        }
-        None => String::new(),
-    };
-    let warning = match open.warns {
-        true => {
-            "Your browser will show a warning, because the certificate is signed by a private CA. Accept \
-             it to continue.\n"
-        }
-        false => "",
-    };
-    tracing::info!(%dir, link, "the node is not set up yet: open the link within an hour");
-    print(&Zeroizing::new(format!(
-        "The node in {dir} is not set up yet. Open this link within an hour to set it up:\n\n  {link}\n\n\
-         {elsewhere}{warning}To get a new link, run `{another}`.\n"
-    )))
-}
-
-/// The socket of http.listen, if the service manager opened it.
-fn opened_socket(settings: &Settings) -> Result<Option<Arc<TcpListener>>, String> {
-    let Some(socket) = systemd::socket()? else { return Ok(None) };
-    let address = socket
-        .local_addr()
-        .map_err(|problem| format!("cannot read the address of the service manager's socket: {problem}"))?;
-    if !systemd::leads_to(settings.listen, address) {
-        let listen = settings.listen;
-        tracing::warn!(
-            %address,
-            %listen,
-            "the service manager's socket does not match http.listen, which local commands use to reach the node"
-        );
-    }
-    Ok(Some(Arc::new(socket)))
 }
 
 /// Joins before the first start, if somebody invited this node: with the invitation given to the command, or else with
@@ -429,6 +367,7 @@ impl Source {
 
     async fn reload(&self, reloader: &mut Reloader) -> Result<(), String> {
         let new = settings(&self.config).map_err(|failure| failure.message().to_owned())?;
+        file_modes::tighten(&self.config, &new);
         let kept = reloader.reload(&new).await.map_err(|e| e.to_string())?;
         self.log_level.set(&new.log_level);
         for key in kept {

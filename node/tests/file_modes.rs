@@ -1,0 +1,151 @@
+//! `serve` tightens the modes of private files that the node owns, and leaves shared files and other users' files alone.
+
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::{PermissionsExt, chown};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use rustix::process::geteuid;
+use symbolon_server::storage::permissions::{GROUP_AND_OTHERS, Restriction, SHARED_WRITE, restrict};
+use tempfile::TempDir;
+
+use crate::common::trio::eventually;
+use crate::common::{Process, at, free_address, symbolon};
+
+const SECRET: &str = "c2l4dGVlbiBieXRlcyBhbmQgc2l4dGVlbiBtb3JlIQ";
+/// A user other than the one that runs the tests.
+const OTHER_USER: u32 = 65532;
+
+fn mode(path: impl AsRef<Path>) -> u32 {
+    fs::metadata(path).expect("it exists").permissions().mode() & 0o777
+}
+
+fn set_mode(path: impl AsRef<Path>, mode: u32) {
+    fs::set_permissions(path, Permissions::from_mode(mode)).expect("our file");
+}
+
+/// A node that has run before and was killed, so that its write-ahead log remains.
+fn stopped_node() -> TempDir {
+    let dir = tempfile::tempdir().expect("a directory");
+    assert!(symbolon(&["init", &at(dir.path(), "node"), "--listen", &free_address().to_string()]).status.success());
+    drop(serve(&dir, &[]));
+    dir
+}
+
+/// Starts the node with its log in the file `log`.
+fn start(dir: &TempDir, environment: &[(&str, &str)]) -> Process {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
+    command.args(["serve", "--config", &at(dir.path(), "node/symbolon.toml")]).envs(environment.iter().copied());
+    let log = File::create(dir.path().join("log")).expect("our directory");
+    Process(command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().expect("the binary runs"))
+}
+
+fn serve(dir: &TempDir, environment: &[(&str, &str)]) -> Process {
+    let (process, config) = (start(dir, environment), at(dir.path(), "node/symbolon.toml"));
+    eventually("the node is ready", || symbolon(&["--config", &config, "status", "--check"]).status.success());
+    process
+}
+
+#[test]
+fn serve_tightens_and_logs_every_private_file_that_was_widened() {
+    let dir = stopped_node();
+    let node = dir.path().join("node");
+    for name in ["link.secret", "identity.key.before-restore", "data/symbolon.db.before-restore"] {
+        fs::write(node.join(name), SECRET).expect("our directory");
+    }
+    let private = [
+        "identity.key",
+        "identity.key.before-restore",
+        "identity.imports",
+        "users.toml",
+        "link.secret",
+        "tls/server.key",
+        "tls/ca.key",
+        "data/symbolon.db",
+        "data/symbolon.db-wal",
+        "data/symbolon.db-shm",
+        "data/symbolon.db.before-restore",
+        "data/symbolon.lock",
+    ];
+    let environment = [("SYMBOLON_LINK__SECRET_FILE", "link.secret"), ("SYMBOLON_LINK__MODE", "permissive")];
+    for widened in [0o660, 0o666] {
+        private.iter().for_each(|name| set_mode(node.join(name), widened));
+        ["", "data", "tls"].iter().for_each(|name| set_mode(node.join(name), 0o2775));
+        set_mode(node.join("tls/server.pem"), 0o664);
+        let checked = symbolon(&["config", "check", "--config", &at(&node, "symbolon.toml")]);
+        assert_eq!(checked.status.success(), widened == 0o660, "{checked:?}");
+        assert_eq!(mode(node.join("identity.key")), widened, "only the server changes modes");
+
+        let _running = serve(&dir, &environment);
+        let log = fs::read_to_string(dir.path().join("log")).expect("a log");
+        for name in private {
+            assert_eq!(mode(node.join(name)), 0o600, "{name}");
+            assert!(log.contains(&format!("node/{name} ")), "{name}: {log}");
+        }
+        let others = ["", "data", "tls", "tls/server.pem"].map(|name| mode(node.join(name)));
+        assert_eq!(others, [0o775, 0o755, 0o755, 0o664]);
+    }
+}
+
+#[test]
+fn files_outside_the_node_directory_keep_their_group_access() {
+    let dir = stopped_node();
+    let (key, secret) = (at(dir.path(), "shared.key"), at(dir.path(), "shared.secret"));
+    fs::copy(dir.path().join("node/tls/server.key"), &key).expect("our directory");
+    fs::write(&secret, SECRET).expect("our directory");
+    set_mode(&key, 0o640);
+    set_mode(&secret, 0o644);
+    let environment = [
+        ("SYMBOLON_TLS__KEY", &*key),
+        ("SYMBOLON_LINK__SECRET_FILE", &*secret),
+        ("SYMBOLON_LINK__MODE", "permissive"),
+    ];
+    let _running = serve(&dir, &environment);
+    assert_eq!((mode(&key), mode(&secret)), (0o640, 0o640));
+}
+
+#[test]
+fn files_of_another_user_may_be_shared_with_a_group_but_not_with_everyone() {
+    if !geteuid().is_root() {
+        return; // Only root can give a file away.
+    }
+    let dir = stopped_node();
+    let files = ["node/identity.key", "node/data/symbolon.db"].map(|name| dir.path().join(name));
+    for file in &files {
+        chown(file, Some(OTHER_USER), None).expect("root may");
+        set_mode(file, 0o660);
+    }
+    drop(serve(&dir, &[]));
+    for file in &files {
+        assert_eq!(mode(file), 0o660);
+        set_mode(file, 0o664);
+        let mut refused = start(&dir, &[]);
+        eventually("the node exits", || refused.0.try_wait().expect("our process").is_some());
+        assert_eq!((refused.0.wait().expect("it has exited").code(), mode(file)), (Some(1), 0o664));
+        set_mode(file, 0o660);
+    }
+}
+
+#[test]
+fn restrict_skips_missing_files_and_sticky_directories() {
+    let dir = tempfile::tempdir().expect("a directory");
+    assert_eq!(restrict(&dir.path().join("missing"), GROUP_AND_OTHERS).ok(), Some(Restriction::Unchanged));
+    set_mode(dir.path(), 0o1777);
+    assert_eq!(restrict(dir.path(), SHARED_WRITE).ok(), Some(Restriction::Unchanged));
+    set_mode(dir.path(), 0o777);
+    assert_eq!(restrict(dir.path(), SHARED_WRITE).ok(), Some(Restriction::Tightened { from: 0o777, to: 0o755 }));
+}
+
+#[test]
+fn a_command_tightens_the_saved_session() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (directory, session) = (dir.path().join("symbolon"), dir.path().join("symbolon/session.json"));
+    fs::create_dir(&directory).expect("our directory");
+    fs::write(&session, "{}").expect("our directory");
+    set_mode(&directory, 0o770);
+    set_mode(&session, 0o660);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
+    command.args(["--url", &format!("http://{}", free_address()), "user", "list"]).env("XDG_STATE_HOME", dir.path());
+    assert_eq!(command.output().expect("the binary runs").status.code(), Some(1), "the file is not a session");
+    assert_eq!((mode(directory), mode(session)), (0o700, 0o600));
+}
