@@ -12,8 +12,8 @@ use std::path::{Path, PathBuf};
 use symbolon_core::replica::{Auditor, IdentityKeys};
 use zeroize::Zeroizing;
 
-use super::backup::{date, failed};
-use super::identity::{given, opened};
+use super::backup::{date, failed, input};
+use super::identity::opened;
 use super::{Failure, confirm, live, print, settings_of};
 use symbolon_server::config::{self, Settings};
 use symbolon_server::crypto::provider as crypto;
@@ -32,11 +32,13 @@ const NEWER: [&str; 5] = [IDENTITY, "identity.peers", "identity.cluster", "ident
 
 #[derive(clap::Args)]
 pub(super) struct RestoreArgs {
-    /// A file written by `symbolon backup`.
+    /// A file written by `symbolon backup`, or - for standard input.
     file: PathBuf,
     /// The node directory, which is created if necessary. Defaults to the directory that was backed up.
     dir: Option<PathBuf>,
     /// Read the backup's passphrase from this file instead of prompting for it.
+    ///
+    /// With -, read it from the first line of standard input, which the backup may follow.
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
     /// Replace existing files without asking for confirmation. They are renamed, not deleted.
@@ -45,9 +47,9 @@ pub(super) struct RestoreArgs {
 }
 
 pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure> {
-    let backup = Backup::read(&args.file).map_err(failed)?;
-    trust::check_sealed(&backup)?;
-    let seal = seal(args, &backup.manifest)?;
+    reach.require_local()?;
+    let near = args.dir.as_deref().or(reach.config());
+    let (backup, seal) = input::open(&args.file, args.key_file.as_deref(), near)?;
     let plan = Plan::new(&place(args, reach, &backup.manifest), &backup, seal.as_ref())?;
     let is_named = args.dir.is_some() || reach.place().is_ok_and(|known| trust::is_same_file(&known, &plan.place));
     trust::list_outside_paths(&plan, is_named || seal.is_some())?;
@@ -60,7 +62,7 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure
         other => failed(other),
     };
     let held = if plan.settings.data_dir.is_dir() { Some(Stopped::take(&database).map_err(running)?) } else { None };
-    if !args.force && !plan.is_agreed(&args.file, &backup.manifest)? {
+    if !args.force && !plan.is_agreed(input::name(&args.file), &backup.manifest)? {
         return Err(Failure::Failed("canceled; nothing was changed".into()));
     }
     if let Some(owner) = held.as_ref().and_then(Stopped::owner) {
@@ -82,13 +84,6 @@ fn place(args: &RestoreArgs, reach: &live::Reach, manifest: &Manifest) -> PathBu
         (None, Some(config)) => config.to_owned(),
         (None, None) => manifest.configuration.clone(),
     }
-}
-
-/// The key that decrypts the backup's files, if they are encrypted.
-fn seal(args: &RestoreArgs, manifest: &Manifest) -> Result<Option<Seal>, Failure> {
-    let Some(derivation) = &manifest.sealed else { return Ok(None) };
-    let key = given(args.key_file.as_deref(), &format!("Passphrase for {}", args.file.display()))?;
-    Ok(Some(Seal::new(crypto::production(), key.derived(derivation).map_err(failed)?)))
 }
 
 /// What goes where.

@@ -11,17 +11,7 @@ use super::{Plan, directory_first, parent};
 use crate::cli::identity::opened;
 use crate::cli::{Failure, settings};
 use symbolon_server::config::Settings;
-use symbolon_server::storage::backup::{Backup, IDENTITY, Manifest};
-
-/// Refuses an unsealed archive with an identity, which would verify its own signature.
-pub(super) fn check_sealed(backup: &Backup) -> Result<(), Failure> {
-    if backup.manifest.sealed.is_none() && backup.members.iter().any(|member| member.name == IDENTITY) {
-        let problem = "the archive contains an identity but is not encrypted, so `symbolon backup` did not write it: \
-         use another backup";
-        return Err(Failure::Failed(problem.into()));
-    }
-    Ok(())
-}
+use symbolon_server::storage::backup::Manifest;
 
 /// Refuses to replace the configuration at `place` if it names the identity of another node. A configuration or an
 /// identity that cannot be read proves nothing, and may be the reason for the restore.

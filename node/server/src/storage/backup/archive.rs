@@ -133,6 +133,8 @@ pub struct ArchiveEntry {
 /// A backup that matches its own hashes. [`Backup::is_by`] checks which node signed it.
 pub struct Backup {
     path: PathBuf,
+    /// The copy of a backup that came from a stream. `path` is then only a name for messages.
+    spool: Option<File>,
     /// What it says of itself.
     pub manifest: Manifest,
     /// The files in the backup, in the order of the archive.
@@ -154,10 +156,31 @@ impl Backup {
     /// # Errors
     /// The file is no backup, has a newer format, or is damaged.
     pub fn read(path: &Path) -> Result<Backup, BackupError> {
+        Backup::read_from(path, None)
+    }
+
+    /// Reads a backup from a stream, which messages call `name`. A backup is read several times, so the stream is copied
+    /// to `spool`, an empty temporary file.
+    ///
+    /// # Errors
+    /// The errors of [`Backup::read`]. A stream that does not begin like a backup is refused without reading the rest.
+    pub fn read_stream(name: &Path, mut stream: impl Read, mut spool: File) -> Result<Backup, BackupError> {
+        let io = |source| BackupError::Io { path: name.to_owned(), source };
+        let mut start = Vec::new();
+        stream.by_ref().take(MANIFEST.len() as u64).read_to_end(&mut start).map_err(io)?;
+        // A tar header begins with the member's name.
+        if start != MANIFEST.as_bytes() {
+            return Err(BackupError::Strange(name.to_owned()));
+        }
+        io::copy(&mut start.as_slice().chain(stream), &mut spool).map_err(io)?;
+        Backup::read_from(name, Some(spool))
+    }
+
+    fn read_from(path: &Path, spool: Option<File>) -> Result<Backup, BackupError> {
         let io = |source| BackupError::Io { path: path.to_owned(), source };
         let damaged = |what: &str| BackupError::Damaged { path: path.to_owned(), what: what.to_owned() };
         let strange = || BackupError::Strange(path.to_owned());
-        let mut archive = open(path)?;
+        let mut archive = open(path, spool.as_ref())?;
         let (mut sums, mut members, mut manifest) = (String::new(), Vec::new(), None);
         for entry in archive.entries().map_err(io)? {
             // A file that does not begin with a manifest is no backup. An error after the manifest means that the backup is damaged.
@@ -180,7 +203,7 @@ impl Backup {
                 members.pop();
                 let manifest = manifest.ok_or_else(strange)?;
                 let signature = signature.map_err(|_| damaged("the signature is malformed"))?;
-                return Ok(Backup { path: path.to_owned(), manifest, members, sums, signature });
+                return Ok(Backup { path: path.to_owned(), spool, manifest, members, sums, signature });
             } else {
                 io::copy(&mut content, &mut io::sink()).map_err(fault)?;
                 members.push(member.clone());
@@ -207,7 +230,7 @@ impl Backup {
             io::ErrorKind::InvalidData if seal.is_some() => BackupError::WrongKey(self.path.clone()),
             _ => BackupError::Io { path: self.path.clone(), source },
         };
-        let mut archive = open(&self.path)?;
+        let mut archive = open(&self.path, self.spool.as_ref())?;
         for entry in archive.entries_with_seek().map_err(io)? {
             let entry = entry.map_err(io)?;
             if entry.path().map_err(io)? != Path::new(name) {
@@ -243,9 +266,10 @@ impl Backup {
 
 /// Opens an archive, after checking that it contains only regular files with short names. The `tar` crate reads an
 /// extension header into memory whatever its size.
-fn open(path: &Path) -> Result<tar::Archive<File>, BackupError> {
+fn open(path: &Path, spool: Option<&File>) -> Result<tar::Archive<File>, BackupError> {
     let io = |source| BackupError::Io { path: path.to_owned(), source };
-    let mut file = File::open(path).map_err(io)?;
+    let mut file = spool.map_or_else(|| File::open(path), File::try_clone).map_err(io)?;
+    file.rewind().map_err(io)?;
     let mut archive = tar::Archive::new(&file);
     // A header that cannot be read is left to the caller, who stops at the same place.
     for (index, entry) in archive.entries_with_seek().map_err(io)?.raw(true).map_while(Result::ok).enumerate() {

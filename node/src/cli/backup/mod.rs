@@ -1,8 +1,11 @@
-//! `symbolon backup`: writes one file with all that a node needs. The file gets its final name only once it is
-//! complete.
+//! `symbolon backup`: writes one file with all that a node needs. The file gets its final name, or is sent to standard
+//! output, only once it is complete.
+
+pub(super) mod input;
+mod verify;
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, BufWriter, IsTerminal, stdin};
+use std::io::{self, BufWriter, IsTerminal, Write, stdin, stdout};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::process::exit;
@@ -28,10 +31,12 @@ const UNFINISHED: &str = "unfinished";
 /// The name of the unencrypted snapshot. It stays in the data directory, so that a crash leaves no password hashes
 /// where backups are kept. The next backup replaces a leftover.
 const SNAPSHOT: &str = "symbolon.db.snapshot";
+/// The name under which a backup for standard output is written and verified in the data directory.
+const STAGED: &str = "backup.tar";
 
 #[derive(clap::Args)]
 pub(super) struct BackupArgs {
-    /// The file to write, such as n1.tar.
+    /// The file to write, such as n1.tar, or - for standard output.
     file: PathBuf,
     /// Omit the private keys, and do not encrypt the backup.
     ///
@@ -40,14 +45,29 @@ pub(super) struct BackupArgs {
     #[arg(long, conflicts_with = "key_file")]
     without_identity: bool,
     /// Read the passphrase that encrypts the backup from this file instead of prompting for it.
+    ///
+    /// With -, read it from the first line of standard input.
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// Overwrite the file if it exists.
+    /// Overwrite the file if it exists. With -, write the backup even if the database is unconfirmed.
     #[arg(long)]
     force: bool,
+    /// Verify an existing backup instead of writing one. With -, read it from standard input.
+    #[arg(long, conflicts_with_all = ["without_identity", "force"])]
+    verify: bool,
+}
+
+impl BackupArgs {
+    fn is_for_stdout(&self) -> bool {
+        input::is_dash(&self.file) || self.file == Path::new("/dev/stdout")
+    }
 }
 
 pub(super) fn run(args: &BackupArgs, reach: &live::Reach) -> Result<(), Failure> {
+    reach.require_local()?;
+    if args.verify {
+        return verify::run(&args.file, args.key_file.as_deref(), reach);
+    }
     let place = reach.place()?;
     let settings = unlocked(settings(&place)?)?;
     check_free(args)?;
@@ -65,12 +85,13 @@ pub(super) fn run(args: &BackupArgs, reach: &live::Reach) -> Result<(), Failure>
     let secret = key.as_ref().zip(sealed.as_ref()).map(|(key, derivation)| key.derived(derivation));
     let seal = secret.transpose().map_err(failed)?.map(|secret| Seal::new(crypto.clone(), secret));
 
-    let work = Work::begin(&args.file, &settings.data_dir)?;
+    let target = if args.is_for_stdout() { settings.data_dir.join(STAGED) } else { args.file.clone() };
+    let work = Work::begin(&target, &settings.data_dir)?;
     let (made, auditor) = (SystemClock::default().now().wall, Auditor::new(crypto, keys.clone()));
     let peers =
         store::copy(&settings.database(), &work.database, &auditor).map_err(|problem| work.explained(problem))?;
     if store::is_unconfirmed(&work.database, keys.node()).map_err(failed)? {
-        check_unconfirmed(&args.file)?;
+        check_unconfirmed(args)?;
     }
     let configuration = std::path::absolute(&place).unwrap_or(place);
     let manifest = Manifest {
@@ -89,15 +110,23 @@ pub(super) fn run(args: &BackupArgs, reach: &live::Reach) -> Result<(), Failure>
         .partition(|part| seal.is_some() || !part.is_private);
     write(&work, &manifest, &taken, seal.as_ref(), &keys).map_err(|problem| work.explained(problem))?;
     check(&work, &taken, seal.as_ref(), &settings)?;
-    let length = work.finish(&args.file)?;
+    let length = if args.is_for_stdout() { work.send()? } else { work.finish(&target)? };
     tell(args, &manifest, &left, length, reach.json())
 }
 
 /// Checks the target before anybody types a passphrase in vain.
 fn check_free(args: &BackupArgs) -> Result<(), Failure> {
+    if args.is_for_stdout() {
+        let problem = "standard output is a terminal: redirect it to a file or a pipe, and do not pass -t to \
+                       `kubectl exec` or `docker exec`";
+        return if stdout().is_terminal() { Err(Failure::Usage(problem.into())) } else { Ok(()) };
+    }
     let file = args.file.display();
     if args.file.is_dir() {
         return Err(Failure::Usage(format!("{file} is a directory: specify a file, such as {file}/symbolon.tar")));
+    }
+    if args.file.exists() && !args.file.is_file() {
+        return Err(Failure::Usage(format!("{file} is not a regular file: pass - and redirect standard output")));
     }
     match args.file.symlink_metadata().is_ok() && !args.force {
         true => Err(Failure::Failed(format!(
@@ -108,9 +137,16 @@ fn check_free(args: &BackupArgs) -> Result<(), Failure> {
 }
 
 /// An unconfirmed database may be empty or stale, so a scheduled job must not replace a good backup with it.
-fn check_unconfirmed(target: &Path) -> Result<(), Failure> {
+fn check_unconfirmed(args: &BackupArgs) -> Result<(), Failure> {
     let problem = "this node's database was lost, damaged or restored, and is still unconfirmed";
-    if target.symlink_metadata().is_ok() {
+    let target = &args.file;
+    if args.is_for_stdout() && !args.force {
+        return Err(Failure::Failed(format!(
+            "no backup was written, because {problem}. Recover the node first, or pass --force. See \
+             docs/operate/recovery.md."
+        )));
+    }
+    if !args.is_for_stdout() && target.symlink_metadata().is_ok() {
         return Err(Failure::Failed(format!(
             "{} was not replaced, because {problem}. Recover the node first, or choose another file \
              name. See docs/operate/recovery.md.",
@@ -122,8 +158,9 @@ fn check_unconfirmed(target: &Path) -> Result<(), Failure> {
 }
 
 fn passphrase(args: &BackupArgs) -> Result<ProtectionKey, Failure> {
-    chosen(args.key_file.as_deref(), "Passphrase for the backup").map_err(|failure| {
-        match args.key_file.is_none() && !stdin().is_terminal() {
+    let key_file = args.key_file.as_deref().filter(|path| !input::is_dash(path));
+    chosen(key_file, "Passphrase for the backup").map_err(|failure| {
+        match key_file.is_none() && !stdin().is_terminal() {
             true => Failure::Usage(format!(
                 "cannot use the passphrase from standard input: {}\n\
                  For unattended backups, pass --key-file FILE or --without-identity",
@@ -181,6 +218,14 @@ impl Work {
             ""
         };
         Failure::Failed(format!("{words}{hint}"))
+    }
+
+    /// Copies the backup to standard output, and returns its size. A pipe that closes early is an error.
+    fn send(self) -> Result<u64, Failure> {
+        let mut out = stdout().lock();
+        let sent = File::open(&self.file).and_then(|mut file| io::copy(&mut file, &mut out));
+        sent.and_then(|length| out.flush().map(|()| length))
+            .map_err(|problem| Failure::Failed(format!("standard output: {problem}: the backup is incomplete")))
     }
 
     /// Moves the backup to its final name, and returns its size.
@@ -271,7 +316,16 @@ fn tell(
     length: u64,
     is_json: bool,
 ) -> Result<(), Failure> {
-    let (file, left) = (args.file.display(), left.iter().map(|part| &*part.name).collect::<Vec<_>>());
+    let left: Vec<&str> = left.iter().map(|part| &*part.name).collect();
+    let file = if args.is_for_stdout() { "standard output".to_owned() } else { args.file.display().to_string() };
+    let print = |text: &str| match args.is_for_stdout() {
+        true => {
+            // The backup has been sent, so a closed standard error is not a failure.
+            io::stderr().write_all(text.as_bytes()).unwrap_or_default();
+            Ok(())
+        }
+        false => print(text),
+    };
     if is_json {
         let told = serde_json::json!({ "file": args.file, "bytes": length, "left_out": left, "backup": manifest });
         return print(&format!("{told:#}\n"));

@@ -1,0 +1,55 @@
+//! `symbolon backup --verify`: checks that a backup is complete and can be decrypted. It works without a node, and
+//! changes nothing.
+
+use std::io;
+use std::path::Path;
+
+use symbolon_core::replica::IdentityKeys;
+
+use super::{date, failed, input};
+use crate::cli::identity::unlocked;
+use crate::cli::{Failure, live, print, settings};
+use symbolon_server::crypto::{identity, provider as crypto};
+use symbolon_server::storage::backup::{Backup, DATABASE, IDENTITY, Manifest, Seal};
+
+pub(super) fn run(file: &Path, key_file: Option<&Path>, reach: &live::Reach) -> Result<(), Failure> {
+    let (backup, seal) = input::open(file, key_file, reach.config())?;
+    for member in &backup.members {
+        backup.extract(&member.name, seal.as_ref(), &mut io::sink()).map_err(failed)?;
+    }
+    let (label, Manifest { name, node, .. }) = (input::name(file).display(), &backup.manifest);
+    if backup.members.iter().all(|member| member.name != DATABASE) {
+        return Err(Failure::Failed(format!("{label} contains no database: use another backup")));
+    }
+    let signer = archived_identity(&backup, seal.as_ref())?.or_else(|| local_identity(node, reach));
+    if signer.as_ref().is_some_and(|keys| !backup.is_by(&keys.gossip_key(), &crypto::production())) {
+        return Err(Failure::Failed(format!(
+            "{label} does not have a valid signature from node {name} ({node}), so it was modified: use another backup"
+        )));
+    }
+    if reach.json() {
+        let report =
+            serde_json::json!({ "file": file, "signature_verified": signer.is_some(), "backup": backup.manifest });
+        return print(&format!("{report:#}\n"));
+    }
+    let signature = match signer {
+        Some(_) => "Its signature is valid.",
+        None => "Its signature was not verified, because that node's identity is not available here.",
+    };
+    let made = date(backup.manifest.made());
+    print(&format!("The backup of node {name} ({node}) as of {made} is complete. {signature}\n"))
+}
+
+/// The identity in a full backup; `None` if there is none, or if it has its own encryption key.
+fn archived_identity(backup: &Backup, seal: Option<&Seal>) -> Result<Option<IdentityKeys>, Failure> {
+    let bytes = backup.bytes(IDENTITY, seal).map_err(failed)?.filter(|bytes| !identity::is_protected_text(bytes));
+    let keys = bytes.map(|bytes| identity::parse(Path::new(IDENTITY), &bytes, None, &crypto::production()));
+    keys.transpose().map_err(failed)
+}
+
+/// The identity of the local node, if it is the node with this ID.
+fn local_identity(node: &str, reach: &live::Reach) -> Option<IdentityKeys> {
+    let settings = reach.place().and_then(|place| settings(&place)).and_then(unlocked).ok()?;
+    let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production()).ok()?;
+    (keys.node().to_string() == node).then_some(keys)
+}

@@ -1,0 +1,181 @@
+//! Backups through standard output and standard input, as `kubectl exec` and `docker exec` require.
+
+use std::fs::{self, File};
+use std::io::{Read, Write};
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::common::trio::eventually;
+use crate::common::{PATIENCE, Process, free_address, terminal};
+
+const PASSPHRASE: &[u8] = b"correct horse battery\n";
+const CONFIG: &str = "n1/symbolon.toml";
+
+/// The working directory of all commands, with a stopped node in `n1`.
+struct Home(TempDir);
+
+impl Home {
+    fn new() -> Home {
+        let home = Home(tempfile::tempdir().expect("a directory"));
+        home.succeeds(&["init", "n1", "--listen", &free_address().to_string()], b"");
+        drop(home.serve("n1"));
+        home
+    }
+
+    fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new("timeout");
+        command.arg("--foreground").arg(PATIENCE.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon"));
+        command.args(arguments).current_dir(self.0.path());
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command
+    }
+
+    fn run(&self, arguments: &[&str], input: &[u8]) -> Output {
+        let mut child = self.command(arguments).spawn().expect("the binary runs");
+        // A command that refuses its input does not read all of it.
+        child.stdin.take().expect("it is piped").write_all(input).ok();
+        child.wait_with_output().expect("it ends")
+    }
+
+    #[track_caller]
+    fn succeeds(&self, arguments: &[&str], input: &[u8]) -> Output {
+        let output = self.run(arguments, input);
+        assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+        output
+    }
+
+    fn serve(&self, dir: &str) -> Process {
+        let config = format!("{dir}/symbolon.toml");
+        let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
+        command.args(["serve", "--config", &config]).current_dir(self.0.path());
+        let process = Process(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the binary runs"));
+        eventually("the node is ready", || {
+            self.run(&["--config", &config, "status", "--check"], b"").status.success()
+        });
+        process
+    }
+
+    fn backup(&self) -> Vec<u8> {
+        self.succeeds(&["--config", CONFIG, "backup", "-"], PASSPHRASE).stdout
+    }
+
+    /// The names in a directory, without SQLite's journals.
+    fn names(&self, dir: &str) -> Vec<String> {
+        let entries = fs::read_dir(self.0.path().join(dir)).expect("a directory").flatten();
+        let mut names: Vec<_> = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
+        names.retain(|name| !name.starts_with("symbolon.db-"));
+        names.sort();
+        names
+    }
+}
+
+fn json(bytes: &[u8]) -> Value {
+    serde_json::from_slice(bytes).expect("JSON")
+}
+
+#[test]
+fn a_node_is_backed_up_verified_and_restored_through_pipes() {
+    let home = Home::new();
+    let written = home.succeeds(&["--config", CONFIG, "--json", "backup", "-", "--key-file", "-"], PASSPHRASE);
+    assert_eq!(json(&written.stderr)["bytes"], written.stdout.len(), "standard output has only the archive");
+    assert_eq!(home.names("."), ["n1"]);
+    assert_eq!(home.names("n1/data"), ["symbolon.db", "symbolon.lock"]);
+
+    let stream = [PASSPHRASE, &written.stdout].concat();
+    let verified = home.succeeds(&["--json", "backup", "--verify", "-", "--key-file", "-"], &stream);
+    assert_eq!(json(&verified.stdout)["signature_verified"], true);
+    home.succeeds(&["restore", "-", "n2", "--key-file", "-"], &stream);
+    assert_eq!(home.names("."), ["n1", "n2"]);
+    drop(home.serve("n2"));
+
+    let nightly = home.succeeds(&["--config", CONFIG, "backup", "-", "--without-identity"], b"").stdout;
+    for (place, is_verified) in [(&["--config", CONFIG][..], true), (&[], false)] {
+        let verified = home.succeeds(&[place, &["--json", "backup", "--verify", "-"]].concat(), &nightly);
+        assert_eq!(json(&verified.stdout)["signature_verified"], is_verified);
+    }
+    assert_eq!(home.run(&["restore", "-", "n1"], &nightly).status.code(), Some(1), "it requires confirmation");
+    home.succeeds(&["restore", "-", "n1", "--force"], &nightly);
+
+    // The restored database is unconfirmed until the node has started.
+    let refused = home.run(&["--config", CONFIG, "backup", "-", "--without-identity"], b"");
+    assert_eq!((refused.status.code(), refused.stdout.len()), (Some(1), 0));
+    assert!(
+        !home.succeeds(&["--config", CONFIG, "backup", "-", "--without-identity", "--force"], b"").stdout.is_empty()
+    );
+}
+
+#[test]
+fn an_unusable_stream_is_refused_and_changes_nothing() {
+    let home = Home::new();
+    let backup = home.backup();
+    let mut modified = backup.clone();
+    modified[backup.len() / 2] ^= 1;
+    let from_stdin: &[&str] = &["--key-file", "-"];
+    let cases: [(&str, Vec<u8>, &[&str], i32); 7] = [
+        ("empty", Vec::new(), &[], 1),
+        ("not a backup", vec![0; 1 << 20], &[], 1),
+        ("no way to read the passphrase", backup.clone(), &[], 2),
+        ("passphrase line missing", backup.clone(), from_stdin, 1),
+        ("wrong passphrase", [b"another horse battery\n", &backup[..]].concat(), from_stdin, 1),
+        ("truncated", [PASSPHRASE, &backup[..backup.len() / 2]].concat(), from_stdin, 1),
+        ("modified", [PASSPHRASE, &modified].concat(), from_stdin, 1),
+    ];
+    for (case, input, options, code) in cases {
+        for command in [["restore", "-", "n2"], ["backup", "--verify", "-"]] {
+            let output = home.run(&[&command[..], options].concat(), &input);
+            assert_eq!(output.status.code(), Some(code), "{case}: {command:?}: {output:?}");
+        }
+    }
+    assert_eq!(home.names("."), ["n1"]);
+}
+
+#[test]
+fn terminals_closed_pipes_and_remote_urls_are_refused() {
+    let home = Home::new();
+    let (_keyboard, screen) = terminal();
+    let screen = || screen.try_clone().expect("a descriptor");
+    let backup = ["--config", CONFIG, "backup", "-", "--without-identity"];
+    let code = |command: &mut Command| command.output().expect("the binary runs").status.code();
+    assert_eq!(code(home.command(&backup).stdout(screen())), Some(2));
+    assert_eq!(code(home.command(&["restore", "-", "n2"]).stdin(screen())), Some(2));
+    let (reader, writer) = std::io::pipe().expect("a pipe");
+    drop(reader);
+    assert_eq!(code(home.command(&backup).stdout(writer)), Some(1));
+
+    let (url, n1) = (format!("http://{}", free_address()), home.0.path().join("n1"));
+    let local: [&[&str]; 6] = [
+        &["backup", "../n1.tar", "--without-identity"],
+        &["backup", "--verify", "../n1.tar"],
+        &["restore", "../n1.tar"],
+        &["identity", "unprotect"],
+        &["certificate", "issue", "--ca", "tls"],
+        &["config", "check"],
+    ];
+    for arguments in local {
+        assert_eq!(code(home.command(arguments).args(["--url", &url]).current_dir(&n1)), Some(2), "{arguments:?}");
+    }
+    assert_eq!(home.names("."), ["n1"]);
+    assert_eq!(home.names("n1/data"), ["symbolon.db", "symbolon.lock"]);
+}
+
+#[test]
+fn restore_prompts_on_the_terminal_while_the_backup_comes_from_a_pipe() {
+    let home = Home::new();
+    let backup = home.backup();
+    let (keyboard, screen) = terminal();
+    let mut keyboard = File::from(keyboard);
+    let mut restore = Process(home.command(&["restore", "-", "n2"]).stderr(screen).spawn().expect("the binary runs"));
+    restore.0.stdin.take().expect("it is piped").write_all(&backup).expect("it reads the backup");
+    let mut prompt = Vec::new();
+    while !prompt.ends_with(b": ") {
+        let mut byte = [0];
+        keyboard.read_exact(&mut byte).expect("a prompt");
+        prompt.extend(byte);
+    }
+    keyboard.write_all(PASSPHRASE).expect("it reads the passphrase");
+    assert!(restore.0.wait().expect("it ends").success());
+    assert!(Path::exists(&home.0.path().join("n2/identity.key")));
+}
