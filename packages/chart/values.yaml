@@ -5,6 +5,13 @@ issuer: ""
 # There is no leader. With three replicas, the service continues while one pod is down.
 replicas: 3
 
+# With Parallel, Kubernetes replaces each pod independently. With OrderedReady, one unready pod blocks the replacement
+# of all pods with a higher ordinal. To change this on an existing release, see docs/install/kubernetes.md.
+podManagementPolicy: Parallel
+
+# Listen on IPv6 as well as IPv4. Required if IPv6 is the cluster's only or primary address family.
+ipv6: false
+
 image:
   repository: symbolon
   # Defaults to the chart's appVersion.
@@ -12,7 +19,8 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Each pod stores a full copy of the data on its own volume.
+# Each pod stores a full copy of the data on its own volume. Use block or local storage: the database is not safe on
+# NFS or other network file systems.
 storage:
   size: 1Gi
   # Defaults to the cluster's default storage class.
@@ -21,6 +29,7 @@ storage:
 service:
   type: ClusterIP
   port: 443
+  annotations: {}
 
 # The pods serve TLS. By default, each pod generates a certificate that browsers do not trust, which is sufficient
 # behind an ingress.
@@ -30,19 +39,24 @@ tls:
   secretName: ""
 
 # An existing Secret with the key `link.secret`. If empty, the chart generates one and keeps it across upgrades.
+# Required with Argo CD and other tools that run `helm template`, which would generate a new secret every time.
 link:
   secretName: ""
 
 ingress:
   enabled: false
   className: ""
-  # The ingress must connect to the pods over HTTPS. This annotation configures that for ingress-nginx.
+  # The ingress must connect to the pods over HTTPS, and allow 32 KiB of headers. These annotations configure that for
+  # ingress-nginx, and other controllers ignore them. For Traefik, see examples/traefik.yaml.
   annotations:
     nginx.ingress.kubernetes.io/backend-protocol: HTTPS
+    nginx.ingress.kubernetes.io/proxy-buffer-size: 32k
+    nginx.ingress.kubernetes.io/proxy-busy-buffers-size: 64k
   # The Secret with the certificate that the ingress presents to browsers.
   tlsSecretName: ""
 
-# Additional options as environment variables, such as SYMBOLON_LOG__FORMAT: json.
+# Options as environment variables, such as SYMBOLON_LOG__FORMAT: json. They override the variables that the chart
+# sets. A value can be a string, number, boolean or list, or a map with `valueFrom`.
 env: {}
 # Environment variables from Secrets, in the pod spec's format: [{ secretRef: { name: symbolon-mail } }].
 envFrom: []
@@ -56,6 +70,21 @@ resources:
     memory: 64Mi
   limits:
     memory: 1Gi
+
+# Set a key to null to remove it. For OpenShift, see examples/openshift.yaml.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
 
 nodeSelector: {}
 tolerations: []

@@ -1,4 +1,4 @@
-{{- $issuer := required "issuer is required: set it to the public URL, such as https://id.example.org" .Values.issuer }}
+{{- include "symbolon.validate" . }}
 {{- $name := include "symbolon.name" . }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -8,6 +8,7 @@ metadata:
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicas }}
+  podManagementPolicy: {{ .Values.podManagementPolicy }}
   selector:
     matchLabels: {{- include "symbolon.selector" . | nindent 6 }}
   template:
@@ -19,14 +20,7 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       terminationGracePeriodSeconds: {{ add .Values.drainSeconds 20 }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
+      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -50,46 +44,10 @@ spec:
       {{- end }}
       containers:
         - name: symbolon
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: "{{ .Values.image.repository }}:{{ include "symbolon.text" (.Values.image.tag | default .Chart.AppVersion) }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [serve]
-          env:
-            - name: POD_NAME
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
-            - name: SYMBOLON_DIR
-              value: /var/lib/symbolon
-            - name: SYMBOLON_ISSUER
-              value: {{ $issuer | quote }}
-            - name: SYMBOLON_NODE__NAME
-              value: $(POD_NAME)
-            - name: SYMBOLON_HTTP__LISTEN
-              value: 0.0.0.0:8443
-            - name: SYMBOLON_HTTP__ADDRESS
-              value: https://$(POD_NAME).{{ include "symbolon.nodes" . }}:8443
-            - name: SYMBOLON_HEALTH__LISTEN
-              value: 0.0.0.0:8080
-            - name: SYMBOLON_HTTP__DRAIN_S
-              value: {{ .Values.drainSeconds | quote }}
-            - name: SYMBOLON_LINK__MODE
-              value: required
-            - name: SYMBOLON_LINK__SECRET_FILE
-              value: /var/run/secrets/symbolon-link/link.secret
-            - name: SYMBOLON_KUBERNETES__ACCOUNT
-              value: {{ .Release.Namespace }}/{{ $name }}
-            - name: SYMBOLON_JOIN
-              value: kubernetes:{{ include "symbolon.nodes" . }}:8443
-            {{- if .Values.tls.secretName }}
-            - name: SYMBOLON_TLS__CERT
-              value: /var/run/secrets/symbolon-tls/tls.crt
-            - name: SYMBOLON_TLS__KEY
-              value: /var/run/secrets/symbolon-tls/tls.key
-            {{- end }}
-            {{- range $key, $value := .Values.env }}
-            - name: {{ $key }}
-              value: {{ $value | quote }}
-            {{- end }}
+          env: {{- include "symbolon.env" . | trim | nindent 12 }}
           {{- with .Values.envFrom }}
           envFrom: {{- toYaml . | nindent 12 }}
           {{- end }}
@@ -109,11 +67,7 @@ spec:
               port: health
             periodSeconds: 10
             failureThreshold: 6
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
+          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - name: state
@@ -157,7 +111,7 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.storage.size }}
+            storage: {{ include "symbolon.text" .Values.storage.size }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

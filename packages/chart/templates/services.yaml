@@ -4,6 +4,9 @@ kind: Service
 metadata:
   name: {{ include "symbolon.name" . }}
   labels: {{- include "symbolon.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   type: {{ .Values.service.type }}
   selector: {{- include "symbolon.selector" . | nindent 4 }}
