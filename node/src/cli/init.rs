@@ -295,7 +295,7 @@ fn lone_issuer(issuer: &str) -> String {
     )
 }
 
-/// A CA and a server certificate for development: P-256, valid for twenty years. The certificate covers the node's own
+/// A CA and a server certificate for development: P-256, valid for one year. The certificate covers the node's own
 /// addresses and the issuer.
 fn certificates(args: &InitArgs, name: &str, settings: &Settings) -> Result<Pems, Failure> {
     let failed = |e: rcgen::Error| Failure::Failed(format!("cannot create the certificate: {e}"));

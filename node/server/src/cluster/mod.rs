@@ -5,4 +5,5 @@ pub mod join;
 pub mod kubernetes;
 pub mod link;
 pub mod members;
+pub mod new_pod;
 pub mod peer_http;

@@ -8,6 +8,8 @@ use zeroize::Zeroizing;
 
 use crate::config::Settings;
 use crate::pki::authority::{self, Authority, Validity};
+use crate::runtime::clock::SystemClock;
+use crate::runtime::ports::Clock as _;
 
 /// The default name of a cluster.
 pub const CLUSTER: &str = "symbolon";
@@ -98,6 +100,11 @@ pub fn users_toml(name: &str, hash: &str) -> String {
     )
 }
 
+/// The validity of a new node's certificate, which the node renews by itself.
+pub(super) fn first_validity() -> Validity {
+    authority::from_now(SystemClock::default().now().wall, authority::LIFETIME)
+}
+
 /// A CA and a server certificate for development.
 pub struct Pems {
     pub ca_cert: String,
@@ -108,13 +115,13 @@ pub struct Pems {
 }
 
 impl Pems {
-    /// Makes a certificate for the node's own addresses and the issuer: P-256, valid for twenty years.
+    /// Makes a certificate for the node's own addresses and the issuer: P-256, valid for one year.
     ///
     /// # Errors
     /// An error of `rcgen`.
     pub fn make(ca: &Authority, name: &str, settings: &Settings) -> Result<Pems, rcgen::Error> {
         let pair = authority::new_key()?;
-        let cert = ca.issue(name, authority::hosts(settings), &pair, Validity::Long)?;
+        let cert = ca.issue(name, authority::hosts(settings), &pair, first_validity())?;
         let (ca_cert, ca_key) = (ca.certificate.clone(), ca.key());
         Ok(Pems { ca_key, ca_cert, cert, key: Zeroizing::new(pair.serialize_pem()) })
     }

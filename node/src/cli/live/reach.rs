@@ -146,7 +146,15 @@ impl Reach {
 
     /// The configuration of the node on this machine.
     pub(in crate::cli) fn place(&self) -> Result<PathBuf, Failure> {
+        self.require_local()?;
         place::of_commands(self.config.as_deref())
+    }
+
+    /// Refuses `--url` for a command that works on a node's files.
+    pub(in crate::cli) fn require_local(&self) -> Result<(), Failure> {
+        let problem = "--url cannot be used with this command, which works on the node's files: run it on the \
+                       node's host, for example through `kubectl exec` or `docker exec`";
+        if self.url.is_empty() { Ok(()) } else { Err(Failure::Usage(problem.into())) }
     }
 }
 

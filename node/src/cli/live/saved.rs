@@ -15,6 +15,7 @@ use super::show;
 use crate::cli::reply::Reply;
 use crate::cli::{Failure, ask_password, variable};
 use symbolon_server::net::client::Client;
+use symbolon_server::storage::permissions::{GROUP_AND_OTHERS, Restriction, restrict};
 
 /// Signs in.
 #[derive(clap::Args)]
@@ -85,8 +86,14 @@ impl Saved {
         let mut urls = urls.iter().map(|url| url.trim_end_matches('/'));
         let named = urls.clone().next().unwrap_or_default();
         let first = || Failure::Failed(format!("sign in first: symbolon login --url {named}"));
+        let place = place()?;
+        for path in place.ancestors().take(2) {
+            if let Ok(Restriction::Tightened { from, to }) = restrict(path, GROUP_AND_OTHERS) {
+                eprintln!("symbolon: warning: changed the mode of {} from {from:03o} to {to:03o}", path.display());
+            }
+        }
         let saved: Saved =
-            serde_json::from_slice(&std::fs::read(place()?).map_err(|_| first())?).map_err(|_| first())?;
+            serde_json::from_slice(&std::fs::read(place).map_err(|_| first())?).map_err(|_| first())?;
         if urls.any(|url| saved.origin == url) { Ok(saved) } else { Err(first()) }
     }
 

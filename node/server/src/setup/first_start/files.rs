@@ -16,8 +16,8 @@ use crate::config::options::{self, Given};
 use crate::config::{self, Settings};
 use crate::crypto::identity::{self, write_new, write_over};
 use crate::net::urls::origin_of;
-use crate::pki::authority::{Authority, KEY, Validity, hosts};
-use crate::setup::new_node::{Basics, NO_USERS, Pems, users_toml};
+use crate::pki::authority::{Authority, KEY, hosts};
+use crate::setup::new_node::{Basics, NO_USERS, Pems, first_validity, users_toml};
 
 /// Where files are written aside.
 const ASIDE: &str = "setup.new";
@@ -130,7 +130,7 @@ impl PendingSetup {
         let key = Zeroizing::new(fs::read_to_string(&settings.tls_key).map_err(at(&settings.tls_key))?);
         let pair = KeyPair::from_pem(&key).map_err(failed)?;
         let ca = Authority::read(&tls)?;
-        ca.issue(&settings.node_name, hosts(settings), &pair, Validity::Long).map(Some).map_err(failed)
+        ca.issue(&settings.node_name, hosts(settings), &pair, first_validity()).map(Some).map_err(failed)
     }
 }
 
