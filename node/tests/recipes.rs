@@ -13,6 +13,8 @@ use crate::common::solo::Solo;
 fn values(recipe: &Recipe) -> BTreeMap<String, String> {
     let names = [
         "address",
+        "address.scheme",
+        "address.is_https",
         "host",
         "place",
         "issuer",

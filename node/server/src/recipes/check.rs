@@ -7,11 +7,13 @@ use serde_json::{Map, Value, json};
 use symbolon_core::admin::new_client;
 
 use super::fill::next;
-use super::{Addresses, Recipe};
+use super::{Addresses, Demotion, Recipe};
 
 /// Values that every recipe has, beside its own roles and parameters, and the endpoints of the metadata.
 const VALUES: [&str; 10] =
     ["address", "host", "place", "issuer", "issuer_host", "discovery", "id", "secret", "ca", "random"];
+/// Values derived from the app's address. The dot keeps them apart from the names of roles and parameters.
+const OF_ADDRESS: [&str; 2] = ["address.scheme", "address.is_https"];
 /// Endpoints that the metadata name.
 const ENDPOINTS: [&str; 8] = [
     "authorization_endpoint",
@@ -50,11 +52,12 @@ pub fn read(text: &str) -> Result<Recipe, Vec<Mistake>> {
     })?;
     let mut mistakes = Mistakes { text, all: Vec::new() };
     mistakes.of_names(&recipe);
+    mistakes.of_roles(&recipe);
     mistakes.of_clients(&recipe);
     mistakes.of_settings(&recipe);
     mistakes.of_values(&recipe);
     match mistakes.all.is_empty() {
-        true => Ok(recipe),
+        true => Ok(recipe.with_demotion_note()),
         false => Err(mistakes.all),
     }
 }
@@ -99,6 +102,18 @@ impl Mistakes<'_> {
         }
     }
 
+    fn of_roles(&mut self, recipe: &Recipe) {
+        if recipe.role.is_empty() && recipe.members_only {
+            self.note("members_only", "members_only requires at least one [[role]]");
+        }
+        if recipe.role.is_empty() && recipe.demotion.is_some() {
+            self.note("demotion", "demotion requires at least one [[role]]");
+        }
+        if recipe.demotion == Some(Demotion::Manual) && recipe.demotion_note.is_empty() {
+            self.note("demotion", "manual demotion requires a demotion_note that explains how to remove a role");
+        }
+    }
+
     fn of_clients(&mut self, recipe: &Recipe) {
         let mut suffixes = BTreeSet::new();
         for (place, client) in recipe.client.iter().enumerate() {
@@ -136,6 +151,8 @@ impl Mistakes<'_> {
         if recipe.addresses == Addresses::None {
             known.remove("address");
             known.remove("host");
+        } else {
+            known.extend(OF_ADDRESS.map(str::to_owned));
         }
         for client in &recipe.client {
             let suffix = Some(&client.suffix).filter(|suffix| !suffix.is_empty());

@@ -5,6 +5,7 @@ mod check;
 pub mod docs;
 mod fill;
 pub mod quote;
+pub mod roles;
 pub mod values;
 pub mod wanted;
 
@@ -18,10 +19,14 @@ use crate::i18n::Texts;
 
 pub use check::{Mistake, read};
 pub use fill::{FilledSetting, Filling, registrations};
+pub use roles::Demotion;
 pub use wanted::Values;
 
 /// The recipes of this build, by name.
 const ALL: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes.rs"));
+
+/// The claim that is true if the user's email address is verified.
+pub const EMAIL_VERIFIED: &str = "email_verified";
 
 /// How an app is connected.
 #[derive(Clone, Debug, Deserialize)]
@@ -35,6 +40,9 @@ pub struct Recipe {
     pub guide: Vec<String>,
     /// When they were read.
     pub read: toml::value::Datetime,
+    /// The version of the app's source code with which the recipe was compared; empty if there was none.
+    #[serde(default)]
+    pub source: String,
     /// The app version and the date of a sign-in that tested the recipe; empty if it is untested.
     #[serde(default)]
     pub tried: String,
@@ -44,6 +52,18 @@ pub struct Recipe {
     /// Claims without which the app refuses people.
     #[serde(default)]
     pub needs: Vec<String>,
+    /// Whether the app admits users with an unverified email address, but does not store it or link accounts by it.
+    #[serde(default)]
+    pub ignores_unverified_email: bool,
+    /// Whether the app's own settings deny access to users without a role.
+    #[serde(default)]
+    pub members_only: bool,
+    /// How a user loses a role; `None` if the recipe does not state it.
+    #[serde(default)]
+    pub demotion: Option<Demotion>,
+    /// The explanation of `demotion`. It is required for manual demotion, and has a default otherwise.
+    #[serde(default)]
+    pub demotion_note: String,
     /// A note on what happens to the app's existing accounts.
     #[serde(default)]
     pub accounts: String,
@@ -179,7 +199,7 @@ impl Recipe {
     pub(crate) fn in_words_of(&self, text: &Texts) -> Recipe {
         let mut recipe = self.clone();
         let said = [&mut recipe.about, &mut recipe.accounts, &mut recipe.fallback].into_iter();
-        let said = said.chain(&mut recipe.limits);
+        let said = said.chain(&mut recipe.limits).chain([&mut recipe.demotion_note]);
         let said = said.chain(recipe.ask.values_mut().map(|ask| &mut ask.about));
         let said = said.chain(recipe.role.iter_mut().map(|role| &mut role.about));
         let said = said.chain(recipe.setting.iter_mut().map(|setting| &mut setting.place));
@@ -191,6 +211,14 @@ impl Recipe {
     pub fn required(&self) -> String {
         let required = self.ask.iter().filter(|(_, ask)| ask.default.is_none());
         required.map(|(name, ask)| format!(" {name}={}", ask.example.as_deref().unwrap_or("…"))).collect()
+    }
+}
+
+/// Whether a user's profile fails to provide a claim that an app needs. An unverified email address counts as missing.
+pub fn lacks_claim(profile: &Value, claim: &str) -> bool {
+    match claim {
+        EMAIL_VERIFIED => profile[claim] != true,
+        _ => profile[claim].is_null(),
     }
 }
 

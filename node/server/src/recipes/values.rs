@@ -31,6 +31,9 @@ pub fn common(metadata: &Value, place: Option<String>, addresses: &[String]) -> 
     if let Some(address) = addresses.first() {
         values.insert("host".into(), host(address));
         values.insert("address".into(), address.clone());
+        let is_https = address.starts_with("https://");
+        values.insert("address.scheme".into(), if is_https { "https" } else { "http" }.into());
+        values.insert("address.is_https".into(), is_https.to_string());
     }
     let algorithms = metadata["id_token_signing_alg_values_supported"].as_array().cloned().unwrap_or_default();
     if algorithms.contains(&json!("RS256")) {

@@ -111,7 +111,7 @@ impl Add {
         let mut values = common_values(node, reach, &wanted.addresses).await?;
         values.extend(wanted.chosen.clone());
         warn_of_loopback(&values);
-        let (mut came, mut first) = (Ok(()), None);
+        let (mut came, mut first, mut unrestricted) = (Ok(()), None, Vec::new());
         for (suffix, mut profile) in wanted.profiles(&values).map_err(Failure::Usage)? {
             if wanted::leave_out_uncallable(&mut profile) {
                 eprintln!(
@@ -122,6 +122,7 @@ impl Add {
             let (client, applied) = register(node, &id, profile, &self.wait).await?;
             let ClientSecret { client_secret, .. } = applied.reply.decode()?;
             came = came.and(applied.replicated);
+            unrestricted.extend(client.groups.is_none().then(|| id.clone()));
             values.insert(format!("{dot}id"), id);
             values.extend(client_secret.map(|secret| (format!("{dot}secret"), secret.to_string())));
             first.get_or_insert(client);
@@ -134,12 +135,27 @@ impl Add {
                 show::line(&format!("saved group {group}{}", holders(node, &receipt).await))?;
             }
         }
+        let admitted = wanted.recipe.admitted_groups(&wanted.chosen).filter(|_| !wanted.typed.contains_key(FOR));
+        let mut rule = first.and_then(|client| client.groups);
+        if let Some(groups) = &admitted {
+            for id in &unrestricted {
+                match restrict(node, id, groups, &self.wait).await {
+                    Ok(Some(applied)) => {
+                        came = came.and(applied.replicated);
+                        rule.get_or_insert_with(|| groups.clone());
+                    }
+                    Ok(None) => {}
+                    // The settings are still printed, because the secret cannot be shown again.
+                    Err(failure) => came = came.and(Err(failure)),
+                }
+            }
+        }
         let filling = Filling { values, way: self.way.clone(), draw: Some(random), has_private_ca: false };
         print_settings(node, reach, wanted.recipe, filling).await?;
         if !node.json {
             notes(node, reach, wanted.recipe, &wanted.id, &wanted.chosen).await?;
             if !wanted.typed.contains_key(FOR) {
-                show::line(&for_whom(&wanted.id, first.and_then(|client| client.groups)))?;
+                show::line(&for_whom(&wanted.id, rule, admitted.as_ref()))?;
             }
         }
         came
@@ -173,7 +189,7 @@ impl Add {
         values.extend(client_secret.map(|secret| ("secret".to_owned(), secret.to_string())));
         print_filled(node, &values, None, &[general(&values, &applied.reply.json)])?;
         if !node.json && !names_rule && client.groups.is_some() {
-            eprintln!("{}", for_whom(&id, client.groups));
+            eprintln!("{}", for_whom(&id, client.groups, None));
         }
         applied.replicated
     }
@@ -211,6 +227,30 @@ async fn register(
     let client = applied.reply.decode()?;
     clients::warn(&client);
     Ok((client, applied))
+}
+
+/// Gives a new client its recipe's default access rule. This is a separate request, because only the response to the
+/// registration shows whether the client inherited a rule, which the default must not replace.
+///
+/// Returns `None`, after a warning, if the node refuses the rule, as it does while an older node is a member.
+async fn restrict(
+    node: &RemoteNode,
+    id: &str,
+    groups: &BTreeSet<String>,
+    wait: &WaitArgs,
+) -> Result<Option<Applied>, Failure> {
+    let path = format!("/api/admin/clients/{}", segment(id));
+    match made(node, ("PATCH", &path), Some(&json!({ FOR: groups })), wait).await {
+        Err(Failure::Failed(problem)) if problem.starts_with("for: ") => {
+            let groups = Vec::from_iter(groups.iter().cloned()).join(",");
+            eprintln!(
+                "symbolon: warning: {id} has no access rule: {problem}; to set it later, run `symbolon app set {id} \
+                 'for={groups}'`"
+            );
+            Ok(None)
+        }
+        other => other.map(Some),
+    }
 }
 
 /// Whether a node refused a client because its ID is in use. The wording depends on the node's version.
@@ -343,10 +383,14 @@ fn is_field(typed: &str) -> bool {
 }
 
 /// Says who may use a new app for which nobody named groups. It keeps the rule of a deleted app that had its id.
-fn for_whom(id: &str, groups: Option<BTreeSet<String>>) -> String {
+/// `admitted` has the groups of its recipe's default rule.
+fn for_whom(id: &str, groups: Option<BTreeSet<String>>, admitted: Option<&BTreeSet<String>>) -> String {
+    let is_default = groups.as_ref() == admitted;
     let groups = groups.map(Vec::from_iter);
     let who = match groups.as_deref() {
-        None => "All users can access this app".to_owned(),
+        None if is_default => "All users can access this app".to_owned(),
+        None => "Symbolon admits all users, but this app is set up only for users with a role".to_owned(),
+        Some(groups) if is_default => format!("Access is limited to users with a role: {}", groups.join(", ")),
         Some([]) => {
             "No user can access this app, because it inherited the access rule of a deleted app with the same ID"
                 .to_owned()

@@ -83,10 +83,14 @@ fn told(name: &str, recipe: &Recipe) -> Value {
         "tried": tried,
         "guide": recipe.guide,
         "guide_read": recipe.read.to_string(),
+        "source_read": recipe.source,
+        "needs": recipe.needs,
+        "default_access": recipe.admitted_groups(&recipe.usual()),
+        "demotion": recipe.demotion,
         "notes": recipe.notes(&recipe.usual()),
     });
     if let Some(told) = told.as_object_mut() {
-        told.retain(|_, value| *value != json!("") && *value != json!([]));
+        told.retain(|_, value| !value.is_null() && *value != json!("") && *value != json!([]));
     }
     told
 }

@@ -7,7 +7,7 @@ use super::reach::{Reach, RemoteNode};
 use super::recipes::{authority, place};
 use super::{all, show};
 use crate::cli::Failure;
-use symbolon_server::recipes::{FilledSetting, Filling, Recipe, Values, values};
+use symbolon_server::recipes::{EMAIL_VERIFIED, FilledSetting, Filling, Recipe, Values, lacks_claim, values};
 
 /// The maximum number of users listed in the warning that an app would refuse them.
 const NAMED: usize = 5;
@@ -47,6 +47,8 @@ pub(super) fn print_filled(
         show::line(&format!("\n{before}{}:{behind}", filled.place))?;
         let width = filled.fields.iter().map(|(label, _)| label.chars().count()).max().unwrap_or_default();
         for (label, value) in &filled.fields {
+            // The further lines of a value are aligned with its first.
+            let value = value.replace('\n', &format!("\n{:width$}  ", ""));
             show::line(&format!("{label:<width$}  {value}"))?;
         }
         if !filled.text.is_empty() {
@@ -100,23 +102,37 @@ pub(super) async fn notes(
         let path = path.display();
         notes.push(format!("The app must trust this server's CA certificate: {path}"));
     }
-    for claim in &recipe.needs {
-        let users = all::<UserResponse>(node, "users").await?;
-        let without = users.iter().filter(|(_, json)| json[claim].is_null());
-        let without: Vec<&str> = without.map(|(user, _)| user.username.as_str()).collect();
-        if !without.is_empty() {
-            let more = if without.len() > NAMED { " and others" } else { "" };
-            let names = without[..without.len().min(NAMED)].join(", ");
-            notes.push(format!(
-                "{} rejects users who have no {claim}: {names}{more}. To fix this: symbolon user set {} \
-                 {claim}=…",
-                recipe.title, without[0]
-            ));
-        }
+    if !recipe.needs.is_empty() || recipe.ignores_unverified_email {
+        notes.extend(claim_warnings(recipe, &all::<UserResponse>(node, "users").await?));
     }
     notes.push(format!("To show these settings again: symbolon app settings {id}"));
     let notes = notes.iter().map(|note| format!("* {note}"));
     show::line(&format!("\n{}", notes.collect::<Vec<_>>().join("\n")))
+}
+
+/// Names the users who lack a claim that the app needs, with the command that fixes the first of them.
+fn claim_warnings(recipe: &Recipe, users: &[(UserResponse, Value)]) -> Vec<String> {
+    let required = recipe.needs.iter().map(|claim| (claim.as_str(), true));
+    let optional = recipe.ignores_unverified_email.then_some((EMAIL_VERIFIED, false));
+    let warning = |(claim, is_required): (&str, bool)| {
+        // Users without an address have nothing to verify.
+        let applies = |profile: &Value| claim != EMAIL_VERIFIED || !profile["email"].is_null();
+        let without = users.iter().filter(|(_, profile)| applies(profile) && lacks_claim(profile, claim));
+        let without: Vec<&str> = without.map(|(user, _)| user.username.as_str()).collect();
+        let first = without.first()?;
+        let more = if without.len() > NAMED { " and others" } else { "" };
+        let names = without[..without.len().min(NAMED)].join(", ");
+        let (problem, value) = match (claim, is_required) {
+            (EMAIL_VERIFIED, true) => ("rejects users whose email address is not verified".to_owned(), "true"),
+            (EMAIL_VERIFIED, false) => ("ignores the unverified email addresses of these users".to_owned(), "true"),
+            _ => (format!("rejects users who have no {claim}"), "…"),
+        };
+        Some(format!(
+            "{} {problem}: {names}{more}. To fix this: symbolon user set {first} {claim}={value}",
+            recipe.title
+        ))
+    };
+    required.chain(optional).filter_map(warning).collect()
 }
 
 /// Values that every recipe has: the addresses of the app and of this server.
