@@ -1,0 +1,338 @@
+//! Recipes cover the life cycle: who is admitted, how a role is lost, and where signing in starts and signing out ends.
+
+use serde_json::{Value, json};
+use symbolon_core::oauth::challenge;
+use symbolon_server::recipes::{Demotion, Filling, Recipe, Values, all, docs, known, read, registrations, values};
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::solo::Solo;
+use crate::common::{World, directory};
+
+const HTTPS: &str = "https://app.example";
+const HTTP: &str = "http://app.example:8080";
+const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
+
+fn recipe(name: &str) -> &'static Recipe {
+    known(name).unwrap_or_else(|| panic!("{name} is built in"))
+}
+
+/// The values of a recipe for an app at `address`, with the default groups.
+fn values_at(name: &str, address: &str) -> Values {
+    let metadata = json!({
+        "issuer": ISSUER,
+        "authorization_endpoint": format!("{ISSUER}/authorize"),
+        "token_endpoint": format!("{ISSUER}/token"),
+        "userinfo_endpoint": format!("{ISSUER}/userinfo"),
+        "end_session_endpoint": format!("{ISSUER}/out"),
+        "jwks_uri": format!("{ISSUER}/jwks"),
+    });
+    let mut all = values::common(&metadata, None, &[address.to_owned()]);
+    all.extend(recipe(name).ask.iter().filter_map(|(name, ask)| Some((name.clone(), ask.example.clone()?))));
+    all.extend(recipe(name).usual());
+    all.extend(values::shown_once(recipe(name), name));
+    all
+}
+
+/// An app's default settings as text, with each form field as `LABEL=VALUE`.
+fn settings(name: &str, address: &str) -> String {
+    let filling = Filling { values: values_at(name, address), ..Filling::default() };
+    let mut text = String::new();
+    for setting in recipe(name).settings(&filling).expect("every placeholder has a value") {
+        text += &setting.text;
+        text.extend(setting.fields.iter().map(|(label, value)| format!("{label}={value}\n")));
+    }
+    text
+}
+
+/// A field of the app's first client.
+fn registered(name: &str, field: &str) -> Value {
+    let clients = registrations(recipe(name), &[HTTPS.to_owned()], &values_at(name, HTTPS)).expect("clients");
+    clients[0].1.get(field).cloned().unwrap_or_default()
+}
+
+#[test]
+fn every_built_in_recipe_with_roles_states_its_demotion_and_who_is_admitted() {
+    let mut faults = Vec::new();
+    for (name, recipe) in all().filter(|(_, recipe)| !recipe.role.is_empty()) {
+        if recipe.demotion.is_none() || recipe.demotion_note.is_empty() {
+            faults.push(format!("{name}: set demotion"));
+        }
+        if recipe.role.iter().any(|role| role.about.contains("denied access")) != recipe.requires_role() {
+            faults.push(format!("{name}: members_only must agree with the descriptions of the roles"));
+        }
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+}
+
+#[test]
+fn demotion_and_default_access_match_the_app() {
+    for (name, demotion, groups) in [
+        ("argo-cd", Demotion::Token, json!(null)),
+        ("grafana", Demotion::SignIn, json!(null)),
+        ("proxmox", Demotion::SignIn, json!(null)),
+        ("jellyfin", Demotion::SignIn, json!(["jellyfin-admins", "jellyfin-users"])),
+        ("immich", Demotion::AccessRule, json!(["immich-admins", "immich-users"])),
+        ("headscale", Demotion::Manual, json!(["headscale-users"])),
+        ("home-assistant", Demotion::Manual, json!(["home-assistant-admins", "home-assistant-users"])),
+    ] {
+        let recipe = recipe(name);
+        assert_eq!(
+            (recipe.demotion, json!(recipe.admitted_groups(&recipe.usual()))),
+            (Some(demotion), groups),
+            "{name}"
+        );
+        assert!(recipe.notes(&recipe.usual()).contains(&recipe.demotion_note), "{name}");
+    }
+}
+
+#[test]
+fn catalog_shows_the_demotion_and_the_version_that_was_read() {
+    let page = docs::markdown();
+    for (name, recipe) in all() {
+        assert!(page.contains(&recipe.source) && page.contains(&recipe.demotion_note), "{name}");
+    }
+    for name in ["freshrss", "mealie"] {
+        assert!(recipe(name).source.contains("2024-10-24"), "{name}");
+    }
+}
+
+#[test]
+fn settings_have_the_values_that_the_app_expects() {
+    for (name, address, line) in [
+        ("jellyfin", HTTPS, "\nRoles=jellyfin-users\njellyfin-admins"),
+        ("jellyfin", HTTPS, "Name of OpenID Provider=symbolon"),
+        ("jellyfin", HTTPS, "Scheme Override=https"),
+        ("jellyfin", HTTP, "Scheme Override=http"),
+        ("hedgedoc", HTTPS, "CMD_DOMAIN=app.example\nCMD_PROTOCOL_USESSL=true"),
+        ("hedgedoc", HTTP, "CMD_DOMAIN=app.example:8080\nCMD_PROTOCOL_USESSL=false"),
+        ("paperless", HTTPS, "PAPERLESS_ACCOUNT_DEFAULT_HTTP_PROTOCOL=https"),
+        ("paperless", HTTP, "PAPERLESS_ACCOUNT_DEFAULT_HTTP_PROTOCOL=http"),
+        ("nautobot", HTTPS, r#"SOCIAL_AUTH_REDIRECT_IS_HTTPS = "https" == "https""#),
+        ("netbox", HTTP, r#"SOCIAL_AUTH_REDIRECT_IS_HTTPS = "http" == "https""#),
+        ("seafile", HTTPS, r#"OAUTH_ENABLE_INSECURE_TRANSPORT = "https" == "http""#),
+        ("proxmox", HTTPS, "--groups-overwrite 1"),
+        ("zammad", HTTPS, "Scopes=openid email profile"),
+        ("harbor", HTTPS, "OIDC Session Logout=on"),
+        ("romm", HTTPS, "OIDC_RP_INITIATED_LOGOUT=true"),
+        ("vikunja", HTTPS, "publicurl: https://app.example"),
+    ] {
+        let text = settings(name, address);
+        assert!(text.contains(&format!("{line}\n")), "{name} at {address} lacks {line:?}:\n{text}");
+    }
+}
+
+#[test]
+fn the_page_after_sign_out_is_registered() {
+    // The last column is the setting that names the page, for apps that do not choose it themselves.
+    for (name, path, setting) in [
+        ("audiobookshelf", "/audiobookshelf/login", None),
+        ("freshrss", "/i/", None),
+        ("harbor", "/account/sign-in", None),
+        ("vikunja", "/", None),
+        ("grafana", "/login", Some("post_logout_redirect_uri=")),
+        ("homarr", "/auth/login", Some("post_logout_redirect_uri=")),
+        ("portainer", "", Some("post_logout_redirect_uri=")),
+        ("wiki-js", "/", Some("post_logout_redirect_uri=")),
+        ("jenkins", "/OicLogout", Some("postLogoutRedirectUrl: ")),
+    ] {
+        let (uri, uris) = (format!("{HTTPS}{path}"), registered(name, "post_logout_redirect_uris"));
+        assert!(uris.as_array().is_some_and(|uris| uris.contains(&json!(uri))), "{name}: {uris}");
+        assert!(setting.is_none_or(|setting| settings(name, HTTPS).contains(&format!("{setting}{uri}\n"))), "{name}");
+    }
+}
+
+#[test]
+fn start_urls_are_pages_that_accept_get() {
+    for (name, path) in
+        [("audiobookshelf", "/audiobookshelf/login?autoLaunch=1"), ("nautobot", "/login/"), ("netbox", "/login/")]
+    {
+        assert_eq!(recipe(name).start_at(HTTPS, &values_at(name, HTTPS)), Some(format!("{HTTPS}{path}")));
+    }
+}
+
+#[test]
+fn apps_that_overwrite_groups_receive_all_groups_and_share_a_warning() {
+    let warning = &recipe("paperless").limits[1];
+    for name in ["bookstack", "homarr", "nextcloud", "paperless", "proxmox", "sonarqube", "wiki-js"] {
+        assert_eq!(registered(name, "token_groups"), json!(["*"]), "{name}");
+        assert!(recipe(name).limits.contains(warning), "{name}");
+    }
+}
+
+#[test]
+fn life_cycle_fields_are_optional_in_recipe_files_and_checked() {
+    let role = "[[role]]\nname = \"admin\"\ngroup = \"a\"\nabout = \"a\"\n";
+    // A parameter may have the name of a value that is derived from the address.
+    let parameter = "[ask.scheme]\nabout = \"a\"\n";
+    for (fields, tables, requires_role) in [
+        ("", role, Some(false)),
+        ("", parameter, Some(false)),
+        ("members_only = true", role, Some(true)),
+        ("demotion = \"sign-in\"", role, Some(false)),
+        ("demotion = \"access-rule\"", role, Some(true)),
+        ("demotion = \"manual\"\ndemotion_note = \"a\"", role, Some(false)),
+        ("demotion = \"manual\"", role, None),
+        ("demotion = \"never\"", role, None),
+        ("demotion = \"token\"", "", None),
+        ("members_only = true", "", None),
+    ] {
+        let text = format!(
+            "title = \"A\"\nabout = \"a\"\nguide = []\nread = 2026-12-23\n{fields}\n{tables}\
+             [[client]]\nredirect_uris = [\"/\"]\n[[setting]]\nwhere = \"a\"\ntext = \"<<address.scheme>>\"\n"
+        );
+        let outcome = read(&text).map(|recipe| recipe.requires_role()).map_err(|mistakes| mistakes[0].line);
+        assert_eq!(outcome, requires_role.ok_or(5), "{fields}");
+    }
+}
+
+#[test]
+fn app_add_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited() {
+    let node = Solo::start("");
+    let rule_of = |id: &str, fields: &[&str]| {
+        node.tells(&[&["app", "add", id, HTTPS], fields].concat(), "");
+        node.tells(&["app", "show", id], "")["for"].clone()
+    };
+    for (id, fields, rule) in [
+        ("mealie", &[][..], json!(["mealie-admins", "mealie-users"])),
+        ("immich", &["admin=it", "user=family"], json!(["family", "it"])),
+        ("given", &["recipe=mealie", "for=it"], json!(["it"])),
+        ("closed", &["recipe=mealie", "for="], json!([])),
+        ("open", &["recipe=mealie", "for=*"], json!(null)),
+        ("grafana", &[], json!(null)),
+    ] {
+        assert_eq!(rule_of(id, fields), rule, "{id}");
+    }
+    node.tells(&["app", "delete", "given"], "");
+    assert_eq!(rule_of("given", &["recipe=mealie"]), json!(["it"]));
+
+    node.tells(&["user", "add", "eva", "--no-password"], "");
+    let why = |app: &str| {
+        let output = node.runs(&["why", "eva", app], "");
+        (output.status.code(), String::from_utf8_lossy(&output.stdout).contains("mealie-users"))
+    };
+    assert_eq!([why("mealie"), why("open")], [(Some(4), true), (Some(0), true)]);
+    node.tells(&["group", "add-member", "mealie-users", "eva"], "");
+    assert_eq!([why("mealie"), why("open")], [(Some(0), false); 2]);
+    assert_eq!(node.tells(&["recipe", "show", "immich"], "")["demotion"], "access-rule");
+}
+
+#[test]
+fn app_add_names_users_whose_address_is_not_verified() {
+    let node = Solo::start("");
+    for fields in [
+        &["unset", "email=unset@example.org"][..],
+        &["revoked", "email=revoked@example.org", "email_verified=false"],
+        &["trusted", "email=trusted@example.org", "email_verified=true"],
+        &["without"],
+    ] {
+        node.tells(&[&["user", "add", "--no-password"], fields].concat(), "");
+    }
+    let named = |app: &str, id: &str| {
+        let output = node.runs(&["app", "add", id, HTTPS, &format!("recipe={app}")], "");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+        let warning = printed.lines().find(|line| line.ends_with("email_verified=true")).unwrap_or_default();
+        ["unset", "revoked", "trusted", "without"]
+            .into_iter()
+            .filter(|user| warning.contains(user))
+            .collect::<Vec<_>>()
+    };
+    for app in ["audiobookshelf", "beszel", "headscale", "kavita", "mealie", "outline", "romm", "vaultwarden"] {
+        assert_eq!(named(app, app), ["unset", "revoked"], "{app}");
+    }
+    assert!(named("linkding", "linkding").is_empty());
+    node.tells(&["user", "set", "revoked", "email_verified=true"], "");
+    assert_eq!(named("vaultwarden", "again"), ["unset"]);
+}
+
+/// A node whose pages browsers find at [`ISSUER`], with an API session of an administrator.
+async fn world() -> World {
+    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+    let world = World::of(directory(), &options).await;
+    world.login("alice", "alice123").await.expect(200);
+    world
+}
+
+async fn signed_in<'a>(world: &'a World, user: &str) -> Browser<'a> {
+    let mut browser = Browser::new(world);
+    browser.password(user).await.expect(200);
+    browser
+}
+
+#[tokio::test]
+async fn console_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited() {
+    let world = world().await;
+    let mut alice = signed_in(&world, "alice").await;
+    let default = json!(["homebox-users"]);
+    for (typed, rule, is_inherited) in [
+        ("", &default, false),
+        ("", &default, false),
+        ("staff", &json!(["staff"]), false),
+        ("", &json!(["staff"]), true),
+    ] {
+        let form = [("recipe", "homebox"), ("address", HTTPS), ("for", typed)];
+        let page = html(&alice.post("/ui/apps/new", &form).await.expect(200));
+        assert_eq!(page.contains("its access rule now applies to this app"), is_inherited, "{typed:?}");
+        assert!(page.contains("their next sign-in through Symbolon"), "the demotion is explained: {page}");
+        let app = world.json("GET", "/api/admin/clients/homebox", None).await.expect(200).json();
+        assert_eq!(&app["for"], rule, "{typed:?}");
+        world.json("DELETE", "/api/admin/clients/homebox", None).await.expect(204);
+    }
+
+    alice.post("/ui/apps/new", &[("recipe", "homebox"), ("address", HTTPS)]).await.expect(200);
+    world.json("PATCH", "/api/admin/clients/homebox", Some(json!({ "for": null }))).await.expect(200);
+    for path in ["/ui/apps/homebox", "/ui/apps/homebox/access", "/ui/people/bob/why?app=homebox"] {
+        let page = html(&alice.get(path).await.expect(200));
+        assert!(page.contains("only for members of homebox-users"), "{path}: {page}");
+    }
+}
+
+/// Signs in to an app with these further query parameters. Returns the userinfo response, or `None` if no code is issued.
+async fn userinfo(browser: &mut Browser<'_>, id: &str, query: &str) -> Option<Value> {
+    let (world, path) = (browser.world, format!("/api/admin/clients/{id}"));
+    let secret = world.json("POST", &format!("{path}/secret"), Some(json!({}))).await.expect(200).json();
+    let app = world.json("GET", &path, None).await.expect(200).json();
+    let client = format!("client_id={id}&redirect_uri={}", app["redirect_uris"][0].as_str().expect("a URI"));
+    let pkce = format!("code_challenge={}&code_challenge_method=S256", challenge(VERIFIER));
+    let request = format!("/authorize?{client}&response_type=code&scope=openid+profile+email&{pkce}{query}");
+    let response = browser.get(&request).await;
+    let (_, code) = response.headers.get("location")?.to_str().expect("text").split_once("?code=")?;
+    let (code, secret) = (code.split('&').next()?, secret["client_secret"].as_str().expect("a secret"));
+    let form =
+        format!("grant_type=authorization_code&code={code}&{client}&code_verifier={VERIFIER}&client_secret={secret}");
+    let tokens = world.form("/token", None, &form).await.expect(200).json();
+    let bearer = format!("Bearer {}", tokens["access_token"].as_str().expect("a token"));
+    Some(world.form("/userinfo", Some(&bearer), "").await.expect(200).json())
+}
+
+#[tokio::test]
+async fn immich_receives_a_role_at_every_sign_in_that_is_admitted() {
+    let world = world().await;
+    // The users' group sorts first, and so would decide a single-valued claim.
+    let form = [("recipe", "immich"), ("address", HTTPS), ("chosen-admin", "it"), ("chosen-user", "family")];
+    signed_in(&world, "alice").await.post("/ui/apps/new", &form).await.expect(200);
+    for (method, group, role) in [
+        ("PUT", "family", Some(json!(["user"]))),
+        ("PUT", "it", Some(json!(["user", "admin"]))),
+        ("DELETE", "it", Some(json!(["user"]))),
+        ("DELETE", "family", None),
+    ] {
+        let changed = world.json(method, &format!("/api/admin/users/bob/groups/{group}"), None).await;
+        assert!((200..300).contains(&changed.status), "{method} {group}");
+        let claims = userinfo(&mut signed_in(&world, "bob").await, "immich", "").await;
+        assert_eq!(claims.map(|claims| claims["immich_role"].clone()), role, "{method} {group}");
+    }
+}
+
+#[tokio::test]
+async fn wiki_js_receives_groups_without_the_groups_scope() {
+    let world = world().await;
+    let mut alice = signed_in(&world, "alice").await;
+    alice.post("/ui/apps/new", &[("recipe", "wiki-js"), ("address", HTTPS), ("chosen-key", "k")]).await.expect(200);
+    let text = settings("wiki-js", HTTPS);
+    let query = text.lines().find_map(|line| line.split_once("/authorize?")).expect("a query").1;
+    for (query, has_groups) in [(format!("&{query}"), true), (String::new(), false)] {
+        let claims = userinfo(&mut alice, "wiki-js", &query).await.expect("alice has access");
+        assert_eq!(claims["groups"].as_array().is_some_and(|groups| groups.contains(&json!("admins"))), has_groups);
+    }
+}
