@@ -56,6 +56,7 @@ mod own_command;
 mod password_login;
 mod pods;
 mod public_address;
+mod recipe_life_cycle;
 mod recipes;
 mod recording;
 mod recovery;

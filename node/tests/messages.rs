@@ -20,6 +20,7 @@ const PLACES: &[&str] = &[
     "core/src/state/",
     "node/server/src/http/",
     "node/server/src/cluster/kubernetes.rs",
+    "node/server/src/recipes/roles.rs",
     "node/server/src/recipes/values.rs",
     "node/server/src/recipes/wanted.rs",
 ];
@@ -161,6 +162,7 @@ fn each_sentence_of_a_recipe_has_its_translations() {
         // File names and an app's menu paths are not translated.
         let is_place = |place: &&String| place.contains(' ') && !place.contains(" > ");
         let said = [&recipe.about, &recipe.accounts, &recipe.fallback].into_iter().chain(&recipe.limits);
+        let said = said.chain([&recipe.demotion_note]);
         let said = said.chain(recipe.ask.values().map(|ask| &ask.about));
         let said = said.chain(recipe.role.iter().map(|role| &role.about));
         let said = said.chain(recipe.setting.iter().map(|setting| &setting.place).filter(is_place));

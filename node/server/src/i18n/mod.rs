@@ -356,13 +356,13 @@ texts! {
     }
     new_app: NewApp {
         title, lead, find, no_recipe(typed), other, other_lead, other_go, connect(app), name, name_help, address,
-        address_help(app), addresses, addresses_help, group_of(role), group_help(about), who_help, what, way_back,
+        address_help(app), addresses, addresses_help, group_of(role), group_help(about), who_help, who_help_roles, what, way_back,
         way_back_help, go, no_name, no_way_back, no_address(app), needed, exists(id)
     }
     app_settings: AppSettings {
         title(app), connected(app), new_secret(app), lead, again_lead, once, once_lead, no_secret(link), or_as_variables,
         or_as_compose, or_as_flags, or_as_file,
-        notes, role(group, about), needs(claim), private_authority(link), loopback(issuer, link), own_recipe(command), not_told, rule_kept, try_it, try_lead,
+        notes, role(group, about), needs(claim), needs_verified_email, private_authority(link), loopback(issuer, link), own_recipe(command), not_told, rule_kept, try_it, try_lead,
         open(app), did_it_work, not_you(app, link)
     }
     app_trial: AppTrial {
@@ -389,6 +389,7 @@ texts! {
     app_access: AppAccess {
         title(app), who, everybody, in_groups, nobody, groups, groups_help, which, second_factor, second_factor_help,
         no_groups, no_group(group, link), denied, denied_lead, person, person_help, deny, allow, everybody_may, nobody_may,
+        only_roles(roles), groups_and_roles(groups, roles), no_role(user, roles),
         groups_may(groups), change, several(names), closed_role(roles, groups), not_you(app),
         each_may(lists), contested
     }

@@ -19,6 +19,7 @@ use crate::http::middleware::read::{Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, get, put};
 use crate::http::{ApiError, App};
+use crate::recipes::roles::missing_groups;
 
 /// Callers wait this long for the directory, and then get an answer from this node's data.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -96,7 +97,14 @@ async fn why(
     if verdict.barred != Some(DenialReason::Disabled) && app.has_ended(admin.0, &verdict.user).await {
         verdict.barred = Some(DenialReason::Ended);
     }
-    Ok(to_json(render(&verdict)).into_response())
+    let mut response = render(&verdict);
+    if let Some(groups) =
+        missing_groups(&app.handle.view(), &verdict.user, &verdict.client).filter(|_| response.may_use)
+    {
+        let (verdict, groups) = (&response.because, groups.join(", "));
+        response.because = format!("{verdict}, but the app is set up only for members of {groups}");
+    }
+    Ok(to_json(response).into_response())
 }
 
 impl App {

@@ -25,6 +25,7 @@ use crate::http::login::people::{again, go, render};
 use crate::http::middleware::read::{self, FormFields, Named, Wait};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::i18n::{Texts, Words};
+use crate::recipes::roles::admitted_groups;
 
 /// The most groups that the browser suggests while somebody types.
 const OFFERED: usize = 200;
@@ -97,6 +98,8 @@ pub(super) struct AccessSummary {
     unknown: Vec<String>,
     /// The lists of groups, if several were set at the same time and each has to let a person in.
     each_of: Vec<Vec<String>>,
+    /// The groups for which the app itself is set up; empty if it is for all users.
+    admitted: Vec<String>,
 }
 
 impl AccessPage<'_> {
@@ -122,7 +125,8 @@ impl AccessSummary {
         };
         let groups = Vec::from_iter(rule.groups.unwrap_or_default()).join("\n");
         let needs_second_factor = rule.second_factor.is_some();
-        AccessSummary { who, groups, needs_second_factor, unknown: rule.undefined_groups, each_of }
+        let admitted = Vec::from_iter(view.get::<Client>(id).and_then(admitted_groups).unwrap_or_default());
+        AccessSummary { who, groups, needs_second_factor, unknown: rule.undefined_groups, each_of, admitted }
     }
 
     /// Reads the rule from the form. Entering groups where there were none restricts the app to them, even if
@@ -138,11 +142,17 @@ impl AccessSummary {
             needs_second_factor,
             unknown: Vec::new(),
             each_of: Vec::new(),
+            admitted: before.admitted.clone(),
         }
     }
 
     pub(super) fn is_for_nobody(&self) -> bool {
         self.who == "nobody"
+    }
+
+    /// Whether this is the rule that the app's recipe sets by default.
+    pub(super) fn is_recipe_default(&self) -> bool {
+        !self.admitted.is_empty() && self.names() == self.admitted && !self.needs_second_factor
     }
 
     /// The groups that may use the app; `None` if everybody may.
@@ -152,12 +162,17 @@ impl AccessSummary {
 
     /// Describes in a few words who may use the app.
     pub(super) fn in_words<'a>(&self, text: &'a Texts) -> Words<'a> {
+        let has_no_role = |group: &&str| !self.admitted.iter().any(|admitted| admitted == group);
         match self.who {
+            "all" if !self.admitted.is_empty() => text.app_access.only_roles(self.admitted.join(", ")),
             "all" => text.app_access.everybody_may(),
             "nobody" => text.app_access.nobody_may(),
             _ if !self.each_of.is_empty() => {
                 let lists: Vec<String> = self.each_of.iter().map(|list| format!("({})", list.join(", "))).collect();
                 text.app_access.each_may(lists.join(" "))
+            }
+            _ if !self.admitted.is_empty() && self.names().iter().any(has_no_role) => {
+                text.app_access.groups_and_roles(self.names().join(", "), self.admitted.join(", "))
             }
             _ => text.app_access.groups_may(self.names().join(", ")),
         }

@@ -11,7 +11,7 @@ use symbolon_core::ask::{Receipt, Refusal};
 use symbolon_core::state::{Client, Group};
 use zeroize::Zeroizing;
 
-use super::access::names;
+use super::access::{AccessSummary, names};
 use super::settings::{Occasion, SettingsSource, common_values, saved, show};
 use super::{AppKind, Console, Frame, Here};
 use crate::http::ApiError;
@@ -209,7 +209,8 @@ async fn by_recipe(
     let (addresses, chosen) = (addresses(console, recipe, form)?, choices(console, recipe, form)?);
     let title = form.get("name").unwrap_or(&recipe.title);
     let id = if title == recipe.title { name.to_owned() } else { slug(title) };
-    let wanted = WantedApp { recipe, name: name.to_owned(), id, title, addresses, chosen, typed: rule(form) };
+    let typed = default_rule(console, recipe, &id, &chosen).into_iter().chain(rule(form)).collect();
+    let wanted = WantedApp { recipe, name: name.to_owned(), id, title, addresses, chosen, typed };
     let mut values = common_values(&console.app, &wanted.addresses);
     values.extend(wanted.chosen.clone());
     let profiles = wanted.profiles(&values).map_err(|problem| Problems::of_error(&problem, &[]))?;
@@ -240,6 +241,14 @@ async fn by_recipe(
 fn rule(form: &FormFields) -> Map<String, Value> {
     let groups = names(form.get("for").unwrap_or_default());
     Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
+}
+
+/// The recipe's default access rule, as a field of the app's profile. It never replaces the groups of a deleted app
+/// with this id, and is left out while an older node would make the registration fail.
+fn default_rule(console: &Console, recipe: &Recipe, id: &str, chosen: &Values) -> Option<(String, Value)> {
+    let view = console.view();
+    let applies = AccessSummary::of(&view, id).for_groups().is_none() && view.older_members().is_empty();
+    recipe.admitted_groups(chosen).filter(|_| applies).map(|groups| ("for".to_owned(), json!(groups)))
 }
 
 /// Creates the groups with access to the app that do not exist yet. Returns the last receipt.
@@ -313,7 +322,8 @@ fn connected<'a>(
 ) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(id) else { return super::settings::none(console) };
-    let has_inherited_rule = rule(form).is_empty() && !view.app_rules(id).is_empty();
+    let has_inherited_rule =
+        rule(form).is_empty() && !view.app_rules(id).is_empty() && !AccessSummary::of(&view, id).is_recipe_default();
     let shown = SettingsSource { id, client, values, occasion: Occasion::Connected, notes, has_inherited_rule };
     show(console, &view, shown, &saved(&view, receipt))
 }

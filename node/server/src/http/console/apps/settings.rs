@@ -24,7 +24,7 @@ use crate::http::middleware::routing::{Routes, get};
 use crate::http::ops::authority;
 use crate::i18n::{Texts, Words};
 use crate::recipes::values::{self, NO_SECRET, general, left_out, random};
-use crate::recipes::{FilledSetting, Filling, Recipe, Role, Values, known};
+use crate::recipes::{EMAIL_VERIFIED, FilledSetting, Filling, Recipe, Role, Values, known, lacks_claim};
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/apps/{id}/settings", get(again))
@@ -240,7 +240,10 @@ fn notes_of<'a>(text: &'a Texts, (id, client): (&str, &Client), values: &Values,
         notes.extend(recipe.notes(values).iter().map(|note| Words::with_code(note)));
         let member = |role: &Role| Some(text.role(values.get(&role.name)?, &role.about));
         notes.extend(recipe.role.iter().filter_map(member));
-        notes.extend(recipe.needs.iter().map(|claim| text.needs(claim)));
+        notes.extend(recipe.needs.iter().map(|claim| match claim.as_str() {
+            EMAIL_VERIFIED => text.needs_verified_email(),
+            _ => text.needs(claim),
+        }));
     } else if client.recipe.as_ref().is_some_and(|chosen| chosen.contains_key("recipe")) {
         notes.push(text.own_recipe(format!("symbolon app settings {id}")));
     }
@@ -256,7 +259,7 @@ pub(super) fn lacks(console: &Console, client: &Client) -> Vec<Words<'static>> {
     let profile = view.user(name).map_or(Value::Null, |user| json!(user.profile));
     let page = console.app.site().at(&format!("/ui/people/{}/edit", url_safe(name)));
     let needs = recipe_of(client).map_or(&[][..], |recipe| &recipe.needs);
-    let lacking = needs.iter().filter(|claim| profile[&***claim].is_null());
+    let lacking = needs.iter().filter(|claim| lacks_claim(&profile, claim));
     lacking.map(|claim| console.app.text.app_trial.lacks(&*client.name, &**claim, &*page).into_owned()).collect()
 }
 

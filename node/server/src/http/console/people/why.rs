@@ -21,6 +21,7 @@ use crate::http::login::barred::can_use_passkey;
 use crate::http::login::people::{not_now, render};
 use crate::http::middleware::read::{self, Named};
 use crate::i18n::Words;
+use crate::recipes::roles::missing_groups;
 
 /// Apps that a field proposes.
 const PROPOSED_APPS: usize = 200;
@@ -133,7 +134,10 @@ async fn of_user<'a>(
         }
         (Some(against), None) => (text.no(shown), against),
         (None, Some((id, app))) => match ask(console, name, id).await? {
-            None => (text.yes_app(shown, app), (text.may_use(), Vec::new())),
+            None => match missing_groups(view, name, id).map(|groups| groups.join(", ")) {
+                Some(groups) => (text.title(shown), (console.app.text.app_access.no_role(shown, groups), Vec::new())),
+                None => (text.yes_app(shown, app), (text.may_use(), Vec::new())),
+            },
             Some(barred) => (text.no_to_app(shown, app), explain(console, view, name, id, barred)),
         },
         (None, None) => match closed_apps(console, view, name) {
