@@ -97,9 +97,13 @@ fn a_command_waits_for_a_node_that_has_only_just_begun() {
     let text = std::fs::read_to_string(&config).expect("init made it");
     std::fs::write(&config, text.replace("[http]\n", "[http]\nplain = true\n")).expect("ours");
     let begun = r#"{"error":"unavailable","message":"this node has only just begun: try again in a moment"}"#;
-    // The first request asks whether the issuer URL depends on one node.
-    let answers =
-        [("200 OK", "{}"), ("503 Service Unavailable", begun), ("201 Created", r#"{"invitation":"a string"}"#)];
+    // The first two requests ask whether the issuer URL depends on one node, and whether the database is confirmed.
+    let answers = [
+        ("200 OK", "{}"),
+        ("200 OK", "{}"),
+        ("503 Service Unavailable", begun),
+        ("201 Created", r#"{"invitation":"a string"}"#),
+    ];
     let node = std::thread::spawn(move || {
         for (status, body) in answers {
             let (mut stream, _) = listener.accept().expect("a command");

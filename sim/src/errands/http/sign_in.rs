@@ -82,7 +82,9 @@ impl HttpNode {
         let session = browser.session(&self.probe()).or_else(|| browser.link_session(&self.probe()));
         let session = session.context("the browser did not receive a valid session cookie")?;
         match (browser.stays, browser.keeps_session_after_closing()) {
-            (false, true) => bail!("the session cookie outlives the browser without \"Stay signed in\""),
+            (false, true) if !browser.is_script => {
+                bail!("the session cookie outlives the browser without \"Stay signed in\"")
+            }
             (true, false) => bail!("the session cookie ends with the browser despite \"Stay signed in\""),
             _ => {}
         }
@@ -120,7 +122,7 @@ impl HttpNode {
         self.log_in_with(self.any_client(), question).await
     }
 
-    /// Submits a correct password from a browser or script that has this session cookie.
+    /// Submits a correct password from a browser that has this session cookie.
     pub(in crate::errands) async fn log_in_again(
         &self,
         question: &LogIn,
@@ -128,7 +130,7 @@ impl HttpNode {
         stays: bool,
     ) -> Result<Passed> {
         let mut browser = Browser::default().with_cookie(SESSION, cookie);
-        (browser.stays, browser.is_script) = (stays, !stays && self.once_in(4));
+        browser.stays = stays;
         Ok(Box::pin(self.log_in_with(browser, question)).await??)
     }
 

@@ -270,7 +270,7 @@ impl Visitor<'_> {
         };
         let LoggedIn { cookie, session } = self.continue_or_replace(logged_in).await?;
         let left_s = session.expires.seconds().saturating_sub(app.now().seconds());
-        let mut cookies = Cookies::new(app, &cookie, left_s, session.stays);
+        let mut cookies = Cookies::new(app, &cookie, left_s, session.stays || self.wants == SessionKind::Program);
         // After a link and a second factor, the sign-in is complete only when the link is used.
         if !session.is_only_for_link() {
             app.note_sign_in(&self.actor(), how, &session);
@@ -295,8 +295,9 @@ impl Visitor<'_> {
         let actor = Actor::User(logged_in.session.user.clone());
         let question = RenewSession { session: logged_in.session, former };
         let Renewed { logged_in, replaced } = self.app.ask(actor, question, None).await?.0?;
-        // A caller that gets only tokens keeps its cookie, so nothing is replaced.
-        if let Some(replaced) = replaced.filter(|_| self.wants != SessionKind::Tokens) {
+        // A program may keep the cookies of several users, so only a browser loses the former one.
+        let is_browser = matches!(self.wants, SessionKind::Browser | SessionKind::Staying);
+        if let Some(replaced) = replaced.filter(|_| is_browser) {
             self.app.end_session(replaced).await?;
         }
         Ok(logged_in)
