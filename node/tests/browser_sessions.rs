@@ -36,6 +36,18 @@ async fn ticked(browser: &mut Browser<'_>, password: &str) -> Answer {
 }
 
 #[tokio::test]
+async fn signing_in_again_keeps_the_choice_to_stay_signed_in() {
+    let world = World::of(directory(), &OPTIONS).await;
+    for stays in [true, false] {
+        let mut bob = Browser::new(&world);
+        let signed_in = if stays { ticked(&mut bob, "alice123").await } else { bob.password("bob").await };
+        signed_in.expect(200);
+        let page = html(&bob.get("/ui/sign-in?to=/ui/account").await.expect(200));
+        assert_eq!(page.contains(r#"name="stay" checked>"#), stays, "{page}");
+    }
+}
+
+#[tokio::test]
 async fn the_box_to_stay_signed_in_counts_with_a_password_a_passkey_and_a_second_step() {
     let world = World::of(directory(), &OPTIONS).await;
     let mut bob = Browser::new(&world);

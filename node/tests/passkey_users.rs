@@ -71,3 +71,21 @@ async fn other_sessions_end_only_with_changes_that_announce_it() {
         assert!(page.contains(before) && page.contains(after), "{done}: {page}");
     }
 }
+
+#[tokio::test]
+async fn signing_in_again_asks_for_a_password_only_if_the_user_has_one() {
+    let world = world().await;
+    let (mut eva, mut bob, mut visitor) = (Browser::new(&world), Browser::new(&world), Browser::new(&world));
+    open(&mut eva, &invite(&world, "eva").await).await;
+    create_passkey(&mut eva, "/ui/link/passkey", "", &mut SoftwareKey::new(7, "id.example")).await;
+    bob.password("bob").await.expect(200);
+    create_passkey(&mut bob, "/ui/account/passkeys", "", &mut SoftwareKey::new(8, "id.example")).await;
+    for (browser, asks_password) in [(&mut eva, false), (&mut bob, true), (&mut visitor, true)] {
+        let page = html(&browser.get("/ui/sign-in?to=/ui/account").await.expect(200));
+        assert_eq!(page.contains("name=\"password\""), asks_password, "{page}");
+        assert!(page.contains("data-passkey=") && page.contains("name=\"request\""), "{page}");
+    }
+    // A name that a visitor types reveals nothing about that user's sign-in methods.
+    let page = html(&visitor.password("eva").await.expect(400));
+    assert!(page.contains("name=\"password\""), "{page}");
+}

@@ -71,7 +71,11 @@ struct SignInPage<'a> {
     refuse: String,
     problem: Option<Words<'a>>,
     /// Other providers at which people may sign in.
-    upstreams: &'a [Upstream],
+    upstreams: Vec<&'a Upstream>,
+    /// False if the user who signs in again has no password.
+    asks_password: bool,
+    /// Whether the page has a button for passkeys.
+    offers_passkey: bool,
     /// Whether people who forgot their password get a mail.
     has_mail: bool,
     /// Whether the box to stay signed in is ticked; `None` if the page has none.
@@ -172,12 +176,16 @@ async fn show(app: Pages, peer: ConnectInfo<SocketAddr>, RawQuery(query): RawQue
     let query = query.unwrap_or_default();
     let query = or_account(&query);
     // People with a session who want to see one of our pages were sent here to sign in once more, so their name is filled in.
-    let username = match own_page(query) {
-        Some(_) => session::open(&app, &headers, peer.ip().to_string()).await.map(|session| session.user),
-        None => Ok(String::new()),
+    let session = match own_page(query) {
+        Some(_) => session::open(&app, &headers, peer.ip().to_string()).await.ok(),
+        None => None,
     };
-    let username = username.unwrap_or_default();
-    let mut response = page(&app, peer, query, &username, None).await;
+    let typed = session.as_ref().map_or_else(Typed::default, |session| Typed {
+        username: &session.user,
+        stays: session.stays,
+        is_signed_in: true,
+    });
+    let mut response = filled_page(&app, peer, query, typed, None).await;
     let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
     if let Some(forget) = visitor.forget_ticket().await {
         response.headers_mut().append(SET_COOKIE, forget);
@@ -209,21 +217,23 @@ pub(in crate::http) async fn page(
     username: &str,
     problem: Option<Words<'_>>,
 ) -> Response {
-    filled_page(app, peer, query, Typed { username, stays: false }, problem).await
+    filled_page(app, peer, query, Typed { username, ..Typed::default() }, problem).await
 }
 
 /// The entries of the sign-in form that the page shows again.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct Typed<'a> {
     username: &'a str,
     stays: bool,
+    /// Whether the name comes from the browser's session. Only then may the page reveal the user's sign-in methods.
+    is_signed_in: bool,
 }
 
 async fn filled_page(
     app: &Pages,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     query: &str,
-    Typed { username, stays }: Typed<'_>,
+    Typed { username, stays, is_signed_in }: Typed<'_>,
     problem: Option<Words<'_>>,
 ) -> Response {
     let stays = app.handle.view().lets_people_stay().then_some(stays);
@@ -231,8 +241,15 @@ async fn filled_page(
         let site = app.site();
         let letter = client.map(|client| letter_of(&client.name)).unwrap_or_default();
         let refuse = format!("{}/authorize?{}", site.root, Authorize::refusal(query));
-        let config = app.handle.view().config.clone();
-        let upstreams = config.upstreams.as_slice();
+        let view = app.handle.view();
+        let config = &view.config;
+        let accounts = if is_signed_in { view.upstream_identities(username) } else { Vec::new() };
+        let is_linked = |upstream: &&Upstream| accounts.iter().any(|(_, account)| account.issuer == upstream.issuer);
+        let linked: Vec<&Upstream> = config.upstreams.iter().filter(is_linked).collect();
+        let has_passkey = is_signed_in && !view.usable_passkeys(username).is_empty();
+        let asks_password = view.credential(username).is_some() || (linked.is_empty() && !has_passkey);
+        let upstreams = if asks_password { config.upstreams.iter().collect() } else { linked };
+        let offers_passkey = site.has_passkeys && (asks_password || has_passkey);
         let (problem, stay_days) = (problem.clone(), (config.tokens.stay_ttl.as_secs() / 86_400) as usize);
         let has_mail = app.mailer.is_there();
         let page = SignInPage {
@@ -244,6 +261,8 @@ async fn filled_page(
             refuse,
             problem,
             upstreams,
+            asks_password,
+            offers_passkey,
             has_mail,
             stays,
             stay_days,
@@ -285,7 +304,8 @@ async fn sign_in(
         return Ok(elsewhere(&app, query));
     }
     let stays = form.get("stay").is_some();
-    let again = |problem| filled_page(&app, peer, query, Typed { username, stays }, Some(problem));
+    let again =
+        |problem| filled_page(&app, peer, query, Typed { username, stays, is_signed_in: false }, Some(problem));
     let visitor = Visitor::in_browser(&app, peer.ip(), &headers).staying(stays);
     let entry = match visitor.log_in(username, password).await {
         Ok(Ok(entry)) => entry,
