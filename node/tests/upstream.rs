@@ -161,6 +161,32 @@ async fn a_person_signs_in_at_another_provider() {
 }
 
 #[tokio::test]
+async fn sign_in_that_changes_the_user_has_one_sign_in_entry_and_one_sync_entry() {
+    let (there, here, query) = servers().await;
+    let mut browser = Browser { worlds: [&there, &here], cookies: Default::default(), at: 0 };
+    browser.send("POST", "/ui/sign-in", "username=bob&password=alice123".to_owned()).await.expect(200);
+    let start = format!("{}/ui/upstream/head-office?{query}", here.settings.address);
+    // The first sign-in creates the user, the second changes nothing, and the third updates the name.
+    for (name, sign_ins, syncs) in [("Bob", 1, 1), ("Bob", 2, 1), ("Robert", 3, 2)] {
+        there.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": name }))).await.expect(200);
+        browser.cookies[1].clear();
+        assert!(browser.follow(&start).await.0.starts_with(APP));
+        let log = here.json("GET", "/api/admin/audit", None).await.expect(200).json();
+        let lines = log["lines"].as_array().expect("lines");
+        let of = |action: &str| lines.iter().filter(|line| line["action"] == action).collect::<Vec<_>>();
+        let (signed_in, synced) = (of("login_upstream"), of("sync_user"));
+        assert_eq!((signed_in.len(), synced.len()), (sign_ins, syncs), "{log}");
+        assert!(signed_in.iter().chain(&synced).all(|line| line["subject"] == "bob-2"), "{log}");
+        assert_eq!(synced.iter().filter(|line| line["new"] == true).count(), 1, "{log}");
+    }
+
+    // This user has no password, so signing in again offers only the provider.
+    let page = browser.send("GET", &format!("{}/ui/sign-in", here.settings.address), String::new()).await;
+    let html = String::from_utf8_lossy(&page.expect(200).body).into_owned();
+    assert!(html.contains("/ui/upstream/head-office?") && !html.contains("name=\"password\""), "{html}");
+}
+
+#[tokio::test]
 async fn somebody_who_is_signed_in_adds_an_account() {
     let (there, here, query) = servers().await;
     let mut browser = Browser { worlds: [&there, &here], cookies: Default::default(), at: 1 };

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use super::parts::{Basis, Held, Next, PullResult};
-use super::trail::name_of;
+use super::trail::{SYNC_USER, UserSync, name_of};
 use super::{CallId, Effect, Fact, Replica};
 use crate::ask::{
     Actor, AnyAnswer, AnyQuestion, Change, Context, Details, Holders, Known, Outcome, Unavailable, Work, Worked,
@@ -41,6 +41,10 @@ pub(super) struct OpenQuestion {
 
 /// The things that a question's changes affect, as the audit trail records them.
 struct Touched {
+    /// The action in the audit trail.
+    action: &'static str,
+    /// The subject in the audit trail.
+    subject: String,
     /// Members of collections.
     entries: Vec<String>,
     /// Whether the first affected item did not exist before.
@@ -220,10 +224,9 @@ impl Replica {
         if !basis.changed() {
             return;
         }
-        let (request, subject) = (asked.question.name(), asked.question.subject());
+        let Touched { action: request, subject, entries, is_new, details } = touched;
         let (actor, action) = (asked.actor.to_string(), request.into());
         if !mutants::on(Mutant::TrailForgotten) {
-            let Touched { entries, is_new, details } = touched;
             let subject = subject.clone();
             let line = AuditEntry { actor, action, subject, entries, new: is_new, details, ..AuditEntry::default() };
             self.journal.trail(&line, self.clock.wall());
@@ -237,7 +240,14 @@ impl Replica {
         let (cells, details) = (&before.cells, asked.question.details(before));
         let mut touched = changes.iter().filter_map(Change::cell).peekable();
         let is_new = touched.peek().is_some_and(|first| !cells.get(*first).is_some_and(|cell| cell.is_live()));
-        Touched { entries: touched.take(MAX_ENTRIES).map(name_of).collect(), is_new, details }
+        let entries = touched.take(MAX_ENTRIES).map(name_of).collect();
+        let (action, subject) = (asked.question.name(), asked.question.subject());
+        match UserSync::of(action, changes, before) {
+            Some(UserSync { user, is_new, details }) => {
+                Touched { action: SYNC_USER, subject: user.unwrap_or(subject), entries, is_new, details }
+            }
+            None => Touched { action, subject, entries, is_new, details },
+        }
     }
 
     /// Makes one change, and notes what it touched.

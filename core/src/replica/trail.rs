@@ -2,13 +2,59 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::json;
+
 use super::Replica;
+use crate::ask::{Change, Details};
 use crate::crdt::{Changes, NodeId, VersionVector};
-use crate::state::CellId;
+use crate::state::{CellId, Member, Membership, Profile, View};
 use crate::wire::audit::AuditEntry;
 
 /// The most lines that one delta adds. Further changes are only counted, in one line for each author.
 const MAX_MERGED_LINES: usize = 100;
+
+/// The action for the changes that a sign-in copies from a directory or an upstream provider.
+pub(super) const SYNC_USER: &str = "sync_user";
+/// The requests that make such changes. Their names are reserved for the entry of the sign-in itself, which the node
+/// writes only once the user has presented every factor.
+const SIGN_INS: [&str; 3] = ["login", "login_upstream", "passkey_login"];
+
+/// What a sign-in changes about its user.
+pub(super) struct UserSync {
+    /// The login name. `None` if neither the profile nor a membership changes.
+    pub(super) user: Option<String>,
+    /// Whether the sign-in creates the user.
+    pub(super) is_new: bool,
+    /// The memberships that change.
+    pub(super) details: Details,
+}
+
+impl UserSync {
+    /// `None` if the request is not a sign-in.
+    pub(super) fn of(request: &str, changes: &[Change], before: &View) -> Option<UserSync> {
+        if !SIGN_INS.contains(&request) {
+            return None;
+        }
+        let (mut user, mut added, mut removed) = (None, Vec::new(), Vec::new());
+        for change in changes {
+            let Some(cell) = change.cell() else { continue };
+            if cell.collection == Profile::COLLECTION {
+                user = Some(cell.id.to_string());
+            } else if cell.collection == Membership::COLLECTION
+                && let Some((member, group)) = Membership::parse(&cell.id)
+            {
+                user = Some(member.to_owned());
+                let groups = if matches!(change, Change::Put(..)) { &mut added } else { &mut removed };
+                groups.push(group);
+            }
+        }
+        let lists = [("groups_added", added), ("groups_removed", removed)].into_iter();
+        let details = lists.filter(|(_, groups)| !groups.is_empty());
+        let details = details.map(|(key, groups)| (key.to_owned(), json!(groups))).collect();
+        let is_new = user.as_deref().is_some_and(|user| before.user(user).is_none());
+        Some(UserSync { user, is_new, details })
+    }
+}
 
 impl Replica {
     /// Adds lines for changes that came from a peer, with their author and the time when they were written.

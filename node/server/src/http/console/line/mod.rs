@@ -111,7 +111,11 @@ impl Teller<'_> {
             "add_passkey_by_link" if !deed.opened_session => [done.passkey_by_link(who), not.link_used(who)],
             // A sign-in has a second entry if it changes the account.
             "second_factor" if deed.entry.starts_with("recovery_codes/") => [done.code_used(who), not.signed_in(who)],
-            "passkey_login" if !deed.entry.is_empty() => [done.person_changed(who), not.signed_in(who)],
+            // Older builds record the changes of `sync_user` under the action of the sign-in.
+            "login" | "login_upstream" | "passkey_login" if !deed.entry.is_empty() => {
+                [done.person_changed(who), not.signed_in(who)]
+            }
+            "sync_user" if deed.is_new => [self.added(deed, who), not.person_added(who)],
             "login"
             | "passkey_login"
             | "login_upstream"
@@ -126,7 +130,7 @@ impl Teller<'_> {
             "end_sessions" => [done.sessions_ended(who), not.session_ended(who)],
             "add_user" => [self.added(deed, who), not.person_added(who)],
             "edit_user" if deed.is_new => [done.person_added(who), not.person_changed(who)],
-            "edit_user" => [self.changed(deed, who), not.person_changed(who)],
+            "edit_user" | "sync_user" => [self.changed(deed, who), not.person_changed(who)],
             "delete_user" => [done.person_deleted(who), not.person_deleted(who)],
             "reset_factors" => [done.factors_reset(who), not.factors_reset(who)],
             "change_password" => [done.password_changed(who), not.password_changed(who)],
