@@ -3,11 +3,14 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use symbolon_core::oauth::challenge;
+use symbolon_core::oauth::{LogoutSchedule, challenge};
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpListener;
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::{PATIENCE, World, directory};
 use crate::factors::turn_on;
+use crate::shared_browser::{NEW_PASSWORD, link, open};
 use crate::software_key::SoftwareKey;
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
@@ -171,4 +174,29 @@ async fn a_rejected_post_logout_uri_is_audited_and_can_be_allowed_in_the_console
     let profile = world.json("GET", "/api/admin/clients/wiki", None).await.expect(200).json();
     assert_eq!(profile["post_logout_redirect_uris"], json!([BYE, offered]));
     assert_eq!(bob.get(&request).await.header("location"), offered);
+}
+
+#[tokio::test]
+async fn new_password_notifies_apps_without_waiting_for_the_periodic_scan() {
+    for by_link in [false, true] {
+        let (world, app) = (world().await, TcpListener::bind("127.0.0.1:0").await.expect("a port"));
+        let uri = format!("http://{}/logout", app.local_addr().expect("an address"));
+        let edit = json!({ "backchannel_logout_uri": uri });
+        world.json("PATCH", "/api/admin/clients/wiki", Some(edit)).await.expect(200);
+        let (mut own, mut other) = (Browser::new(&world), Browser::new(&world));
+        other.password("bob").await.expect(200);
+        open_app(&mut other).await;
+        if by_link {
+            let id = open(&mut own, &link(&world, "bob", "reset").await).await;
+            own.post("/ui/link", &[("link", &id), ("new", NEW_PASSWORD)]).await.expect(303);
+        } else {
+            own.password("bob").await.expect(200);
+            own.post("/ui/account/password", &[("new", NEW_PASSWORD)]).await.expect(303);
+        }
+        let accepted = tokio::time::timeout(LogoutSchedule::SCAN_INTERVAL / 2, app.accept()).await;
+        let (mut connection, _) = accepted.expect("the app is notified at once").expect("a connection");
+        let mut start = [0; 12];
+        connection.read_exact(&mut start).await.expect("a request");
+        assert_eq!(&start, b"POST /logout");
+    }
 }

@@ -215,6 +215,7 @@ impl Person {
         Q: Question<Answer = Result<T, AccountFault>>,
     {
         let (answer, actor) = (self.apply(question).await?, Actor::User(self.session.user.clone()));
+        self.app.tell_all_apps(&self.session.user);
         let next = self.app.ask(actor, ContinueSession { session: self.session.clone() }, None).await?.0?;
         self.app.list_session(&next.session, self.place);
         let left_s = next.session.expires.seconds().saturating_sub(self.app.now().seconds());

@@ -163,6 +163,7 @@ impl<'a> Holder<'a> {
                 return Err(refused);
             }
         };
+        app.tell_all_apps(user);
         let logged_in = app.ask(self.visitor.actor(), ContinueSession { session }, None).await?.0?;
         let SignInStep::In(session, cookies) = self.visitor.welcome(logged_in, Q::NAME).await? else {
             return Err(LinkFault::NotReady.into());
