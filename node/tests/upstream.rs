@@ -168,7 +168,7 @@ async fn sign_in_that_changes_the_user_has_one_sign_in_entry_and_one_sync_entry(
     let start = format!("{}/ui/upstream/head-office?{query}", here.settings.address);
     // The first sign-in creates the user, the second changes nothing, and the third updates the name.
     for (name, sign_ins, syncs) in [("Bob", 1, 1), ("Bob", 2, 1), ("Robert", 3, 2)] {
-        there.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": name }))).await.expect(200);
+        there.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": name }))).await.expect(204);
         browser.cookies[1].clear();
         assert!(browser.follow(&start).await.0.starts_with(APP));
         let log = here.json("GET", "/api/admin/audit", None).await.expect(200).json();
