@@ -46,7 +46,8 @@ impl HttpNode {
         }
         let page = self.browse(browser, get(&format!("{SIGN_IN}?{query}"))).await?;
         let stay = if browser.stays { "on" } else { "" };
-        ensure!(page.form(SIGN_IN)?.get("stay").is_empty(), "\"Stay signed in\" is selected by default");
+        let is_selected = !page.form(SIGN_IN)?.get("stay").is_empty();
+        ensure!(!is_selected || browser.cookie(SESSION).is_some(), "\"Stay signed in\" is selected by default");
         self.submit(browser, &page, SIGN_IN, &[("username", username), ("password", password), ("stay", stay)]).await
     }
 
