@@ -57,6 +57,21 @@ impl Recorder {
     }
 }
 
+/// A server that sends these bytes in response to anything, and then closes its side of the connection.
+async fn responding(response: String) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let address = listener.local_addr().expect("it is bound");
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            drop(stream.read_u8().await);
+            drop(stream.write_all(response.as_bytes()).await);
+            drop(stream.shutdown().await);
+            drop(stream.read_to_end(&mut Vec::new()).await);
+        }
+    });
+    address
+}
+
 fn fetcher(ca: Option<&Path>, allows_private: bool, variables: &[(&str, &str)]) -> Fetcher {
     let variables = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
     let settings = config::parse(Path::new("symbolon.toml"), "", variables).expect("valid settings");
@@ -163,4 +178,20 @@ async fn a_node_uses_its_proxy_for_providers_but_not_for_peers() {
     };
     tokio::time::timeout(crate::common::PATIENCE, replicated).await.expect("the change reaches the peer");
     assert_eq!(proxy.take(), [""; 0]);
+}
+
+#[tokio::test]
+async fn failed_handshakes_with_servers_and_proxies_name_the_remedy() {
+    let (world, other) = (World::start().await, crate::common::directory());
+    let ca = other.path().join("node/tls/ca.pem");
+    let plain = responding("HTTP/1.1 400 Bad Request\r\n\r\n".to_owned()).await;
+    let closing = responding(String::new()).await;
+    for (address, remedy) in [(plain, "http://"), (closing, "http://"), (world.node.address, "outgoing.ca")] {
+        let url = format!("https://{address}");
+        for variables in [&[][..], &[("HTTPS_PROXY", &*url)]] {
+            let problem = fetcher(Some(&ca), true, variables).send("GET", &url, None).await.expect_err(&url);
+            assert!(problem.contains(remedy) && !problem.contains("other error"), "{problem}");
+            assert_eq!(problem.contains("proxy"), !variables.is_empty(), "{problem}");
+        }
+    }
 }

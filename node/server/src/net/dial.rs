@@ -103,20 +103,15 @@ impl Dialler {
     /// # Errors
     /// A message that names the authority and the problem.
     pub async fn connect(&self, target: &Target) -> Result<Connection, String> {
-        handshake(self.open(target).await?).await
-    }
-
-    /// Opens a byte stream to an origin, with TLS if the origin uses it.
-    pub(crate) async fn open(&self, target: &Target) -> Result<Box<dyn Stream>, String> {
-        let stream = self.dial.dial(target.host.clone(), target.port).await;
-        self.secure(target, stream.map_err(|e| format!("{}: {e}", target.authority))?).await
+        let io = |e: io::Error| format!("{}: {e}", target.authority);
+        let stream = self.dial.dial(target.host.clone(), target.port).await.map_err(io)?;
+        handshake(self.secure(target, stream).await.map_err(io)?).await
     }
 
     /// Starts TLS on a stream to an origin, if the origin uses it.
-    pub(crate) async fn secure(&self, target: &Target, stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, String> {
+    pub(crate) async fn secure(&self, target: &Target, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
         let Some(name) = &target.tls else { return Ok(stream) };
-        let stream = TlsConnector::from(self.tls.load_full()).connect(name.clone(), stream).await;
-        Ok(Box::new(stream.map_err(|e| format!("{}: {e}", target.authority))?))
+        Ok(Box::new(TlsConnector::from(self.tls.load_full()).connect(name.clone(), stream).await?))
     }
 }
 

@@ -19,6 +19,7 @@ use super::guard::Guard;
 use crate::config::ProxySettings;
 use crate::net::dial::{self, Dial, Dialler, Stream, Target, TcpDial};
 use crate::net::urls;
+use crate::pki::tls;
 use crate::runtime::task;
 
 /// Web application firewalls and the GitHub API reject requests without a `User-Agent`.
@@ -73,7 +74,7 @@ impl Connector {
         *request.uri_mut() = request_target.parse().map_err(|_| "invalid URL")?;
         let host = HeaderValue::try_from(&target.authority).map_err(|_| "invalid URL")?;
         request.headers_mut().extend([(HOST, host), (USER_AGENT, AGENT)]);
-        let mut connection = dial::handshake(self.dialler.secure(&target, stream).await?).await?;
+        let mut connection = dial::handshake(self.secure(&target, stream).await?).await?;
         connection.send_request(request).await.map_err(|e| e.to_string())
     }
 
@@ -104,8 +105,19 @@ impl Connector {
 
     /// The operator chose the proxy, so the guard does not apply to it. The matcher has removed its credentials.
     async fn connect_to_proxy(&self, proxy: &Intercept) -> Result<Box<dyn Stream>, String> {
-        let stream = self.dialler.open(&target_of(proxy.uri())?).await;
+        let target = target_of(proxy.uri())?;
+        let stream = match TcpDial.dial(target.host.clone(), target.port).await {
+            Ok(stream) => self.secure(&target, stream).await,
+            Err(error) => Err(format!("{}: {error}", target.authority)),
+        };
         stream.map_err(|problem| format!("cannot connect to the proxy {problem}"))
+    }
+
+    /// Starts TLS if the target uses it. An error states the cause and the remedy.
+    async fn secure(&self, target: &Target, stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, String> {
+        let if_not_tls = "check the port, or whether the URL should start with http://";
+        let stream = self.dialler.secure(target, stream).await;
+        stream.map_err(|error| format!("{}: {}", target.authority, tls::explain_handshake(&error, if_not_tls)))
     }
 }
 
