@@ -195,3 +195,19 @@ async fn failed_handshakes_with_servers_and_proxies_name_the_remedy() {
         }
     }
 }
+
+#[tokio::test]
+async fn unreadable_bodies_matter_only_for_successful_documents() {
+    const LENGTH: usize = 70_000;
+    let fetcher = fetcher(None, true, &[]);
+    for (status, is_logout_finished) in [(200, true), (400, true), (407, false), (503, false)] {
+        for body in ["x".repeat(LENGTH), "truncated".to_owned()] {
+            let response = format!("HTTP/1.1 {status} Status\r\ncontent-length: {LENGTH}\r\n\r\n{body}");
+            let url = format!("http://{}/", responding(response).await);
+            let is_finished = fetcher.send_logout_token_for(Administrator, &url, "token").await;
+            assert_eq!(is_finished, is_logout_finished, "{status} {}", body.len());
+            let reported = fetcher.send("GET", &url, None).await.ok().map(|(status, _)| status.as_u16());
+            assert_eq!(reported, (status != 200).then_some(status), "{status} {}", body.len());
+        }
+    }
+}

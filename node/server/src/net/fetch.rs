@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use http_body_util::{BodyExt, Full, Limited};
+use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::body::Bytes;
 use hyper::header::{HeaderMap, HeaderValue};
 use hyper::http::request::Builder;
@@ -132,7 +132,7 @@ impl Fetcher {
             request = request.header(header::AUTHORIZATION, secret);
         }
         let (is_post, form) = (form.is_some(), form.map(|form| form.to_string()));
-        let text = match self.exchange(UrlSource::Administrator, request, form, MAX_PROVIDER_BYTES).await {
+        let text = match self.exchange(UrlSource::Administrator, request, form, Some(MAX_PROVIDER_BYTES)).await {
             // Some token endpoints report errors with status 200.
             Ok((head, body)) if head.status.is_success() && (!is_post || error_name(&body).is_empty()) => {
                 let text: Option<Arc<str>> = str::from_utf8(&body).ok().map(Arc::from);
@@ -165,9 +165,11 @@ impl Fetcher {
 
     /// Sends a logout token to an app (OpenID Connect Back-Channel Logout). Returns false if the token has to be sent again.
     pub async fn send_logout_token_for(&self, source: UrlSource, address: &str, token: &str) -> bool {
-        match self.send_for(source, "POST", address, Some(format!("logout_token={token}"))).await {
-            Ok((status, _)) if status.is_success() => true,
-            Ok((status, _)) => {
+        let request = Request::post(address).header(header::ACCEPT, PREFERS_JSON);
+        let sent = self.exchange(source, request, Some(format!("logout_token={token}")), None).await;
+        match sent.map(|(head, _)| head.status) {
+            Ok(status) if status.is_success() => true,
+            Ok(status) => {
                 tracing::info!(address, %status, "an app rejected a back-channel logout token");
                 // With status 400 the app says that it will never accept this token.
                 status == StatusCode::BAD_REQUEST
@@ -187,16 +189,17 @@ impl Fetcher {
         form: Option<String>,
     ) -> Result<(StatusCode, Bytes), String> {
         let request = Request::builder().method(method).uri(address).header(header::ACCEPT, PREFERS_JSON);
-        let (head, body) = self.exchange(source, request, form, MAX_BYTES).await?;
+        let (head, body) = self.exchange(source, request, form, Some(MAX_BYTES)).await?;
         Ok((head.status, body))
     }
 
+    /// Sends a request, and reads up to `max_bytes` of the response body. With `None`, the body is not read.
     async fn exchange(
         &self,
         source: UrlSource,
         mut request: Builder,
         form: Option<String>,
-        max_bytes: usize,
+        max_bytes: Option<usize>,
     ) -> Result<(Parts, Bytes), String> {
         if form.is_some() {
             request = request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
@@ -210,8 +213,16 @@ impl Fetcher {
         let exchange = async {
             let _place = places.acquire().await.map_err(|e| e.to_string())?;
             let (head, body) = self.connector.send(source, request).await?.into_parts();
-            let body = Limited::new(body, max_bytes).collect().await.map_err(|e| e.to_string())?;
-            Ok((head, body.to_bytes()))
+            let Some(max_bytes) = max_bytes else { return Ok((head, Bytes::new())) };
+            match Limited::new(body, max_bytes).collect().await {
+                Ok(body) => Ok((head, body.to_bytes())),
+                // An oversized or truncated error page must not hide the status.
+                Err(_) if !head.status.is_success() => Ok((head, Bytes::new())),
+                Err(error) if error.is::<LengthLimitError>() => {
+                    Err(format!("the response is larger than {} KiB", max_bytes >> 10))
+                }
+                Err(error) => Err(error.to_string()),
+            }
         };
         tokio::time::timeout(TIMEOUT, exchange).await.unwrap_or_else(|_| Err("the request timed out".to_owned()))
     }
