@@ -218,6 +218,21 @@ async fn access_tokens_are_cached_and_replaced_when_they_expire_or_are_rejected(
 }
 
 #[tokio::test]
+async fn token_requests_use_the_proxy_unless_excepted() {
+    let dir = directory();
+    let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { asks_password: true, ..PLAIN }).await;
+    let (url, _) = token_endpoint(vec![token("direct", 3600)]).await;
+    // A proxy receives the same request with an absolute URL, so a second endpoint can act as one.
+    let (proxy, _) = token_endpoint(vec![token("proxied", 3600)]).await;
+    for (exceptions, valid) in [("other.example", "proxied"), ("127.0.0.1", "direct")] {
+        let variables = [("HTTP_PROXY", proxy.trim_end_matches("/token")), ("NO_PROXY", exceptions)];
+        server.accept_token(valid);
+        oauth_mailer(dir.path(), &server, &url, &variables).try_once(message("eva@example.org")).await.expect(valid);
+        server.next().await;
+    }
+}
+
+#[tokio::test]
 async fn refresh_tokens_rotate_and_failures_reveal_no_secret() {
     let dir = directory();
     let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { asks_password: true, ..PLAIN }).await;

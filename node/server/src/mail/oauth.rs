@@ -1,16 +1,17 @@
 //! Gets and caches the OAuth access token with which this node authenticates to the mail server.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use hyper::StatusCode;
 use serde_json::Value;
+use symbolon_core::ask::UrlSource;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use super::MailError;
-use crate::config::MailOAuth;
+use crate::config::{MailOAuth, Settings};
 use crate::crypto::secret_text;
 use crate::net::fetch::Fetcher;
 use crate::runtime::ports::Unsent;
@@ -52,14 +53,14 @@ struct Cache {
 
 impl TokenSource {
     /// The client of these settings, if there is one. No request is sent yet.
-    pub(super) fn of(settings: &MailOAuth, ca: Option<&Path>) -> Result<Option<TokenSource>, MailError> {
+    pub(super) fn of(node: &Settings) -> Result<Option<TokenSource>, MailError> {
+        let settings = &node.mail.oauth;
         if settings.token_url.is_empty() {
             return Ok(None);
         }
         let MailOAuth { client_secret, client_secret_file, refresh_token, refresh_token_file, .. } = settings;
         Ok(Some(TokenSource {
-            // The operator configured this URL, so it may be on a private network.
-            fetcher: Fetcher::new(ca, true)?,
+            fetcher: Fetcher::new(node.outgoing_ca.as_deref(), false)?.with_proxies(&node.proxies),
             url: settings.token_url.clone(),
             client_id: settings.client_id.clone(),
             scope: settings.scope.clone(),
@@ -107,7 +108,7 @@ impl TokenSource {
         ];
         fields.retain(|(_, value)| !value.is_empty());
         let form = serde_urlencoded::to_string(fields).expect("pairs of strings make a form");
-        let sent = self.fetcher.send("POST", &self.url, Some(form)).await;
+        let sent = self.fetcher.send_for(UrlSource::Administrator, "POST", &self.url, Some(form)).await;
         let (status, body) = sent.map_err(|problem| failure(false, &format!("cannot be reached: {problem}")))?;
         let response: Value = serde_json::from_slice(&body).unwrap_or_default();
         if status.is_success() {

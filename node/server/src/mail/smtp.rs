@@ -81,7 +81,7 @@ impl SmtpRelay {
     /// # Errors
     /// A file cannot be used.
     pub fn of(settings: &Settings) -> Result<Option<Arc<dyn Relay>>, MailError> {
-        let config::MailSettings { server, from, user, password_file, password, ca, is_plain, oauth } =
+        let config::MailSettings { server, from, user, password_file, password, ca, is_plain, oauth: _ } =
             &settings.mail;
         let (Some(at), Some(from)) = (server.clone(), from.clone()) else { return Ok(None) };
         let password = match (&password.0, password_file) {
@@ -93,7 +93,7 @@ impl SmtpRelay {
         let (tls, has_ca) = (tls::for_mail(ca.as_deref())?, ca.is_some());
         let name = introduction(&settings.issuer);
         let (user, is_plain) = (user.clone(), *is_plain);
-        let tokens = TokenSource::of(oauth, settings.outgoing_ca.as_deref())?;
+        let tokens = TokenSource::of(settings)?;
         Ok(Some(Arc::new(SmtpRelay { at, from, user, password, tls, has_ca, is_plain, tokens, name })))
     }
 

@@ -181,7 +181,8 @@ impl Fetcher {
         }
     }
 
-    async fn send_for(
+    /// Sends a request with an optional form, and returns the status and body of the response.
+    pub(crate) async fn send_for(
         &self,
         source: UrlSource,
         method: &str,
