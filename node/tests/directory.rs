@@ -356,7 +356,7 @@ attributetype ( 1.3.6.1.4.1.32473.1.7 NAME 'krbPrincipalExpiration' SYNTAX 1.3.6
 attributetype ( 1.3.6.1.4.1.32473.1.8 NAME 'krbPasswordExpiration' SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 SINGLE-VALUE )
 attributetype ( 1.3.6.1.4.1.32473.1.9 NAME 'nsAccountLock' SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 SINGLE-VALUE )
 attributetype ( 1.3.6.1.4.1.32473.1.10 NAME 'userAccountControl' SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 SINGLE-VALUE )
-objectclass ( 1.3.6.1.4.1.32473.2.4 NAME 'state' SUP top AUXILIARY MAY ( accountExpires $ krbPrincipalExpiration $ krbPasswordExpiration $ nsAccountLock $ userAccountControl ) )
+objectclass ( 1.3.6.1.4.1.32473.2.4 NAME 'state' SUP top AUXILIARY MAY ( accountExpires $ krbPrincipalExpiration $ krbPasswordExpiration $ nsAccountLock $ userAccountControl $ shadowExpire ) )
 objectclass ( 1.3.6.1.4.1.32473.2.5 NAME 'computer' SUP top AUXILIARY )
 ";
 
@@ -380,6 +380,13 @@ async fn an_account_counts_as_its_directory_says_whichever_way_somebody_comes() 
         ("krbPasswordExpiration: 20200101000000Z", Vouched::MUST_CHANGE, IN),
         ("pwdReset: TRUE", Vouched::MUST_CHANGE, IN),
         ("pwdEndTime: 20200101000000Z", OUT, OUT),
+        ("pwdStartTime: 20200101000000Z", IN, IN),
+        ("pwdStartTime: 20990101000000Z", OUT, OUT),
+        ("shadowExpire: -1", IN, IN),
+        ("shadowExpire: 0", IN, IN),
+        ("shadowExpire: 99999", IN, IN),
+        ("shadowExpire: 1", Vouched::HAS_ENDED, OUT),
+        ("shadowExpire: 18262", Vouched::HAS_ENDED, OUT),
         ("nsAccountLock: TRUE", Vouched::HAS_ENDED, OUT),
         ("userAccountControl: 514", Vouched::HAS_ENDED, OUT),
         ("userAccountControl: 66048", IN, IN),

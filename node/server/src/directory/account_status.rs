@@ -15,7 +15,9 @@ pub(super) const ATTRIBUTES: &[&str] = &[
     "pwdAccountLockedTime",
     "accountExpires",
     "krbPrincipalExpiration",
+    "pwdStartTime",
     "pwdEndTime",
+    "shadowExpire",
     "krbPasswordExpiration",
 ];
 
@@ -30,13 +32,15 @@ pub(super) fn is_person(entry: &SearchEntry) -> bool {
     !values(entry, "objectClass").any(|class| class.eq_ignore_ascii_case("computer")) && !has_flag(entry, NO_PERSON)
 }
 
-/// Whether an administrator locked the account, or it has expired.
+/// Whether an administrator locked the account, or it is outside its validity period.
 pub(super) fn is_over(entry: &SearchEntry, now: Wall) -> bool {
     let is_past = |attribute: &str| values(entry, attribute).any(|time| is_before(time, now));
     is_locked(entry)
         || values(entry, "accountExpires").any(|ticks| has_expired(ticks, now))
         || is_past("krbPrincipalExpiration")
         || is_past("pwdEndTime")
+        || values(entry, "pwdStartTime").any(|time| !is_before(time, now))
+        || values(entry, "shadowExpire").any(|day| has_reached_day(day, now))
 }
 
 /// Whether the password has to be changed before it is used. FreeIPA accepts such a password over LDAP, and only
@@ -63,6 +67,11 @@ fn has_flag(entry: &SearchEntry, flag: u32) -> bool {
 fn has_expired(ticks: &str, now: Wall) -> bool {
     let ends_s = ticks.parse::<u64>().ok().filter(|ticks| ![0, i64::MAX.unsigned_abs()].contains(ticks));
     ends_s.is_some_and(|ticks| ticks / 10_000_000 <= now.seconds().saturating_add(SINCE_1601_S))
+}
+
+/// Whether the day in `shadowExpire` (RFC 2307), counted from 1970, has begun. 0 and -1 mean never.
+fn has_reached_day(day: &str, now: Wall) -> bool {
+    day.parse::<u64>().is_ok_and(|day| (1..=now.seconds() / 86_400).contains(&day))
 }
 
 /// Whether a time of the directory has passed. A time that cannot be parsed counts as passed, to be safe.
