@@ -76,9 +76,7 @@ fn configuration_errors_name_the_character_and_its_line() {
         ("[tokens]\naccess_ttl_s = 600\u{200b}", 2, "U+200B"),
         ("[cluster]\nissuer = \"https://id.example/\u{200b}\"", 2, "U+200B"),
         ("[http]\nlisten = \"127.0.0.1:80\u{a0}\"", 2, "U+00A0"),
-        ("[users]\nadmin_group = \"admins\u{2060}\"", 2, "U+2060"),
         ("[node]\ndata_dir = \"data\u{200e}\"", 2, "U+200E"),
-        ("[gossip]\nallowed_nodes = [\"a\", \"b\u{ad}\"]", 2, "U+00AD"),
         (&format!("{UPSTREAM}client_id = \"a\u{200b}b\""), 5, "U+200B"),
     ] {
         assert_names(&read(dir.path(), text, &[]).expect_err(text), &format!("s.toml:{line}: "), cause);
@@ -95,6 +93,9 @@ fn values_that_may_be_intended_keep_working() {
         ("[node]\ndata_dir = \"my\u{a0}files/data\"", None),
         (&format!("{UPSTREAM}client_id = \"\u{a0}a\u{a0}\""), None),
         ("[cluster]\nname = \"a\u{200b}\"", Some("U+200B")),
+        ("[users]\nadmin_group = \"admins\u{2060}\"", Some("U+2060")),
+        ("[users]\nhelper_group = \"Help\u{a0}Desk\"", Some("U+00A0")),
+        ("[gossip]\nallowed_nodes = [\"a\", \"b\u{ad}\"]", Some("U+00AD")),
         ("[node]\nname = \"Rack\u{a0}1\"", Some("U+00A0")),
     ] {
         let notices = read(dir.path(), text, &[]).expect(text).notices;
@@ -104,19 +105,23 @@ fn values_that_may_be_intended_keep_working() {
 }
 
 #[test]
-fn environment_errors_name_the_character_and_the_variable() {
+fn environment_errors_and_warnings_name_the_character_and_the_variable() {
     let dir = tempfile::tempdir().expect("a directory");
     for (name, value, cause) in [
         ("\u{feff}SYMBOLON_ISSUER", "https://id.example", "U+FEFF"),
         ("SYMBOLON_ISSUER\u{a0}", "https://id.example", "U+00A0"),
         ("SYMBOLON_ISSUER", "\u{201c}https://id.example\u{201d}", "U+201C"),
         ("SYMBOLON_HTTP__PLAIN", "true\r", "U+000D"),
+    ] {
+        assert_names(&read(dir.path(), "", &[(name, value)]).expect_err(value), name, cause);
+    }
+    for (name, value, cause) in [
         ("SYMBOLON_USERS__ADMIN_GROUP", "admins\r", "U+000D"),
         ("SYMBOLON_USERS__ADMIN_GROUP", "\"admins\"", "U+0022"),
         ("SYMBOLON_GOSSIP__ALLOWED_NODES", "['a', 'b']", "U+0027"),
         ("SYMBOLON_GOSSIP__ALLOWED_NODES", "a,b\u{200b}", "U+200B"),
     ] {
-        assert_names(&read(dir.path(), "", &[(name, value)]).expect_err(value), name, cause);
+        assert_names(&read(dir.path(), "", &[(name, value)]).expect(value).notices.join("\n"), name, cause);
     }
     for value in ["[a, b]", "a,\u{a0}b\r"] {
         let settings = read(dir.path(), "", &[("SYMBOLON_GOSSIP__ALLOWED_NODES", value)]).expect(value);
@@ -150,25 +155,39 @@ fn secrets_get_a_warning_that_does_not_reveal_them() {
 }
 
 #[test]
-fn users_files_have_no_lookalike_names() {
+fn lookalike_names_in_a_users_file_are_reported() {
     let user = |name: &str, group: &str| {
         format!("[[user]]\nname = \"{name}\"\npassword_hash = \"{HASH}\"\ngroups = [\"{group}\"]\n")
     };
-    let parse = |text: &str| config::parse_users(Path::new("users.toml"), text);
+    let parse = |text: &str| config::parse_users_with_warnings(Path::new("users.toml"), text);
     let eva = user("eva", "admins");
     for (text, line, cause) in [
-        (user("eva\u{200b}", "admins"), 2, "U+200B"),
         (user("eva", "admins\u{a0}"), 4, "U+00A0"),
         (eva.replace("$argon", "\u{feff}$argon"), 3, "U+FEFF"),
         (format!("{eva}\u{feff}{}", user("bob", "staff")), 5, "U+FEFF"),
         (user("eva", "admins "), 1, "\"admins \""),
-        (format!("{eva}{}", user("Eva", "staff")), 5, "\"eva\""),
-        (user("jörg", "staff") + &user("jo\u{308}rg", "staff"), 5, "\"jörg\""),
     ] {
         assert_names(&parse(&text).expect_err(cause).to_string(), &format!("users.toml:{line}: "), cause);
     }
+    // Nodes of the last release start with these names.
+    for (text, line, cause) in [
+        (user("eva\u{200b}", "admins"), 2, "U+200B"),
+        (user("山田\u{3000}太郎", "admins"), 2, "U+3000"),
+        (user("eva", "Home\u{a0}Office"), 4, "U+00A0"),
+        (user("eva", "Team «Nord»"), 4, "U+00BB"),
+        (format!("{eva}{}", user("Eva", "staff")), 5, "\"eva\""),
+        (user("jörg", "staff") + &user("jo\u{308}rg", "staff"), 5, "\"jörg\""),
+    ] {
+        let (users, warnings) = parse(&text).expect(cause);
+        assert_eq!((users.len(), warnings.len()), (text.matches("[[user]]").count(), 1), "{text}");
+        assert_names(&warnings[0].to_string(), &format!("users.toml:{line}: "), cause);
+    }
+    let many: String = (0..30).map(|number| user(&format!("u{number}"), "a\u{a0}b")).collect();
+    assert_eq!(parse(&many).expect("valid names").1.len(), 20);
+    assert!(parse(&user("eva", "Home\\u00A0Office")).expect("an escape sequence").1.is_empty());
     for name in ["Eva", "O\u{2019}Brien", "\u{639}\u{644}\u{6cc}\u{200c}\u{631}\u{636}\u{627}"] {
-        assert_eq!(parse(&user(name, "Home Office")).expect(name)[0].name, name);
+        let (users, warnings) = parse(&user(name, "Home Office")).expect(name);
+        assert_eq!((users[0].name.as_str(), warnings.len()), (name, 0));
     }
 }
 

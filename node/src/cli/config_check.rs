@@ -71,7 +71,8 @@ fn flaws_of_certificate(settings: &Settings) -> Vec<String> {
 /// Warnings about settings with which a node starts, but which are probably unintended.
 fn notices(settings: &Settings) -> Vec<String> {
     let mut notices = settings.notices.clone();
-    let users = node::users(settings).unwrap_or_default();
+    let (users, warnings) = node::users_with_warnings(settings).unwrap_or_default();
+    notices.extend(warnings.iter().map(ToString::to_string));
     let administers = |groups: &std::collections::BTreeSet<String>| groups.contains(&settings.admin_group);
     if settings.users_file.is_some() && !users.iter().any(|user| administers(&user.groups)) {
         let meant = config::meant_admin_group(settings, &users)

@@ -10,6 +10,18 @@ use crate::crypto::secret_text;
 
 /// Options of the directory that are always ASCII. The others contain names from the directory.
 const ASCII_IN_DIRECTORY: [&str; 4] = ["urls", "login", "id", "nodes_attributes"];
+/// Options with names that only have to equal a name elsewhere, which may contain the same character.
+const NAMES: [&str; 9] = [
+    "cluster.name",
+    "node.name",
+    "gossip.allowed_nodes",
+    "users.admin_group",
+    "users.helper_group",
+    "pages.help",
+    "mail.user",
+    "upstream.groups",
+    "upstream.allowed_groups",
+];
 /// Larger secret files are not examined.
 const MAX_SECRET_FILE_BYTES: u64 = 4096;
 
@@ -64,7 +76,6 @@ fn is_secret(key: &str) -> bool {
 
 fn consequence(key: &str, kind: OptionKind, value: &str) -> Consequence {
     let is_from_directory = key.strip_prefix("directory.").is_some_and(|name| !ASCII_IN_DIRECTORY.contains(&name));
-    let may_work = ["cluster.name", "node.name", "pages.help", "mail.user", "upstream.groups"].contains(&key);
     if kind == OptionKind::Path || key == "pages.texts" {
         let is_suspect = |path: &&Path| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -72,7 +83,7 @@ fn consequence(key: &str, kind: OptionKind, value: &str) -> Consequence {
         };
         let whole = Path::new(value);
         Consequence::ErrorUnlessExists(whole.ancestors().find(is_suspect).unwrap_or(whole).to_owned())
-    } else if may_work || is_from_directory || is_secret(key) {
+    } else if NAMES.contains(&key) || is_from_directory || is_secret(key) {
         Consequence::Warning
     } else {
         Consequence::Error

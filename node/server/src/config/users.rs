@@ -8,6 +8,7 @@ use symbolon_core::characters::Suspect;
 use symbolon_core::config::StaticUser;
 use symbolon_core::state::text::check_name;
 use symbolon_core::state::{Group, View, name};
+use toml::Spanned;
 
 use super::options::{Opt, OptionKind, filled};
 use super::{Settings, saved};
@@ -15,6 +16,8 @@ use crate::crypto::password;
 
 /// Users in one file.
 const MAX_USERS: usize = 10_000;
+/// Warnings about one file.
+const MAX_WARNINGS: usize = 20;
 
 /// The options, in the order of the documentation.
 pub(super) const OPTIONS: &[Opt] = &[
@@ -65,48 +68,60 @@ pub struct UsersError {
 #[serde(deny_unknown_fields)]
 struct Users {
     #[serde(default)]
-    user: Vec<toml::Spanned<User>>,
+    user: Vec<Spanned<User>>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct User {
-    name: String,
+    name: Spanned<String>,
     password_hash: String,
     #[serde(default)]
-    groups: BTreeSet<String>,
+    groups: Vec<Spanned<String>>,
     #[serde(default)]
     protected: bool,
 }
 
 /// Users from the text of a file at `path`.
 pub fn parse_users(path: &Path, text: &str) -> Result<Vec<StaticUser>, UsersError> {
+    parse_users_with_warnings(path, text).map(|(users, _)| users)
+}
+
+/// Like [`parse_users`], with warnings about names that are valid but probably unintended. They are not errors, because
+/// the names may already identify users and groups.
+pub fn parse_users_with_warnings(path: &Path, text: &str) -> Result<(Vec<StaticUser>, Vec<UsersError>), UsersError> {
     let error = |start: Option<usize>, problem: String| {
         let line = start.map(|start| saved::line_at(text.as_bytes(), start));
         UsersError { path: path.to_owned(), line, problem }
     };
-    saved::check_toml(text, |_, value, source| Suspect::in_identifier(value, source))
-        .map_err(|(start, problem)| error(Some(start), problem))?;
+    saved::check_toml(text, cause_of_invalid).map_err(|(start, problem)| error(Some(start), problem))?;
     let users: Users =
         toml::from_str(text).map_err(|e| error(e.span().map(|span| span.start), e.message().to_owned()))?;
     if users.user.len() > MAX_USERS {
         return Err(error(None, format!("contains more than {MAX_USERS} users")));
     }
-    let mut names = BTreeMap::new();
+    let (mut names, mut forms, mut warnings) = (BTreeSet::new(), BTreeMap::new(), Vec::new());
     let mut all = Vec::with_capacity(users.user.len());
     for user in users.user {
         let start = user.span().start;
         let User { name, password_hash, groups, protected } = user.into_inner();
+        for (key, value) in [("name", &name)].into_iter().chain(groups.iter().map(|group| ("groups", group))) {
+            let suspect = Suspect::in_identifier(value.get_ref(), text.get(value.span()).unwrap_or_default());
+            let problem = suspect.map(|suspect| format!("{key}: the value contains {suspect}"));
+            warnings.extend(problem.map(|problem| (value.span().start, problem)));
+        }
+        let name = name.into_inner();
+        let groups: BTreeSet<String> = groups.into_iter().map(Spanned::into_inner).collect();
         check_name("name", &name).map_err(|invalid| error(Some(start), invalid.to_string()))?;
-        if let Some(earlier) = names.insert(name::form(&name), name.clone()) {
-            let problem = match earlier == name {
-                true => format!("name: {name:?} is used by more than one user"),
-                false => format!(
-                    "name: {name:?} and {earlier:?} are the same user name, because case and Unicode form are \
-                     ignored: remove one of the two entries"
-                ),
-            };
-            return Err(error(Some(start), problem));
+        if !names.insert(name.clone()) {
+            return Err(error(Some(start), format!("name: {name:?} is used by more than one user")));
+        }
+        if let Some(earlier) = forms.insert(name::form(&name), name.clone()) {
+            let problem = format!(
+                "name: {name:?} and {earlier:?} differ only in case or Unicode form, and are separate users: remove \
+                 one of the entries if they are the same person"
+            );
+            warnings.push((start, problem));
         }
         for group in &groups {
             check_name("groups", group)
@@ -117,7 +132,14 @@ pub fn parse_users(path: &Path, text: &str) -> Result<Vec<StaticUser>, UsersErro
         }
         all.push(StaticUser { name, password_hash, groups, protected });
     }
-    Ok(all)
+    let warnings = warnings.into_iter().take(MAX_WARNINGS).map(|(start, problem)| error(Some(start), problem));
+    Ok((all, warnings.collect()))
+}
+
+/// The unintended character in a value that cannot be used.
+fn cause_of_invalid(keys: &[&str], value: &str, source: &str) -> Option<Suspect> {
+    let is_invalid = keys.ends_with(&["password_hash"]) || check_name("name", value).is_err();
+    Suspect::in_identifier(value, source).filter(|_| is_invalid)
 }
 
 /// If no user is in the group `users.admin_group`: the group with a similar name that the operator may have meant.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use symbolon_core::admin::Review;
 use symbolon_core::config::Config;
+use symbolon_core::config::StaticUser;
 use symbolon_core::replica::{BootError, Doubt, Effects, IdentityKeys, Replica};
 use symbolon_core::state::Roster;
 use tokio::net::TcpListener;
@@ -22,7 +23,7 @@ use crate::cluster::kubernetes::Interface;
 use crate::cluster::link::{Identity, Links, MAX_HANDSHAKES, Port, TlsSessions};
 use crate::cluster::members::Members;
 use crate::cluster::peer_http::HttpNet;
-use crate::config::{self, IssuerPlace, SecretError, Settings, UsersError, parse_users, tell_of_admin_group};
+use crate::config::{self, IssuerPlace, SecretError, Settings, UsersError, tell_of_admin_group};
 use crate::crypto::identity::{self, IdentityError};
 use crate::crypto::provider as crypto;
 use crate::directory::{self, DirectoryError, Ldap};
@@ -392,12 +393,19 @@ pub fn upstreams(settings: &Settings) -> Result<Vec<symbolon_core::config::Upstr
     })
 }
 
-/// The users of the static file.
-pub fn users(settings: &Settings) -> Result<Vec<symbolon_core::config::StaticUser>, NodeError> {
-    let Some(path) = &settings.users_file else { return Ok(Vec::new()) };
+/// The users of the static file. Warnings about the file are logged.
+pub fn users(settings: &Settings) -> Result<Vec<StaticUser>, NodeError> {
+    let (users, warnings) = users_with_warnings(settings)?;
+    warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    Ok(users)
+}
+
+/// The users of the static file, and the warnings about it.
+pub fn users_with_warnings(settings: &Settings) -> Result<(Vec<StaticUser>, Vec<UsersError>), NodeError> {
+    let Some(path) = &settings.users_file else { return Ok(Default::default()) };
     let text =
         config::text(path).map_err(|source| NodeError::Io { key: "users.file", path: path.clone(), source })?;
-    Ok(parse_users(path, &text)?)
+    Ok(config::parse_users_with_warnings(path, &text)?)
 }
 
 /// The file that records which cluster the node belongs to, if there is one.
