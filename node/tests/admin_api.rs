@@ -135,6 +135,27 @@ async fn every_route_refuses_unknown_parameters_and_unused_bodies_after_authoriz
 }
 
 #[tokio::test]
+async fn input_that_cannot_change_the_result_is_accepted() {
+    let api = Api::start().await;
+    for path in ["users", "users/bob", "users/bob/sessions", "keys", "nodes", "audit"] {
+        for query in ["_=1798284001", "noCache=1", "0.4711", "wait=all&timeout_ms=5", "after=&limit=100"] {
+            api.get(&format!("{path}?{query}")).await;
+        }
+    }
+    assert_eq!(api.get("users?_=1&limit=1&after=alice").await, api.get("users?limit=1&after=alice").await);
+    for (path, name) in [("nodes?limit=1", "limit"), ("nodes?after=n1", "after"), ("users?_=1&max=5", "max")] {
+        assert_refused(api.call("GET", path, &Value::Null).await, name, path);
+    }
+    let url = "/api/admin/users/bob/disabled?_=1";
+    for body in ["{ }", "[]", "\"\"", "true", r#"{"disabled": true}"#] {
+        api.send(&api.alice, "PUT", url, body.into()).await.expect(204);
+    }
+    for (method, body) in [("PUT", "false"), ("PUT", r#"{"disabled": false}"#), ("DELETE", "true"), ("PUT", "{")] {
+        assert_refused(api.send(&api.alice, method, url, body.into()).await, "body", body);
+    }
+}
+
+#[tokio::test]
 async fn every_resource_refuses_fields_that_it_would_drop() {
     let api = Api::start().await;
     for (path, body) in api.populate().await {
@@ -154,7 +175,6 @@ async fn every_resource_refuses_fields_that_it_would_drop() {
         ("users/bob", r#"{"groups": null}"#, "groups"),
         ("users/bob", r#"{"password": null}"#, "password"),
         ("users/bob", r#"{"password": ""}"#, "password"),
-        ("users/bob", r#"{"username": null}"#, "username"),
         ("groups/crew", r#"{"claims": {}}"#, "claims"),
         ("clients/notes", r#"{"client_secret": null}"#, "client_secret"),
         ("clients/notes", r#"{"subject_type": "pairwize"}"#, "subject_type"),
@@ -207,7 +227,7 @@ async fn repeated_writes_and_copies_of_responses_change_nothing() {
         ("keys/wrapping", key),
         ("users/eva", api.get("users/eva").await),
         ("users/eva", json!({ "claims": { "floor": null }, "address": { "locality": null }, "password": null })),
-        ("users/bob", json!({ "email": "bob@example.org" })),
+        ("users/bob", json!({ "email": "bob@example.org", "username": null })),
         ("users/eva/disabled", Value::Null),
         ("users/bob/groups/crew", Value::Null),
         ("clients/notes/denied/alice", Value::Null),

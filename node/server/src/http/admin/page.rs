@@ -19,7 +19,7 @@ use crate::net::urls::path_prefix;
 
 /// The most entries in one page of a list.
 pub(super) const MAX_PAGE: usize = 1000;
-const DEFAULT_PAGE: usize = 100;
+pub(super) const DEFAULT_PAGE: usize = 100;
 
 /// A request for one page of a sorted collection.
 pub(super) struct Page {

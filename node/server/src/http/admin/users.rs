@@ -118,7 +118,7 @@ async fn edit(
     Json(mut fields): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
     let (id, wait) = (meant(&app, name.clone()), wait.or_soon());
-    if fields.get("username").is_some_and(|other| *other != name && *other != id) {
+    if fields.get("username").is_some_and(|other| !other.is_null() && *other != name && *other != id) {
         let right = "username: the username cannot be changed; to change group memberships, use \
              /api/admin/users/{name}/groups/{group}";
         return Err(ApiError::new(400, "invalid", right));
