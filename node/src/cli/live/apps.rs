@@ -173,6 +173,7 @@ impl Add {
             }
             profile.insert("redirect_uris".into(), json!(ways));
         }
+        check_no_format(&id, self.way.as_deref())?;
         let mut values = common_values(node, reach, &addresses).await?;
         warn_of_loopback(&values);
         profile.entry("client_name").or_insert_with(|| json!(self.name));
@@ -198,6 +199,14 @@ impl Add {
              grant_types=client_credentials for a service without users"
         ))
     }
+}
+
+/// Refuses `--as` for an app without a recipe, whose own names for its settings are unknown.
+fn check_no_format(id: &str, way: Option<&str>) -> Result<(), Failure> {
+    let Some(way) = way else { return Ok(()) };
+    Err(Failure::Usage(format!(
+        "--as {way} requires a recipe, and {id} has none: omit --as to print the generic settings, or use --json"
+    )))
 }
 
 /// Registers a client under an id.
@@ -294,6 +303,7 @@ async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<Stri
     let addresses: Vec<String> = addresses.split_whitespace().map(str::to_owned).collect();
     let mut values = common_values(node, reach, &addresses).await?;
     let Some(recipe) = chosen.remove("recipe") else {
+        check_no_format(name, way.as_deref())?;
         values.insert("id".into(), name.to_owned());
         values.extend(has_secret.then(|| ("secret".to_owned(), NO_SECRET.to_owned())));
         return print_filled(node, &values, None, &[general(&values, &reply.json)]);
