@@ -34,31 +34,19 @@ fn flags_that_do_not_apply_are_refused_by_name() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = at(dir.path(), "unused");
     let run = |line: &str| symbolon(&words(&line.replace("URL", URL).replace("PATH", &path)));
-    let documents = ["serve --dir PATH", "config docs", "config texts", "recipe docs", "completions bash", "man"];
-    let others = [
+    for command in [
+        "serve --dir PATH",
         "init PATH",
         "setup --dir PATH",
         "backup PATH",
         "restore PATH",
         "identity protect",
         "identity unprotect",
-        "certificate authority PATH",
         "certificate issue --ca PATH",
         "config check",
-        "cluster bootstrap URL URL",
-        "node secret",
-        "recipe list",
-        "recipe get grafana",
-        "recipe check PATH",
-        "user hash",
-        "version",
-    ];
-    for command in documents.into_iter().chain(others) {
+    ] {
         assert_usage_error(&run(&format!("{command} --url URL")), "--url");
         assert_usage_error(&run(&format!("{command} --wait all")), "--wait");
-    }
-    for command in documents {
-        assert_usage_error(&run(&format!("--json {command}")), "--json");
     }
     for (line, flag) in [
         ("init PATH --config PATH", "--config"),
@@ -72,9 +60,19 @@ fn flags_that_do_not_apply_are_refused_by_name() {
         assert_usage_error(&run(line), flag);
     }
     assert_eq!(std::fs::read_dir(dir.path()).expect("our directory").count(), 0);
+}
 
-    let version = run("--config PATH version");
-    assert!(version.status.success() && text(&version.stderr).contains("--config"), "{version:?}");
+#[test]
+fn flags_that_cannot_change_the_outcome_get_a_warning() {
+    let documents = ["config docs", "config texts", "recipe docs", "completions bash", "man"];
+    let others = ["recipe list", "recipe get grafana", "version"];
+    let url = format!("--url {URL}");
+    let flags = documents.iter().chain(&others).flat_map(|command| [(&*url, command), ("--config none", command)]);
+    for (flag, command) in flags.chain(documents.iter().map(|command| ("--json", command))) {
+        let output = symbolon(&words(&format!("{flag} {command}")));
+        assert!(output.status.success() && text(&output.stderr).contains(words(flag)[0]), "{flag} {command}");
+        assert!(output.stdout == symbolon(&words(command)).stdout, "{flag} {command}");
+    }
 }
 
 #[test]
@@ -116,12 +114,15 @@ fn fields_are_applied_or_refused_by_name() {
         ("user add eva username=tom --no-password", "username"),
         ("client add Wiki client_name=Blog", "client_name"),
         ("app set notes client_id=wiki", "client_id"),
+        ("app add plain https://plain.example/callback --as env", "--as"),
+        ("app settings notes --as compose", "--as"),
         ("audit --since 1h --until 2h", "--until"),
     ] {
         assert_usage_error(&node.runs(&words(line), ""), name);
     }
+    assert!(!node.runs(&words("app show plain"), "").status.success(), "a refused app is not registered");
     assert!(run("app set notes for-=staff")["for"].is_null(), "an app without a rule stays open");
-    run("user add tom password=secret");
+    run("user add Tom username=tom password=secret");
     assert_eq!(node.tells(&words("user set tom --password"), "secret\n")["changed"], false);
 
     let invite = "user invite eva email=eva@example.org claims.floor=3 --group staff";

@@ -58,7 +58,8 @@ fn properties(command: &[&str]) -> (Target, JsonOutput) {
     }
 }
 
-/// Refuses the global flags that do not apply to the selected command, and returns how to print its output.
+/// Refuses or warns about the global flags that do not apply to the selected command, and returns how to print its
+/// output.
 pub(super) fn check(matches: &ArgMatches) -> Result<JsonOutput, Failure> {
     let levels = std::iter::successors(matches.subcommand(), |(_, matches)| matches.subcommand());
     let words: Vec<&str> = levels.map(|(word, _)| word).collect();
@@ -67,20 +68,24 @@ pub(super) fn check(matches: &ArgMatches) -> Result<JsonOutput, Failure> {
     let refuse = |flag: &str, why: &str| {
         Err(Failure::Usage(format!("{flag} does not apply to `symbolon {command}`, which {why}")))
     };
+    // Shell aliases pass global flags to every command, so a flag that cannot change the outcome is not an error.
+    let warn = |flag: &str| eprintln!("symbolon: warning: {flag} has no effect on `symbolon {command}`");
     match target {
         // The parser finds this conflict only if both flags are on the same side of the subcommand.
         Target::Any if has_url && has_config => {
             return Err(Failure::Usage("--url and --config each select a node: use only one".into()));
         }
         Target::Local | Target::New if has_url => return refuse("--url", "works only on this host's files"),
-        Target::None if has_url => return refuse("--url", "does not use a saved session"),
+        Target::None if has_url => warn("--url"),
         Target::New if has_config => return refuse("--config", "creates symbolon.toml in the given directory"),
-        // Shell aliases pass --config to every command, and these commands give the same result for every node.
-        Target::None if has_config => eprintln!("symbolon: warning: --config has no effect on `symbolon {command}`"),
+        Target::None if has_config => warn("--config"),
         _ => {}
     }
     match (matches.get_flag("json"), output) {
-        (true, JsonOutput::Unsupported) => refuse("--json", "has no JSON output"),
+        (true, JsonOutput::Unsupported) => {
+            warn("--json");
+            Ok(JsonOutput::Native)
+        }
         (true, output) => Ok(output),
         (false, _) => Ok(JsonOutput::Native),
     }

@@ -4,7 +4,7 @@ use clap::Subcommand;
 use serde_json::{Map, Value, json};
 use symbolon_api::sessions::{AuthorizedApp, BrowserSession, SessionList};
 use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserResponse};
-use symbolon_core::state::name::new_login_name;
+use symbolon_core::state::name::{form, new_login_name};
 use symbolon_core::state::{Profile, schema_of};
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
@@ -200,7 +200,8 @@ fn take_groups(fields: &mut Map<String, Value>) -> Result<Option<Vec<String>>, F
 /// The request body that creates a user, without a password.
 fn new_user(name: &str, fields: &[String], groups: Vec<String>) -> Result<UserBody, Failure> {
     let mut profile = known_fields().new_one(fields)?;
-    if profile.remove("username").is_some_and(|other| other != name) {
+    let is_same = |other: &Value| other.as_str().is_some_and(|other| form(other) == form(name));
+    if profile.remove("username").is_some_and(|other| !is_same(&other)) {
         return Err(Failure::Usage(format!("username=… differs from the name {name}: omit the field")));
     }
     let groups = Some(groups.into_iter().chain(take_groups(&mut profile)?.unwrap_or_default()).collect());
