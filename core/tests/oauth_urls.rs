@@ -31,6 +31,7 @@ const PAIRS: &[(&str, &str, bool, Option<&str>)] = &[
     ("https://a.example/x", "https://a.example/x/", false, Some("trailing slash")),
     ("https://a.example/x", "https://a.example/X", false, Some("letter case")),
     ("https://a.example/x/y", "https://a.example/x%2Fy", false, Some("percent-encoding")),
+    ("https://a.example/x", "https%3A%2F%2Fa.example%2Fx", false, Some("percent-encoding")),
     ("https://a.example/x", "http://a.example/x", false, Some("scheme")),
     ("https://a.example/x", "https://a.example:80/x", false, Some("in the port")),
     ("https://a.example/x", "https://a.example/x?y", false, Some("query")),

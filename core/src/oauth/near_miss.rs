@@ -86,6 +86,10 @@ impl NearMiss {
         if one.chars().filter(is_visible).eq(other.chars().filter(is_visible)) {
             return Some(NearMiss::Whitespace);
         }
+        // A URL that was encoded twice has no components.
+        if percent_decode_str(one).eq(percent_decode_str(other)) {
+            return Some(NearMiss::PercentEncoding);
+        }
         let (a, b) = (Components::of(one)?, Components::of(other)?);
         let (host, other_host) = (a.host.unwrap_or_default(), b.host.unwrap_or_default());
         let only_host = Components { host: b.host, ..a } == b;
@@ -97,7 +101,6 @@ impl NearMiss {
             () if only_path && a.path.trim_end_matches('/') == b.path.trim_end_matches('/') => {
                 NearMiss::TrailingSlash
             }
-            () if percent_decode_str(one).eq(percent_decode_str(other)) => NearMiss::PercentEncoding,
             () if one.eq_ignore_ascii_case(other) => NearMiss::Case,
             () if are_equivalent(one, other) => [NearMiss::Spelling, NearMiss::DefaultPort][usize::from(only_port)],
             () if only_host && (looks_encoded(host, other_host) || looks_encoded(other_host, host)) => {
