@@ -108,7 +108,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("digest-keeps-the-dead", Core(DigestKeepsTheDead), BySeeds(0))
         .does("Values that were replaced stay in the digest.")
         .breaks("design: digests and scrub"),
-    bug("your-incarnation-ignored", Core(YourIncarnationIgnored), BySeeds(134))
+    bug("your-incarnation-ignored", Core(YourIncarnationIgnored), BySeeds(328))
         .does("A node accepts data that was meant for its previous incarnation.")
         .breaks("protocol: incarnations"),
     bug("presumed-is-said", Core(PresumedIsSaid), BySeeds(0))
@@ -153,12 +153,20 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("key-forgotten-early", Core(KeyForgottenEarly), BySeeds(3))
         .does("A retired key is removed immediately, before its last token expires.")
         .breaks("design: tokens and keys"),
-    bug("retired-key-hint-rejected", Core(RetiredKeyHintRejected), BySeeds(0))
-        .does("An ID token stops serving as a logout hint when its key leaves the JWK Set.")
-        .breaks("guarantee: an ID token is a valid hint for as long as its session lasts"),
-    bug("withdrawn-key-hint-trusted", Core(WithdrawnKeyHintTrusted), BySeeds(0))
-        .does("A retired key still verifies logout hints after it was withdrawn.")
-        .breaks("guarantee: a withdrawn key verifies nothing"),
+    bug(
+        "retired-key-hint-rejected",
+        Core(RetiredKeyHintRejected),
+        InWhole(plan!("regressions/logout-hint-after-key-rotation")),
+    )
+    .does("An ID token stops serving as a logout hint when its key leaves the JWK Set.")
+    .breaks("guarantee: an ID token is a valid hint for as long as its session lasts"),
+    bug(
+        "withdrawn-key-hint-trusted",
+        Core(WithdrawnKeyHintTrusted),
+        InWhole(plan!("regressions/logout-hint-after-key-rotation")),
+    )
+    .does("A retired key still verifies logout hints after it was withdrawn.")
+    .breaks("guarantee: a withdrawn key verifies nothing"),
     bug("sign-before-publish", Core(SignBeforePublish), BySeeds(1))
         .does("A new key is used for signing before caches have had time to fetch it.")
         .breaks("design: tokens and keys"),
@@ -201,18 +209,34 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("ended-session-served", Core(EndedSessionServed), BySeeds(4))
         .does("Codes are issued for a session that has ended.")
         .breaks("guarantee: a signed-out browser gets no more codes or tokens"),
-    bug("session-not-continued", Core(SessionNotContinued), ByTurmoilSeeds(0))
-        .does("Signing in again starts a new session, and leaves the former one open.")
-        .breaks("guarantee: one sign-out reaches every app of a browser"),
-    bug("other-users-session-continued", Core(OtherUsersSessionContinued), ByTurmoilSeeds(0))
-        .does("A sign-in continues the browser's session even if it belongs to another user.")
-        .breaks("guarantee: a session belongs to one user"),
-    bug("sign-out-expires-with-cookie", Core(SignOutExpiresWithCookie), BySeeds(0))
-        .does("A sign-out is forgotten when the presented cookie expires, although a renewed cookie lasts longer.")
-        .breaks("guarantee: a sign-out outlives every cookie of the session"),
-    bug("renewed-session-forgets-apps", Core(RenewedSessionForgetsApps), BySeeds(0))
-        .does("The record of a session's apps expires with the session's first cookie.")
-        .breaks("guarantee: one sign-out reaches every app of a browser"),
+    bug(
+        "session-not-continued",
+        Core(SessionNotContinued),
+        InWhole(plan!("regressions/sign-out-of-an-extended-session")),
+    )
+    .does("Signing in again starts a new session, and leaves the former one open.")
+    .breaks("guarantee: one sign-out reaches every app of a browser"),
+    bug(
+        "other-users-session-continued",
+        Core(OtherUsersSessionContinued),
+        InWhole(plan!("regressions/sign-in-over-another-session")),
+    )
+    .does("A sign-in continues the browser's session even if it belongs to another user.")
+    .breaks("guarantee: a session belongs to one user"),
+    bug(
+        "sign-out-expires-with-cookie",
+        Core(SignOutExpiresWithCookie),
+        InWhole(plan!("regressions/sign-out-during-sign-in")),
+    )
+    .does("A sign-out is forgotten when the presented cookie expires, although a renewed cookie lasts longer.")
+    .breaks("guarantee: a sign-out outlives every cookie of the session"),
+    bug(
+        "renewed-session-forgets-apps",
+        Core(RenewedSessionForgetsApps),
+        InWhole(plan!("regressions/sign-out-of-an-extended-session")),
+    )
+    .does("The record of a session's apps expires with the session's first cookie.")
+    .breaks("guarantee: one sign-out reaches every app of a browser"),
     bug("disabled-user-served", Core(DisabledUserServed), BySeeds(145))
         .does("A disabled user can sign in.")
         .breaks("guarantee: a disabled user cannot sign in"),
@@ -261,7 +285,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("refresh-never-spent", Core(RefreshNeverSpent), BySeeds(86))
         .does("A single-use refresh token can be reused indefinitely.")
         .breaks("RFC 9700, section 4.14.2"),
-    bug("retry-is-theft", Core(RetryIsTheft), BySeeds(2095))
+    bug("retry-is-theft", Core(RetryIsTheft), InWhole(plan!("regressions/refresh-retried")))
         .does("A retry after a lost or late response is treated as refresh token theft.")
         .breaks("guarantee: a lost response does not sign a user out"),
     bug("app-rule-unread", Core(AppRuleUnread), BySeeds(55))
@@ -276,7 +300,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("link-maker-unjudged", Core(LinkMakerUnjudged), ByPlan(plan!("reset-by-mail")))
         .does("A link still works after its creator is no longer an administrator.")
         .breaks("guarantee: a link depends on its creator's permissions"),
-    bug("link-outlives-maker-cutoff", Core(LinkOutlivesMakerCutoff), BySeeds(55))
+    bug("link-outlives-maker-cutoff", Core(LinkOutlivesMakerCutoff), BySeeds(5))
         .does("A link works again when its creator is re-enabled, and survives the revocation of their sessions.")
         .breaks("guarantee: re-enabling a user does not reinstate credentials"),
     bug("link-outlives-role", Core(LinkOutlivesRole), BySeeds(35))
@@ -288,64 +312,96 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("mailed-link-opens-admin", Core(MailedLinkOpensAdministrator), BySeeds(15))
         .does("An emailed link still works after its user has become an administrator.")
         .breaks("guarantee: an emailed link never gives access to an administrator's account"),
-    bug("link-session-served", Core(LinkSessionServed), BySeeds(445))
+    bug("link-session-served", Core(LinkSessionServed), InWhole(plan!("regressions/link-with-a-second-factor")))
         .does("Presenting a link and a second factor starts a full session without consuming the link.")
         .breaks("guarantee: a link is single-use"),
     bug("new-address-stays-verified", Core(NewAddressStaysVerified), BySeeds(115))
         .does("A new email address inherits the previous address's verified status.")
         .breaks("guarantee: reset links go only to a verified address"),
-    bug("source-change-keeps-links", Core(SourceChangeKeepsLinks), BySeeds(0))
-        .does("An emailed link works again when a provider changes the user's address and changes it back.")
-        .breaks("guarantee: an emailed link is valid only for its email address"),
-    bug("source-takes-address", Core(SourceTakesAddress), BySeeds(0))
+    bug(
+        "source-change-keeps-links",
+        Core(SourceChangeKeepsLinks),
+        InWhole(plan!("regressions/upstream-profile-changes")),
+    )
+    .does("An emailed link works again when a provider changes the user's address and changes it back.")
+    .breaks("guarantee: an emailed link is valid only for its email address"),
+    bug("source-takes-address", Core(SourceTakesAddress), InWhole(plan!("regressions/upstream-profile-changes")))
         .does("A provider verifies an email address that is another user's verified address.")
         .breaks("guarantee: a provider cannot affect other users"),
-    bug("linked-account-updates-profile", Core(LinkedAccountUpdatesProfile), BySeeds(0))
-        .does("Signing in with a linked account replaces the user's name and email address.")
-        .breaks("guarantee: only the source that created a user updates their profile"),
-    bug("allowed-groups-unchecked", Core(AllowedGroupsUnchecked), BySeeds(0))
-        .does("A provider's users sign in even if they are in none of its allowed groups.")
-        .breaks("guarantee: only members of a provider's allowed groups sign in through it"),
+    bug(
+        "linked-account-updates-profile",
+        Core(LinkedAccountUpdatesProfile),
+        InWhole(plan!("regressions/upstream-profile-changes")),
+    )
+    .does("Signing in with a linked account replaces the user's name and email address.")
+    .breaks("guarantee: only the source that created a user updates their profile"),
+    bug(
+        "allowed-groups-unchecked",
+        Core(AllowedGroupsUnchecked),
+        InWhole(plan!("regressions/upstream-profile-changes")),
+    )
+    .does("A provider's users sign in even if they are in none of its allowed groups.")
+    .breaks("guarantee: only members of a provider's allowed groups sign in through it"),
     bug("later-password-wins", Core(LaterPasswordWins), BySeeds(35))
         .does("When two passwords are set concurrently, the later one is accepted instead of neither.")
         .breaks("guarantee: the safer value wins"),
-    bug("later-address-wins", Core(LaterAddressWins), BySeeds(55))
+    bug("later-address-wins", Core(LaterAddressWins), BySeeds(35))
         .does("A concurrent profile edit restores a replaced email address as verified.")
         .breaks("guarantee: the safer value wins"),
-    bug("factor-outlives-reset", Core(FactorOutlivesReset), BySeeds(65))
+    bug("factor-outlives-reset", Core(FactorOutlivesReset), BySeeds(5))
         .does("A second factor that is written concurrently with a reset of the user's factors stays valid.")
         .breaks("guarantee: the safer value wins"),
-    bug("introspector-rule-unread", Core(IntrospectorRuleUnread), BySeeds(45))
-        .does("Introspection reports a token as active to an app that the token's user cannot access.")
-        .breaks("guarantee: introspection rejects a denied user's tokens"),
+    bug(
+        "introspector-rule-unread",
+        Core(IntrospectorRuleUnread),
+        InWhole(plan!("regressions/exchange-after-revocation-and-denial")),
+    )
+    .does("Introspection reports a token as active to an app that the token's user cannot access.")
+    .breaks("guarantee: introspection rejects a denied user's tokens"),
     bug("new-password-ends-nothing", Core(NewPasswordEndsNothing), BySeeds(31))
         .does("Setting a new password does not revoke the user's sessions and tokens, or the link that was used.")
         .breaks("guarantee: a link sets a password at most once"),
     bug("session-always-persistent", Core(SessionAlwaysPersistent), ByTurmoilSeeds(5))
         .does("Every browser session lasts as long as one with \"Stay signed in\".")
         .breaks("guarantee: sessions last 8 hours unless the user chooses otherwise"),
-    bug("cookie-outlives-browser", Core(CookieOutlivesBrowser), ByTurmoilSeeds(0))
-        .does("The session cookie has a Max-Age even without \"Stay signed in\".")
-        .breaks("guarantee: closing the browser discards the session unless the user chooses otherwise"),
+    bug(
+        "cookie-outlives-browser",
+        Core(CookieOutlivesBrowser),
+        InWhole(plan!("regressions/sign-in-over-another-session")),
+    )
+    .does("The session cookie has a Max-Age even without \"Stay signed in\".")
+    .breaks("guarantee: closing the browser discards the session unless the user chooses otherwise"),
     bug("cookie-insecure-behind-proxy", Core(CookieInsecureBehindProxy), ByTurmoilSeeds(5))
         .does("Cookies lack the Secure attribute where a proxy terminates TLS.")
         .breaks("guarantee: cookies are Secure under an https issuer"),
     bug("help-desk-resets-factors", Core(HelpDeskResetsFactors), ByTurmoilSeeds(5))
         .does("The admin API lets the help desk reset a user's second factors.")
         .breaks("guarantee: the help desk can only view users and create links"),
-    bug("shown-user-unchecked", Core(ShownUserUnchecked), ByTurmoilSeeds(0))
+    bug("shown-user-unchecked", Core(ShownUserUnchecked), InWhole(plan!("regressions/two-users-share-a-browser")))
         .does("A form acts on the user who has since signed in from another tab.")
         .breaks("guarantee: a form acts only on the user whom its page shows"),
-    bug("link-form-uses-latest-link", Core(LinkFormUsesLatestLink), ByTurmoilSeeds(0))
-        .does("The password form of a link uses the link that the browser opened last.")
-        .breaks("guarantee: a form acts only on the user whom its page shows"),
-    bug("console-deny-all-allows-all", Core(ConsoleDenyAllAllowsAll), ByTurmoilSeeds(35))
-        .does("Denying all users access to an app in the console allows all users instead.")
-        .breaks("guarantee: an app's access rule is enforced"),
-    bug("any-passkey-is-two-factors", Core(AnyPasskeyIsTwoFactors), BySeeds(0))
-        .does("A user who has a passkey meets an app's two-factor requirement, although their password alone works.")
-        .breaks("guarantee: an app's access rule is enforced"),
-    bug("second-factor-unasked", Core(SecondFactorUnasked), BySeeds(65))
+    bug(
+        "link-form-uses-latest-link",
+        Core(LinkFormUsesLatestLink),
+        InWhole(plan!("regressions/two-users-share-a-browser")),
+    )
+    .does("The password form of a link uses the link that the browser opened last.")
+    .breaks("guarantee: a form acts only on the user whom its page shows"),
+    bug(
+        "console-deny-all-allows-all",
+        Core(ConsoleDenyAllAllowsAll),
+        InWhole(plan!("regressions/console-denies-all-users")),
+    )
+    .does("Denying all users access to an app in the console allows all users instead.")
+    .breaks("guarantee: an app's access rule is enforced"),
+    bug(
+        "any-passkey-is-two-factors",
+        Core(AnyPasskeyIsTwoFactors),
+        InWhole(plan!("regressions/passkey-beside-a-password")),
+    )
+    .does("A user who has a passkey meets an app's two-factor requirement, although their password alone works.")
+    .breaks("guarantee: an app's access rule is enforced"),
+    bug("second-factor-unasked", Core(SecondFactorUnasked), BySeeds(5))
         .does("The second factor is never required.")
         .breaks("guarantee: a link replaces only the password, not the second factor"),
     bug("consent-unasked", Core(ConsentUnasked), BySeeds(42))
@@ -354,15 +410,23 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("taken-back-served", Core(TakenBackServed), BySeeds(941))
         .does("An app can refresh its tokens after the user has revoked consent.")
         .breaks("guarantee: revoking consent revokes the app's tokens"),
-    bug("removed-user-keeps-access", Core(RemovedUserKeepsAccess), BySeeds(0))
-        .does("A user who was removed from the directory or locked there keeps their sessions and tokens.")
-        .breaks("guarantee: a recheck revokes the access of users who left the directory"),
-    bug("outage-signs-out", Core(OutageSignsOut), BySeeds(0))
+    bug(
+        "removed-user-keeps-access",
+        Core(RemovedUserKeepsAccess),
+        InWhole(plan!("regressions/directory-outage-and-removal")),
+    )
+    .does("A user who was removed from the directory or locked there keeps their sessions and tokens.")
+    .breaks("guarantee: a recheck revokes the access of users who left the directory"),
+    bug("outage-signs-out", Core(OutageSignsOut), InWhole(plan!("regressions/directory-outage-and-removal")))
         .does("A recheck signs out all directory users when the directory is unreachable.")
         .breaks("guarantee: a directory outage signs no one out"),
-    bug("partial-answer-signs-out", Core(PartialAnswerSignsOut), BySeeds(0))
-        .does("A recheck signs out missing users however many there are.")
-        .breaks("guarantee: a recheck stops when more than a tenth of the users are missing"),
+    bug(
+        "partial-answer-signs-out",
+        Core(PartialAnswerSignsOut),
+        InWhole(plan!("regressions/directory-outage-and-removal")),
+    )
+    .does("A recheck signs out missing users however many there are.")
+    .breaks("guarantee: a recheck stops when more than a tenth of the users are missing"),
     bug("refused-device-served", Core(RefusedDeviceServed), BySeeds(109))
         .does("A device gets tokens although the user denied the request.")
         .breaks("RFC 8628, section 3.5"),
@@ -461,10 +525,10 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("code-unjudged", Core(CodeUnjudged), BySeeds(5))
         .does("A code can be redeemed after its user has signed out or been disabled.")
         .breaks("guarantee: a code is valid only while its session is valid"),
-    bug("sub-from-name", Core(SubFromName), BySeeds(15))
+    bug("sub-from-name", Core(SubFromName), BySeeds(5))
         .does("A user who reuses a deleted user's username also gets their sub.")
         .breaks("guarantee: a reused username identifies a different user"),
-    bug("other-password-opens", Core(OtherPasswordOpens), BySeeds(35))
+    bug("other-password-opens", Core(OtherPasswordOpens), BySeeds(95))
         .does("When two users with the same name are created concurrently, one can sign in to the other's account.")
         .breaks("guarantee: a password belongs to one user"),
     bug("consent-covers-more", Core(ConsentCoversMore), BySeeds(5))
@@ -476,7 +540,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("second-app-untold", Core(SecondAppUntold), BySeeds(65))
         .does("When two apps share a session, only the first receives a logout token.")
         .breaks("guarantee: signing out applies to all apps"),
-    bug("groups-inherited", Core(GroupsInherited), BySeeds(35))
+    bug("groups-inherited", Core(GroupsInherited), BySeeds(95))
         .does(
             "A group membership written concurrently with its user's deletion applies to the next user \
              with that name.",
@@ -491,12 +555,20 @@ pub const CATALOGUE: &[CatalogueEntry] = &[
     bug("refresh-widens-scope", Core(RefreshWidensScope), BySeeds(65))
         .does("A refresh grants more scopes than the user consented to.")
         .breaks("guarantee: an app gets only the scopes that it was granted"),
-    bug("access-token-claims-unscoped", Core(AccessTokenClaimsUnscoped), BySeeds(0))
-        .does("Access tokens and introspection responses contain the claims of scopes that were not granted.")
-        .breaks("guarantee: a token contains only the claims that were granted"),
-    bug("exchange-own-grant", Core(ExchangeOwnGrant), BySeeds(125))
-        .does("An exchanged token outlives the grant of the original token.")
-        .breaks("guarantee: revoking a grant revokes all tokens derived from it"),
+    bug(
+        "access-token-claims-unscoped",
+        Core(AccessTokenClaimsUnscoped),
+        InWhole(plan!("regressions/access-token-claims")),
+    )
+    .does("Access tokens and introspection responses contain the claims of scopes that were not granted.")
+    .breaks("guarantee: a token contains only the claims that were granted"),
+    bug(
+        "exchange-own-grant",
+        Core(ExchangeOwnGrant),
+        InWhole(plan!("regressions/exchange-after-revocation-and-denial")),
+    )
+    .does("An exchanged token outlives the grant of the original token.")
+    .breaks("guarantee: revoking a grant revokes all tokens derived from it"),
     bug("unheard-is-no", Core(UnheardIsNo), BySeeds(95))
         .does("A node that cannot reach any peer responds as if its data were current.")
         .breaks("guarantee: a node whose data may be stale returns 503"),
