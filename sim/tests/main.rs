@@ -21,7 +21,6 @@ mod recording;
 mod run_command;
 mod scenario_seeds;
 mod shrinking;
-mod sign_out;
 mod tour;
 mod whole;
 mod workloads;

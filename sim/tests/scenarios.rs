@@ -143,7 +143,11 @@ fn what_was_mended_stays_mended() {
     for file in plans {
         let text = std::fs::read_to_string(&file).expect("it can be read");
         let plan = Plan::parse(&file.display().to_string(), &text).expect("it is a plan");
-        assert_eq!(quick::run(&plan).failure, None, "symbolon-sim replay scenarios/regressions/{}.toml", stem(&file));
+        let (world, failure) = match quick::cannot(&plan) {
+            None => ("core", quick::run(&plan).failure),
+            Some(_) => ("turmoil", whole::run(&plan).verdict.failure),
+        };
+        assert_eq!(failure, None, "symbolon-sim replay scenarios/regressions/{}.toml --world {world}", stem(&file));
     }
 }
 

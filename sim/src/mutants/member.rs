@@ -28,7 +28,7 @@ pub enum Noticed {
     /// A plan that was written for the bug. The history that shows the bug is so rare that only one in thousands of
     /// seeds meets it.
     ByPlan(&'static Directed),
-    /// A plan that runs in the whole world, because nodes of the quick one have no port for replica links.
+    /// A plan that was written for the bug and runs in turmoil mode, where nodes serve HTTP and replica links.
     InWhole(&'static Directed),
 }
 
