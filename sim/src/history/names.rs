@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use symbolon_core::state::{
-    Authenticator, CellId, Client, ClientSecret, Collection, Credential, Group, KeyStage, Member, Membership, Origin,
-    Profile, RecoveryCodes, Scope, Sub, WrappingKeyMeta, status,
+    Authenticator, CellId, Client, ClientSecret, Collection, Credential, FactorResets, Group, KeyStage, Member,
+    Membership, Origin, Profile, RecoveryCodes, Scope, Sub, WrappingKeyMeta, status,
 };
 
 use super::Place;
@@ -43,6 +43,7 @@ pub fn user(key: &CellId) -> Option<&str> {
     match key.collection {
         Profile::COLLECTION | Sub::COLLECTION | Credential::COLLECTION | status::USERS => Some(&key.id),
         Origin::COLLECTION | Authenticator::COLLECTION | RecoveryCodes::COLLECTION => Some(&key.id),
+        FactorResets::COLLECTION => Some(&key.id),
         Membership::COLLECTION => Some(Membership::parse(&key.id)?.0),
         _ => None,
     }
