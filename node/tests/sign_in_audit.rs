@@ -95,5 +95,7 @@ async fn attempt_with_an_unverified_address_is_explained_to_administrators_only(
         world.json("PATCH", "/api/admin/users/tom", Some(json!({ "email_verified": is_verified }))).await;
         let why = html(&alice.get("/ui/people/tom%40example.org/why").await.expect(200));
         assert_eq!(why.contains("href=\"/ui/people/tom/edit\""), !is_verified, "{why}");
+        let (before_link, _) = why.split_once("href=\"/ui/people/tom/link\"").expect("a button for a new link");
+        assert_eq!(before_link.contains("/ui/people/tom/edit"), !is_verified, "the known cause comes first: {why}");
     }
 }

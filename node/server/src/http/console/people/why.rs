@@ -132,7 +132,7 @@ pub(super) async fn show(
     let app = typed.as_deref().and_then(|typed| find_app(&view, typed));
     let is_here = view.user(&name).is_some();
     let AccessVerdict { headline, reasons, mends } = match is_here {
-        true => of_user(&console, &view, &name, app).await?.with_pitfalls(&console, &view, &name),
+        true => of_user(&console, &view, &name, app).await?,
         false => of_newcomer(&console, &view, &name, app).await?,
     };
     let unknown_app = typed.filter(|_| app.is_none()).map(|typed| console.app.text.why.no_app(typed));
@@ -165,7 +165,8 @@ async fn of_user<'a>(
                 reasons.push(further);
                 mends.extend(more);
             }
-            return Ok(AccessVerdict { headline: text.no_to_app(shown, app), reasons, mends });
+            let verdict = AccessVerdict { headline: text.no_to_app(shown, app), reasons, mends };
+            return Ok(verdict.with_pitfalls(console, view, name));
         }
         (Some(against), None) => (text.no(shown), against),
         (None, Some((id, app))) => match ask(console, name, id).await? {
@@ -175,22 +176,22 @@ async fn of_user<'a>(
             },
             Some(barred) => (text.no_to_app(shown, app), explain(console, view, name, id, barred)),
         },
-        (None, None) => match closed_apps(console, view, name) {
-            None if unverified_address(view, name).is_some() || lacks_second_factor(view, name) => {
-                (text.yes(shown), (text.else_forgotten(), new_link(console, view, name)))
-            }
-            None => (text.yes(shown), (text.nothing_known(), new_link(console, view, name))),
-            Some(apps) => {
-                let reasons = vec![text.closed_apps(apps), text.else_forgotten()];
-                return Ok(AccessVerdict {
-                    headline: text.yes_but(shown),
-                    reasons,
-                    mends: new_link(console, view, name),
-                });
-            }
-        },
+        (None, None) => return Ok(without_obstacle(console, view, name)),
     };
-    Ok(AccessVerdict { headline, reasons: vec![reason], mends })
+    Ok(AccessVerdict { headline, reasons: vec![reason], mends }.with_pitfalls(console, view, name))
+}
+
+/// The verdict on a user who can sign in. A forgotten password is only a guess, so it follows the known causes.
+fn without_obstacle<'a>(console: &'a Console, view: &View, name: &str) -> AccessVerdict<'a> {
+    let (text, shown) = (&console.app.text.why, called(view, name));
+    let (headline, reasons) = match closed_apps(console, view, name) {
+        Some(apps) => (text.yes_but(shown), vec![text.closed_apps(apps)]),
+        None => (text.yes(shown), Vec::new()),
+    };
+    let mut verdict = AccessVerdict { headline, reasons, mends: Vec::new() }.with_pitfalls(console, view, name);
+    verdict.reasons.push(if verdict.reasons.is_empty() { text.nothing_known() } else { text.else_forgotten() });
+    verdict.mends.extend(new_link(console, view, name));
+    verdict
 }
 
 /// The first apps that a person may not use, each as a link to the reason. `None` if there is none, and for helpers.
