@@ -201,7 +201,7 @@ async fn look(node: &RemoteNode) -> Result<(Vec<Row>, Option<IssuerWarning>), Fa
             name: one.name,
             address: one.address,
             report,
-            lag: lag.map(|lag| format!("{lag} changes")),
+            lag: lag.map(|lag| format!("{lag} change{}", if lag == 1 { "" } else { "s" })),
             clock: peer.and_then(|peer| peer.clock_offset_ms).map(|offset| format!("{offset} ms")),
             heard: age_s.map(|age| format!("{age:.0} s ago")),
             warnings: Vec::from_iter(owns_issuer.then_some(issuer_warning::NAME)),
