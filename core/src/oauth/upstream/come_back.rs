@@ -101,7 +101,8 @@ impl ComeBack {
             )
             .into());
         }
-        let tokens = object(asked(on, redemption(on, upstream, &metadata, code, &journey.verifier()))?)?;
+        let response = asked(on, redemption(on, upstream, &metadata, code, &journey.verifier()))?;
+        let tokens = object(response).or_else(|fault| form_tokens(upstream, response).ok_or(fault))?;
         // GitHub and others report errors with status 200.
         if tokens.get("error").is_some_and(Value::is_string) {
             return Err(UpstreamFault::Unreachable.into());
@@ -127,6 +128,13 @@ impl ComeBack {
         let names = [("given_name", given), ("family_name", family), ("name", full.trim())].into_iter();
         names.filter(|(_, name)| !name.is_empty()).map(|(claim, name)| (claim.to_owned(), name.into())).collect()
     }
+}
+
+/// A form-encoded token response, which plain OAuth 2.0 providers that predate RFC 6749 send.
+fn form_tokens(upstream: &Upstream, response: &str) -> Option<Map<String, Value>> {
+    let tokens: Map<String, Value> = serde_urlencoded::from_str(response.trim()).ok()?;
+    let is_token_response = tokens.contains_key("access_token") || tokens.contains_key("error");
+    (is_token_response && upstream.protocol != UpstreamProtocol::OpenId).then_some(tokens)
 }
 
 /// The claims that the provider returns for these tokens, and the time of authentication.

@@ -82,7 +82,8 @@ impl Journey {
 /// The provider's response to a call. If the call was not made yet, the decision stops and asks for it.
 fn asked<'a>(on: &Context<'a>, call: Call) -> Result<&'a str, Stop<UpstreamFault>> {
     match on.known.called(&call.address) {
-        Some((Some(text), _)) => Ok(text),
+        // A parser may ignore a byte order mark (RFC 8259, section 8.1).
+        Some((Some(text), _)) => Ok(text.strip_prefix('\u{feff}').unwrap_or(text)),
         Some((None, _)) => Err(UpstreamFault::Unreachable.into()),
         None => Err(Stop::Work(Work::Call(call))),
     }
