@@ -158,6 +158,24 @@ tests:
         eval_time: 5m
         exp_alerts: []
 
+  - name: missing directory memberships alert until the alarm clears
+    interval: 15s
+    input_series:
+      - series: 'symbolon_alarm{job="symbolon", instance="n1", alarm="directory_memberships_missing"}'
+        values: '1x8 stale'
+    alert_rule_test:
+      - alertname: SymbolonDirectoryMembershipsMissing
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: symbolon, instance: n1, severity: critical, alarm: directory_memberships_missing}
+            exp_annotations:
+              summary: "the directory returns no group memberships to n1"
+              description: "Run `symbolon directory recheck` for details. Users keep their groups until they sign in or you confirm the removal."
+              runbook: docs/operate/alerts.md#directory-memberships-missing
+      - alertname: SymbolonDirectoryMembershipsMissing
+        eval_time: 5m
+        exp_alerts: []
+
   - name: an unconfirmed database alerts after a minute, until it is confirmed
     interval: 15s
     input_series:

@@ -152,6 +152,15 @@ groups:
           description: "Run `symbolon directory recheck` for details. Removed users keep their sessions until you fix the search or confirm the removal."
           runbook: docs/operate/alerts.md#directory-users-missing
 
+      - alert: SymbolonDirectoryMembershipsMissing
+        expr: symbolon_alarm{alarm="directory_memberships_missing"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "the directory returns no group memberships to {{ $labels.instance }}"
+          description: "Run `symbolon directory recheck` for details. Users keep their groups until they sign in or you confirm the removal."
+          runbook: docs/operate/alerts.md#directory-memberships-missing
+
       - alert: SymbolonNobodyToAsk
         expr: sum by (job, instance, way) (increase(symbolon_sign_ins_total{outcome=~"directory_silent|provider_silent"}[10m])) > 0
         labels:

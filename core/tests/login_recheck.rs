@@ -66,7 +66,7 @@ impl Fixture {
             issuer: "directory".into(),
             adds_users: true,
             groups_claim: "groups".into(),
-            groups: vec![("it".into(), "staff".into())],
+            groups: vec![("it".into(), "staff".into()), ("sales".into(), "sellers".into())],
             ..Upstream::default()
         };
         for place in 0..nodes {
@@ -127,6 +127,10 @@ impl Fixture {
 
     fn signed_in(&mut self) -> Vec<bool> {
         self.cookies.clone().iter().map(|cookie| self.opens(cookie)).collect()
+    }
+
+    fn set_groups(&mut self, number: usize, groups: &[&str]) {
+        self.directory.insert(name(number), DirectoryAccount::Active(Some(claims(number, groups))));
     }
 
     fn is_staff(&self, number: usize) -> bool {
@@ -197,6 +201,50 @@ fn stopped_recheck_acts_only_on_locked_accounts() {
     assert_eq!(fixture.recheck(0), [Rechecked::Revoked]);
     assert_eq!(fixture.signed_in(), [false, true, true, true]);
     assert!(fixture.is_staff(1));
+}
+
+#[test]
+fn removals_are_deferred_only_if_several_users_lose_groups_and_no_user_has_any() {
+    // Each user's new groups, the number that the operator accepts, and the number of deferred removals.
+    let cases: [(&[&[&str]], usize, usize); 6] = [
+        (&[&[], &[]], 0, 2),
+        (&[&[], &[], &[]], 2, 3),
+        (&[&[], &[], &[]], 3, 0),
+        (&[&[]], 0, 0),
+        (&[&[], &["it"]], 0, 0),
+        (&[&[], &[], &["sales"]], 0, 0),
+    ];
+    for (all, accepted, deferred) in cases {
+        let mut fixture = Fixture::new(1, all.len());
+        all.iter().enumerate().for_each(|(number, groups)| fixture.set_groups(number, groups));
+        let plan = fixture.survey(0, accepted, usize::MAX);
+        assert_eq!((plan.removals_deferred, plan.is_stopped), (deferred, false), "{all:?} {accepted}");
+        fixture.apply(0, plan);
+        for (number, groups) in all.iter().enumerate() {
+            assert_eq!(fixture.is_staff(number), deferred > 0 || groups.contains(&"it"), "{all:?} {accepted}");
+        }
+    }
+}
+
+#[test]
+fn confirming_missing_users_signs_them_out_but_does_not_confirm_deferred_removals() {
+    let mut fixture = Fixture::new(1, 4);
+    fixture.directory.clear();
+    (2..4).for_each(|number| fixture.set_groups(number, &[]));
+    let plan = fixture.survey(0, 2, usize::MAX);
+    assert_eq!(plan.removals_deferred, 2);
+    assert_eq!(fixture.apply(0, plan), [Rechecked::Revoked; 2]);
+    assert_eq!([0, 1, 2, 3].map(|number| fixture.is_staff(number)), [false, false, true, true]);
+}
+
+#[test]
+fn removing_all_groups_requires_both_lookups_to_agree() {
+    let mut fixture = Fixture::new(1, 1);
+    fixture.set_groups(0, &["it", "sales"]);
+    let plan = fixture.survey(0, 0, usize::MAX);
+    fixture.set_groups(0, &[]);
+    assert_eq!(fixture.apply(0, plan), [Rechecked::Unchanged]);
+    assert!(fixture.is_staff(0));
 }
 
 #[test]

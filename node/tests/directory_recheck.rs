@@ -131,6 +131,7 @@ async fn failures_and_partial_answers_sign_no_one_out() {
         (all.clone(), "sizelimit 1".to_owned(), &[][..]),
         (all.clone(), hide("filter=(|(uid=u0)(uid=u1))"), missing),
         (all.clone(), hide("attrs=entryUUID"), missing),
+        (all.clone(), hide("attrs=member"), &["directory_memberships_missing"][..]),
         (all.clone(), String::new(), &[][..]),
     ];
     for (entries, directives, expected) in cases {
@@ -150,6 +151,21 @@ async fn failures_and_partial_answers_sign_no_one_out() {
     assert_eq!(recheck(&world, 2).await["revoked"], 2);
     assert_eq!(groups(&world, &cookies).await, json!([null, null, []]));
     assert_eq!(recheck(&world, 0).await["missing"], 0);
+    assert!(alarms(&world).await.is_empty());
+}
+
+#[tokio::test]
+async fn emptying_the_only_group_requires_confirmation() {
+    if !slapd::is_here() {
+        return;
+    }
+    let (mut slapd, world) = start(&entries(&[0, 1]), MAPPED).await;
+    let cookies = [sign_in(&world, 0).await, sign_in(&world, 1).await];
+    slapd.hold(&format!("{BIND}{}{}{}", user(0, ""), user(1, ""), group("it", &["uid=node"])));
+    assert_eq!(recheck(&world, 1).await["removals_deferred"], 2);
+    assert_eq!(groups(&world, &cookies).await, json!([["crew"], ["crew"]]));
+    assert_eq!(recheck(&world, 2).await["updated"], 2);
+    assert_eq!(groups(&world, &cookies).await, json!([[], []]));
     assert!(alarms(&world).await.is_empty());
 }
 

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 #[serde(deny_unknown_fields)]
 pub struct RecheckBody {
     /// Sign out missing users even if they exceed the safety limit, provided that there are at most this many.
+    /// Deferred removals from groups are applied if this number covers `missing` plus `removals_deferred`.
     #[serde(default)]
     pub accept_missing: usize,
 }
@@ -23,6 +24,8 @@ pub struct RecheckResult {
     pub missing: usize,
     /// Whether the missing users exceed the safety limit. Only users with locked accounts were signed out then.
     pub stopped: bool,
+    /// The number of users who were not removed from their groups, because the directory returned no memberships.
+    pub removals_deferred: usize,
     /// The number of users who were signed out.
     pub revoked: usize,
     /// The number of other users who were changed, for example in their groups.

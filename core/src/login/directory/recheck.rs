@@ -50,6 +50,10 @@ pub struct Recheck {
     locked: Vec<DirectoryUser>,
     missing: Vec<DirectoryUser>,
     changed: Vec<DirectoryUser>,
+    /// The active users who would lose all groups that the directory controls.
+    without_groups: Vec<DirectoryUser>,
+    /// Whether the directory returned a group for any user, which shows that memberships are readable.
+    has_seen_groups: bool,
     is_directory_empty: bool,
     has_failed: bool,
 }
@@ -63,6 +67,8 @@ pub struct DirectoryUser {
     pub subject: String,
     /// Whether the survey found that the user must lose access. Revoking requires both lookups to agree.
     may_revoke: bool,
+    /// Whether the survey found the user in no group. Removing all memberships also requires both lookups to agree.
+    may_lose_all_groups: bool,
 }
 
 /// The result of a survey.
@@ -74,6 +80,8 @@ pub struct RecheckPlan {
     pub missing: usize,
     /// Whether so many are missing that the answer is not trusted. Only locked accounts are acted on then.
     pub is_stopped: bool,
+    /// The number of users who keep their groups for now, because the directory returned no memberships at all.
+    pub removals_deferred: usize,
     /// The users to look up again and pass to [`RecheckUser`], revocations first.
     pub users: Vec<DirectoryUser>,
 }
@@ -99,7 +107,7 @@ impl Recheck {
         let names = view.ids(Credential::COLLECTION, &self.after).filter(|name| !view.is_denied(status::USERS, name));
         let users = names.filter_map(|name| {
             let subject = view.credential(name)?.directory_subject()?.to_owned();
-            Some(DirectoryUser { name: name.clone(), subject, may_revoke: false })
+            Some(DirectoryUser { name: name.clone(), subject, may_revoke: false, may_lose_all_groups: false })
         });
         self.batch = users.take(BATCH_USERS).collect();
         self.after = self.batch.last()?.name.clone();
@@ -120,8 +128,13 @@ impl Recheck {
             let was_revoked = account.was_revoked();
             self.checked += usize::from(!was_revoked);
             match answer.accounts.remove(&user.subject) {
-                Some(DirectoryAccount::Active(claims)) => {
-                    if claims.is_some_and(|claims| was_revoked || account.has_other_groups(claims)) {
+                Some(DirectoryAccount::Active(None)) => {}
+                Some(DirectoryAccount::Active(Some(claims))) => {
+                    let who = account.with_claims(claims);
+                    self.has_seen_groups |= !who.groups(view, directory).is_empty();
+                    if account.loses_all_groups(&who) {
+                        self.without_groups.push(DirectoryUser { may_lose_all_groups: true, ..user });
+                    } else if was_revoked || account.has_other_groups(&who) {
                         self.changed.push(user);
                     }
                 }
@@ -134,18 +147,27 @@ impl Recheck {
 
     /// Ends the survey. The recheck stops if more than a tenth of the users are missing, unless that is a single user,
     /// or if the directory seems empty. An operator overrides this for up to `accepted_missing` users.
+    ///
+    /// If several users would lose their groups and no user has any, the memberships are probably unreadable. They are
+    /// then kept, unless `accepted_missing` covers these users in addition to the missing ones.
     pub fn finish(self, accepted_missing: usize) -> RecheckPlan {
-        let Recheck { checked, mut locked, missing, changed, is_directory_empty, has_failed, .. } = self;
+        let Recheck {
+            checked, mut locked, missing, mut changed, without_groups, is_directory_empty, has_failed, ..
+        } = self;
         let tolerated = if is_directory_empty { 0 } else { (checked / 10).max(1) };
         let count = missing.len();
         // After a failure the share of missing users is unknown.
         let is_stopped =
             !has_failed && count > tolerated.max(accepted_missing) && !mutants::on(Mutant::PartialAnswerSignsOut);
         let is_trusted = !has_failed && !is_stopped;
+        let seems_unreadable = !has_failed && !self.has_seen_groups && without_groups.len() > 1;
+        let is_deferred = seems_unreadable && count + without_groups.len() > accepted_missing;
+        let removals_deferred = if is_deferred { without_groups.len() } else { 0 };
+        changed.extend(without_groups.into_iter().filter(|_| !is_deferred));
         locked.extend(missing.into_iter().filter(|_| is_trusted));
         let revoked = locked.into_iter().map(|user| DirectoryUser { may_revoke: true, ..user });
         let users = revoked.chain(changed.into_iter().filter(|_| is_trusted)).collect();
-        RecheckPlan { checked, missing: count, is_stopped, users }
+        RecheckPlan { checked, missing: count, is_stopped, removals_deferred, users }
     }
 }
 
@@ -187,6 +209,15 @@ impl Question for RecheckUser {
         let Some(account) = directory.and_then(|directory| Account::of(state, directory, &self.user)) else {
             return Outcome::answer(Rechecked::Unchanged);
         };
+        if let Attested::Person { claims, .. } = &self.answer {
+            let is_active = !claims.contains_key(Vouched::STAYS_OUT);
+            if is_active
+                && !self.user.may_lose_all_groups
+                && account.loses_all_groups(&account.with_claims(claims.clone()))
+            {
+                return Outcome::answer(Rechecked::Unchanged);
+            }
+        }
         let known = Known::from(vec![Worked::Attested(self.answer.clone())]);
         let (is_revoked, changes) = match standing(&Context { known: &known, ..*on }, &self.user.name) {
             DirectoryStatus::Known(changes) => (false, changes),
@@ -251,8 +282,14 @@ impl<'a> Account<'a> {
         Vouched { upstream, subject, claims, authenticated: None }
     }
 
-    fn has_other_groups(&self, claims: Map<String, Value>) -> bool {
-        let (who, name) = (self.with_claims(claims), &*self.user.name);
+    /// Whether the answer names no group, although the user has memberships that the directory controls.
+    fn loses_all_groups(&self, who: &Vouched) -> bool {
+        who.groups(self.state, self.directory).is_empty()
+            && self.leave_groups().iter().any(|change| matches!(change, Change::Remove(_)))
+    }
+
+    fn has_other_groups(&self, who: &Vouched) -> bool {
+        let name = &*self.user.name;
         // This comes first, because `memberships` reads the memberships of all users if a group does not exist yet.
         who.groups(self.state, self.directory).iter().any(|group| !self.state.is_member(name, group))
             || !who.memberships(self.state, self.directory, name, Some(self.sub)).is_empty()

@@ -14,7 +14,7 @@ pub(in crate::cli) enum DirectoryCommand {
     ///
     /// Every node also does this periodically (directory.recheck_interval_s).
     Recheck {
-        /// Confirm a mass removal: sign out missing users if there are at most this many.
+        /// Confirm a mass removal: sign out missing users, or remove users from their groups, up to this many users.
         #[arg(long, value_name = "COUNT")]
         accept_missing: Option<usize>,
     },
@@ -25,8 +25,17 @@ impl DirectoryCommand {
         let DirectoryCommand::Recheck { accept_missing } = self;
         let body = json!(RecheckBody { accept_missing: accept_missing.unwrap_or_default() });
         let reply = node.ask(("POST", "/api/admin/directory/recheck"), Some(&body)).await?;
-        let RecheckResult { finished, checked, missing, stopped, revoked, updated, missing_groups, problem } =
-            reply.decode()?;
+        let RecheckResult {
+            finished,
+            checked,
+            missing,
+            stopped,
+            removals_deferred,
+            revoked,
+            updated,
+            missing_groups,
+            problem,
+        } = reply.decode()?;
         if node.json {
             show::json(&reply.json)?;
         } else if finished {
@@ -42,6 +51,14 @@ impl DirectoryCommand {
                 "{missing} of {checked} users are missing from the directory, and were not signed out. Check \
                  directory.people, directory.filter and the bind account's read access. If the users were removed \
                  on purpose, run `symbolon directory recheck --accept-missing {missing}`"
+            )));
+        }
+        if removals_deferred > 0 {
+            return Err(Failure::Failed(format!(
+                "the directory returned no group memberships, so {removals_deferred} users were not removed from \
+                 their groups. Check that the bind account can read member and memberOf. If the groups were \
+                 emptied on purpose, run `symbolon directory recheck --accept-missing {}`",
+                missing + removals_deferred
             )));
         }
         let incomplete = |problem: String| format!("the recheck is incomplete: {}", show::printable(&problem));

@@ -45,6 +45,10 @@ impl Rechecks {
             );
             alarms.push(("directory_users_missing", detail));
         }
+        if latest.removals_deferred > 0 {
+            let detail = "the directory returned no group memberships: run `symbolon directory recheck` for details";
+            alarms.push(("directory_memberships_missing", detail.to_owned()));
+        }
         if latest.problem.is_some() {
             let detail = "the latest recheck of directory users failed: run `symbolon directory recheck` for details";
             alarms.push(("directory_recheck_failed", detail.to_owned()));
@@ -67,6 +71,15 @@ impl Rechecks {
                 "too many users are missing from the directory, so they were not signed out: check directory.people, \
                  directory.filter and the bind account's read access, or confirm the removal with `symbolon \
                  directory recheck --accept-missing {missing}`"
+            );
+        }
+        if result.removals_deferred > 0 && result.removals_deferred != latest.removals_deferred {
+            tracing::error!(
+                users = result.removals_deferred,
+                "the directory returned no group memberships, so users were not removed from their groups: check \
+                 the bind account's read access, or confirm the removal with `symbolon directory recheck \
+                 --accept-missing {}`",
+                missing + result.removals_deferred
             );
         }
         if let Some(problem) = result.problem.as_ref().filter(|_| result.problem != latest.problem) {
@@ -106,6 +119,7 @@ impl App {
         }
         let plan = recheck.finish(accepted);
         (result.checked, result.missing, result.stopped) = (plan.checked, plan.missing, plan.is_stopped);
+        result.removals_deferred = plan.removals_deferred;
         if let Err(problem) = self.recheck_each(directory, actor, plan.users, &mut result).await {
             result.problem.get_or_insert(problem);
         }
