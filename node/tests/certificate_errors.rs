@@ -121,7 +121,8 @@ fn the_own_address_is_required_only_if_it_is_verified_or_the_cluster_ca_signed()
     };
     let (issuer, other) = ("SYMBOLON_CLUSTER__ISSUER", "https://id.example.org");
     let covered = (issuer, "https://localhost");
-    let cases: [(Option<&str>, &[(&str, &str)], Option<&str>); 7] = [
+    type Variables<'a> = &'a [(&'a str, &'a str)];
+    let cases: [(Option<&str>, Variables<'_>, Option<&str>); 7] = [
         (Some(&public), &[covered], None),
         (Some(&public), &[(issuer, other), ("SYMBOLON_HTTP__PROXIES", "10.0.0.9")], None),
         (Some(&public), &[(issuer, other)], Some("id.example.org")),
