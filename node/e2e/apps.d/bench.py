@@ -13,33 +13,25 @@ import tomllib
 import urllib.error
 import urllib.request
 from collections.abc import Callable
-from dataclasses import dataclass
+from contextlib import suppress
 from datetime import date
 from pathlib import Path
 from ssl import CERT_NONE, create_default_context
-from types import ModuleType, TracebackType
-from typing import Self
+from types import TracebackType
+from typing import Any, Self
 
 from home import Home, run
-from playwright.sync_api import Page, sync_playwright
+from playwright.sync_api import APIResponse, Error, Page, sync_playwright
 
 RECIPES = Path(__file__).resolve().parents[3] / "node/server/recipes"
 PASSWORD = "correct horse battery"
 NAME, EMAIL = "Eva Example", "eva@example.org"
-PATIENCE_S = 60
+PATIENCE_S = int(os.environ.get("TIMEOUT", "60"))
 # An app may set itself up at its first start.
 START_S = 300
 BROWSER = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"]
-
-
-@dataclass
-class Seen:
-    """What an app shows of the person who signed in."""
-
-    version: str
-    name: str
-    email: str
-    role: str
+# Pages of some apps load fonts, images or release notes from the internet.
+BROWSER += ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"]
 
 
 def free_port() -> int:
@@ -109,10 +101,8 @@ class Server:
         self.node, at = self.folder / "n1", f"127.0.0.1:{free_port()}"
         self.issuer, self.ca = f"https://{at}", self.node / "tls/ca.pem"
         run(self.symbolon, "init", self.node, "--listen", at)
-        # Apps run on this machine here, and want to be told when somebody signs out.
-        env = {"SYMBOLON_OUTGOING__PRIVATE_ADDRESSES": "true"}
         serve: list[str | Path] = [self.symbolon, "serve", "--config", self.node / "symbolon.toml"]
-        self.program = Program(self.folder / "log", serve, env)
+        self.program = Program(self.folder / "log", serve, {})
         try:
             self.program.answers(f"{self.issuer}/readyz", PATIENCE_S)
             self.add_person()
@@ -129,7 +119,7 @@ class Server:
         fields = [f"name={NAME}", "given_name=Eva", "family_name=Example", f"email={EMAIL}", "email_verified=true"]
         self.command("user", "add", "eva", *fields, text=PASSWORD + "\n")
 
-    def command(self, *arguments: str, text: str = "") -> dict:
+    def command(self, *arguments: str, text: str = "") -> Any:
         """A command of the operator; gives what it prints."""
         parts = [str(self.symbolon), "--config", str(self.node / "symbolon.toml"), "--json", *arguments]
         done = subprocess.run(parts, input=text, capture_output=True, text=True, timeout=PATIENCE_S * 2)
@@ -145,7 +135,11 @@ class Bench:
         self.home, self.apps = Home(apps / name), apps
         self.programs: list[Program] = []
         self.settings: list[dict] = []
-        self.at = f"127.0.0.1:{free_port()}"
+        # The groups that give Eva her roles, most privileged first.
+        self.groups: list[str] = []
+        self.start_url = ""
+        self.port = free_port()
+        self.at = f"127.0.0.1:{self.port}"
         self.address = f"http://{self.at}"
 
     def __enter__(self) -> Self:
@@ -174,24 +168,12 @@ class Bench:
         page.set_default_timeout(PATIENCE_S * 1000)
         return page
 
-    def try_out(self, app: ModuleType, note: bool) -> bool:
-        """Installs the app, signs somebody in, and tells how it went."""
-        began = time.monotonic()
-        try:
-            app.install(self.home)
-            installed = time.monotonic() - began
-            seen: Seen = app.connect(self)
-            assert "eva" in seen.name.lower(), f"{self.name} calls her {seen.name!r}"
-            assert seen.email in (EMAIL, ""), f"{self.name} has the address {seen.email!r}"
-        except Exception as error:
-            print(f"FAILED {self.name}: {str(error).strip()[:1500]}", flush=True)
-            self.show_where()
-            return False
-        took = f"{time.monotonic() - began - installed:.0f} s"
-        print(f"ok     {self.name} {seen.version}: {seen.name}, {seen.email or 'no address'}, {seen.role} ({took})", flush=True)
-        if note:
-            self.note(seen.version)
-        return True
+    def reset_browser(self) -> None:
+        """Continues in a browser without cookies or stored data."""
+        # Closing a context can hang while its page is loading, so contexts stay open until the browser closes.
+        with suppress(Error):
+            self.page.goto("about:blank")
+        self.page = self.new_page()
 
     def show_where(self) -> None:
         """Where the browser stands, and the last words of all programs."""
@@ -214,15 +196,21 @@ class Bench:
 
     # The settings.
 
-    def add(self, *fields: str, address: str | None = None) -> None:
-        """Connects the app, and makes Eva whatever the recipe calls first."""
+    def add(self, *fields: str, address: str | None = None, groups: list[str] | None = None) -> None:
+        """Registers the app, and adds Eva to the group of each role. Without roles, an access rule limits the app to one group."""
         address = self.address if address is None else address
         # The file as it stands here, so that nobody has to build after a change to it.
         file = RECIPES / f"{self.name}.toml"
+        self.groups = groups or [role["group"] for role in tomllib.loads(file.read_text()).get("role", [])]
+        if not self.groups:
+            self.groups = [f"{self.name}-users"]
+            fields = (*fields, f"for={self.groups[0]}")
+        for group in self.groups:
+            self.server.command("group", "set", group)
         told = self.server.command("app", "add", self.name, *filter(None, [address]), f"recipe={file}", *fields)
-        self.settings = told["settings"]
-        for role in tomllib.loads(file.read_text()).get("role", []):
-            self.server.command("group", "join", role["group"], "eva")
+        self.settings, self.start_url = told["settings"], told.get("start") or ""
+        for group in self.groups:
+            self.server.command("group", "add-member", group, "eva")
 
     def text(self, place: str) -> str:
         """The lines that belong to a place, such as a file."""
@@ -230,10 +218,6 @@ class Bench:
         places = ", ".join(setting["where"] for setting in self.settings)
         assert found, f"no settings for {place}, but for: {places}"
         return self.here("\n".join(found))
-
-    def fields(self, place: str) -> dict[str, str]:
-        """What is typed into a page."""
-        return dict(next(setting["fields"] for setting in self.settings if place in setting["where"]))
 
     def environment(self, *places: str) -> dict[str, str]:
         """The variables that belong to these places."""
@@ -274,22 +258,52 @@ class Bench:
 
     # The browser.
 
-    def sign_in(self) -> None:
-        """Types Eva's password at Symbolon, and waits for the way back."""
+    def symbolon_cookies(self) -> list[Any]:
+        """Symbolon shares its host with the apps, so only the name identifies its cookies."""
+        return [cookie for cookie in self.page.context.cookies() if cookie["name"].startswith("__Host-symbolon")]
+
+    def enter_password(self) -> None:
+        """Waits for Symbolon's sign-in form, and submits Eva's password."""
         self.page.wait_for_url(lambda url: url.startswith(self.server.issuer))
         self.page.fill("input[name=username]", "eva")
         self.page.fill("input[name=password]", PASSWORD)
         self.page.press("input[name=password]", "Enter")
-        self.page.wait_for_url(lambda url: not url.startswith(self.server.issuer) or "/ui/consent" in url)
+        has_result = "issuer => location.origin !== issuer || location.pathname === '/ui/consent' || !!document.querySelector('a#refuse')"
+        self.page.wait_for_function(has_result, arg=self.server.issuer)
         if "/ui/consent" in self.page.url:
-            # Programs on somebody's own machine are asked about.
+            # Symbolon asks for consent before it redirects to a program on the user's machine.
             self.page.get_by_role("button", name="Allow", exact=True).click()
-            self.page.wait_for_url(lambda url: not url.startswith(self.server.issuer))
 
-    def ask(self, path: str, **headers: str) -> object:
-        """What the app answers to a script of its own page."""
-        script = "async ([path, headers]) => (await fetch(path, { headers })).json()"
-        return self.page.evaluate(script, [path, headers])
+    def get(self, path: str, token: str = "") -> APIResponse:
+        """Requests a path of the app with the browser's cookies, without following redirects."""
+        headers = {"authorization": f"Bearer {token}"} if token else {}
+        return self.page.request.get(self.address + path, headers=headers, max_redirects=0)
+
+    def post_form(self, url: str, form: str) -> dict[str, str]:
+        """Posts an encoded form, and returns the JSON response."""
+        response = self.page.request.post(url, data=form, headers={"content-type": "application/x-www-form-urlencoded"})
+        assert response.ok, f"{url}: {response.text()}"
+        return response.json()
+
+    def stored(self, key: str) -> str:
+        """A value in the app's local storage; empty if there is none."""
+        script = "([origin, key]) => location.origin === origin && [localStorage.getItem(key)]"
+        return self.page.wait_for_function(script, arg=[self.address, key]).json_value()[0] or ""
+
+    def shows(self, text: str) -> bool:
+        """Whether the page currently shows this text."""
+        try:
+            return self.page.get_by_text(text).first.is_visible()
+        except Error:
+            # The page is navigating.
+            return False
+
+    def wait(self, condition: Callable[[], object], problem: str) -> None:
+        """Polls a condition while the browser keeps running."""
+        end = time.monotonic() + PATIENCE_S
+        while not condition():
+            assert time.monotonic() < end, problem
+            self.page.wait_for_timeout(300)
 
 
 def until(found: Callable[[], bool], said: Callable[[], str]) -> None:

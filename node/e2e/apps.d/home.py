@@ -2,8 +2,10 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
+from importlib.metadata import Distribution
 from pathlib import Path
 
 INSTALL_S = 1800
@@ -25,6 +27,27 @@ class Home:
         if not (self.bin / "pip").exists():
             run("python3", "-m", "venv", self.folder)
         self.once("pip", packages, [self.bin / "pip", "install", "-q", "--disable-pip-version-check", *packages])
+
+    def pip_without(self, package: str, *omitted: str) -> None:
+        """A package of PyPI with its direct dependencies, except the omitted ones."""
+        if not (self.bin / "pip").exists():
+            run("python3", "-m", "venv", self.folder)
+        install: list[str | Path] = [self.bin / "pip", "install", "-q", "--disable-pip-version-check", "--no-compile"]
+        self.once("pip-alone", (package,), [*install, "--no-deps", package])
+        installed = next(Distribution.discover(name=package, path=[str(self.site_packages())]))
+        required = [line for line in installed.requires or [] if "extra ==" not in line]
+        wanted = tuple(line for line in required if re.split(r"[^\w.-]", line)[0] not in omitted)
+        self.once("pip", wanted, [*install, *wanted])
+
+    def site_packages(self) -> Path:
+        return next(self.folder.glob("lib/python3*/site-packages"))
+
+    def maven(self, group: str, artifact: str, version: str) -> None:
+        """A distribution from Maven Central, unpacked without its top directory."""
+        self.folder.mkdir(parents=True, exist_ok=True)
+        name = f"{group}:{artifact}:{version}:tar.gz"
+        script = 'cd "$1" && mvn -q dependency:copy -Dartifact="$2" -DoutputDirectory=. && tar xf "$3" --strip-components=1 && rm "$3"'
+        self.once("maven", (name,), ["sh", "-c", script, "sh", self.folder, name, f"{artifact}-{version}.tar.gz"])
 
     def npm(self, *packages: str) -> None:
         """Packages of npm."""

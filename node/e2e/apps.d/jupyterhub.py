@@ -1,36 +1,49 @@
 """JupyterHub, with oauthenticator."""
 
-from bench import Bench, Seen, free_port
+import re
+
+from app import App, User
+from bench import free_port
 from home import Home
 
 
-def install(home: Home) -> None:
-    home.pip("jupyterhub", "oauthenticator")
-    home.npm("configurable-http-proxy")
+class JupyterHub(App):
+    roles = ("administrator", "user", None)
+    refusal = "not currently authorized"
+    no_email = "its user model has no email address"
+    no_id_token_hint = "oauthenticator's logout_redirect_url is a fixed URL"
+    no_backchannel_logout = "oauthenticator has no endpoint for logout tokens"
 
+    def install(self, home: Home) -> str:
+        home.pip("jupyterhub", "oauthenticator")
+        home.npm("configurable-http-proxy")
+        return home.version("jupyterhub")
 
-def connect(bench: Bench) -> Seen:
-    bench.add()
-    config = bench.scratch / "jupyterhub_config.py"
-    proxy = bench.home.folder / "node_modules/.bin/configurable-http-proxy"
-    config.write_text(
-        f"""
+    def start(self) -> None:
+        bench = self.bench
+        bench.add()
+        config = bench.scratch / "jupyterhub_config.py"
+        proxy = bench.home.folder / "node_modules/.bin/configurable-http-proxy"
+        config.write_text(
+            f"""
 c.JupyterHub.bind_url = "{bench.address}"
 c.JupyterHub.hub_bind_url = "http://127.0.0.1:{free_port()}"
 c.ConfigurableHTTPProxy.api_url = "http://127.0.0.1:{free_port()}"
 c.ConfigurableHTTPProxy.command = ["{proxy}"]
 c.JupyterHub.spawner_class = "simple"
+c.JupyterHub.default_url = "/hub/home"
 {bench.text("jupyterhub_config.py")}"""
-    )
-    hub = bench.home.bin / "jupyterhub"
-    bench.start("hub", hub, "-f", config, env=bench.environment()).answers(f"{bench.address}/hub/login")
+        )
+        hub = bench.home.bin / "jupyterhub"
+        bench.start("hub", hub, "-f", config, env=bench.environment()).answers(f"{bench.address}/hub/login")
 
-    page = bench.page
-    page.goto(f"{bench.address}/hub/oauth_login")
-    bench.sign_in()
-    page.wait_for_url(lambda url: "/hub/home" in url or "/hub/spawn" in url or "/user/" in url)
-    page.goto(f"{bench.address}/hub/home")
-    name = page.inner_text("nav")
-    is_admin = page.goto(f"{bench.address}/hub/admin").status == 200
-    assert is_admin, "she does not administer the hub"
-    return Seen(bench.home.version("jupyterhub"), "eva" if "eva" in name else name, "", "administrator")
+    def user(self) -> User | None:
+        home = self.bench.get("/hub/home")
+        if home.status != 200:
+            return None
+        name = re.findall(r'user: "([^"]*)"', home.text())[0]
+        return User(name, role="administrator" if self.bench.get("/hub/admin").status == 200 else "user")
+
+    def sign_out(self) -> None:
+        self.bench.page.goto(f"{self.bench.address}/hub/home")
+        self.bench.page.click("#logout")

@@ -1,31 +1,37 @@
 """Miniflux, with PostgreSQL."""
 
-from bench import Bench, Seen
+import re
+
+from app import App, User
 from home import Home
 
 VERSION = "2.3.5"
 
 
-def install(home: Home) -> None:
-    home.go(f"miniflux.app/v2@v{VERSION}")
+class Miniflux(App):
+    no_email = "it stores only a username"
+    no_roles = "it reads no groups"
+    no_rp_logout = "internal/ui/logout.go only ends its own session"
+    no_backchannel_logout = "it has no endpoint for logout tokens"
 
+    def install(self, home: Home) -> str:
+        home.go(f"miniflux.app/v2@v{VERSION}")
+        return VERSION
 
-def connect(bench: Bench) -> Seen:
-    port, miniflux = bench.postgres("miniflux"), bench.home.bin / "miniflux.app"
-    bench.add()
-    own = {
-        "DATABASE_URL": f"postgres://miniflux@127.0.0.1:{port}/miniflux?sslmode=disable",
-        "RUN_MIGRATIONS": "1",
-        "LISTEN_ADDR": bench.at,
-    }
-    bench.start("miniflux", miniflux, env=own | bench.environment()).answers(f"{bench.address}/healthcheck")
+    def start(self) -> None:
+        bench = self.bench
+        port, miniflux = bench.postgres("miniflux"), bench.home.bin / "miniflux.app"
+        bench.add()
+        own = {
+            "DATABASE_URL": f"postgres://miniflux@127.0.0.1:{port}/miniflux?sslmode=disable",
+            "RUN_MIGRATIONS": "1",
+            "LISTEN_ADDR": bench.at,
+        }
+        bench.start("miniflux", miniflux, env=own | bench.environment()).answers(f"{bench.address}/healthcheck")
 
-    page = bench.page
-    page.goto(bench.address)
-    page.click("a[href*='oauth2/oidc/redirect']")
-    bench.sign_in()
-    page.wait_for_url(lambda url: "oauth2" not in url)
-    page.goto(f"{bench.address}/settings")
-    page.get_by_role("link", name="Authentication").click()
-    name = page.input_value("input[name=username]")
-    return Seen(VERSION, name, "", "reader")
+    def user(self) -> User | None:
+        unread = self.bench.get("/unread")
+        return User(re.findall(r'title="Logged in as ([^"]*)"', unread.text())[0]) if unread.status == 200 else None
+
+    def sign_out(self) -> None:
+        self.bench.page.get_by_title("Logged in as").click()

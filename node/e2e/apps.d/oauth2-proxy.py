@@ -3,7 +3,7 @@
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from bench import Bench, Seen
+from app import App, User
 from home import Home
 
 
@@ -19,23 +19,28 @@ class Page(BaseHTTPRequestHandler):
         pass
 
 
-def install(home: Home) -> None:
-    home.conda("oauth2-proxy")
+class OAuth2Proxy(App):
+    roles = ("oauth2-proxy-users", None)
+    refusal = "Forbidden"
+    no_backchannel_logout = "it has no endpoint for logout tokens"
 
+    def install(self, home: Home) -> str:
+        home.conda("oauth2-proxy")
+        return home.version("oauth2-proxy")
 
-def connect(bench: Bench) -> Seen:
-    behind = ThreadingHTTPServer(("127.0.0.1", 0), Page)
-    threading.Thread(target=behind.serve_forever, daemon=True).start()
-    proxy = bench.home.bin / "oauth2-proxy"
-    bench.add(f"upstream=http://127.0.0.1:{behind.server_port}/")
-    # There is no TLS in front of it here.
-    env = bench.environment() | {"OAUTH2_PROXY_COOKIE_SECURE": "false"}
-    bench.start("proxy", proxy, f"--http-address={bench.at}", env=env).answers(f"{bench.address}/ping")
+    def start(self) -> None:
+        bench = self.bench
+        behind = ThreadingHTTPServer(("127.0.0.1", 0), Page)
+        threading.Thread(target=behind.serve_forever, daemon=True).start()
+        proxy = bench.home.bin / "oauth2-proxy"
+        bench.add(f"upstream=http://127.0.0.1:{behind.server_port}/")
+        # There is no TLS in front of it here.
+        env = bench.environment() | {"OAUTH2_PROXY_COOKIE_SECURE": "false"}
+        bench.start("proxy", proxy, f"--http-address={bench.at}", env=env).answers(f"{bench.address}/ping")
 
-    bench.page.goto(f"{bench.address}/oauth2/start?rd=/")
-    bench.sign_in()
-    bench.page.wait_for_url(f"{bench.address}/")
-    name, email, groups = bench.page.inner_text("body").split("\n")
-    behind.shutdown()
-    assert "oauth2-proxy-users" in groups, groups
-    return Seen(bench.home.version("oauth2-proxy"), name, email, f"in {groups}")
+    def user(self) -> User | None:
+        upstream = self.bench.get("/")
+        return User(*upstream.text().split("\n")) if upstream.status == 200 else None
+
+    def sign_out(self) -> None:
+        self.bench.page.goto(self.bench.text("sign-out link").strip())
