@@ -27,10 +27,17 @@ class Actual(App):
         server = bench.home.folder / "node_modules/.bin/actual-server"
         bench.start("actual", server, env=own | bench.environment()).answers(bench.address)
 
+    def open(self, path: str) -> None:
+        """Loads a page. The server allows 500 requests a minute, and each page load uses many of them."""
+        limit = self.bench.get("/info").headers
+        if int(limit["ratelimit-remaining"]) < 250:
+            self.bench.page.wait_for_timeout((int(limit["ratelimit-reset"]) + 1) * 1000)
+        self.bench.page.goto(self.bench.address + path)
+
     def begin_sign_in(self) -> None:
         page = self.bench.page
         page.on("request", lambda request: self.remember_token(request.url))
-        page.goto(f"{self.bench.address}/login")
+        self.open("/login")
         page.get_by_role("button", name="OpenID").or_(page.get_by_role("button", name="Start using")).first.click()
 
     def remember_token(self, url: str) -> None:
@@ -43,19 +50,8 @@ class Actual(App):
     def user(self) -> User | None:
         # Signing out only deletes the browser's copy of the token, so the page decides whether there is a session.
         page = self.bench.page
-        page.goto(self.bench.address)
-        button = page.get_by_role("button", name=re.compile("Start fresh|OpenID|Try again"))
-
-        def has_loaded() -> bool:
-            # The page's own status check sometimes fails after many page loads in quick succession.
-            if button.inner_text() != "Try again":
-                return True
-            page.wait_for_timeout(10_000)
-            page.goto(self.bench.address)
-            return False
-
-        self.bench.wait(has_loaded, "the page cannot reach its server")
-        if "OpenID" in button.inner_text():
+        self.open("/")
+        if "OpenID" in page.get_by_role("button", name=re.compile("Start fresh|OpenID")).inner_text():
             return None
         session = page.request.get(f"{self.bench.address}/account/validate", headers={"x-actual-token": self.token})
         return User(session.json()["data"]["displayName"])

@@ -12,7 +12,7 @@ pass its redirect URI as the URL.
 
 The built-in recipes are in `node/server/recipes`. To use your own, run `symbolon app add NAME URL recipe=./FILE.toml`.
 
-The *Tested* column gives the app version and the date of a successful sign-in test by `node/e2e/apps`, which uses
+The *Tested* column gives the app version and the date of a successful life cycle test by `node/e2e/apps`, which uses
 only the printed settings. The other recipes are untested and follow each app's documentation, and its source code
 where the recipe names a version.
 
