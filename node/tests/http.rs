@@ -76,7 +76,7 @@ async fn the_admin_endpoints_ask_who_comes_and_what_he_means() {
     let login = world.login("alice", "alice123").await.expect(200);
     assert_eq!(login.json()["admin"], true);
     let cookie = login.header("set-cookie");
-    assert!(cookie.ends_with("; HttpOnly; SameSite=Lax; Path=/"), "{cookie}");
+    assert!(cookie.contains("; HttpOnly; SameSite=Lax; Path=/; Max-Age="), "{cookie}");
 
     let unknown = world.json("POST", "/api/admin/clients", Some(client(r#","colour":"red""#))).await;
     let unknown = unknown.error(400, "invalid");

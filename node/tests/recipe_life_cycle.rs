@@ -1,5 +1,7 @@
 //! Recipes cover the life cycle: who is admitted, how a role is lost, and where signing in starts and signing out ends.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 use symbolon_core::oauth::challenge;
 use symbolon_server::recipes::{Demotion, Filling, Recipe, Values, all, docs, known, read, registrations, values};
@@ -300,7 +302,16 @@ async fn userinfo(browser: &mut Browser<'_>, id: &str, query: &str) -> Option<Va
     let (code, secret) = (code.split('&').next()?, secret["client_secret"].as_str().expect("a secret"));
     let form =
         format!("grant_type=authorization_code&code={code}&{client}&code_verifier={VERIFIER}&client_secret={secret}");
-    let tokens = world.form("/token", None, &form).await.expect(200).json();
+    let mut response = world.form("/token", None, &form).await;
+    // The node creates its first RSA key in the background, once a client needs one.
+    for _ in 0..600 {
+        if response.status != 503 {
+            break;
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        response = world.form("/token", None, &form).await;
+    }
+    let tokens = response.expect(200).json();
     let bearer = format!("Bearer {}", tokens["access_token"].as_str().expect("a token"));
     Some(world.form("/userinfo", Some(&bearer), "").await.expect(200).json())
 }
