@@ -114,9 +114,9 @@ fn offers_app(answer: &Answer) -> bool {
     html(answer).contains(&format!("href=\"{START}\""))
 }
 
-async fn change_address(admin: &mut Browser<'_>, way: &str, user: &str, email: &str) {
+async fn change_address(admin: &mut Browser<'_>, interface: &str, user: &str, email: &str) {
     let world = admin.world;
-    match way {
+    match interface {
         "console" => {
             let path = format!("/ui/people/{user}/edit");
             let ticked = value(&html(&admin.get(&path).await), "email_verified");
@@ -136,8 +136,8 @@ async fn every_way_to_change_an_address_unverifies_it_and_invalidates_every_mail
     let (mut admin, mut helper) = (Browser::new(&world), Browser::new(&world));
     admin.password("alice").await.expect(200);
     helper.password("bob").await.expect(200);
-    for way in ["patch", "put", "console", "cli"] {
-        let user = format!("eva-{way}");
+    for interface in ["patch", "put", "console", "cli"] {
+        let user = format!("eva-{interface}");
         add(&world, &user).await;
         let mut mailed = vec![ask_for_link(&mut Browser::new(&world), &mut server, &user, "").await];
         for maker in [&mut admin, &mut helper] {
@@ -153,9 +153,9 @@ async fn every_way_to_change_an_address_unverifies_it_and_invalidates_every_mail
             open(&mut Browser::new(&world), link).await;
         }
 
-        change_address(&mut admin, way, &user, &format!("new-{way}@example.org")).await;
+        change_address(&mut admin, interface, &user, &format!("new-{interface}@example.org")).await;
         let path = format!("/api/admin/users/{user}");
-        assert_eq!(world.json("GET", &path, None).await.json()["email_verified"], Value::Null, "{way}");
+        assert_eq!(world.json("GET", &path, None).await.json()["email_verified"], Value::Null, "{interface}");
         // Restoring the address revives nothing.
         let former = json!({ "email": format!("{user}@example.org"), "email_verified": true });
         for change in [None, Some(former)] {
@@ -165,7 +165,7 @@ async fn every_way_to_change_an_address_unverifies_it_and_invalidates_every_mail
             for link in &mailed {
                 let mut browser = Browser::new(&world);
                 browser.get(link).await.expect(303);
-                assert_eq!(browser.post("/ui/link", &[("new", NEW_PASSWORD)]).await.status, 410, "{way}");
+                assert_eq!(browser.post("/ui/link", &[("new", NEW_PASSWORD)]).await.status, 410, "{interface}");
             }
         }
         open(&mut Browser::new(&world), &handed_over).await;
