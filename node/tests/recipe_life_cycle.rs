@@ -88,10 +88,10 @@ fn demotion_and_default_access_match_the_app() {
 }
 
 #[test]
-fn catalog_shows_the_demotion_and_the_version_that_was_read() {
+fn catalog_shows_the_demotion_and_recipes_record_the_version_that_was_read() {
     let page = docs::markdown();
     for (name, recipe) in all() {
-        assert!(page.contains(&recipe.source) && page.contains(&recipe.demotion_note), "{name}");
+        assert!(page.contains(&recipe.demotion_note), "{name}");
     }
     for name in ["freshrss", "mealie"] {
         assert!(recipe(name).source.contains("2024-10-24"), "{name}");
@@ -216,6 +216,7 @@ fn app_add_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited() {
     node.tells(&["group", "add-member", "mealie-users", "eva"], "");
     assert_eq!([why("mealie"), why("open")], [(Some(0), false); 2]);
     assert_eq!(node.tells(&["recipe", "show", "immich"], "")["demotion"], "access-rule");
+    assert_eq!(node.tells(&["recipe", "show", "freshrss"], "")["source_read"], recipe("freshrss").source);
 }
 
 #[test]

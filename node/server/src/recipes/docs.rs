@@ -14,7 +14,7 @@ The built-in recipes are in `node/server/recipes`. To use your own, run `symbolo
 
 The *Tested* column gives the app version and the date of a successful life cycle test by `node/e2e/apps`, which uses
 only the printed settings. The other recipes are untested and follow each app's documentation, and its source code
-where the recipe names a version.
+where `symbolon recipe show NAME` names a version.
 
 The *Demotion* column shows how a user [loses a role](../admin/apps.md#remove-a-role) after leaving its group.
 
@@ -45,13 +45,12 @@ fn label(demotion: Demotion) -> &'static str {
     }
 }
 
-/// What the app requires of its users, and which version of it was read.
+/// What the app requires of its users.
 fn facts(recipe: &Recipe) -> impl Iterator<Item = String> {
     let claims: Vec<String> = recipe.needs.iter().map(|claim| format!("`{claim}`")).collect();
     let facts = [
         recipe.requires_role().then(|| "By default, only the groups of the app's roles have access.".to_owned()),
         (!claims.is_empty()).then(|| format!("Required claims: {}.", claims.join(", "))),
-        (!recipe.source.is_empty()).then(|| format!("Source code read: {}.", recipe.source)),
     ];
     facts.into_iter().flatten()
 }
