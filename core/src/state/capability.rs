@@ -19,8 +19,32 @@ impl Capability {
     /// The node keeps a sign-out for the maximum age of a session, and not only until one of its cookies expires.
     pub const SESSION_RENEWAL: Capability = Capability(5);
 
+    /// The node applies replicated settings.
+    pub const SETTINGS: Capability = Capability(6);
+
+    /// The node enforces the cluster's policies.
+    pub const POLICIES: Capability = Capability(7);
+
+    /// The node accepts API tokens, and revokes them when a backup is accepted.
+    pub const API_TOKENS: Capability = Capability(8);
+
+    /// The node reserves the new names of renamed users and groups.
+    pub const RENAMES: Capability = Capability(9);
+
+    /// The node accepts reusable invitations, and revokes them when a backup is accepted.
+    pub const USER_INVITATIONS: Capability = Capability(10);
+
     /// All capabilities of this build.
-    pub const ALL: &[Capability] = &[Self::RECOVERY_MARK, Self::ISSUER_ARBITER, Self::SESSION_RENEWAL];
+    pub const ALL: &[Capability] = &[
+        Self::RECOVERY_MARK,
+        Self::ISSUER_ARBITER,
+        Self::SESSION_RENEWAL,
+        Self::SETTINGS,
+        Self::POLICIES,
+        Self::API_TOKENS,
+        Self::RENAMES,
+        Self::USER_INVITATIONS,
+    ];
 }
 
 impl View {

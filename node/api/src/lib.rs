@@ -29,6 +29,7 @@ pub mod readiness;
 pub mod receipt;
 pub mod recovery;
 pub mod sessions;
+pub mod settings;
 pub mod statistics;
 pub mod status;
 pub mod users;

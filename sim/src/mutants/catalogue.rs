@@ -4,20 +4,34 @@
 use symbolon_core::mutants::Mutant::*;
 
 use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
-use super::member::{CatalogueEntry, Directed, bug};
+use super::member::{CatalogueEntry, bug};
+use super::{api_tokens, invitations, names, policies, settings};
 use crate::worlds::quick::Planted::{self, Core};
 
-macro_rules! plan {
-    ($name:literal) => {
-        &Directed {
-            file: concat!("scenarios/", $name, ".toml"),
-            text: include_str!(concat!("../../../scenarios/", $name, ".toml")),
-        }
-    };
-}
+const PARTS: &[&[CatalogueEntry]] =
+    &[GENERAL, settings::BUGS, policies::BUGS, api_tokens::BUGS, names::BUGS, invitations::BUGS];
 
 /// All planted bugs.
-pub const CATALOGUE: &[CatalogueEntry] = &[
+pub const CATALOGUE: &[CatalogueEntry] = &{
+    let mut all = [GENERAL[0]; count(PARTS)];
+    let (mut part, mut filled) = (0, 0);
+    while part < PARTS.len() {
+        all.split_at_mut(filled).1.split_at_mut(PARTS[part].len()).0.copy_from_slice(PARTS[part]);
+        filled += PARTS[part].len();
+        part += 1;
+    }
+    all
+};
+
+const fn count(parts: &[&[CatalogueEntry]]) -> usize {
+    match parts {
+        [] => 0,
+        [first, rest @ ..] => first.len() + count(rest),
+    }
+}
+
+/// The bugs of areas that have no file of their own.
+const GENERAL: &[CatalogueEntry] = &[
     bug("no-full-sync", Core(NoFullSync), BySeeds(1))
         .does("A peer that missed purged tombstones gets no full sync, so it receives changes but not removals.")
         .breaks("model: a peer that missed purged tombstones needs a full sync"),

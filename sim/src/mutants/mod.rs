@@ -2,8 +2,23 @@
 //! of its own. A check that no planted bug trips may check nothing. Only the checks decide what is right, not this
 //! module.
 
+/// The plan in `scenarios/` with this name.
+macro_rules! plan {
+    ($name:literal) => {
+        &$crate::mutants::Directed {
+            file: concat!("scenarios/", $name, ".toml"),
+            text: include_str!(concat!("../../../scenarios/", $name, ".toml")),
+        }
+    };
+}
+
+mod api_tokens;
 mod catalogue;
+mod invitations;
 mod member;
+mod names;
+mod policies;
+mod settings;
 
 use std::str::FromStr;
 

@@ -1,0 +1,82 @@
+//! Cluster-wide settings, `/api/admin/settings`.
+//!
+//! A section is `mail`, `directory`, `pages`, `policies` or `upstream.NAME`. Its keys are those of the configuration
+//! file, except that a key contains a file's content and never its path.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// All sections.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SettingsList {
+    /// `mail`, `directory`, `pages`, `policies`, and one section for each upstream provider.
+    pub sections: Vec<SettingsSection>,
+}
+
+/// One section, as it applies on the responding node.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct SettingsSection {
+    /// The name of the section.
+    pub section: String,
+    /// Where the values come from: `default`, `cluster`, or `file` if this node's configuration file or environment
+    /// overrides the section.
+    pub source: String,
+    /// The keys that are set, without secrets.
+    pub values: BTreeMap<String, Value>,
+    /// The secret keys that are set. Their values are never returned.
+    pub secrets: BTreeSet<String>,
+    /// Problems that need attention, such as concurrent edits or nodes that override the section.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+}
+
+/// A change to a section. `PUT` replaces all values, and `PATCH` only those that it names.
+#[derive(Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SettingsBody {
+    /// The new values. `null` restores a key's default. An omitted secret keeps its stored value, provided that the
+    /// server and account that it belongs to are unchanged.
+    pub values: BTreeMap<String, Value>,
+    /// Confirms that changed directory servers, a changed ID attribute or a changed issuer still refer to the same
+    /// users.
+    #[serde(default)]
+    pub same_users: bool,
+}
+
+/// A request to test a section on every node without saving it.
+#[derive(Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SettingsTestBody {
+    /// Changes to the stored values, as for `PATCH`.
+    #[serde(default)]
+    pub values: BTreeMap<String, Value>,
+    /// For `mail`: the recipient of one test email, which the responding node sends.
+    #[serde(default)]
+    pub to: Option<String>,
+    /// For `directory`: a username to look up.
+    #[serde(default)]
+    pub user: Option<String>,
+}
+
+/// The results of a test.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct SettingsTestResult {
+    /// Whether the test passed on every node.
+    pub ok: bool,
+    /// One result for each member of the cluster.
+    pub nodes: Vec<NodeTestResult>,
+}
+
+/// The result of a test on one node.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct NodeTestResult {
+    /// The node's name.
+    pub node: String,
+    /// `passed`, `failed`, `unreachable`, or `unsupported` for a node that runs an older release.
+    pub status: String,
+    /// What the node checked, or why the test failed.
+    pub detail: String,
+}

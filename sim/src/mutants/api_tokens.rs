@@ -1,0 +1,5 @@
+//! Planted bugs in API tokens.
+
+use super::member::CatalogueEntry;
+
+pub(super) const BUGS: &[CatalogueEntry] = &[];

@@ -1,0 +1,5 @@
+//! Planted bugs in invitations.
+
+use super::member::CatalogueEntry;
+
+pub(super) const BUGS: &[CatalogueEntry] = &[];

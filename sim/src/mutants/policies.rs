@@ -1,0 +1,5 @@
+//! Planted bugs in policies.
+
+use super::member::CatalogueEntry;
+
+pub(super) const BUGS: &[CatalogueEntry] = &[];
