@@ -1,7 +1,7 @@
 //! The configuration that a replica gets at boot, and every limit of the protocol, each named once. Nothing here reads
 //! a file.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use zeroize::Zeroizing;
@@ -37,6 +37,8 @@ pub const MAX_RECORDS_PER_FRAME: usize = 64;
 pub const MAX_TOKEN_KEYS: usize = 16;
 /// Signing keys of each other algorithm in one record. RSA keys are long, and a record has a limit.
 pub const MAX_FURTHER_KEYS: usize = 4;
+/// The most overridden sections of the settings that one record announces.
+pub const MAX_LOCAL_SECTIONS: usize = 16;
 /// The most incarnations of one node that its peers tell apart. When a node has more, it closes all but the newest
 /// [`OPEN_INCARNATIONS`].
 pub const MAX_INCARNATIONS: usize = 16;
@@ -138,10 +140,14 @@ pub struct Config {
     pub certificates_at: Option<String>,
     /// The cluster key, which decides who is a member, and the signed statements with which this node begins.
     pub cluster_key: Option<(PublicPoint, Vec<Vec<u8>>)>,
-    /// External OpenID providers at which people may sign in.
+    /// The upstream providers of this node's own configuration. `View::upstreams` adds those of the cluster.
     pub upstreams: Vec<Upstream>,
-    /// The directory that checks people's passwords, if there is one. It counts as an external provider, but without a redirect.
+    /// The directory of this node's own configuration. It counts as an upstream provider, but without a redirect.
+    /// `View::directory` falls back to that of the cluster.
     pub directory: Option<Upstream>,
+    /// The sections of the replicated settings that this node's own configuration overrides, each with its
+    /// [fingerprint](crate::state::SectionSettings::fingerprint).
+    pub local_sections: BTreeMap<String, u32>,
     /// Parts of the state that this build pretends not to know. Tests use this field to imitate an older build; nothing
     /// else sets it.
     pub without: Without,
@@ -204,6 +210,8 @@ pub struct Upstream {
     pub title: String,
     /// The provider's issuer identifier, which must match exactly.
     pub issuer: String,
+    /// The issuer under which accounts are stored, if `issuer` has changed since they were linked.
+    pub original_issuer: Option<String>,
     /// The client id that the provider issued to this server.
     pub client_id: String,
     /// The client secret that the provider issued to this server.
@@ -382,6 +390,11 @@ impl Upstream {
     /// What people call an account at this provider.
     pub fn label(&self) -> &str {
         if self.title.is_empty() { &self.name } else { &self.title }
+    }
+
+    /// The issuer under which the provider's accounts are stored.
+    pub fn account_issuer(&self) -> &str {
+        self.original_issuer.as_deref().unwrap_or(&self.issuer)
     }
 
     /// The provider's groups that are mapped or allowed.

@@ -170,6 +170,12 @@ pub enum Mutant {
     DirectoryTakesAll,
     AllowedGroupsUnchecked,
     FormerMembersReturn,
+    // Replicated settings.
+    ProviderOutlivesRemoval,
+    LaxerSettingWins,
+    SecretFollowsServer,
+    RemovedProviderKeepsSessions,
+    SettingsAppliedOnlyLocally,
     // Rechecks of directory users.
     RemovedUserKeepsAccess,
     OutageSignsOut,

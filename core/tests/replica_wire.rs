@@ -94,6 +94,7 @@ fn signed_record() -> NodeRecord {
         wrapping: vec![WrappingKeyId([7; 16])],
         obeys: Default::default(),
         capabilities: Default::default(),
+        local_sections: Default::default(),
         unconfirmed: None,
         signed: Wall(0),
         raw: [].into(),

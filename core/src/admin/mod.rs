@@ -14,6 +14,7 @@ mod plain;
 mod recovery;
 mod register;
 mod sessions;
+mod settings;
 mod users;
 
 pub use access::{SetDenial, Verdict, Why};
@@ -30,6 +31,7 @@ pub use plain::{PutPlain, RemovePlain};
 pub use recovery::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};
 pub use register::{Manage, ManageRegistration, REGISTRATION_SCOPE, Register};
 pub use sessions::{EndEverything, EndListedSession, EndSession, EndSessions};
+pub use settings::{RemoveSettings, SaveSettings, SectionUpdate};
 pub(crate) use users::import_users;
 pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, UpdateUser, take_up};
 

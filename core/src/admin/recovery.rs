@@ -27,7 +27,7 @@ impl Review {
     pub fn of(state: &View) -> Review {
         let is_active = |name: &str| state.is_admin(name) && state.user(name).is_some_and(|user| !user.is_disabled);
         let administrators = state.all::<Profile>("").map(|(name, _)| name).filter(|name| is_active(name));
-        let providers = state.config.upstreams.iter().chain(&state.config.directory);
+        let providers = state.upstreams().chain(state.directory());
         Review {
             administrators: administrators.map(|name| name.to_string()).collect(),
             providers: providers.map(|provider| provider.name.clone()).collect(),

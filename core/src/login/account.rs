@@ -191,11 +191,10 @@ impl Session {
 
 /// Refuses to remove `what` if the user could not sign in without it.
 fn another_way(state: &View, user: &str, what: &'static str) -> Result<(), Invalid> {
-    let config = &state.config;
     let leads_in =
-        |account: &UpstreamIdentity| config.upstreams.iter().any(|upstream| upstream.issuer == account.issuer);
+        |account: &UpstreamIdentity| state.upstreams().any(|upstream| upstream.account_issuer() == account.issuer);
     let accounts = state.upstream_identities(user).into_iter().filter(|(_, account)| leads_in(account));
-    let has_password = |one: &Credential| !one.is_in_directory() || config.directory.is_some();
+    let has_password = |one: &Credential| !one.is_in_directory() || state.directory().is_some();
     if state.usable_passkeys(user).len() + accounts.count() > 1 || state.credential(user).is_some_and(has_password) {
         return Ok(());
     }

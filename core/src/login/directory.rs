@@ -31,7 +31,7 @@ pub(super) fn standing(on: &Context<'_>, user: &str) -> DirectoryStatus {
     let subject = on.state.credential(user).and_then(Credential::directory_subject);
     let Some(subject) = subject else { return DirectoryStatus::Free };
     // A node without a directory in its configuration cannot tell whether the directory still has the user.
-    let Some(directory) = &on.state.config.directory else { return DirectoryStatus::Silent };
+    let Some(directory) = on.state.directory() else { return DirectoryStatus::Silent };
     match on.known.attested() {
         None => DirectoryStatus::Ask(Work::AskDirectory(Inquiry::Person { subject: subject.to_owned() })),
         Some(Attested::Person { subject: found, claims })
@@ -89,7 +89,7 @@ pub(crate) enum Newcomer {
 }
 
 pub(crate) fn newcomer(on: &Context<'_>, username: &str) -> Newcomer {
-    let Some(directory) = &on.state.config.directory else { return Newcomer::Nobody };
+    let Some(directory) = on.state.directory() else { return Newcomer::Nobody };
     match on.known.attested() {
         None => Newcomer::Ask(Work::AskDirectory(Inquiry::Named { username: username.to_owned() })),
         Some(Attested::Person { claims, .. }) if claims.contains_key(Vouched::STAYS_OUT) => Newcomer::Ended,

@@ -77,7 +77,7 @@ impl Decision for LogIn {
         let (state, typed) = (on.state, self.username.as_str());
         let is_ours = |name: &Arc<str>| password_of(state, name).is_some();
         let named = state.find_named(typed);
-        let (user, directory) = match &state.config.directory {
+        let (user, directory) = match state.directory() {
             // People of the directory may sign in with the e-mail address that the directory has. A user with the same
             // address and a password here takes precedence.
             Some(directory) if !named.as_ref().is_some_and(is_ours) => {

@@ -145,7 +145,7 @@ pub(super) fn let_in(
     if !who.is_allowed(upstream) {
         return Err(UpstreamFault::NotAllowed.into());
     }
-    let id = UpstreamIdentity::id(&upstream.issuer, &who.subject);
+    let id = UpstreamIdentity::id(upstream.account_issuer(), &who.subject);
     if on.state.is_upstream_disabled(&id) {
         return Err(UpstreamFault::Disabled.into());
     }
@@ -196,7 +196,7 @@ pub(super) fn let_in(
 }
 
 fn is_directory(state: &View, upstream: &Upstream) -> bool {
-    state.config.directory.as_ref().is_some_and(|directory| directory.issuer == upstream.issuer)
+    state.directory().is_some_and(|directory| directory.issuer == upstream.issuer)
 }
 
 /// Whether the cluster has a password of this user.
@@ -219,7 +219,7 @@ impl Decision for TieUpstream {
         if !self.who.is_allowed(upstream) {
             return Err(UpstreamFault::NotAllowed.into());
         }
-        let id = UpstreamIdentity::id(&upstream.issuer, &self.who.subject);
+        let id = UpstreamIdentity::id(upstream.account_issuer(), &self.who.subject);
         let Session { user, sub, .. } = &self.session;
         if !on.state.user(user).is_some_and(|user| user.sub == *sub && !user.is_disabled) {
             return Err(UpstreamFault::Stale.into());
@@ -250,7 +250,7 @@ impl Vouched {
     pub const HAS_ENDED: &str = "has_ended";
 
     fn provider<'a>(&self, state: &'a View) -> Option<&'a Upstream> {
-        state.config.upstreams.iter().find(|upstream| upstream.name == self.upstream)
+        state.upstreams().find(|upstream| upstream.name == self.upstream)
     }
 
     fn subject(&self) -> String {
@@ -299,7 +299,7 @@ impl Vouched {
             name: UpstreamIdentity::short_name(name.as_deref().unwrap_or(&self.subject)),
             added: on.now.wall,
             changes: on.state.last_upstream_identity(id).map_or(0, |last| last.changes.saturating_add(1)),
-            ..UpstreamIdentity::of(user, sub, &upstream.issuer)
+            ..UpstreamIdentity::of(user, sub, upstream.account_issuer())
         };
         let mut changes = vec![Change::put(id, &identity)?];
         if !is_directory(on.state, upstream) {

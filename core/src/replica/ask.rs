@@ -132,8 +132,8 @@ impl Replica {
         if self.journal.has_failed() {
             return durable;
         }
-        let View { read, cells, aliases, entries, pinned, roster, .. } = self.journal.head().clone();
-        View { read, cells, aliases, entries, pinned, roster, ..durable }
+        let View { read, cells, aliases, settings, entries, pinned, roster, .. } = self.journal.head().clone();
+        View { read, cells, aliases, settings, entries, pinned, roster, ..durable }
     }
 
     /// Goes on with a question after its slow work. `None` means that the work was refused because too much was waiting.

@@ -10,13 +10,15 @@ use super::boot::fresh_incarnation;
 use super::parts::{Clock, Frames, Held, Journal, Members, Questions, Recovery, Rewrite, Signing, Upkeep, Wrapping};
 use super::recovered::Loaded;
 use super::{Effects, Fact, IdentityKeys, Replica};
-use crate::config::{Config, MAX_INCARNATIONS, OPEN_INCARNATIONS, RECORD_RENEWAL};
+use crate::config::{Config, MAX_INCARNATIONS, MAX_LOCAL_SECTIONS, OPEN_INCARNATIONS, RECORD_RENEWAL};
 use crate::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::envelope::Envelope;
 use crate::gossip::{Gossip, Peer};
 use crate::mutants::{self, Mutant};
-use crate::state::{Aliases, Identity, NodeRecord, PinnedPeer, Readiness, Unconfirmed, View, WrappingKeys};
+use crate::state::{
+    Aliases, Identity, NodeRecord, PinnedPeer, Readiness, SettingsIndex, Unconfirmed, View, WrappingKeys,
+};
 use crate::time::{Now, Wall};
 use crate::wire::record;
 
@@ -37,6 +39,7 @@ fn empty_view(config: Arc<Config>, identity: Identity, now: Now) -> View {
         identity,
         cells: DottedStore::new(),
         aliases: Aliases::default(),
+        settings: SettingsIndex::default(),
         nodes: OrdMap::new(),
         former: OrdMap::new(),
         pinned: OrdMap::new(),
@@ -69,8 +72,8 @@ impl Replica {
         let identity = Identity { node: keys.node(), name: config.name.as_str().into(), incarnation };
         let is_caught_up = gossip.peers.is_empty() && !recovery.mark().is_some_and(Unconfirmed::blocks_serving);
         let empty = empty_view(config.clone(), identity, now);
-        let aliases = Aliases::of(&cells);
-        let head = View { cells, aliases, nodes: records, former, pinned, entries, is_caught_up, ..empty };
+        let (aliases, settings) = (Aliases::of(&cells), SettingsIndex::of(&cells));
+        let head = View { cells, aliases, settings, nodes: records, former, pinned, entries, is_caught_up, ..empty };
         let stamped = latest_own_stamp(&head);
         let cluster = config.cluster_id();
         let mut replica = Replica {
@@ -131,6 +134,7 @@ impl Replica {
             wrapping: wrapping.keys.iter().map(|key| key.id).collect(),
             obeys: self.journal.head().obeyed(),
             capabilities: self.journal.head().capabilities(),
+            local_sections: config.local_sections.clone().into_iter().take(MAX_LOCAL_SECTIONS).collect(),
             unconfirmed: self.recovery.mark(),
             signed: self.clock.wall(),
             raw: [].into(),
@@ -162,6 +166,7 @@ impl Replica {
         let shown = |config: &Config| [&config.address, &config.link_address, &config.name].map(String::clone);
         let moved = shown(&self.journal.head().config) != shown(&config);
         let has_other_key = self.journal.head().config.cluster_key != config.cluster_key;
+        let has_other_sections = self.journal.head().config.local_sections != config.local_sections;
         self.journal.reconfigure(config);
         if has_other_key {
             self.begin_roster();
@@ -169,7 +174,7 @@ impl Replica {
         }
         self.review_users_file();
         self.journal.touch_keys(); // The allowlist decides whose keys count.
-        if moved {
+        if moved || has_other_sections {
             self.journal.rewrite_record(0);
         }
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::parts::{Held, MAX_ENTRY_AHEAD};
 use super::{Fact, Replica};
 use crate::admission;
+use crate::ask::Change;
 use crate::config::{MAX_MEMBERS, MAX_OUT, MAX_PEERS};
 use crate::crdt::{Delta, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{PublicPoint, Signature};
@@ -167,7 +168,7 @@ impl Replica {
         self.note_own_changes(from, &delta);
         let (until, ops) = (self.journal.head().latest_stamp(), delta.cells.iter().flat_map(|(_, cell)| cell.ops()));
         let latest = ops.map(|op| op.hlc).filter(|hlc| hlc.wall() <= until).max();
-        let full = delta.full;
+        let (full, sender) = (delta.full, delta.vector.clone());
         let part = mutants::on(Mutant::PartsAsTheyCome) && self.gossip.peers.get(&from).is_some_and(Peer::is_staging);
         let merge = || self.journal.merge(delta);
         let changes = mutants::beside(Mutant::VectorHeldBack, part, merge)?;
@@ -186,10 +187,19 @@ impl Replica {
                 self.upkeep.note_removed();
             }
             self.trail_merged(&changes, &before);
-            self.journal.touch_merged(changes.put, &before);
+            self.journal.touch_merged(changes.put.clone(), &before);
+            self.complete_removals(&before, &sender, &changes.put);
         }
         self.progress(from);
         Ok(())
+    }
+
+    /// Signs out the users who linked an account while another node removed its provider.
+    fn complete_removals(&mut self, before: &VersionVector, sender: &VersionVector, changed: &[CellId]) {
+        let view = self.journal.head();
+        let users = view.users_missed_by_removals(before, sender, changed);
+        let changes: Vec<Change> = users.into_iter().flat_map(|user| Change::end_all_of(user, view)).collect();
+        changes.into_iter().for_each(|change| self.change(change, &mut Default::default()));
     }
 
     fn progress(&mut self, from: NodeId) {

@@ -20,6 +20,7 @@ use super::factor::{Authenticator, Passkey, RecoveryCodes};
 use super::group::{Group, Membership};
 use super::issuer::TrustedIssuer;
 use super::scope::Scope;
+use super::settings::{SiteLogo, StoredSection};
 use super::status;
 use super::subject_salt::SubjectSalt;
 use super::upstream_identity::UpstreamIdentity;
@@ -53,6 +54,8 @@ pub const TABLE: &[Kind] = &[
     held::<UpstreamIdentity>(),
     plain::<TrustedIssuer>(),
     held::<SharedSecrets>(),
+    held::<StoredSection>(),
+    held::<SiteLogo>(),
     held::<AppRule>(),
     held::<AppDenial>(),
 ];

@@ -35,6 +35,9 @@ mod rotation;
 mod scope;
 mod search;
 mod session_clients;
+mod settings;
+mod settings_index;
+mod settings_merge;
 pub mod status;
 mod subject_salt;
 pub mod text;
@@ -78,6 +81,11 @@ pub use rotation::{Rotation, TAG_BYTES};
 pub use scope::Scope;
 pub use search::PeopleSlice;
 pub use session_clients::{MAX_SESSION_CLIENTS, SessionClients};
+pub use settings::{
+    MAX_PROVIDERS, MAX_SITE_LOGO_BYTES, SectionName, SectionSettings, SettingValue, SiteLogo, StoredSection,
+};
+pub use settings_index::SettingsIndex;
+pub use settings_merge::MergedSection;
 pub use subject_salt::SubjectSalt;
 pub use upstream_identity::UpstreamIdentity;
 pub use user::{Address, Credential, Origin, Profile, Sub};

@@ -1,7 +1,7 @@
 //! Node records. A record describes one node and is signed by it, so no other node can change it. The highest valid
 //! version wins.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::crdt::{Incarnation, NodeId};
@@ -36,6 +36,8 @@ pub struct NodeRecord {
     pub obeys: BTreeSet<Collection>,
     /// The capabilities of the node's build.
     pub capabilities: BTreeSet<Capability>,
+    /// The sections of the replicated settings that the node overrides, each with its fingerprint.
+    pub local_sections: BTreeMap<String, u32>,
     /// Set while the node's database is unconfirmed.
     pub unconfirmed: Option<Unconfirmed>,
     /// When the node signed this record; 0 if the record has no such time.

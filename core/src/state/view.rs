@@ -12,7 +12,8 @@ use crate::crdt::{DottedStore, ExpiringMap, Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPrivateKey, SigningKey};
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    Aliases, CellId, EntryId, EntryKind, NodeRecord, PinnedPeer, ReplayCache, Roster, TokenKey, Value, WrappingKeys,
+    Aliases, CellId, EntryId, EntryKind, NodeRecord, PinnedPeer, ReplayCache, Roster, SettingsIndex, TokenKey, Value,
+    WrappingKeys,
 };
 use crate::time::{Now, Wall};
 
@@ -32,6 +33,8 @@ pub struct View {
     pub cells: DottedStore<CellId, Value>,
     /// An index that finds users by other names than their login names. It is derived from the cells.
     pub aliases: Aliases,
+    /// The merged sections of the replicated settings. They are derived from the cells.
+    pub settings: SettingsIndex,
     /// The signed records, one for each node that this node has ever learned of.
     pub nodes: OrdMap<NodeId, Arc<NodeRecord>>,
     /// The last records of former incarnations, for keys that the current records lack.

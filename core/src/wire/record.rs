@@ -1,11 +1,12 @@
 //! Node records: a map with integer keys, signed as a whole by the node that it describes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use minicbor::Decoder;
 
 use crate::codec::{Enc, Step, WireFault, decoded, encoded_in, fields, fixed, list, text, tuple};
-use crate::config::{MAX_ADDRESS_BYTES, MAX_ID_BYTES, MAX_TOKEN_KEYS, MAX_WRAPPING_KEYS};
+use crate::config::{MAX_ADDRESS_BYTES, MAX_ID_BYTES, MAX_LOCAL_SECTIONS, MAX_TOKEN_KEYS, MAX_WRAPPING_KEYS};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, Signature, SigningKey, VerifyingKey};
 use crate::state::{Capability, Collection, KeyStage, NodeRecord, PublishedKey, Unconfirmed, WrappingKeyId};
@@ -74,6 +75,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
         wrapping,
         obeys,
         capabilities,
+        local_sections,
         unconfirmed,
         signed,
         raw: _,
@@ -89,6 +91,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
         !obeys.is_empty(),
         !capabilities.is_empty(),
         unconfirmed.is_some(),
+        !local_sections.is_empty(),
     ];
     e.map(9 + optional.into_iter().filter(|is_there| *is_there).count() as u64)?;
     e.u8(0)?.bytes(&node.0)?;
@@ -123,7 +126,19 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
     if let Some(mark) = unconfirmed {
         e.u8(14)?.u8(mark_number(*mark))?;
     }
-    Ok(())
+    write_local_sections(e, local_sections)
+}
+
+fn write_local_sections(e: &mut Enc<'_>, sections: &BTreeMap<String, u32>) -> Step {
+    if !sections.is_empty() {
+        e.u8(60)?.array(sections.len() as u64)?;
+    }
+    sections.iter().try_for_each(|(name, fingerprint)| e.array(2)?.str(name)?.u32(*fingerprint)?.ok())
+}
+
+fn read_local_section(d: &mut Decoder<'_>) -> Result<(String, u32), WireFault> {
+    tuple(d, 2)?;
+    Ok((text(d, MAX_ID_BYTES)?.to_owned(), d.u32()?))
 }
 
 /// The number that stands for a mark in records. It never changes.
@@ -177,6 +192,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
     let [mut name, mut address, mut link] = [(); 3].map(|()| Arc::<str>::from(""));
     let (mut token_keys, mut further, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
     let (mut obeys, mut capabilities, mut unconfirmed) = (Vec::new(), Vec::new(), None);
+    let mut local_sections = Vec::new();
     fields(d, |key, d| {
         match key {
             0 => node = Some(NodeId(fixed(d)?)),
@@ -194,6 +210,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
             12 => obeys = list(d, MAX_RESTRICTIONS, |d| Ok(Collection(d.u8()?)))?,
             13 => capabilities = list(d, MAX_CAPABILITIES, |d| Ok(Capability(d.u8()?)))?,
             14 => unconfirmed = Some(read_mark(d)?),
+            60 => local_sections = list(d, MAX_LOCAL_SECTIONS, read_local_section)?,
             _ => return Ok(false),
         }
         Ok(true)
@@ -213,6 +230,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         wrapping,
         obeys: obeys.into_iter().collect(),
         capabilities: capabilities.into_iter().collect(),
+        local_sections: local_sections.into_iter().collect(),
         unconfirmed,
         signed,
         raw: [].into(),

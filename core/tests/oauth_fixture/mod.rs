@@ -114,6 +114,7 @@ impl World {
             identity,
             cells: DottedStore::new(),
             aliases: Default::default(),
+            settings: Default::default(),
             nodes: OrdMap::new(),
             former: OrdMap::new(),
             pinned: OrdMap::new(),
@@ -152,6 +153,7 @@ impl World {
         let cell = CellId::new(collection, id);
         self.view.cells.write(self.writer(), cell.clone(), value, hlc);
         self.view.note_aliases(&cell);
+        self.view.note_settings(&cell);
     }
 
     pub fn remove<T: Member>(&mut self, id: &str) {

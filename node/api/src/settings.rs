@@ -14,6 +14,10 @@ use serde_json::Value;
 pub struct SettingsList {
     /// `mail`, `directory`, `pages`, `policies`, and one section for each upstream provider.
     pub sections: Vec<SettingsSection>,
+    /// The names of the secrets that every member stores, such as `mail.password`, including those of sections that
+    /// the responding node overrides.
+    #[serde(default)]
+    pub cluster_secrets: BTreeSet<String>,
 }
 
 /// One section, as it applies on the responding node.
@@ -42,6 +46,18 @@ pub struct SettingsBody {
     pub values: BTreeMap<String, Value>,
     /// Confirms that changed directory servers, a changed ID attribute or a changed issuer still refer to the same
     /// users.
+    #[serde(default)]
+    pub same_users: bool,
+}
+
+/// A request to copy sections of the responding node's configuration into the cluster.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AdoptBody {
+    /// The sections to copy. If empty, all sections that the configuration sets are copied.
+    #[serde(default)]
+    pub sections: Vec<String>,
+    /// Confirms that a directory or provider that replaces the cluster's has the same users.
     #[serde(default)]
     pub same_users: bool,
 }

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::readiness::Readiness;
+use crate::readiness::{Condition, Readiness};
 
 /// The status of the responding node and its peers.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -16,6 +16,9 @@ pub struct ClusterStatus {
     pub issuer: Option<String>,
     /// The nodes.
     pub nodes: Vec<NodeStatus>,
+    /// Problems with the cluster-wide settings: `settings_differ`, `settings_conflict` or `settings_unsupported`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Condition>,
 }
 
 /// The status of one node.

@@ -95,7 +95,7 @@ const UPWARDS: &[(&str, &[&str])] = &[
 const SERVER: Layers = &[
     &["cluster::join", "runtime::node"],
     &["runtime::driver", "http", "storage::store"],
-    &["storage::backup", "setup::first_start", "storage::recording", "runtime::systemd"],
+    &["storage::backup", "setup::first_start", "storage::recording", "runtime::systemd", "settings"],
     &["setup::branding", "pki::certificate", "setup::new_node", "cluster::new_pod"],
     &["runtime::blocking_pool", "cluster::link", "net::listeners", "cluster::members", "setup::own_command", "mail"],
     &["directory", "net::fetch", "cluster::kubernetes", "cluster::peer_http", "recipes", "net::server"],

@@ -117,7 +117,7 @@ impl Recheck {
     /// Records the directory's answer about the current batch. `None` stands for any failure, and ends the survey.
     pub fn receive(&mut self, view: &View, now: Wall, answer: Option<DirectoryBatch>) {
         let batch = std::mem::take(&mut self.batch);
-        let (Some(mut answer), Some(directory)) = (answer, &view.config.directory) else {
+        let (Some(mut answer), Some(directory)) = (answer, view.directory()) else {
             self.has_failed = true;
             self.locked.extend(batch.into_iter().filter(|_| mutants::on(Mutant::OutageSignsOut)));
             return;
@@ -205,7 +205,7 @@ impl Question for RecheckUser {
     fn decide(&self, on: &Context<'_>) -> Outcome<Rechecked> {
         let state = on.state;
         // A node that is not ready may lack a revocation that another node has already made.
-        let directory = state.config.directory.as_ref().filter(|_| state.readiness.is_ready() && state.is_caught_up);
+        let directory = state.directory().filter(|_| state.readiness.is_ready() && state.is_caught_up);
         let Some(account) = directory.and_then(|directory| Account::of(state, directory, &self.user)) else {
             return Outcome::answer(Rechecked::Unchanged);
         };

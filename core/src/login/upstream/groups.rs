@@ -28,7 +28,7 @@ impl Vouched {
         let own = self.own_groups(state, upstream);
         let wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(upstream)).collect();
 
-        let account = UpstreamIdentity::id(&upstream.issuer, &self.subject);
+        let account = UpstreamIdentity::id(upstream.account_issuer(), &self.subject);
         let given = sub.map(|sub| state.groups_through(&account, user, sub)).unwrap_or_default();
         // A user who was in one of the directory's groups before the directory listed it for them stays a member when
         // the directory stops listing it.
@@ -112,6 +112,7 @@ fn create_missing(state: &View, upstream: &Upstream, user: &str, wanted: &BTreeS
 
 /// The change that records which groups an account gave its owner.
 fn marks(upstream: &Upstream, account: &str, user: &str, sub: Sub, groups: BTreeSet<String>) -> Option<Change> {
-    let given = UpstreamIdentity { groups: Some(groups), ..UpstreamIdentity::of(user, sub, &upstream.issuer) };
+    let given =
+        UpstreamIdentity { groups: Some(groups), ..UpstreamIdentity::of(user, sub, upstream.account_issuer()) };
     Change::put(UpstreamIdentity::groups_id(account), &given).ok()
 }

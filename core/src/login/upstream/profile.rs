@@ -103,7 +103,7 @@ impl Vouched {
         name: &str,
         user: &User<'_>,
     ) -> Option<Vec<SourceAddress>> {
-        let account = UpstreamIdentity::id(&upstream.issuer, &self.subject);
+        let account = UpstreamIdentity::id(upstream.account_issuer(), &self.subject);
         let read = |record: &UpstreamIdentity| SourceAddress {
             email: Some(record.name.clone()).filter(|email| !email.is_empty()),
             is_verified: record.is_email_verified == Some(true),
@@ -134,8 +134,11 @@ impl Vouched {
         let record = UpstreamIdentity {
             name: address.email.clone().unwrap_or_default(),
             is_email_verified: Some(address.is_verified),
-            ..UpstreamIdentity::of(user, sub, &upstream.issuer)
+            ..UpstreamIdentity::of(user, sub, upstream.account_issuer())
         };
-        Change::put(UpstreamIdentity::source_id(&UpstreamIdentity::id(&upstream.issuer, &self.subject)), &record)
+        Change::put(
+            UpstreamIdentity::source_id(&UpstreamIdentity::id(upstream.account_issuer(), &self.subject)),
+            &record,
+        )
     }
 }

@@ -99,7 +99,7 @@ fn object(text: &str) -> Result<Map<String, Value>, UpstreamFault> {
 }
 
 fn provider<'a>(state: &'a View, name: &str) -> Result<&'a Upstream, UpstreamFault> {
-    state.config.upstreams.iter().find(|upstream| upstream.name == name).ok_or(UpstreamFault::Unknown)
+    state.upstreams().find(|upstream| upstream.name == name).ok_or(UpstreamFault::Unknown)
 }
 
 /// Where the provider sends people back: the same on every node.

@@ -33,6 +33,8 @@ pub struct DirectorySettings {
     /// Whether `ldap://` connections stay unencrypted.
     pub is_plain: bool,
     pub ca: Option<PathBuf>,
+    /// The CA certificates of the replicated settings, which replace `ca`.
+    pub ca_pem: Option<String>,
     pub bind_dn: String,
     pub password_file: Option<PathBuf>,
     pub password: Secret,
@@ -407,6 +409,15 @@ fn attribute(name: String) -> Result<String, String> {
 fn is_branch(text: &str) -> bool {
     let before = text.rsplit_once('=').map_or(text, |(before, _)| before);
     Dn::parse(text).is_some_and(|name| name.is_deep()) && Dn::parse(before).is_none()
+}
+
+/// An entry of `directory.groups` in the form by which the core recognizes a mapping: only a mapping contains ` = `.
+pub(super) fn normalize_group(text: &str) -> Result<String, String> {
+    match is_branch(text) {
+        true if text.contains(" = ") => Ok(text.split('=').map(str::trim).collect::<Vec<_>>().join("=")),
+        true => Ok(text.to_owned()),
+        false => group(text).map(|(theirs, ours)| format!("{theirs} = {ours}")),
+    }
 }
 
 fn claim(text: &str) -> Result<(String, String), String> {

@@ -27,6 +27,8 @@ pub struct MailSettings {
     pub password_file: Option<PathBuf>,
     pub password: Secret,
     pub ca: Option<PathBuf>,
+    /// The CA certificates of the replicated settings, which replace `ca`.
+    pub ca_pem: Option<String>,
     /// Whether the connection stays unencrypted.
     pub is_plain: bool,
     pub oauth: MailOAuth,
@@ -175,7 +177,8 @@ impl MailSettings {
         } else if has_password {
             found.push(("mail.oauth_token_url", "conflicts with mail.password and mail.password_file".into()));
         }
-        if self.is_plain && (self.ca.is_some() || self.server.as_ref().is_none_or(|server| server.is_tls)) {
+        let has_ca = self.ca.is_some() || self.ca_pem.is_some();
+        if self.is_plain && (has_ca || self.server.as_ref().is_none_or(|server| server.is_tls)) {
             found.push(("mail.plain", "requires an smtp:// URL in mail.server, and conflicts with mail.ca".into()));
         }
         found.extend(self.oauth.contradictions());

@@ -7,6 +7,7 @@ mod accent;
 pub mod claim;
 mod directory;
 pub mod docs;
+pub mod fields;
 mod limits;
 mod link;
 mod mail;
@@ -15,6 +16,7 @@ mod pages;
 mod proxy;
 mod read;
 pub(crate) mod saved;
+pub(crate) mod sections;
 mod suspects;
 mod tokens;
 pub mod upstreams;
@@ -309,7 +311,8 @@ impl Settings {
         let needs_restart =
             |option: &&Opt| !option.reloads() && self.given.get(option.key) != new.given.get(option.key);
         let kept = options::all().filter(needs_restart).map(|option| option.key).collect();
-        let new = new.clone();
+        let (new, mut given) = (new.clone(), self.given.clone());
+        given.extend(new.given.into_iter().filter(|(key, _)| options::find(key).is_some_and(Opt::reloads)));
         let settings = Settings {
             tls_cert: new.tls_cert,
             tls_key: new.tls_key,
@@ -328,6 +331,7 @@ impl Settings {
             upstream_secret_files: new.upstream_secret_files,
             mail: new.mail,
             log_level: new.log_level,
+            given,
             ..self.clone()
         };
         (settings, kept)
@@ -364,6 +368,7 @@ impl Settings {
 
     /// The settings that the replica needs.
     pub fn replica(&self, users: Vec<core::StaticUser>, cluster: Option<ClusterFile>) -> core::Config {
+        let local_sections = self.local_sections().into_iter();
         core::Config {
             cluster: self.cluster_name.clone(),
             name: self.node_name.clone(),
@@ -383,6 +388,9 @@ impl Settings {
             cluster_key: cluster.map(|file| (file.key, file.statements.iter().map(Statement::to_bytes).collect())),
             upstreams: self.upstreams.clone(),
             directory: self.directory.provider(),
+            local_sections: local_sections
+                .map(|(name, local)| (name.to_string(), local.settings.fingerprint()))
+                .collect(),
             without: core::Without::default(),
         }
     }

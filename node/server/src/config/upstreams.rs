@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use symbolon_core::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use zeroize::Zeroizing;
 
-pub(super) use self::draft::Draft;
+pub(super) use self::draft::{Draft, GITHUB, types_of};
 use super::Settings;
 use super::options::{Given, OptionKind, filled};
 use crate::crypto::secret_text;

@@ -38,6 +38,9 @@ pub enum DirectoryError {
     /// The CAs.
     #[error(transparent)]
     Tls(#[from] TlsError),
+    /// The CA certificates of the replicated settings.
+    #[error("directory.ca: {0}")]
+    Ca(String),
     /// The file with the password cannot be read.
     #[error("directory.password_file: {path}: {problem}", path = path.display())]
     Password { path: PathBuf, problem: String },

@@ -79,7 +79,10 @@ impl Servers {
         let urls = settings.urls.clone();
         // Each server gets an equal share of the time, so that one that does not answer leaves time for the others.
         let timeout = settings.timeout / u32::try_from(urls.len()).unwrap_or(u32::MAX);
-        let tls = tls::for_directory(settings.ca.as_deref())?;
+        let tls = match &settings.ca_pem {
+            Some(text) => tls::for_pem("directory.ca", text).map_err(DirectoryError::Ca)?,
+            None => tls::for_directory(settings.ca.as_deref())?,
+        };
         let own = (settings.bind_dn.clone(), password);
         Ok(Servers { urls, kind: OnceCell::new(), tls, is_plain: settings.is_plain, own, timeout })
     }

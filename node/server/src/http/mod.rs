@@ -51,6 +51,7 @@ use crate::pki::certificate::CertificateFiles;
 use crate::pki::tls::ServerTls;
 use crate::runtime::handle::Handle;
 use crate::runtime::ports::{BlockingPool, Clock, Kerberos, Pending, Pods, Ports, Storage};
+use crate::settings::LiveSettings;
 use crate::setup::branding::Branding;
 use crate::telemetry::{Meters, Route};
 
@@ -91,8 +92,10 @@ struct App {
     counts: ops::Counts,
     /// The replica links, whose settings decide whether peers have to prove a secret.
     links: Option<Arc<Links>>,
-    /// The branding of the pages: name, logo, colour and languages.
+    /// The branding of this node's own configuration. [`App::branding`] has the name, logo and colour that apply.
     branding: Branding,
+    /// The cluster-wide settings, as they apply on this node.
+    settings: Arc<LiveSettings>,
     /// The TLS configuration, with the certificate that callers see; `None` without TLS.
     tls: Option<Arc<ArcSwap<ServerTls>>>,
     /// Asks the other members questions.
@@ -121,6 +124,8 @@ pub struct Front {
     pub meters: Arc<Meters>,
     /// The branding of the pages.
     pub branding: Branding,
+    /// The cluster-wide settings.
+    pub settings: Arc<LiveSettings>,
     /// The balancers and proxies that report the addresses of callers.
     pub callers: Arc<Callers>,
     /// The TLS configuration; `None` without TLS.
@@ -150,14 +155,14 @@ impl Responder {
         members: Arc<Members>,
         front: Front,
     ) -> Responder {
-        let Front { meters, branding, callers, tls, office, issuer_place, stop } = front;
+        let Front { meters, branding, settings, callers, tls, office, issuer_place, stop } = front;
         let config = handle.view().config.clone();
         let key = limit::LimitKey(*ports.crypto.bytes());
         let app = Arc::new(App {
             crypto: ports.crypto,
             signer,
             clock: ports.clock,
-            rechecks: login::recheck::Rechecks::new(ports.directory),
+            rechecks: login::recheck::Rechecks::new(),
             mailer: Mailer::new(ports.mail, meters.clone()),
             reminders: forgot::Reminders::new(key),
             mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),
@@ -179,6 +184,7 @@ impl Responder {
             counts: ops::Counts::default(),
             links,
             branding,
+            settings,
             tls,
             members,
             issuer_place,
@@ -316,6 +322,11 @@ async fn unless_it_panics(answer: impl Future<Output = Response<Body>>) -> Respo
 impl App {
     fn now(&self) -> Wall {
         self.clock.now().wall
+    }
+
+    /// The branding that applies now.
+    fn branding(&self) -> Arc<Branding> {
+        self.settings.branding()
     }
 
     /// The number of nodes. Each counts guesses by itself, so the time after which one more is allowed is multiplied by it.

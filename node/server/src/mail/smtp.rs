@@ -48,6 +48,9 @@ pub enum MailError {
     /// The CAs.
     #[error(transparent)]
     Tls(#[from] TlsError),
+    /// The CA certificates of the replicated settings.
+    #[error("mail.ca: {0}")]
+    Ca(String),
     /// The file with the password.
     #[error("mail.password_file: {path}: {problem}", path = path.display())]
     Password { path: PathBuf, problem: String },
@@ -81,7 +84,7 @@ impl SmtpRelay {
     /// # Errors
     /// A file cannot be used.
     pub fn of(settings: &Settings) -> Result<Option<Arc<dyn Relay>>, MailError> {
-        let config::MailSettings { server, from, user, password_file, password, ca, is_plain, oauth: _ } =
+        let config::MailSettings { server, from, user, password_file, password, ca, ca_pem, is_plain, oauth: _ } =
             &settings.mail;
         let (Some(at), Some(from)) = (server.clone(), from.clone()) else { return Ok(None) };
         let password = match (&password.0, password_file) {
@@ -90,7 +93,11 @@ impl SmtpRelay {
             }
             (given, _) => given.clone(),
         };
-        let (tls, has_ca) = (tls::for_mail(ca.as_deref())?, ca.is_some());
+        let tls = match ca_pem {
+            Some(text) => tls::for_pem("mail.ca", text).map_err(MailError::Ca)?,
+            None => tls::for_mail(ca.as_deref())?,
+        };
+        let has_ca = ca.is_some() || ca_pem.is_some();
         let name = introduction(&settings.issuer);
         let (user, is_plain) = (user.clone(), *is_plain);
         let tokens = TokenSource::of(settings)?;

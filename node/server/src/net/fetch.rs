@@ -20,6 +20,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use self::guard::Guard;
+pub(crate) use self::guard::is_link_local;
 use self::route::Connector;
 use crate::config::ProxySettings;
 use crate::pki::tls::{self, TlsError};

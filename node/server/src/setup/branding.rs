@@ -72,9 +72,17 @@ impl Logo {
     /// # Errors
     /// The file cannot be read, is too long, or is of no type that browsers show.
     pub fn read(path: &Path) -> Result<Logo, Error> {
-        let wrong = |why: String| Error::new(ErrorKind::InvalidData, why);
         let mut bytes = Vec::new();
         std::fs::File::open(path)?.take(MAX_LOGO_BYTES + 1).read_to_end(&mut bytes)?;
+        Logo::of(bytes)
+    }
+
+    /// Checks the content of a logo.
+    ///
+    /// # Errors
+    /// The content is too long, or is of no type that browsers show.
+    pub fn of(bytes: Vec<u8>) -> Result<Logo, Error> {
+        let wrong = |why: String| Error::new(ErrorKind::InvalidData, why);
         if bytes.len() as u64 > MAX_LOGO_BYTES {
             return Err(wrong(format!("is larger than {} KiB", MAX_LOGO_BYTES >> 10)));
         }

@@ -220,6 +220,7 @@ fn signed_record() -> NodeRecord {
         wrapping: vec![WrappingKeyId([7; 16])],
         obeys: RESTRICTIONS.into(),
         capabilities: symbolon_core::state::Capability::ALL.iter().copied().collect(),
+        local_sections: Default::default(),
         unconfirmed: Some(symbolon_core::state::Unconfirmed::Restored),
         signed: Wall(8),
         raw: [].into(),

@@ -13,7 +13,7 @@ use symbolon_server::config::IssuerPlace;
 use symbolon_server::mail::Smtp;
 use symbolon_server::net::callers::Callers;
 use symbolon_server::runtime::node::{Node, NodeError, Setup};
-use symbolon_server::runtime::ports::{BlockingPool, Entropy, Net, Observer, Pending, Ports};
+use symbolon_server::runtime::ports::{BlockingPool, Entropy, Net, Observer, OwnPorts, Pending, Ports};
 use symbolon_server::setup::branding::Branding;
 
 use super::clock::{SkewedClock, true_ms};
@@ -73,6 +73,7 @@ async fn run(place: &Arc<Place>, weather: Arc<NetworkFaults>, peers: &[PeerInfo]
         branding: Branding::default(),
         office: None,
         issuer_place: IssuerPlace::default(),
+        settings: None,
     };
     let node = Node::start_on(listener, setup, ports(place.clone(), weather, net)).await?;
     {
@@ -109,6 +110,7 @@ fn ports(place: Arc<Place>, weather: Arc<NetworkFaults>, net: Arc<dyn Net>) -> P
         blocking_pool: Arc::new(AtOnce(place.clone())),
         directory: place.has_errands.then(|| place.outside.clone() as _),
         mail: if place.has_errands { place.outside.clone() } else { Arc::new(Smtp::default()) },
+        connector: Arc::new(OwnPorts),
         kerberos: None,
         pods: None,
         crypto: place.crypto.clone(),

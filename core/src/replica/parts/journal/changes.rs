@@ -41,6 +41,7 @@ impl Journal {
 
     fn touch(&mut self, key: CellId, id: ReplicaId) {
         self.note_kind(&key);
+        self.head.note_settings(&key);
         self.pending.cells.insert(key);
         self.pending.vector.insert(id);
         self.pending.news.local = true;
@@ -61,6 +62,9 @@ impl Journal {
     /// Records the cells and vector entries that a merge changed, so that they are written.
     pub fn touch_merged(&mut self, cells: Vec<CellId>, before: &VersionVector) {
         cells.iter().for_each(|key| self.note_kind(key));
+        if !mutants::on(Mutant::SettingsAppliedOnlyLocally) {
+            cells.iter().for_each(|key| self.head.note_settings(key));
+        }
         self.pending.cells.extend(cells);
         self.touch_vector(before, false);
     }

@@ -9,7 +9,7 @@ use super::{FIELDS, SECTION, UpstreamField};
 use crate::config::options::Given;
 use crate::config::{Problem, ProblemLocation, Settings};
 
-const GITHUB: &str = "https://github.com";
+pub(in crate::config) const GITHUB: &str = "https://github.com";
 /// The fields that apply only to some types, with those types.
 const RESTRICTED: [(&str, &[&str]); 10] = [
     ("issuer", &["oidc", "oauth2"]),
@@ -23,6 +23,11 @@ const RESTRICTED: [(&str, &[&str]); 10] = [
     ("userinfo_endpoint", &["oauth2"]),
     ("base_url", &["github"]),
 ];
+
+/// The types to which a field is restricted; empty if it applies to all.
+pub(in crate::config) fn types_of(key: &str) -> &'static [&'static str] {
+    RESTRICTED.iter().find(|(restricted, _)| *restricted == key).map_or(&[], |(_, types)| types)
+}
 
 /// A provider whose fields have not been checked together yet.
 pub(in crate::config) struct Draft {

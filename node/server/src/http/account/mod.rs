@@ -101,7 +101,7 @@ struct AccountPage<'a> {
     /// How many recovery codes are left; `None` without a second step.
     codes_left: Option<usize>,
     /// Other providers at which people may sign in.
-    upstreams: &'a [Upstream],
+    upstreams: Vec<&'a Upstream>,
     /// The accounts at other providers with which this person signs in.
     accounts: Vec<ShownAccount<'a>>,
 }
@@ -285,7 +285,7 @@ impl Person {
             is_passkey_only: view.is_passkey_only(user),
             password_changed: credential.map(|credential| shown_day(text, credential.changed)),
             has_directory_password: credential.is_some_and(Credential::is_in_directory),
-            upstreams: &view.config.upstreams,
+            upstreams: view.upstreams().collect(),
             accounts: accounts(text, &view, user),
             min_password_chars: MIN_PASSWORD_CHARS,
             has_app: view.authenticator(user).is_some(),
@@ -319,7 +319,7 @@ pub(super) fn shown_session<'a>(text: &'a Texts, session: &ListedSession, own: &
 /// The accounts at other providers with which a person signs in.
 pub(super) fn accounts<'a>(text: &'a Texts, view: &View, user: &str) -> Vec<ShownAccount<'a>> {
     let provider = |issuer: &str| {
-        let known = view.config.upstreams.iter().find(|upstream| upstream.issuer == issuer);
+        let known = view.upstreams().find(|upstream| upstream.account_issuer() == issuer);
         known.map_or(issuer, Upstream::label).to_owned()
     };
     let shown = view.upstream_identities(user).into_iter().map(|(id, account)| ShownAccount {

@@ -29,7 +29,7 @@ async fn recheck(
     Admin(actor): Admin,
     Json(body): Json<RecheckBody>,
 ) -> Result<axum::Json<Value>, ApiError> {
-    if app.handle.view().config.directory.is_none() {
+    if app.handle.view().directory().is_none() {
         let why = "no directory is configured on this node: set directory.urls and directory.people";
         return Err(ApiError::new(404, "no_directory", why));
     }

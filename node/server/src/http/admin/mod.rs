@@ -19,6 +19,7 @@ mod plain;
 mod read_only;
 mod recovery;
 mod sessions;
+pub(super) mod settings;
 pub(super) mod trail;
 pub(super) mod trails;
 mod users;
@@ -59,6 +60,7 @@ pub(super) fn routes() -> Routes {
         .merge(recovery::routes())
         .merge(members::routes())
         .merge(sessions::routes())
+        .merge(settings::routes())
         .merge(mail::routes())
 }
 

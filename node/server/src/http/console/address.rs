@@ -112,7 +112,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
         Err(SetupError::Insecure) => (None, Some(text.setup.insecure())),
         Ok(_) | Err(_) => (None, Some(text.setup.wrong_address())),
     };
-    let providers = view.config.upstreams.iter().map(|one| if one.title.is_empty() { &one.name } else { &one.title });
+    let providers = view.upstreams().map(|one| if one.title.is_empty() { &one.name } else { &one.title });
     let issuer = view.config.issuer.as_str();
     render(&AddressPage {
         frame: console.frame(Here::Advanced, &query),

@@ -244,11 +244,12 @@ async fn filled_page(
         let view = app.handle.view();
         let config = &view.config;
         let accounts = if is_signed_in { view.upstream_identities(username) } else { Vec::new() };
-        let is_linked = |upstream: &&Upstream| accounts.iter().any(|(_, account)| account.issuer == upstream.issuer);
-        let linked: Vec<&Upstream> = config.upstreams.iter().filter(is_linked).collect();
+        let is_linked =
+            |upstream: &&Upstream| accounts.iter().any(|(_, account)| account.issuer == upstream.account_issuer());
+        let linked: Vec<&Upstream> = view.upstreams().filter(is_linked).collect();
         let has_passkey = is_signed_in && !view.usable_passkeys(username).is_empty();
         let asks_password = view.credential(username).is_some() || (linked.is_empty() && !has_passkey);
-        let upstreams = if asks_password { config.upstreams.iter().collect() } else { linked };
+        let upstreams = if asks_password { view.upstreams().collect() } else { linked };
         let offers_passkey = site.has_passkeys && (asks_password || has_passkey);
         let (problem, stay_days) = (problem.clone(), (config.tokens.stay_ttl.as_secs() / 86_400) as usize);
         let has_mail = app.mailer.is_there();

@@ -1,10 +1,12 @@
 //! Runs the rechecks of directory users, periodically and on request, and keeps the alarms of the latest one.
 
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use symbolon_api::directory::RecheckResult;
 use symbolon_core::ask::{Actor, Attested, Inquiry};
 use symbolon_core::login::{DirectoryUser, Recheck, RecheckUser, Rechecked};
+use symbolon_core::state::{MergedSection, SectionName};
 use tokio::sync::{Semaphore, watch};
 
 use crate::http::{App, Responder};
@@ -17,10 +19,14 @@ const MAX_REQUESTS: usize = 4;
 const MAX_FAILED_LOOKUPS: usize = 3;
 /// The apps of this many users are notified at once. The periodic scan for pending logouts handles the rest.
 const MAX_NOTIFIED_USERS: usize = 32;
+/// How often the periodic recheck looks for a change of the directory's settings.
+const SETTINGS_POLL: Duration = Duration::from_secs(2);
+
+/// The cluster's settings of the directory, if they apply on this node.
+type DirectorySection = Option<Arc<MergedSection>>;
 
 /// The rechecks of one node.
 pub(in crate::http) struct Rechecks {
-    directory: Option<Arc<dyn Directory>>,
     /// Locked while a recheck runs.
     running: tokio::sync::Mutex<()>,
     pub(in crate::http) requests: Arc<Semaphore>,
@@ -28,9 +34,9 @@ pub(in crate::http) struct Rechecks {
 }
 
 impl Rechecks {
-    pub(in crate::http) fn new(directory: Option<Arc<dyn Directory>>) -> Rechecks {
+    pub(in crate::http) fn new() -> Rechecks {
         let requests = Arc::new(Semaphore::new(MAX_REQUESTS));
-        Rechecks { directory, running: Default::default(), requests, latest: Mutex::default() }
+        Rechecks { running: Default::default(), requests, latest: Mutex::default() }
     }
 
     /// The alarms of the latest recheck. They are public, so they name no server, user or group.
@@ -98,8 +104,8 @@ impl Rechecks {
 impl App {
     /// Rechecks all directory users. `None` if this node has no directory, or is not ready.
     pub(in crate::http) async fn recheck(self: &Arc<App>, actor: Actor, accepted: usize) -> Option<RecheckResult> {
-        let directory = self.rechecks.directory.as_deref()?;
         let _running = self.rechecks.running.lock().await;
+        let (section, directory) = (self.directory_section(), self.settings.directory()?);
         if !self.handle.view().readiness.is_ready() || self.handle.is_down() {
             return None;
         }
@@ -120,17 +126,44 @@ impl App {
         let plan = recheck.finish(accepted);
         (result.checked, result.missing, result.stopped) = (plan.checked, plan.missing, plan.is_stopped);
         result.removals_deferred = plan.removals_deferred;
-        if let Err(problem) = self.recheck_each(directory, actor, plan.users, &mut result).await {
+        if let Err(problem) = self.recheck_each(&*directory, &section, actor, plan.users, &mut result).await {
             result.problem.get_or_insert(problem);
         }
         self.rechecks.record(&result);
         Some(result)
     }
 
+    fn directory_section(&self) -> DirectorySection {
+        self.handle.view().applied_section(&SectionName::Directory).cloned()
+    }
+
+    /// Rechecks directory users at the interval of the current settings, until those settings change.
+    async fn recheck_until_changed(self: &Arc<App>) {
+        let section = self.directory_section();
+        let interval = self.settings.directory().and_then(|directory| directory.recheck_interval());
+        let changed = async {
+            while self.directory_section() == section {
+                tokio::time::sleep(SETTINGS_POLL).await;
+            }
+        };
+        let Some(interval) = interval else { return changed.await };
+        tokio::pin!(changed);
+        loop {
+            let pause = Recheck::pause(&self.handle.view(), self.now(), interval);
+            tokio::select! {
+                biased;
+                () = &mut changed => return,
+                () = tokio::time::sleep(pause) => {}
+            }
+            self.recheck(Actor::Operator, 0).await;
+        }
+    }
+
     /// Looks up each user again and applies the answer, one user at a time so that sign-ins keep their capacity.
     async fn recheck_each(
         self: &Arc<App>,
         directory: &dyn Directory,
+        section: &DirectorySection,
         actor: Actor,
         users: Vec<DirectoryUser>,
         result: &mut RecheckResult,
@@ -139,6 +172,10 @@ impl App {
         for user in users {
             let name = user.name.clone();
             let answer = directory.attest(Inquiry::Person { subject: user.subject.clone() }).await;
+            // An answer that was requested for other group mappings would remove the user from the new ones.
+            if self.directory_section() != *section {
+                return Err("the directory's settings changed during the recheck: run it again".to_owned());
+            }
             let answer = answer.unwrap_or(Attested::Silent);
             failures = if answer == Attested::Silent { failures + 1 } else { 0 };
             if failures > 0 {
@@ -168,12 +205,11 @@ impl Responder {
     /// Rechecks directory users at the directory's interval, until the node stops.
     pub(crate) async fn keep_rechecking_directory(self, mut stop: watch::Receiver<bool>) {
         let app = self.app;
-        let Some(interval) = app.rechecks.directory.as_ref().and_then(|it| it.recheck_interval()) else { return };
         let rechecking = async {
             loop {
-                let pause = Recheck::pause(&app.handle.view(), app.now(), interval);
-                tokio::time::sleep(pause).await;
-                app.recheck(Actor::Operator, 0).await;
+                app.recheck_until_changed().await;
+                // The alarms describe the former settings.
+                app.rechecks.record(&RecheckResult::default());
             }
         };
         tokio::select! {

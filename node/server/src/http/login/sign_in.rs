@@ -369,7 +369,7 @@ impl App {
     fn way_of_password(&self, user: &str) -> SignInMethod {
         let view = self.handle.view();
         let is_ours = view.credential(user).is_some_and(|credential| !credential.is_in_directory());
-        if view.config.directory.is_none() || is_ours { SignInMethod::Password } else { SignInMethod::Directory }
+        if view.directory().is_none() || is_ours { SignInMethod::Password } else { SignInMethod::Directory }
     }
 
     /// The name of a cookie. Where this node speaks TLS itself, it has the prefix that ties the cookie to this host.

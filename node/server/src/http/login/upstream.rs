@@ -103,7 +103,7 @@ async fn come_back(
 /// with a cross-site POST, but do with the GET that follows. This handler reads no cookie and changes nothing, so it
 /// needs no origin check.
 async fn come_back_by_form(app: Pages, Path(upstream): Path<String>, body: Body) -> Response {
-    if app.handle.view().config.upstreams.iter().all(|known| known.name != upstream) {
+    if app.handle.view().upstreams().all(|known| known.name != upstream) {
         return cannot(&app, UpstreamFault::Unknown);
     }
     let answer = match read::body(body, MAX_FORM_BYTES).await {
@@ -170,8 +170,8 @@ async fn is_stale_again(app: &Pages, visitor: Visitor<'_>, request: &str, sessio
 
 /// Warns that the configuration depends on groups that the provider did not send.
 fn warn_of_missing_groups(app: &App, who: &Vouched) {
-    let config = app.handle.view().config.clone();
-    let provider = config.upstreams.iter().find(|upstream| upstream.name == who.upstream);
+    let view = app.handle.view();
+    let provider = view.upstreams().find(|upstream| upstream.name == who.upstream);
     let Some(upstream) = provider.filter(|upstream| upstream.uses_groups()) else { return };
     if who.has_untold_groups(upstream) {
         tracing::warn!(
@@ -204,8 +204,7 @@ async fn ask_to_tie(
         Err(error) if error.status == 503 => return not_now(&app, &error.message),
         Ok(_) | Err(_) => return sign_in_for(&app, &format!("/ui/upstream/{name}/tie")),
     };
-    let config = app.handle.view().config.clone();
-    let Some(upstream) = config.upstreams.iter().find(|upstream| upstream.name == name) else {
+    let Some(upstream) = app.handle.view().upstreams().find(|upstream| upstream.name == name).cloned() else {
         return ApiError::new(404, "not_found", "no upstream provider with this name is configured").into_response();
     };
     let (site, text) = (app.site(), &app.text.upstreams);

@@ -121,15 +121,20 @@ impl<T: DeserializeOwned, S: Sync> FromRequest<S> for Json<T> {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _state: &S) -> Result<Json<T>, ApiError> {
-        let bytes = json_object(request).await?;
-        let invalid = |problem: String| ApiError::new(400, "invalid", problem);
-        let mut text = serde_json::Deserializer::from_slice(&bytes);
-        let value = serde_path_to_error::deserialize(&mut text).map_err(|e| invalid(e.to_string()))?;
-        text.end().map_err(|e| invalid(e.to_string()))?;
-        let UniqueFields = serde_path_to_error::deserialize(&mut serde_json::Deserializer::from_slice(&bytes))
-            .map_err(|e| invalid(e.to_string()))?;
-        Ok(Json(value))
+        json(request, MAX_JSON_BYTES).await.map(Json)
     }
+}
+
+/// Reads a body as [`Json`] does, with another limit on its size.
+pub(in crate::http) async fn json<T: DeserializeOwned>(request: Request, limit: usize) -> Result<T, ApiError> {
+    let bytes = json_object(request, limit).await?;
+    let invalid = |problem: String| ApiError::new(400, "invalid", problem);
+    let mut text = serde_json::Deserializer::from_slice(&bytes);
+    let value = serde_path_to_error::deserialize(&mut text).map_err(|e| invalid(e.to_string()))?;
+    text.end().map_err(|e| invalid(e.to_string()))?;
+    let UniqueFields = serde_path_to_error::deserialize(&mut serde_json::Deserializer::from_slice(&bytes))
+        .map_err(|e| invalid(e.to_string()))?;
+    Ok(value)
 }
 
 /// Any JSON value in which no object repeats a field. Maps and flattened structs would keep only the last value.
@@ -189,11 +194,11 @@ impl<'de> Visitor<'de> for UniqueFields {
 }
 
 /// Reads a body that is declared as JSON and begins like an object.
-async fn json_object(request: Request) -> Result<Bytes, ApiError> {
+async fn json_object(request: Request, limit: usize) -> Result<Bytes, ApiError> {
     if !is_type(request.headers(), "application/json") {
         return Err(ApiError::new(415, "unsupported_media_type", "Content-Type must be application/json"));
     }
-    let bytes = body(request.into_body(), MAX_JSON_BYTES).await?;
+    let bytes = body(request.into_body(), limit).await?;
     // Serde would read an array into a struct, by position.
     if bytes.trim_ascii_start().first() != Some(&b'{') {
         return Err(ApiError::new(400, "invalid", "the request body must be a JSON object"));

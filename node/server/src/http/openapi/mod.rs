@@ -7,6 +7,7 @@ mod derived;
 mod operation;
 mod ops;
 mod page;
+mod settings;
 mod shape;
 
 use std::sync::Arc;

@@ -4,7 +4,15 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use hyper::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hyper::body::Bytes;
+use hyper::header::{
+    CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_NONE_MATCH, X_CONTENT_TYPE_OPTIONS,
+};
+use hyper::{HeaderMap, StatusCode};
+use sha2::{Digest, Sha256};
+use symbolon_core::state::SectionName;
 
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
@@ -16,22 +24,32 @@ pub(in crate::http) fn routes() -> Routes {
     Routes::new().route("/ui/assets/logo", get(logo)).route("/ui/assets/accent.css", get(accent))
 }
 
-async fn logo(State(app): State<Arc<App>>) -> Response {
-    let Some(logo) = &app.branding.logo else { return none() };
+async fn logo(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
+    let branding = app.branding();
+    let Some(logo) = &branding.logo else { return none() };
     // Without this policy, an SVG that is opened as a page could run scripts in the origin of this server.
     let policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
-    let headers = [
-        (CONTENT_TYPE, logo.content_type),
-        (CACHE_CONTROL, CACHED),
-        (CONTENT_SECURITY_POLICY, policy),
-        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    ];
-    (headers, logo.bytes.clone()).into_response()
+    let headers =
+        [(CONTENT_TYPE, logo.content_type), (CONTENT_SECURITY_POLICY, policy), (X_CONTENT_TYPE_OPTIONS, "nosniff")];
+    (headers, cached(&app, &request, logo.bytes.clone())).into_response()
 }
 
-async fn accent(State(app): State<Arc<App>>) -> Response {
-    let Some(accent) = app.branding.accent else { return none() };
-    ([(CONTENT_TYPE, "text/css"), (CACHE_CONTROL, CACHED)], accent.style()).into_response()
+async fn accent(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
+    let Some(accent) = app.branding().accent else { return none() };
+    ([(CONTENT_TYPE, "text/css")], cached(&app, &request, accent.style().into())).into_response()
+}
+
+/// Browsers revalidate the files of the cluster's settings, so that an administrator sees a change on the next page.
+fn cached(app: &App, request: &HeaderMap, content: Bytes) -> Response {
+    if app.handle.view().is_overridden(&SectionName::Pages) {
+        return ([(CACHE_CONTROL, CACHED)], content).into_response();
+    }
+    let tag = format!("\"{}\"", URL_SAFE_NO_PAD.encode(&Sha256::digest(&content)[..12]));
+    let headers = [(CACHE_CONTROL, "no-cache"), (ETAG, tag.as_str())];
+    match request.get(IF_NONE_MATCH).is_some_and(|known| *known == *tag) {
+        true => (StatusCode::NOT_MODIFIED, headers).into_response(),
+        false => (headers, content).into_response(),
+    }
 }
 
 fn none() -> Response {

@@ -163,7 +163,7 @@ impl App {
             ),
             About::Test => (text.test(place), text.test_lead(place), None, Vec::new()),
         };
-        let colour = self.branding.accent.map_or_else(|| ACCENT.to_owned(), |accent| accent.on_white());
+        let colour = self.branding().accent.map_or_else(|| ACCENT.to_owned(), |accent| accent.on_white());
         let greeting = if name.is_empty() { text.greeting_to_anybody() } else { text.greeting(name) };
         let button = way.map(|way| (text.choose_password(), way.link));
         MailContent { site, colour, subject, greeting, lead, button, notes }

@@ -96,10 +96,11 @@ impl Site {
     pub(super) fn new(app: &App, text: Arc<Texts>) -> Site {
         let issuer = &app.handle.view().config.issuer;
         let (host, root) = (uri::authority(issuer), urls::path_prefix(issuer));
-        let name = Some(app.branding.name.as_str()).filter(|name| !name.is_empty()).unwrap_or(host).to_owned();
-        let (has_logo, has_accent) = (app.branding.logo.is_some(), app.branding.accent.is_some());
+        let branding = app.branding();
+        let name = Some(branding.name.as_str()).filter(|name| !name.is_empty()).unwrap_or(host).to_owned();
+        let (has_logo, has_accent) = (branding.logo.is_some(), branding.accent.is_some());
         let (host, has_passkeys) = (host.to_owned(), RelyingParty::of(issuer).is_some());
-        let help = helper(&app.branding.help);
+        let help = helper(&branding.help);
         Site { text, host, name, has_logo, has_accent, root, has_passkeys, help }
     }
 

@@ -51,7 +51,7 @@ impl Guard {
 
 /// Whether an address is link-local, as those of cloud metadata services are. IPv6 can embed such an IPv4 address: in
 /// the mapped and compatible forms (RFC 4291), or for NAT64 (RFC 6052).
-fn is_link_local(address: IpAddr) -> bool {
+pub(crate) fn is_link_local(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => address.is_link_local(),
         IpAddr::V6(address) => {

@@ -225,6 +225,23 @@ pub fn for_outgoing(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
 fn for_others(key: &'static str, ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     let roots = ca.map_or_else(|| Ok(of_system(key)), |path| authorities(key, path))?;
     let pinned = ca.map_or_else(|| Ok(Vec::new()), |path| certificates(key, path))?;
+    with_pinning(key, roots, pinned)
+}
+
+/// The TLS configuration for a third-party server whose CA certificates are in the replicated settings.
+pub(crate) fn for_pem(key: &'static str, text: &str) -> Result<Arc<ClientConfig>, String> {
+    let (pinned, mut roots) = (pem::certificates_in(text.as_bytes())?, RootCertStore::empty());
+    for certificate in &pinned {
+        roots.add(certificate.clone()).map_err(|problem| refused(&problem).to_string())?;
+    }
+    with_pinning(key, roots, pinned).map(Arc::new).map_err(|problem| problem.to_string())
+}
+
+fn with_pinning(
+    key: &'static str,
+    roots: RootCertStore,
+    pinned: Vec<CertificateDer<'static>>,
+) -> Result<ClientConfig, TlsError> {
     let verifier = PinningVerifier { key, roots, pinned, algorithms: provider().signature_verification_algorithms };
     let config = ClientConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13, &TLS12]);
     Ok(config

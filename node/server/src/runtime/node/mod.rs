@@ -1,5 +1,6 @@
 //! One running node, from its settings and ports to open sockets, until it stops. The command, tests and simulations all use it.
 
+mod files;
 mod reload;
 
 use std::net::SocketAddr;
@@ -10,20 +11,20 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use symbolon_core::admin::Review;
 use symbolon_core::config::Config;
-use symbolon_core::config::StaticUser;
 use symbolon_core::replica::{BootError, Doubt, Effects, IdentityKeys, Replica};
-use symbolon_core::state::Roster;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
+use self::files::write_cluster_again;
+pub use self::files::{cluster, knows_its_peers, upstreams, users, users_with_warnings};
 pub use self::reload::Reloader;
 use crate::cluster::cluster_file::ClusterFile;
 use crate::cluster::kubernetes::Interface;
 use crate::cluster::link::{Identity, Links, MAX_HANDSHAKES, Port, TlsSessions};
 use crate::cluster::members::Members;
 use crate::cluster::peer_http::HttpNet;
-use crate::config::{self, IssuerPlace, SecretError, Settings, UsersError, tell_of_admin_group};
+use crate::config::{IssuerPlace, SecretError, Settings, UsersError, tell_of_admin_group};
 use crate::crypto::identity::{self, IdentityError};
 use crate::crypto::provider as crypto;
 use crate::directory::{self, DirectoryError, Ldap};
@@ -43,6 +44,7 @@ use crate::runtime::handle::{Handle, Input, QUEUE, Shared};
 use crate::runtime::ports::{Mail, Net, Pending, Pods, Ports, Report, Store, StoreError, Unwatched};
 use crate::runtime::shutdown::stopped;
 use crate::runtime::task;
+use crate::settings::{LiveSettings, NetworkConnector};
 use crate::setup::branding::{Branding, BrandingError};
 use crate::storage::recording::Recording;
 use crate::storage::store::SqliteStorage;
@@ -129,6 +131,7 @@ pub struct Node {
     /// The client for queries to the other cluster members.
     pub members: Arc<Members>,
     mail: Arc<dyn Mail>,
+    settings: Arc<LiveSettings>,
     pub links: Option<Arc<Links>>,
     stop: watch::Sender<bool>,
     running: JoinHandle<Result<(), NodeError>>,
@@ -161,6 +164,8 @@ pub struct Setup {
     pub office: Option<CertificateFiles>,
     /// Where its issuer is set.
     pub issuer_place: IssuerPlace,
+    /// The configuration from which the other fields were made, for showing and adopting its sections.
+    pub settings: Option<Box<Settings>>,
 }
 
 pub fn production(settings: &Settings) -> Result<Ports, NodeError> {
@@ -182,6 +187,7 @@ pub fn production(settings: &Settings) -> Result<Ports, NodeError> {
         blocking_pool: Arc::new(Threads::new(settings.password_hashes, crypto.clone(), fetcher, directory.clone())),
         directory,
         mail: Arc::new(Smtp::new(mail::SmtpRelay::of(settings)?)),
+        connector: Arc::new(NetworkConnector::new(settings)),
         kerberos: directory::kerberos::of_this_build(),
         pods: pods.map(|interface| Arc::new(Arc::new(interface)) as Arc<dyn Pods>),
         observer: Arc::new(Unwatched),
@@ -243,6 +249,7 @@ impl Node {
             branding,
             office: CertificateFiles::of(settings),
             issuer_place: settings.issuer_place.clone(),
+            settings: Some(Box::new(settings.clone())),
         };
         let directory = ports.directory.clone().filter(|_| !settings.directory.nodes.is_empty());
         let clock = ports.clock.clone();
@@ -285,9 +292,9 @@ impl Node {
     ///
     /// # Errors
     /// The store cannot be opened, or the replica refuses the stored data.
-    pub async fn start_on(listener: impl Listen, setup: Setup, ports: Ports) -> Result<Node, NodeError> {
+    pub async fn start_on(listener: impl Listen, setup: Setup, mut ports: Ports) -> Result<Node, NodeError> {
         let Setup { address, keys, config, tls, for_clients, for_health_checks, link, max_connections, .. } = setup;
-        let Setup { callers, scrub_interval, branding, office, issuer_place, .. } = setup;
+        let Setup { callers, scrub_interval, branding, office, issuer_place, settings, .. } = setup;
         let callers = Arc::new(callers);
         let meters = Arc::new(Meters::default());
         let signer = keys.shared_signer();
@@ -295,6 +302,7 @@ impl Node {
         let incarnation = boot(&ports, &config, &keys).await?;
         let shared = Arc::new(Shared::new(incarnation.replica.view(), Facts::new(&meters)));
         let (handle, inputs) = Handle::new(shared.clone());
+        let settings = LiveSettings::install(&mut ports, &handle, settings.as_deref(), &branding);
         let members = Arc::new(Members::new(handle.clone(), &ports, &identity));
         let links = link.as_ref().map(|port| port.links.clone());
         let (tls, net) = (tls.map(|tls| Arc::new(ArcSwap::new(tls))), ports.net.clone());
@@ -302,6 +310,7 @@ impl Node {
         let front = Front {
             meters: meters.clone(),
             branding,
+            settings: settings.clone(),
             callers: callers.clone(),
             tls: tls.clone(),
             office,
@@ -334,7 +343,21 @@ impl Node {
         let supervisor = Supervisor { ports, keys, shared, scrub_interval, meters, stop: stop.clone() };
         let services = Services { server: Box::pin(server.run(stop.subscribe())), further, linking, responder };
         let running = supervisor.spawn(incarnation, inputs, services);
-        Ok(Node { address, handle, tls, tls_for_clients, net, members, mail, links, stop, running, recording: None })
+        let recording = None;
+        Ok(Node {
+            address,
+            handle,
+            tls,
+            tls_for_clients,
+            net,
+            members,
+            mail,
+            settings,
+            links,
+            stop,
+            running,
+            recording,
+        })
     }
 
     /// Asks the node to stop; [`Node::ended`] resolves once it has stopped.
@@ -382,60 +405,6 @@ fn connections(settings: &Settings, ports: usize) -> usize {
     let spare_files =
         settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| HEALTH_CONNECTIONS);
     affordable(settings.connections * ports, spare_files) / ports
-}
-
-/// The upstream providers, with the secrets from their files.
-pub fn upstreams(settings: &Settings) -> Result<Vec<symbolon_core::config::Upstream>, NodeError> {
-    crate::config::upstreams::with_secrets(settings).map_err(|(path, problem)| NodeError::Io {
-        key: "upstream.client_secret_file",
-        path,
-        source: std::io::Error::other(problem),
-    })
-}
-
-/// The users of the static file. Warnings about the file are logged.
-pub fn users(settings: &Settings) -> Result<Vec<StaticUser>, NodeError> {
-    let (users, warnings) = users_with_warnings(settings)?;
-    warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-    Ok(users)
-}
-
-/// The users of the static file, and the warnings about it.
-pub fn users_with_warnings(settings: &Settings) -> Result<(Vec<StaticUser>, Vec<UsersError>), NodeError> {
-    let Some(path) = &settings.users_file else { return Ok(Default::default()) };
-    let text =
-        config::text(path).map_err(|source| NodeError::Io { key: "users.file", path: path.clone(), source })?;
-    Ok(config::parse_users_with_warnings(path, &text)?)
-}
-
-/// The file that records which cluster the node belongs to, if there is one.
-pub fn cluster(settings: &Settings) -> Result<Option<ClusterFile>, NodeError> {
-    let path = settings.cluster_file();
-    ClusterFile::read(&path).map_err(|source| NodeError::Io { key: "node.identity_file", path, source })
-}
-
-/// Whether a node without a database can get its data back: it has joined a cluster, and the copy of its peers exists.
-pub fn knows_its_peers(settings: &Settings) -> bool {
-    let has_joined = |file: ClusterFile| file.statements.iter().any(|said| said.invitation.is_some());
-    settings.peers_file().exists() && cluster(settings).ok().flatten().is_some_and(has_joined)
-}
-
-/// Writes the cluster file again if it was lost. The replica has found the cluster key on its disk, and finds it there again if the file cannot be
-/// written.
-fn write_cluster_again(settings: &Settings, roster: &Roster) {
-    let Some(file) = ClusterFile::of(roster) else { return };
-    let path = settings.cluster_file();
-    match file.write(&path) {
-        Ok(()) => tracing::info!(
-            path = %path.display(),
-            "the cluster file was missing and has been recreated from local data"
-        ),
-        Err(problem) => tracing::warn!(
-            %problem,
-            path = %path.display(),
-            "the cluster file is missing and cannot be recreated"
-        ),
-    }
 }
 
 /// Opens the port at which clients may present certificates (`mtls.listen`), if the configuration has one.

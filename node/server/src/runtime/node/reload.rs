@@ -18,6 +18,7 @@ use crate::pki::certificate::Renewal;
 use crate::pki::tls::{self, ServerTls, TlsError};
 use crate::runtime::handle::Handle;
 use crate::runtime::ports::{Mail, Net};
+use crate::settings::LiveSettings;
 
 /// Changes the settings of a running node.
 pub struct Reloader {
@@ -26,6 +27,7 @@ pub struct Reloader {
     tls_for_clients: Option<Arc<ArcSwap<ServerTls>>>,
     net: Arc<dyn Net>,
     mail: Arc<dyn Mail>,
+    live: Arc<LiveSettings>,
     links: Option<Arc<Links>>,
     handle: Handle,
     members: Arc<Members>,
@@ -56,6 +58,7 @@ impl Node {
             tls_for_clients: self.tls_for_clients.clone(),
             net: self.net.clone(),
             mail: self.mail.clone(),
+            live: self.settings.clone(),
             links: self.links.clone(),
             handle: self.handle.clone(),
             members: self.members.clone(),
@@ -117,6 +120,7 @@ impl Reloader {
         self.seen = seen;
         self.net.trust(trust);
         self.mail.change(mail);
+        self.live.reload(&settings);
         if let Some(links) = &self.links {
             links.change_secrets(secrets);
         }

@@ -1,6 +1,7 @@
 //! The interfaces between a node and the world outside: network, disk, clock, entropy, slow work, and observers. A simulation replaces them. The
 //! rest of a node is the same code in production and in simulations, and reaches the world only through them.
 
+mod connector;
 mod store_error;
 mod survey;
 
@@ -23,6 +24,7 @@ use symbolon_core::time::Now;
 use tokio::sync::mpsc;
 use zeroize::Zeroizing;
 
+pub use self::connector::{Connector, OwnPorts};
 pub use self::store_error::StoreError;
 pub use self::survey::{PendingBatch, Survey};
 use crate::mail::message::Message;
@@ -46,6 +48,8 @@ pub struct Ports {
     pub directory: Option<Arc<dyn Directory>>,
     /// The mail server of the operator.
     pub mail: Arc<dyn Mail>,
+    /// Creates the clients for the mail server and the directory of the replicated settings.
+    pub connector: Arc<dyn Connector>,
     /// The Kerberos implementation, if this build includes one.
     pub kerberos: Option<Arc<dyn Kerberos>>,
     /// Verifies the tokens of Kubernetes pods, if pods may join.

@@ -127,7 +127,7 @@ pub(super) fn addresses(client: &Client) -> Vec<String> {
 
 /// The values that are filled into the settings of every app.
 pub(super) fn common_values(app: &App, addresses: &[String]) -> Values {
-    let place = Some(app.branding.name.clone()).filter(|name| !name.is_empty());
+    let place = Some(app.branding().name.clone()).filter(|name| !name.is_empty());
     values::common(&oauth::discovery(&app.handle.view().config), place, addresses)
 }
 

@@ -98,7 +98,7 @@ fn ways_in<'a>(reader: &'a Reader, view: &View, name: &str) -> Vec<Words<'a>> {
     });
     let passkey = (!view.usable_passkeys(name).is_empty()).then(|| text.by_passkey());
     let provider = |issuer: &str| {
-        let known = view.config.upstreams.iter().find(|upstream| upstream.issuer == issuer);
+        let known = view.upstreams().find(|upstream| upstream.account_issuer() == issuer);
         Words::of(known.map_or(issuer, Upstream::label))
     };
     let accounts = view.upstream_identities(name);

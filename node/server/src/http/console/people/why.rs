@@ -207,11 +207,7 @@ fn closed_apps(console: &Console, view: &View, name: &str) -> Option<Words<'stat
 /// Whether the directory can be asked about somebody of this name, who has no account here.
 pub(super) fn can_ask_directory(console: &Console, view: &View, name: &str) -> bool {
     let has_apps = view.all::<Client>("").next().is_some();
-    console.is_admin()
-        && view.config.directory.is_some()
-        && has_apps
-        && !name.is_empty()
-        && view.find_user(name).is_none()
+    console.is_admin() && view.directory().is_some() && has_apps && !name.is_empty() && view.find_user(name).is_none()
 }
 
 /// The verdict for a person who never signed in here and may exist only in the directory.

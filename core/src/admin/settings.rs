@@ -1,0 +1,220 @@
+//! Saves and removes sections of the replicated settings. The node has validated the values; the rules here are those
+//! that depend on the cluster's state.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
+use crate::mutants::{self, Mutant};
+use crate::state::{Capability, MAX_PROVIDERS, SectionName, SectionSettings, SiteLogo, StoredSection, View};
+
+/// Saves sections, either all of them or none.
+#[derive(Debug)]
+pub struct SaveSettings {
+    /// The sections.
+    pub updates: Vec<SectionUpdate>,
+    /// Confirms that a source of users whose identity changes still has the same users.
+    pub same_users: bool,
+}
+
+/// The new value of one section.
+#[derive(Clone, Debug)]
+pub struct SectionUpdate {
+    /// The section.
+    pub section: SectionName,
+    /// Its complete settings.
+    pub settings: SectionSettings,
+    /// The logo. Only the section `pages` has one.
+    pub logo: Option<SiteLogo>,
+    /// The settings from which the new ones were derived. The update is refused if they are no longer current.
+    pub based_on: Option<SectionSettings>,
+}
+
+/// Removes a section. Users who have an account at a removed provider or directory are signed out everywhere.
+#[derive(Debug)]
+pub struct RemoveSettings {
+    /// The section.
+    pub section: SectionName,
+}
+
+impl SaveSettings {
+    /// The field of the refusal for a change that requires [`SaveSettings::same_users`].
+    pub const UNCONFIRMED: &str = "same_users";
+    /// The field of the refusal while a member cannot apply the section.
+    pub const UNSUPPORTED: &str = "nodes";
+    /// The field of the refusal for an update whose basis is outdated.
+    pub const OUTDATED: &str = "values";
+}
+
+impl Decision for SaveSettings {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "save_settings";
+
+    fn subject(&self) -> String {
+        self.updates.iter().map(|update| update.section.to_string()).collect::<Vec<_>>().join(", ")
+    }
+
+    fn details(&self, before: &View) -> Details {
+        let qualified = |update: &SectionUpdate| -> Vec<String> {
+            update.changed_keys(before).into_iter().map(|key| format!("{}.{key}", update.section)).collect()
+        };
+        let keys: Vec<String> = self.updates.iter().flat_map(qualified).collect();
+        let mut details = Details::from_iter([("keys".to_owned(), json!(keys))]);
+        if self.same_users {
+            details.insert("same_users".to_owned(), json!(true));
+        }
+        details
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided {
+        let stored = on.state.sections().map(|(name, _)| name);
+        let names: BTreeSet<&SectionName> = stored.chain(self.updates.iter().map(|update| &update.section)).collect();
+        let is_provider = |name: &SectionName| matches!(name, SectionName::Upstream(_));
+        let is_new = |update: &SectionUpdate| is_provider(&update.section) && update.based_on.is_none();
+        if self.updates.iter().any(is_new) && names.iter().filter(|name| is_provider(name)).count() > MAX_PROVIDERS {
+            let problem = format!("the cluster can have at most {MAX_PROVIDERS} providers: remove one first");
+            return Err(Refusal::invalid("section", problem).into());
+        }
+        let mut changes = Vec::new();
+        for update in &self.updates {
+            changes.extend(update.write(on.state, self.same_users)?);
+            if update.section == SectionName::Pages && update.logo.as_ref() != on.state.get(SiteLogo::ID) {
+                changes.push(match &update.logo {
+                    Some(logo) => Change::put(SiteLogo::ID, logo)?,
+                    None => Change::remove::<SiteLogo>(SiteLogo::ID),
+                });
+            }
+        }
+        Ok(((), changes))
+    }
+}
+
+impl SectionUpdate {
+    /// The change to the section's cell; `None` if it has this value already.
+    fn write(&self, state: &View, same_users: bool) -> Result<Option<Change>, Refusal> {
+        let current = state.section(&self.section);
+        if current.map(|current| &current.settings) != self.based_on.as_ref() {
+            let problem = "the section was changed by another request: review it and try again";
+            return Err(Refusal::invalid(SaveSettings::OUTDATED, problem));
+        }
+        let is_unchanged = match current {
+            Some(current) => current.settings == self.settings && !current.is_contested,
+            None => self.settings == SectionSettings::default() && self.logo.is_none(),
+        };
+        if is_unchanged {
+            return Ok(None);
+        }
+        let older = state.members_without(Capability::SETTINGS);
+        if self.section.is_user_source() && !older.is_empty() {
+            let problem = format!(
+                "these nodes run a version that does not apply cluster-wide settings: {}. Upgrade them first, or \
+                 expel those that no longer exist",
+                older.into_iter().collect::<Vec<_>>().join(", ")
+            );
+            return Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem));
+        }
+        if !same_users && self.may_change_users(state) {
+            let problem = "this change could give existing accounts to other people: confirm that the new server \
+                           has the same users with the same IDs";
+            return Err(Refusal::invalid(SaveSettings::UNCONFIRMED, problem));
+        }
+        let value = StoredSection {
+            settings: self.settings.clone(),
+            is_removed: false,
+            removals: removals(state, &self.section),
+            original_issuer: self.original_issuer(state),
+        };
+        Ok(Some(Change::put(self.section.to_string(), &value)?))
+    }
+
+    /// Whether existing accounts would be looked up at another server, or by another attribute.
+    fn may_change_users(&self, state: &View) -> bool {
+        let differs = |other| self.settings.first_difference(other, self.section.identity_keys()).is_some();
+        if let Some(current) = &self.based_on {
+            return differs(current);
+        }
+        // All directories share one issuer, so a new one inherits the accounts of a removed or local one.
+        let Some(directory) =
+            self.settings.provider(&self.section).filter(|_| self.section == SectionName::Directory)
+        else {
+            return false;
+        };
+        let is_local = state.config.local_sections.get("directory") == Some(&self.settings.fingerprint());
+        let is_restored = state.stored_sections(&self.section).iter().any(|former| !differs(&former.settings));
+        !is_local && !is_restored && !state.users_with_account(&[directory.issuer].into()).is_empty()
+    }
+
+    /// The issuer under which the provider's accounts stay, if that is not its new issuer.
+    fn original_issuer(&self, state: &View) -> Option<String> {
+        let issuer = self.settings.provider(&self.section)?.issuer;
+        let former = match state.section(&self.section) {
+            Some(current) => current.provider.as_ref()?.account_issuer().to_owned(),
+            None => {
+                let is_same = |former: &&StoredSection| {
+                    self.settings.first_difference(&former.settings, self.section.identity_keys()).is_none()
+                };
+                state.stored_sections(&self.section).into_iter().find(is_same)?.original_issuer.clone()?
+            }
+        };
+        (former != issuer && !state.users_with_account(&[former.clone()].into()).is_empty()).then_some(former)
+    }
+
+    /// The keys whose values change, including secrets.
+    fn changed_keys(&self, before: &View) -> BTreeSet<String> {
+        let (old, new) = (self.based_on.clone().unwrap_or_default(), &self.settings);
+        let values = old.values.keys().chain(new.values.keys());
+        let values = values.filter(|key| old.values.get(*key) != new.values.get(*key));
+        let secrets = old.secrets.keys().chain(new.secrets.keys());
+        let secrets = secrets.filter(|key| old.secrets.get(*key) != new.secrets.get(*key));
+        let has_new_logo = self.section == SectionName::Pages && self.logo.as_ref() != before.site_logo();
+        values.chain(secrets).cloned().chain(has_new_logo.then(|| "logo".to_owned())).collect()
+    }
+}
+
+impl Decision for RemoveSettings {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "remove_settings";
+
+    fn subject(&self) -> String {
+        self.section.to_string()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided {
+        let (state, section) = (on.state, &self.section);
+        let Some(current) = state.section(section) else {
+            return match section {
+                SectionName::Upstream(name) => Err(Refusal::not_found("provider", name.as_str()).into()),
+                SectionName::Mail | SectionName::Directory | SectionName::Pages => Ok(((), Vec::new())),
+            };
+        };
+        let mut values = current.settings.values.clone();
+        values.retain(|key, _| section.identity_keys().contains(&key.as_str()));
+        let removal = StoredSection {
+            settings: SectionSettings { values, ..SectionSettings::default() },
+            is_removed: true,
+            removals: removals(state, section).saturating_add(1),
+            original_issuer: current.provider.as_ref().and_then(|provider| provider.original_issuer.clone()),
+        };
+        let mut changes = vec![Change::put(section.to_string(), &removal)?];
+        if *section == SectionName::Pages {
+            changes.push(Change::remove::<SiteLogo>(SiteLogo::ID));
+        }
+        if section.is_user_source() && !mutants::on(Mutant::RemovedProviderKeepsSessions) {
+            let stored = state.stored_sections(section);
+            let issuers = stored.iter().filter_map(|value| value.account_issuer(section)).collect();
+            let users = state.users_with_account(&issuers);
+            changes.extend(users.into_iter().flat_map(|user| Change::end_all_of(user, state)));
+        }
+        Ok(((), changes))
+    }
+}
+
+/// How often a section has been removed.
+fn removals(state: &View, section: &SectionName) -> u32 {
+    state.stored_sections(section).iter().map(|value| value.removals).max().unwrap_or_default()
+}

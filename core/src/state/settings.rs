@@ -1,0 +1,248 @@
+//! Replicated settings: the stored form of a section, and the rule that binds its secrets to a server.
+//!
+//! A section is one value, so concurrent edits never combine one server's address with another's password.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use minicbor::{Decode, Encode};
+
+use super::{Collection, Member};
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+
+/// The most upstream providers in the replicated settings.
+pub const MAX_PROVIDERS: usize = 32;
+/// The largest replicated logo, in bytes. It leaves room for the encoding within the limit on values.
+pub const MAX_SITE_LOGO_BYTES: usize = 63 << 10;
+/// The longest name of an upstream provider, in bytes.
+const MAX_PROVIDER_NAME_BYTES: usize = 32;
+
+/// The keys to which the secrets of mail OAuth are bound. The access token is sent to the mail server.
+const MAIL_OAUTH: &[&str] = &["server", "plain", "ca", "user", "oauth_token_url", "oauth_client_id", "oauth_scope"];
+
+/// The name of a section, which is also the ID of its cell.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SectionName {
+    /// `mail`: the SMTP server.
+    Mail,
+    /// `directory`: the LDAP directory of users.
+    Directory,
+    /// `pages`: the branding.
+    Pages,
+    /// `upstream.NAME`: one upstream provider.
+    Upstream(String),
+}
+
+/// The value of one key.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub enum SettingValue {
+    /// A string.
+    #[n(0)]
+    Text(#[n(0)] String),
+    /// A Boolean.
+    #[n(1)]
+    Flag(#[n(0)] bool),
+    /// An integer.
+    #[n(2)]
+    Number(#[n(0)] u64),
+    /// An array of strings.
+    #[n(3)]
+    List(#[n(0)] Vec<String>),
+}
+
+/// The keys of a section that differ from their defaults. The node validates and normalizes them before they are stored.
+#[derive(Clone, Default, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct SectionSettings {
+    /// The values that administrators can read.
+    #[n(0)]
+    pub values: BTreeMap<String, SettingValue>,
+    /// The write-only values.
+    #[n(1)]
+    pub secrets: BTreeMap<String, String>,
+}
+
+/// The value of a section's cell.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct StoredSection {
+    /// The settings. A removal keeps only the keys that identify the source of users.
+    #[n(0)]
+    pub settings: SectionSettings,
+    /// Whether this value records a removal. An empty cell would lose against a concurrent edit.
+    #[n(1)]
+    pub is_removed: bool,
+    /// How often the section has been removed. An edit from before a removal loses against a later value, too.
+    #[n(2)]
+    pub removals: u32,
+    /// The issuer under which a provider's accounts are stored, if its issuer has changed since they were linked.
+    #[n(3)]
+    pub original_issuer: Option<String>,
+}
+
+/// The logo of the pages. Its cell has the ID [`SiteLogo::ID`].
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct SiteLogo {
+    /// The image file.
+    #[n(0)]
+    #[cbor(with = "minicbor::bytes")]
+    pub bytes: Vec<u8>,
+}
+
+impl SectionName {
+    /// Parses a name such as `mail` or `upstream.work`.
+    pub fn parse(name: &str) -> Option<SectionName> {
+        let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+        let is_valid =
+            |name: &&str| (1..=MAX_PROVIDER_NAME_BYTES).contains(&name.len()) && name.bytes().all(is_plain);
+        match name {
+            "mail" => Some(SectionName::Mail),
+            "directory" => Some(SectionName::Directory),
+            "pages" => Some(SectionName::Pages),
+            _ => name.strip_prefix("upstream.").filter(is_valid).map(|name| SectionName::Upstream(name.to_owned())),
+        }
+    }
+
+    /// The keys that determine whose accounts a source of users reports. Empty for sections that are no such source.
+    pub fn identity_keys(&self) -> &'static [&'static str] {
+        match self {
+            SectionName::Mail | SectionName::Pages => &[],
+            SectionName::Directory => &["urls", "id"],
+            SectionName::Upstream(_) => &["type", "issuer", "base_url"],
+        }
+    }
+
+    /// Whether users sign in through this section's server.
+    pub fn is_user_source(&self) -> bool {
+        !self.identity_keys().is_empty()
+    }
+}
+
+impl fmt::Display for SectionName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            SectionName::Mail => f.write_str("mail"),
+            SectionName::Directory => f.write_str("directory"),
+            SectionName::Pages => f.write_str("pages"),
+            SectionName::Upstream(name) => write!(f, "upstream.{name}"),
+        }
+    }
+}
+
+impl SectionSettings {
+    /// A string; empty if the key is not set.
+    pub fn text(&self, key: &str) -> &str {
+        match self.values.get(key) {
+            Some(SettingValue::Text(text)) => text,
+            _ => "",
+        }
+    }
+
+    /// A Boolean, if the key is set.
+    pub fn flag(&self, key: &str) -> Option<bool> {
+        match self.values.get(key) {
+            Some(SettingValue::Flag(flag)) => Some(*flag),
+            _ => None,
+        }
+    }
+
+    /// An array; empty if the key is not set.
+    pub fn list(&self, key: &str) -> &[String] {
+        match self.values.get(key) {
+            Some(SettingValue::List(items)) => items,
+            _ => &[],
+        }
+    }
+
+    /// The first of `keys` whose value differs from that in `other`.
+    pub fn first_difference<'k>(&self, other: &SectionSettings, keys: &[&'k str]) -> Option<&'k str> {
+        keys.iter().copied().find(|key| self.values.get(*key) != other.values.get(*key))
+    }
+
+    /// Copies the secrets of `stored` that a request omitted, unless these settings have no use for them.
+    ///
+    /// # Errors
+    /// A secret would be sent to another server or account than the one for which it was entered.
+    pub fn keep_secrets(
+        &mut self,
+        section: &SectionName,
+        stored: &SectionSettings,
+        is_omitted: impl Fn(&str) -> bool,
+    ) -> Result<(), Invalid> {
+        let has = |key: &str| self.values.contains_key(key);
+        let mut kept = Vec::new();
+        for (key, secret) in stored.secrets.iter().filter(|(key, _)| is_omitted(key)) {
+            let (is_used, binding): (bool, &[&str]) = match (section, key.as_str()) {
+                (SectionName::Mail, "password") => {
+                    (has("user") && !has("oauth_token_url"), &["server", "plain", "ca", "user"])
+                }
+                (SectionName::Mail, _) => (has("oauth_token_url"), MAIL_OAUTH),
+                (SectionName::Directory, _) => (has("bind_dn"), &["urls", "plain", "ca", "bind_dn"]),
+                (SectionName::Upstream(_), _) => {
+                    (true, &["type", "issuer", "base_url", "token_endpoint", "client_id"])
+                }
+                (SectionName::Pages, _) => (false, &[]),
+            };
+            match self.first_difference(stored, binding).filter(|_| !mutants::on(Mutant::SecretFollowsServer)) {
+                _ if !is_used => {}
+                None => kept.push((key.clone(), secret.clone())),
+                Some(changed) => {
+                    let problem = format!(
+                        "enter this secret again, because {changed} has changed and a stored secret is only used \
+                         for its original server and account"
+                    );
+                    return Err(Invalid::new(key.clone(), problem));
+                }
+            }
+        }
+        self.secrets.extend(kept);
+        Ok(())
+    }
+
+    /// A short hash by which nodes compare their settings. It omits the secrets, and the CA because a node's own
+    /// configuration only names its file.
+    pub fn fingerprint(&self) -> u32 {
+        let values: BTreeMap<&String, &SettingValue> = self.values.iter().filter(|(key, _)| *key != "ca").collect();
+        let hash = blake3::hash(&crate::codec::bytes_of(&values));
+        u32::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
+    }
+}
+
+/// Prints the names of secrets, but not their values.
+impl fmt::Debug for SectionSettings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SectionSettings")
+            .field("values", &self.values)
+            .field("secrets", &self.secrets.keys())
+            .finish()
+    }
+}
+
+impl Member for StoredSection {
+    const COLLECTION: Collection = Collection(30);
+    const NAME: &'static str = "settings";
+    const IS_SECRET: bool = true;
+
+    fn check(&self) -> Result<(), Invalid> {
+        Ok(())
+    }
+}
+
+impl SiteLogo {
+    /// The ID of the only cell of the collection.
+    pub const ID: &str = "pages";
+}
+
+impl Member for SiteLogo {
+    const COLLECTION: Collection = Collection(31);
+    const NAME: &'static str = "site_logos";
+
+    fn check(&self) -> Result<(), Invalid> {
+        match self.bytes.len() <= MAX_SITE_LOGO_BYTES {
+            true => Ok(()),
+            false => Err(Invalid::new("logo", format!("is larger than {} KiB", MAX_SITE_LOGO_BYTES >> 10))),
+        }
+    }
+}

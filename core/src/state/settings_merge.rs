@@ -1,0 +1,165 @@
+//! Combines the concurrent values of a section, and derives the provider that the result describes.
+
+use zeroize::Zeroizing;
+
+use super::{SectionName, SectionSettings, SettingValue, StoredSection, Value};
+use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
+use crate::crdt::{Cell, Sibling, latest};
+use crate::mutants::{self, Mutant};
+use crate::time::Wall;
+
+/// Flags that restrict sign-in, each with its default and its stricter value.
+const TRUST_FLAGS: [(&str, bool, bool); 4] =
+    [("trust_email", false, false), ("new_users", true, false), ("pkce", true, true), ("require_nonce", true, true)];
+/// The name and the issuer of the directory.
+const DIRECTORY: &str = "directory";
+const GITHUB: &str = "https://github.com";
+
+/// A section that is in force.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MergedSection {
+    /// The latest value, restricted by the concurrent ones.
+    pub settings: SectionSettings,
+    /// Whether concurrent values differ. The next write resolves the conflict.
+    pub is_contested: bool,
+    /// Whether concurrent values of `allowed_groups` have no group in common. The provider is then not offered.
+    pub is_suspended: bool,
+    /// The source of users that the section describes, if any.
+    pub provider: Option<Upstream>,
+}
+
+impl MergedSection {
+    /// Merges a section's cell. `None` if the section was removed, or has a value that this build cannot read.
+    pub(super) fn of(name: &SectionName, cell: &Cell<Value>) -> Option<MergedSection> {
+        let read =
+            |Sibling { dot, hlc, value }| Some(Sibling { dot, hlc, value: Value::read::<StoredSection>(value)? });
+        let mut all: Vec<Sibling<&StoredSection>> = cell.siblings().map(read).collect::<Option<_>>()?;
+        if mutants::on(Mutant::ProviderOutlivesRemoval) {
+            all.retain(|sibling| !sibling.value.is_removed);
+        }
+        if all.iter().any(|sibling| sibling.value.is_removed) {
+            return None;
+        }
+        let removals = all.iter().map(|sibling| sibling.value.removals).max()?;
+        all.retain(|sibling| sibling.value.removals == removals);
+        // The result is kept until the cell changes, so it must not depend on this node's clock.
+        let winner = latest(all.iter().copied(), Wall(u64::MAX))?.value;
+        let (mut settings, mut is_suspended) = (winner.settings.clone(), false);
+        if name.is_user_source() && !mutants::on(Mutant::LaxerSettingWins) {
+            for other in &all {
+                is_suspended |= !settings.restrict(&other.value.settings);
+            }
+        }
+        let provider = settings
+            .provider(name)
+            .map(|provider| Upstream { original_issuer: winner.original_issuer.clone(), ..provider });
+        let is_contested = all.iter().any(|other| other.value != winner);
+        Some(MergedSection { settings, is_contested, is_suspended, provider })
+    }
+}
+
+impl SectionSettings {
+    /// Removes every permission that `other` does not grant. Returns false if no allowed group remains, which an empty
+    /// list cannot express.
+    fn restrict(&mut self, other: &SectionSettings) -> bool {
+        for (key, default, stricter) in TRUST_FLAGS {
+            if other.flag(key).unwrap_or(default) != stricter {
+                continue;
+            }
+            match stricter == default {
+                true => self.values.remove(key),
+                false => self.values.insert(key.to_owned(), SettingValue::Flag(stricter)),
+            };
+        }
+        let common = |key: &str| -> Vec<String> {
+            self.list(key).iter().filter(|item| other.list(key).contains(item)).cloned().collect()
+        };
+        let (groups, allowed) = (common("groups"), common("allowed_groups"));
+        self.set_list("groups", groups);
+        match (self.list("allowed_groups"), other.list("allowed_groups")) {
+            (_, []) => {}
+            ([], theirs) => self.set_list("allowed_groups", theirs.to_vec()),
+            _ if allowed.is_empty() => return false,
+            _ => self.set_list("allowed_groups", allowed),
+        }
+        true
+    }
+
+    fn set_list(&mut self, key: &str, items: Vec<String>) {
+        match items.is_empty() {
+            true => self.values.remove(key),
+            false => self.values.insert(key.to_owned(), SettingValue::List(items)),
+        };
+    }
+
+    /// The source of users that these settings describe; `None` for mail and pages.
+    pub fn provider(&self, section: &SectionName) -> Option<Upstream> {
+        let common = Upstream {
+            adds_users: self.flag("new_users").unwrap_or(true),
+            trusts_email: self.flag("trust_email").unwrap_or(false),
+            groups_claim: self.text_or("groups_claim", "groups"),
+            groups: self.pairs("groups", |text| text.rsplit_once(" = ")),
+            ..Upstream::default()
+        };
+        match section {
+            SectionName::Mail | SectionName::Pages => None,
+            SectionName::Directory => Some(Upstream { name: DIRECTORY.into(), issuer: DIRECTORY.into(), ..common }),
+            SectionName::Upstream(name) => Some(self.upstream(name, common)),
+        }
+    }
+
+    fn upstream(&self, name: &str, common: Upstream) -> Upstream {
+        let text = |key: &str| self.text(key).to_owned();
+        let (protocol, base_url, issuer) = match self.text("type") {
+            "github" => {
+                let base_url = self.text_or("base_url", GITHUB);
+                let issuer = format!("{base_url}/login/oauth");
+                (UpstreamProtocol::GitHub, base_url, issuer)
+            }
+            "oauth2" => (UpstreamProtocol::OAuth2, String::new(), text("issuer")),
+            _ => (UpstreamProtocol::OpenId, String::new(), text("issuer")),
+        };
+        Upstream {
+            name: name.to_owned(),
+            title: text("title"),
+            issuer,
+            client_id: text("client_id"),
+            client_secret: Zeroizing::new(self.secrets.get("client_secret").cloned().unwrap_or_default()),
+            allowed_groups: self.list("allowed_groups").to_vec(),
+            protocol,
+            authorization_endpoint: text("authorization_endpoint"),
+            token_endpoint: text("token_endpoint"),
+            userinfo_endpoint: text("userinfo_endpoint"),
+            base_url,
+            scopes: self.list("scopes").to_vec(),
+            claims: self.pairs("claims", |text| text.split_once(" = ")),
+            auth_method: match self.text("token_endpoint_auth_method") {
+                "client_secret_basic" => Some(UpstreamAuthMethod::SecretBasic),
+                "client_secret_post" => Some(UpstreamAuthMethod::SecretPost),
+                _ => None,
+            },
+            uses_form_post: self.text("response_mode") == "form_post",
+            skips_userinfo: self.flag("userinfo") == Some(false),
+            allows_missing_nonce: self.flag("require_nonce") == Some(false),
+            skips_pkce: self.flag("pkce") == Some(false),
+            ..common
+        }
+    }
+
+    fn text_or(&self, key: &str, default: &str) -> String {
+        Some(self.text(key)).filter(|text| !text.is_empty()).unwrap_or(default).to_owned()
+    }
+
+    /// The mappings in a list, which are stored as `left = right`. Other items, such as LDAP subtrees, are skipped.
+    fn pairs(&self, key: &str, split: fn(&str) -> Option<(&str, &str)>) -> Vec<(String, String)> {
+        let pairs = self.list(key).iter().filter_map(|item| split(item));
+        pairs.map(|(left, right)| (left.to_owned(), right.to_owned())).collect()
+    }
+}
+
+impl StoredSection {
+    /// The issuer under which the accounts of this source of users are stored.
+    pub fn account_issuer(&self, section: &SectionName) -> Option<String> {
+        self.original_issuer.clone().or_else(|| Some(self.settings.provider(section)?.issuer))
+    }
+}

@@ -1,0 +1,232 @@
+//! The routes of the cluster-wide settings, and the functions that the console shares with them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::extract::{FromRequest, FromRequestParts, Request, State};
+use axum::response::{IntoResponse, Response};
+use hyper::Method;
+use hyper::http::request::Parts;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsSection};
+use symbolon_core::admin::{RemoveSettings, SaveSettings, SectionUpdate};
+use symbolon_core::ask::{Actor, Receipt, Refusal, Unavailable};
+use symbolon_core::fault::Invalid;
+use symbolon_core::login::AccountFault;
+use symbolon_core::state::SectionName;
+
+use super::{Admin, change, not_found, policies, receipt_alone, with_receipt};
+use crate::http::login::session::Signed;
+use crate::http::middleware::read::{self, Named, Params, Wait};
+use crate::http::middleware::reply::to_json;
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::{ApiError, App};
+use crate::settings::{Candidate, Mode};
+
+/// The path below which request bodies may have [`MAX_BODY_BYTES`].
+pub(super) const PATH: &str = "/api/admin/settings";
+/// The largest request body. It has room for a logo in base64.
+pub(super) const MAX_BODY_BYTES: usize = 256 << 10;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route(PATH, get(list))
+        .route("/api/admin/settings/adopt", post(adopt))
+        .route("/api/admin/settings/{section}", get(show).put(write).patch(write).delete(delete))
+}
+
+/// An administrator who may change settings. Unlike other changes, these require a recent sign-in of a script's session
+/// too, because they decide who can sign in and where reset links are sent.
+pub(in crate::http) struct FreshAdmin(pub(in crate::http) Admin);
+
+impl FromRequestParts<Arc<App>> for FreshAdmin {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<FreshAdmin, ApiError> {
+        let admin = Admin::from_request_parts(parts, app).await?;
+        if let Actor::User(_) = admin.0 {
+            let Signed(session) = Signed::from_request_parts(parts, app).await?;
+            if !session.may_empower(&app.handle.view(), app.now()) {
+                let path = parts.uri.path().to_owned();
+                app.note_refusal(&admin.0, "administer", path, &AccountFault::SignInAgain.to_string());
+                let how = "settings can be changed only within 15 minutes of a full sign-in: sign in again";
+                return Err(ApiError::new(403, "sign_in_again", how));
+            }
+        }
+        Ok(FreshAdmin(admin))
+    }
+}
+
+/// A JSON body of up to [`MAX_BODY_BYTES`].
+pub(in crate::http) struct LargeJson<T>(pub(in crate::http) T);
+
+impl<T: DeserializeOwned, S: Sync> FromRequest<S> for LargeJson<T> {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, _state: &S) -> Result<LargeJson<T>, ApiError> {
+        read::json(request, MAX_BODY_BYTES).await.map(LargeJson)
+    }
+}
+
+/// All sections, as they apply on this node.
+pub(in crate::http) fn sections(app: &App) -> Vec<SettingsSection> {
+    let describe = |name: SectionName| app.settings.describe(&name);
+    let fixed = [SectionName::Mail, SectionName::Directory, SectionName::Pages].into_iter().filter_map(describe);
+    let providers = app.settings.provider_sections().into_iter().filter_map(describe);
+    fixed.chain([policies::section(app)]).chain(providers).collect()
+}
+
+/// One section, as it applies on this node.
+pub(in crate::http) fn section(app: &App, name: &str) -> Result<SettingsSection, ApiError> {
+    if name == policies::SECTION {
+        return Ok(policies::section(app));
+    }
+    app.settings.describe(&section_name(name)?).ok_or_else(|| not_found("section", name))
+}
+
+/// Validates submitted values in combination with the cluster's value of the section.
+pub(in crate::http) fn resolve(
+    app: &App,
+    name: &str,
+    values: &BTreeMap<String, Value>,
+    mode: Mode,
+) -> Result<Candidate, ApiError> {
+    Ok(Candidate::resolve(&app.handle.view(), &section_name(name)?, values, mode).map_err(Refusal::from)?)
+}
+
+/// Validates and saves a section, and returns its new state.
+pub(in crate::http) async fn save(
+    app: &App,
+    admin: Admin,
+    name: &str,
+    body: &SettingsBody,
+    mode: Mode,
+    wait: &Wait,
+) -> Result<(SettingsSection, Receipt), ApiError> {
+    let receipt = if name == policies::SECTION {
+        policies::save(app, admin, body.values.clone(), mode == Mode::Replace, wait).await?
+    } else if app.handle.view().is_overridden(&section_name(name)?) {
+        return Err(overridden());
+    } else {
+        let update = resolve(app, name, &body.values, mode)?.into_update();
+        save_all(app, admin, vec![update], body.same_users, wait).await?
+    };
+    Ok((section(app, name)?, receipt))
+}
+
+/// Removes the cluster's value of a section, also if this node overrides it.
+pub(in crate::http) async fn remove(app: &App, admin: Admin, name: &str, wait: &Wait) -> Result<Receipt, ApiError> {
+    if name == policies::SECTION {
+        return policies::delete(app, admin, wait).await;
+    }
+    let section = section_name(name)?;
+    if app.handle.view().is_overridden(&section) && app.handle.view().section(&section).is_none() {
+        return Err(overridden());
+    }
+    Ok(change(app, admin, RemoveSettings { section }, &wait.or_soon()).await?.1)
+}
+
+async fn save_all(
+    app: &App,
+    admin: Admin,
+    updates: Vec<SectionUpdate>,
+    same_users: bool,
+    wait: &Wait,
+) -> Result<Receipt, ApiError> {
+    let saved = change(app, admin, SaveSettings { updates, same_users }, &wait.or_soon()).await;
+    saved.map(|((), receipt)| receipt).map_err(|error| {
+        let code = match error.message.split_once(": ").map(|(field, _)| field) {
+            Some(SaveSettings::UNCONFIRMED) => "same_users_required",
+            Some(SaveSettings::UNSUPPORTED) => "older_nodes",
+            Some(SaveSettings::OUTDATED) => "conflict",
+            _ => return error,
+        };
+        ApiError::new(409, code, error.message)
+    })
+}
+
+fn section_name(name: &str) -> Result<SectionName, ApiError> {
+    let problem = "unknown section; use mail, directory, pages, policies or upstream.NAME, where NAME has 1 to 32 \
+                   lowercase letters, digits or hyphens";
+    SectionName::parse(name).ok_or_else(|| ApiError::new(404, "not_found", problem))
+}
+
+fn overridden() -> ApiError {
+    let problem = "this node's configuration sets this section: change it there, or run `symbolon settings adopt` \
+                   and then remove it from the configuration";
+    ApiError::new(409, "overridden", problem)
+}
+
+async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
+    to_json(SettingsList { sections: sections(&app), cluster_secrets: app.settings.cluster_secrets() })
+        .into_response()
+}
+
+async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
+    Ok(to_json(section(&app, &name)?).into_response())
+}
+
+async fn write(
+    State(app): State<Arc<App>>,
+    FreshAdmin(admin): FreshAdmin,
+    method: Method,
+    Named(name): Named,
+    Params(wait): Params<Wait>,
+    LargeJson(body): LargeJson<SettingsBody>,
+) -> Result<Response, ApiError> {
+    let mode = if method == Method::PUT { Mode::Replace } else { Mode::Patch };
+    let (section, receipt) = save(&app, admin, &name, &body, mode, &wait).await?;
+    Ok(with_receipt(section, &receipt))
+}
+
+async fn delete(
+    State(app): State<Arc<App>>,
+    FreshAdmin(admin): FreshAdmin,
+    Named(name): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let receipt = remove(&app, admin, &name, &wait).await?;
+    Ok(receipt_alone(&receipt, &wait, None))
+}
+
+/// Copies sections of this node's configuration into the cluster.
+async fn adopt(
+    State(app): State<Arc<App>>,
+    FreshAdmin(admin): FreshAdmin,
+    Params(wait): Params<Wait>,
+    LargeJson(body): LargeJson<AdoptBody>,
+) -> Result<Response, ApiError> {
+    let has_policies = app.handle.view().config.policies.is_some();
+    let mut names: Vec<String> = app.settings.local_sections().iter().map(SectionName::to_string).collect();
+    names.extend(has_policies.then(|| policies::SECTION.to_owned()));
+    if let Some(missing) = body.sections.iter().find(|name| !names.contains(name)) {
+        return Err(
+            Refusal::invalid("sections", format!("this node's configuration does not set {missing:?}")).into()
+        );
+    }
+    names.retain(|name| body.sections.is_empty() || body.sections.contains(name));
+    let local = names.iter().filter_map(|name| SectionName::parse(name)).collect();
+    let updates = local_updates(&app, local).await?;
+    let mut receipt = save_all(&app, Admin(admin.0.clone()), updates, body.same_users, &wait).await?;
+    let tightened = policies::file_values(&app);
+    if names.iter().any(|name| name == policies::SECTION) && !tightened.is_empty() {
+        receipt = policies::save(&app, admin, tightened, false, &wait).await?;
+    }
+    let sections = names.iter().map(|name| section(&app, name)).collect::<Result<_, _>>()?;
+    Ok(with_receipt(SettingsList { sections, cluster_secrets: app.settings.cluster_secrets() }, &receipt))
+}
+
+/// Reads sections of this node's configuration, with the files that they name.
+async fn local_updates(app: &App, names: Vec<SectionName>) -> Result<Vec<SectionUpdate>, ApiError> {
+    let settings = app.settings.clone();
+    let read = move || {
+        let mut updates = Vec::new();
+        for name in names {
+            let qualified = |invalid: Invalid| Invalid::new(format!("{name}.{}", invalid.field), invalid.problem);
+            updates.extend(settings.local_candidate(&name).map_err(qualified)?.map(Candidate::into_update));
+        }
+        Ok::<_, Refusal>(updates)
+    };
+    Ok(app.blocking_pool.compute(read).await.ok_or(Unavailable::Busy)??)
+}

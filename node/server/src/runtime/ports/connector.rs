@@ -1,0 +1,24 @@
+//! The port that creates clients for the mail server and the directory of the replicated settings.
+
+use std::sync::Arc;
+
+use super::{Directory, Relay};
+use crate::config::{DirectorySettings, MailSettings};
+
+/// Creates clients without connecting. `Ok(None)` selects the node's own port instead.
+pub trait Connector: Send + Sync {
+    /// The relay for these mail settings.
+    fn relay(&self, _mail: &MailSettings) -> Result<Option<Arc<dyn Relay>>, String> {
+        Ok(None)
+    }
+
+    /// The client for this directory.
+    fn directory(&self, _directory: &DirectorySettings) -> Result<Option<Arc<dyn Directory>>, String> {
+        Ok(None)
+    }
+}
+
+/// Uses the node's own ports for all settings.
+pub struct OwnPorts;
+
+impl Connector for OwnPorts {}

@@ -1,0 +1,192 @@
+//! Selects the mail relay, the directory and the branding for each use, from the view that is published at that moment.
+//! There is no task that applies changes, so they also apply after a restart, a reload or a join.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use arc_swap::ArcSwapOption;
+use symbolon_core::ask::{Attested, Work, Worked};
+use symbolon_core::fault::Invalid;
+use symbolon_core::state::{MergedSection, SectionName, View};
+
+use super::Candidate;
+use crate::config::{Settings, sections};
+use crate::mail::message::Message;
+use crate::runtime::handle::Handle;
+use crate::runtime::ports::{BlockingPool, Connector, Directory, Mail, Pending, Ports, Relay, Unsent};
+use crate::setup::branding::{Branding, Logo};
+
+/// A client for a section; `Ok(None)` if the node's own port serves it.
+type Client<T> = Result<Option<Arc<T>>, String>;
+
+/// The settings that apply on this node.
+pub struct LiveSettings {
+    pub(super) handle: Handle,
+    connector: Arc<dyn Connector>,
+    /// The node's own configuration. A simulated node has none.
+    node: ArcSwapOption<Settings>,
+    own_directory: Option<Arc<dyn Directory>>,
+    pub(super) own_branding: Arc<Branding>,
+    relay: Derived<Client<dyn Relay>>,
+    directory: Derived<Client<dyn Directory>>,
+    branding: Derived<Arc<Branding>>,
+}
+
+/// A value that is built from a section, and kept until the section changes.
+struct Derived<T>(Mutex<Option<(Arc<MergedSection>, T)>>);
+
+impl<T: Clone> Derived<T> {
+    fn new() -> Derived<T> {
+        Derived(Mutex::new(None))
+    }
+
+    fn get(&self, section: &Arc<MergedSection>, is_current: impl Fn(&T) -> bool, build: impl FnOnce() -> T) -> T {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        match &*kept {
+            Some((source, value)) if Arc::ptr_eq(source, section) && is_current(value) => value.clone(),
+            _ => kept.insert((section.clone(), build())).1.clone(),
+        }
+    }
+}
+
+impl LiveSettings {
+    /// Redirects the ports for mail and for directory lookups, so that they follow the cluster's settings.
+    pub fn install(
+        ports: &mut Ports,
+        handle: &Handle,
+        node: Option<&Settings>,
+        branding: &Branding,
+    ) -> Arc<LiveSettings> {
+        let settings = Arc::new(LiveSettings {
+            handle: handle.clone(),
+            connector: ports.connector.clone(),
+            node: ArcSwapOption::empty(),
+            own_directory: ports.directory.clone(),
+            own_branding: Arc::new(branding.clone()),
+            relay: Derived::new(),
+            directory: Derived::new(),
+            branding: Derived::new(),
+        });
+        node.into_iter().for_each(|node| settings.reload(node));
+        ports.mail = Arc::new(Redirected { own: ports.mail.clone(), settings: settings.clone() });
+        ports.blocking_pool = Arc::new(Redirected { own: ports.blocking_pool.clone(), settings: settings.clone() });
+        settings
+    }
+
+    /// Replaces the node's own configuration.
+    pub fn reload(&self, node: &Settings) {
+        self.node.store(Some(Arc::new(Settings { socket: None, identity_key: None, ..node.clone() })));
+    }
+
+    /// The node's own configuration.
+    pub fn node_settings(&self) -> Option<Arc<Settings>> {
+        self.node.load_full()
+    }
+
+    /// The port that creates clients from settings.
+    pub fn connector(&self) -> &dyn Connector {
+        &*self.connector
+    }
+
+    /// The sections that the node's own configuration sets.
+    pub fn local_sections(&self) -> Vec<SectionName> {
+        self.node_settings().map(|node| node.local_sections().into_keys().collect()).unwrap_or_default()
+    }
+
+    /// A section of the node's own configuration, as a replacement for the cluster's value. This call reads files.
+    ///
+    /// # Errors
+    /// A file cannot be read, or the section is not valid as a cluster-wide setting.
+    pub fn local_candidate(&self, section: &SectionName) -> Result<Option<Candidate>, Invalid> {
+        let local = self.node_settings().and_then(|node| node.local_sections().remove(section));
+        let candidate = local.map(|local| Candidate::of_local(section, local)).transpose()?;
+        Ok(candidate.map(|candidate| candidate.replacing(&self.handle.view())))
+    }
+
+    /// The directory of users.
+    pub fn directory(&self) -> Option<Arc<dyn Directory>> {
+        self.cluster_directory(&self.handle.view()).ok()?.or_else(|| self.own_directory.clone())
+    }
+
+    /// The branding of the pages.
+    pub fn branding(&self) -> Arc<Branding> {
+        let view = self.handle.view();
+        let Some(section) = view.applied_section(&SectionName::Pages) else { return self.own_branding.clone() };
+        let logo = view.site_logo().map(|logo| &logo.bytes[..]);
+        let has_this_logo = |branding: &Arc<Branding>| branding.logo.as_ref().map(|logo| &logo.bytes[..]) == logo;
+        self.branding.get(section, has_this_logo, || {
+            let parsed = parse(&SectionName::Pages, section).unwrap_or_else(|_| Settings::blank());
+            Arc::new(Branding {
+                name: parsed.pages_name,
+                logo: logo.and_then(|bytes| Logo::of(bytes.to_vec()).ok()),
+                accent: parsed.pages_accent,
+                help: parsed.pages_help,
+                ..Branding::clone(&self.own_branding)
+            })
+        })
+    }
+
+    fn cluster_directory(&self, view: &View) -> Client<dyn Directory> {
+        let Some(section) = view.applied_section(&SectionName::Directory) else { return Ok(None) };
+        let build = || self.connector.directory(&parse(&SectionName::Directory, section)?.directory);
+        self.directory.get(section, |_| true, build)
+    }
+
+    fn cluster_relay(&self, view: &View) -> Client<dyn Relay> {
+        let Some(section) = view.applied_section(&SectionName::Mail) else { return Ok(None) };
+        self.relay.get(section, |_| true, || self.connector.relay(&parse(&SectionName::Mail, section)?.mail))
+    }
+}
+
+/// Parses a stored section. Only a release with other rules can have stored one that is invalid here.
+fn parse(name: &SectionName, section: &MergedSection) -> Result<Settings, String> {
+    sections::parse(name, &section.settings).map_err(|problem| {
+        tracing::error!(section = %name, %problem, "this node cannot apply a section of the cluster's settings");
+        format!("{name}.{problem}")
+    })
+}
+
+/// One of the node's own ports, which the cluster's settings replace while they apply.
+struct Redirected<T: ?Sized> {
+    own: Arc<T>,
+    settings: Arc<LiveSettings>,
+}
+
+impl Mail for Redirected<dyn Mail> {
+    fn is_there(&self) -> bool {
+        let view = self.settings.handle.view();
+        let has_server = |section: &Arc<MergedSection>| !section.settings.text("server").is_empty();
+        view.applied_section(&SectionName::Mail).is_some_and(has_server) || self.own.is_there()
+    }
+
+    fn send(&self, message: Arc<Message>) -> Pending<Result<String, Unsent>> {
+        match self.settings.cluster_relay(&self.settings.handle.view()) {
+            Ok(Some(relay)) => relay.send(message),
+            Ok(None) => self.own.send(message),
+            Err(problem) => Box::pin(std::future::ready(Err(Unsent { is_final: true, problem }))),
+        }
+    }
+
+    fn change(&self, server: Option<Arc<dyn Relay>>) {
+        self.own.change(server);
+    }
+}
+
+impl BlockingPool for Redirected<dyn BlockingPool> {
+    fn work(&self, work: Work) -> Pending<Option<Worked>> {
+        let Work::AskDirectory(inquiry) = work else { return self.own.work(work) };
+        let view = self.settings.handle.view();
+        match self.settings.cluster_directory(&view) {
+            Ok(Some(directory)) => {
+                let attested = directory.attest(inquiry);
+                Box::pin(async move { attested.await.map(Worked::Attested) })
+            }
+            Ok(None) if view.directory().is_some() => self.own.work(Work::AskDirectory(inquiry)),
+            // A password must not reach the server that only lists the hosts of nodes.
+            Ok(None) | Err(_) => Box::pin(std::future::ready(Some(Worked::Attested(Attested::Silent)))),
+        }
+    }
+
+    fn run(&self, job: Box<dyn FnOnce() + Send>) {
+        self.own.run(job);
+    }
+}
