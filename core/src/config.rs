@@ -1,11 +1,14 @@
 //! The configuration that a replica gets at boot, and every limit of the protocol, each named once. Nothing here reads
 //! a file.
 
+mod policies;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use zeroize::Zeroizing;
 
+pub use self::policies::{Policies, TwoFactorScope};
 use crate::crypto::{JwsAlgorithm, PublicPoint};
 use crate::uri;
 
@@ -132,6 +135,8 @@ pub struct Config {
     /// Members of this group may create sign-in links for people who are locked out, and change nothing else. Empty if there is no such
     /// group.
     pub helper_group: String,
+    /// This node's `[policies]` section, which tightens the cluster's policies.
+    pub policies: Option<Policies>,
     /// Whether apps register themselves.
     pub registration: Registration,
     /// The origin at which clients authenticate with a TLS certificate (RFC 8705), if there is one.

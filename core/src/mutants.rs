@@ -155,6 +155,13 @@ pub enum Mutant {
     LaterPasswordWins,
     LaterAddressWins,
     FactorOutlivesReset,
+    // Policies.
+    LaterPolicyWins,
+    PolicyUncheckedOnSession,
+    PolicyUncheckedOnGrant,
+    EnrolmentTicketOpensSession,
+    EnrolmentAfterResetNeedsNoLink,
+    ConcurrentEnrolmentsValid,
     // The node's HTTP interface.
     SessionAlwaysPersistent,
     CookieOutlivesBrowser,

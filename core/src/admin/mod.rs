@@ -11,6 +11,7 @@ mod keys;
 mod members;
 mod nodes;
 mod plain;
+mod policies;
 mod recovery;
 mod register;
 mod sessions;
@@ -27,6 +28,7 @@ pub use members::{
 };
 pub use nodes::{PeerInfo, PinPeer, Terms};
 pub use plain::{PutPlain, RemovePlain};
+pub use policies::SetPolicies;
 pub use recovery::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};
 pub use register::{Manage, ManageRegistration, REGISTRATION_SCOPE, Register};
 pub use sessions::{EndEverything, EndListedSession, EndSession, EndSessions};

@@ -19,6 +19,7 @@ use super::exchange::ExchangeRule;
 use super::factor::{Authenticator, Passkey, RecoveryCodes};
 use super::group::{Group, Membership};
 use super::issuer::TrustedIssuer;
+use super::policy::{ClusterPolicies, FilePolicyStart};
 use super::scope::Scope;
 use super::status;
 use super::subject_salt::SubjectSalt;
@@ -44,6 +45,8 @@ pub const TABLE: &[Kind] = &[
     held::<Passkey>(),
     held::<RecoveryCodes>(),
     held::<FactorResets>(),
+    held::<ClusterPolicies>(),
+    held::<FilePolicyStart>(),
     held::<Membership>(),
     held::<Group>(),
     held::<Origin>(),

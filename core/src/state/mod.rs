@@ -26,6 +26,7 @@ mod member;
 pub mod name;
 mod node;
 mod people_index;
+mod policy;
 mod read;
 mod recovery;
 mod replay_cache;
@@ -70,6 +71,7 @@ pub use listed::{AppLine, ListedApp, ListedSession, MAX_LISTED, list_of, listed_
 pub use member::{Collection, ConflictRule, Kind, Member, Plain, PlainKind, TABLE, schema_of};
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
 pub use people_index::PeopleIndex;
+pub use policy::{ClusterPolicies, Enrolment, FilePolicyStart, PolicyAuthor};
 pub use read::{TokenKey, User};
 pub use recovery::Unconfirmed;
 pub use replay_cache::{ReplayCache, Seen};

@@ -12,6 +12,7 @@ mod link;
 mod mail;
 pub mod options;
 mod pages;
+mod policies;
 mod proxy;
 mod read;
 pub(crate) mod saved;
@@ -77,6 +78,7 @@ pub struct Settings {
     pub users_file: Option<PathBuf>,
     pub admin_group: String,
     pub helper_group: String,
+    pub policies: core::Policies,
     pub password_hashes: usize,
     pub connections: usize,
     pub scrub_interval: Duration,
@@ -199,6 +201,7 @@ impl Settings {
             users_file: None,
             admin_group: String::new(),
             helper_group: String::new(),
+            policies: core::Policies::LAXEST,
             password_hashes: 1,
             connections: 1,
             scrub_interval: Duration::from_secs(3600),
@@ -323,6 +326,7 @@ impl Settings {
             users_file: new.users_file,
             admin_group: new.admin_group,
             helper_group: new.helper_group,
+            policies: new.policies,
             registration: new.registration,
             upstreams: new.upstreams,
             upstream_secret_files: new.upstream_secret_files,
@@ -378,6 +382,7 @@ impl Settings {
             users,
             admin_group: self.admin_group.clone(),
             helper_group: self.helper_group.clone(),
+            policies: Some(self.policies.clone()).filter(|policies| *policies != core::Policies::LAXEST),
             registration: self.registration,
             certificates_at: self.mtls_listen.map(|_| self.mtls_address.clone()),
             cluster_key: cluster.map(|file| (file.key, file.statements.iter().map(Statement::to_bytes).collect())),

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::{Settings, directory, limits, mail, pages, tokens, users};
+use super::{Settings, directory, limits, mail, pages, policies, tokens, users};
 use crate::net::callers::Network;
 
 /// One option of the configuration.
@@ -25,7 +25,8 @@ impl Opt {
         let section = self.key.split('.').next().unwrap_or_default();
         let alone =
             ["log.level", "link.mode", "link.secret_file", "link.previous_secret_file", "mtls.ca", "mtls.revoked"];
-        ["tls", "gossip", "tokens", "users", "clients", "mail"].contains(&section) || alone.contains(&self.key)
+        ["tls", "gossip", "tokens", "users", "policies", "clients", "mail"].contains(&section)
+            || alone.contains(&self.key)
     }
 }
 
@@ -184,6 +185,7 @@ pub fn all() -> impl Iterator<Item = &'static Opt> + Clone {
         .iter()
         .chain(tokens::OPTIONS)
         .chain(users::OPTIONS)
+        .chain(policies::OPTIONS)
         .chain(limits::OPTIONS)
         .chain(pages::OPTIONS)
         .chain(mail::OPTIONS)

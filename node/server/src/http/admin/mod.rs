@@ -16,6 +16,7 @@ mod nodes;
 pub(super) mod operator;
 mod page;
 mod plain;
+pub(super) mod policies;
 mod read_only;
 mod recovery;
 mod sessions;

@@ -9,6 +9,7 @@
 
 mod certificate;
 pub(in crate::http) mod issuer;
+pub(in crate::http) mod policies;
 pub(in crate::http) mod readiness;
 pub(in crate::http) mod trail;
 
@@ -39,6 +40,7 @@ async fn answer(app: &Arc<App>, query: &Query) -> QueryOutcome {
         trail::KIND => Some(trail::answer(app, query).await),
         certificate::KIND => Some(certificate::answer(app, query)),
         issuer::KIND => Some(issuer::answer(app)),
+        policies::KIND => Some(policies::answer(app)),
         readiness::KIND => Some(readiness::answer(app)),
         _ => None,
     }

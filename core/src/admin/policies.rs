@@ -1,0 +1,100 @@
+//! Changes to the cluster's policies.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::patched;
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
+use crate::config::Policies;
+use crate::state::{Capability, ClusterPolicies, PolicyAuthor, View};
+
+/// An administrator who requires two-factor authentication of themselves can enrol for at least this long.
+const AUTHOR_GRACE: Duration = Duration::from_secs(24 * 3600);
+
+/// Changes the cluster's policies.
+#[derive(Debug)]
+pub struct SetPolicies {
+    /// A JSON object with keys of [`Policies`]. `null` restores a key's default.
+    pub values: Value,
+    /// Whether keys that are not named return to their defaults.
+    pub replaces: bool,
+    /// The login name of the administrator who makes the change; `None` for the operator.
+    pub author: Option<String>,
+}
+
+impl SetPolicies {
+    /// The policies that the cluster would have after this change.
+    ///
+    /// # Errors
+    /// If a key is unknown, or its value is invalid.
+    pub fn result(&self, state: &View) -> Result<Policies, Refusal> {
+        let base = if self.replaces { Policies::default() } else { state.cluster_policies() };
+        let policies = patched("policies", &base, &self.values)?;
+        policies.check()?;
+        Ok(policies)
+    }
+
+    fn author(&self, on: &Context<'_>, policies: &Policies) -> Option<PolicyAuthor> {
+        let (state, user) = (on.state, self.author.as_deref()?);
+        let is_newly_covered = policies.covers(state, user) && !state.requires_two_factors(user);
+        let sub = state.user(user).filter(|_| is_newly_covered && !state.is_enrolled(user))?.sub;
+        Some(PolicyAuthor { sub, until: on.now.wall.after(AUTHOR_GRACE), resets: state.known_resets(user, sub) })
+    }
+}
+
+impl Decision for SetPolicies {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "set_policies";
+
+    fn subject(&self) -> String {
+        "policies".to_owned()
+    }
+
+    fn details(&self, before: &View) -> Details {
+        let (Ok(policies), former) = (self.result(before), json!(before.cluster_policies())) else {
+            return Details::new();
+        };
+        let Value::Object(values) = json!(policies) else { return Details::new() };
+        values.into_iter().filter(|(key, value)| former[key] != *value).collect()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided {
+        let (state, id) = (on.state, ClusterPolicies::ID);
+        let (policies, former) = (self.result(state)?, state.cluster_policies());
+        let stored: Vec<&ClusterPolicies> = state.stored_policies().collect();
+        if policies == former && stored.len() <= 1 {
+            return Ok(((), Vec::new()));
+        }
+        if policies == Policies::default() {
+            return Ok(((), vec![Change::remove::<ClusterPolicies>(id)]));
+        }
+        // Relaxing the policies in use always works, because it is the way out of a lock-out.
+        if stored.is_empty() || policies.tightens(&former) {
+            check_enforced(state)?;
+        }
+        let since = |audience: String| {
+            let earliest = stored.iter().filter_map(|stored| stored.since.get(&audience)).min().copied();
+            (audience, earliest.unwrap_or(on.now.wall))
+        };
+        let author = self.author(on, &policies).or_else(|| stored.iter().find_map(|stored| stored.author.clone()));
+        let value = ClusterPolicies { since: policies.audiences().map(since).collect(), policies, author };
+        Ok(((), vec![Change::put(id, &value)?]))
+    }
+}
+
+/// Refuses a policy while a member runs a build that would ignore it.
+fn check_enforced(state: &View) -> Result<(), Refusal> {
+    let older = state.members_without(Capability::POLICIES);
+    if older.is_empty() {
+        return Ok(());
+    }
+    let nodes = older.into_iter().collect::<Vec<_>>().join(", ");
+    let problem = format!(
+        "these nodes run a version that does not enforce policies: {nodes}. Upgrade them first, or expel those that \
+         no longer exist"
+    );
+    Err(Refusal::invalid("policies", problem))
+}

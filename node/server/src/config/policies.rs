@@ -1,0 +1,75 @@
+//! The options of the section `policies`, which tighten the cluster's policies on this node.
+
+use symbolon_core::config::{Policies, TwoFactorScope};
+
+use super::options::{Given, Opt, OptionKind, number};
+
+/// The options, in the order of the documentation.
+pub(super) const OPTIONS: &[Opt] = &[
+    Opt {
+        key: "policies.two_factor",
+        kind: OptionKind::Choice(&["off", "administrators", "everyone"]),
+        default: Some("off"),
+        meaning: "Who must use two-factor authentication on this node. `administrators` includes help desk members. \
+                  The options in this section can only tighten the cluster's policies, which `symbolon settings set \
+                  policies` changes.",
+        set: |s, v| {
+            s.policies.two_factor = match v.text().as_str() {
+                "off" => TwoFactorScope::Off,
+                "administrators" => TwoFactorScope::Administrators,
+                _ => TwoFactorScope::Everyone,
+            };
+            Ok(())
+        },
+    },
+    Opt {
+        key: "policies.two_factor_groups",
+        kind: OptionKind::List,
+        default: Some(""),
+        meaning: "Groups whose members must use two-factor authentication on this node.",
+        set: |s, v| {
+            s.policies.two_factor_groups = v.list().into_iter().collect();
+            s.policies.check().map_err(|invalid| invalid.problem)
+        },
+    },
+    Opt {
+        key: "policies.two_factor_grace_days",
+        kind: number("days", *Policies::GRACE_DAYS.start() as u64, *Policies::GRACE_DAYS.end() as u64),
+        default: Some("365"),
+        meaning: "Upper limit on the time in which users can set up a required second factor without a link from an \
+                  administrator. The cluster's value, 7 days by default, applies if it is shorter.",
+        set: |s, v| {
+            s.policies.two_factor_grace_days = bounded(v);
+            Ok(())
+        },
+    },
+    Opt {
+        key: "policies.check_passwords",
+        kind: OptionKind::Flag,
+        default: Some("false"),
+        meaning: "Whether the CLI and the API refuse weak passwords on this node, as the pages always do.",
+        set: |s, v| {
+            s.policies.check_passwords = v.flag();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "policies.min_password_length",
+        kind: number(
+            "characters",
+            *Policies::PASSWORD_LENGTHS.start() as u64,
+            *Policies::PASSWORD_LENGTHS.end() as u64,
+        ),
+        default: Some("12"),
+        meaning: "Minimum length of passwords that are set on this node.",
+        set: |s, v| {
+            s.policies.min_password_length = bounded(v);
+            Ok(())
+        },
+    },
+];
+
+/// A number that the option's kind has already checked.
+fn bounded(value: Given) -> u32 {
+    u32::try_from(value.count()).unwrap_or(u32::MAX)
+}
