@@ -149,6 +149,7 @@ pub enum Mutant {
     SourceTakesAddress,
     LinkedAccountUpdatesProfile,
     NewPasswordEndsNothing,
+    PasswordPolicyIgnored,
     SecondFactorUnasked,
     AnyPasskeyIsTwoFactors,
     // Concurrent changes to one account.

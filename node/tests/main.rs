@@ -67,6 +67,7 @@ mod operator;
 mod outgoing;
 mod own_command;
 mod passkey_users;
+mod password_checks;
 mod password_login;
 mod pods;
 mod public_address;

@@ -89,9 +89,9 @@ impl Decision for AddUser {
         if let Some(known) = on.state.namesake(&self.name) {
             return Err(Refusal::Exists { what: "user", name: known.to_string() }.into());
         }
-        let hash = hashed(self.password.as_ref(), on)?;
         let login_name = name::new_login_name(&self.name)?;
         let mut profile = changed(&Profile::default(), &self.profile)?;
+        let hash = hashed(self.password.as_ref(), &login_name, &profile, on)?;
         let shown = name::spelled(&self.name);
         profile.name = profile.name.or_else(|| Some(shown).filter(|shown| *shown != login_name));
         let sub = if mutants::on(Mutant::SubFromName) {
@@ -128,7 +128,9 @@ impl Decision for EditUser {
         if withdraws_address(user.profile, &profile) {
             changes.push(Change::cut_off(Subject::Mailbox(&self.name)));
         }
-        if let Some(password) = hashed(unless_current(self.password.as_ref(), &self.name, on)?, on)? {
+        if let Some(password) =
+            hashed(unless_current(self.password.as_ref(), &self.name, on)?, &self.name, &profile, on)?
+        {
             let credential = Credential::replacement(password, on.now.wall, user.sub);
             changes.push(Change::put(self.name.as_str(), &credential)?);
             changes.extend(Change::end_all_of(&self.name, on.state));
@@ -327,8 +329,16 @@ fn unless_current<'a>(
     Ok(password.filter(|_| !is_current))
 }
 
-/// The hash of a new password, or the work that makes it.
-fn hashed(password: Option<&Password>, on: &Context<'_>) -> Result<Option<String>, Stop<Refusal>> {
+/// The hash of a new password that the policies allow, or the work that makes it.
+fn hashed(
+    password: Option<&Password>,
+    user: &str,
+    profile: &Profile,
+    on: &Context<'_>,
+) -> Result<Option<String>, Stop<Refusal>> {
+    if let Some(Password::Plain(password)) = password {
+        on.state.check_assigned_password(user, profile, password).map_err(Invalid::from)?;
+    }
     match password {
         None => Ok(None),
         Some(Password::Hash(hash)) => Ok(Some(hash.clone())),

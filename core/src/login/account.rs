@@ -17,7 +17,6 @@ use super::webauthn::{self, Answer, Made};
 use crate::ask::{Change, Context, Decided, Decision, Stop, Work};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::name::password_form;
 use crate::state::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, Credential, MAX_PASSKEYS, Passkey, RecoveryCodes, Sub,
     UpstreamIdentity, View,
@@ -27,7 +26,7 @@ use crate::uri;
 
 /// After a sign-in, a user may change their password and factors for this long.
 const FRESH_MS: u64 = 5 * 60 * 1000;
-/// Characters of a new password.
+/// The minimum length of a password that a user chooses, unless a policy raises it.
 pub const MIN_PASSWORD_CHARS: usize = 12;
 /// Recovery codes that a person gets at once.
 const RECOVERY_CODES: usize = 8;
@@ -228,11 +227,8 @@ pub(super) fn set_password(
         let right = "your password is managed by your organization's directory: change it there";
         return Err(Invalid::new("password", right).into());
     }
-    // The length is that of the normal form, in which a letter and its accent are one character.
-    if password_form(password).chars().count() < MIN_PASSWORD_CHARS {
-        let right = format!("the new password must have at least {MIN_PASSWORD_CHARS} characters");
-        return Err(Invalid::new("password", right).into());
-    }
+    let user = on.state.user(&session.user).ok_or(AccountFault::SignInAgain)?;
+    on.state.check_new_password(&session.user, user.profile, password).map_err(Invalid::from)?;
     let hash = on.known.hashed().ok_or_else(|| Stop::Work(Work::HashPassword { password: password.clone() }))?;
     let credential = Credential::replacement(hash.to_owned(), on.now.wall, session.sub);
     let put = Change::put(session.user.as_str(), &credential)?;

@@ -10,6 +10,7 @@ mod listing;
 pub mod operator;
 mod passkey;
 mod password;
+mod password_rules;
 mod renewal;
 pub(crate) mod sealed;
 mod second;
@@ -35,6 +36,7 @@ pub use link::{
 pub use listing::ListSession;
 pub use passkey::{AskForPasskey, LogInWithPasskey};
 pub use password::{LogIn, LoggedIn, LoginFault};
+pub use password_rules::{Weakness, check_password};
 pub use renewal::{RenewSession, Renewed};
 pub use second::{
     Awaited, FactorProof, Passed, ReadTicket, ShowSecondFactor, TRUST_TTL_MS, Ticket, TrustBrowser, admit,

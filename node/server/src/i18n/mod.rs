@@ -198,7 +198,7 @@ texts! {
     }
     password: Password {
         title, in_directory, changed_on(date), none, change, new_password, new_password_help(count), changed,
-        refused(least, most), set, needs_second_factor
+        refused(least, most), set, needs_second_factor, common, personal, repetitive
     }
     link: Link {
         welcome(name), welcome_lead(user), reset, reset_lead(user), help(count), save, passkey_instead,

@@ -23,8 +23,8 @@ use symbolon_core::ask::{Actor, Question};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::webauthn::Answer;
 use symbolon_core::login::{
-    AccountFault, AddPasskey, ChangePassword, Codes, ContinueSession, MIN_PASSWORD_CHARS, NewAuthenticator,
-    NewPasskey, NewRecoveryCodes, RemovePasskey, Session, SetUpAuthenticator, StopSecondFactor, UntieUpstream, totp,
+    AccountFault, AddPasskey, ChangePassword, Codes, ContinueSession, NewAuthenticator, NewPasskey, NewRecoveryCodes,
+    RemovePasskey, Session, SetUpAuthenticator, StopSecondFactor, UntieUpstream, totp,
 };
 use symbolon_core::oauth::{Form, TakeBack};
 use symbolon_core::state::{Credential, ListedApp, ListedSession, Passkey, Scope, View};
@@ -39,6 +39,7 @@ use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::date;
 use crate::http::login::browsers::{self, SignInSource};
 use crate::http::login::consent::{place_of, words_of};
+use crate::http::login::new_password;
 use crate::http::login::pending::Onward;
 use crate::http::login::people::{first_step, go, go_on, leave, not_now, render};
 use crate::http::login::session::{Signed, open, session_id};
@@ -287,7 +288,7 @@ impl Person {
             has_directory_password: credential.is_some_and(Credential::is_in_directory),
             upstreams: &view.config.upstreams,
             accounts: accounts(text, &view, user),
-            min_password_chars: MIN_PASSWORD_CHARS,
+            min_password_chars: view.min_password_chars(),
             has_app: view.authenticator(user).is_some(),
             codes_left: view.recovery_codes(user).map(|codes| codes.len()),
         })
@@ -462,11 +463,11 @@ async fn remove_app(AccountForm(Person { app, session, .. }, form): AccountForm)
 
 async fn change_password(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
     let password = Zeroizing::new(form.get("new").unwrap_or_default().to_owned());
-    let refused = || person.again(person.app.text.password.refused(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES));
+    let refused = || person.again(new_password::refusal(&person.app, &person.session.user, &password));
     if password.len() > MAX_PASSWORD_BYTES {
         return Err(refused());
     }
-    let question = ChangePassword { session: person.session.clone(), password };
+    let question = ChangePassword { session: person.session.clone(), password: password.clone() };
     match person.change(question).await {
         Ok(((), cookie)) => Ok(with(go(&format!("{}/ui/account?done=password", person.app.site().root)), cookie)),
         Err(error) if error.error == "invalid" => Err(refused()),

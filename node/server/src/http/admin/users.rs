@@ -12,7 +12,7 @@ use symbolon_core::admin::{
     AddUser, DeleteUser, EditUser, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
 };
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
-use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink};
+use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, Weakness};
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{Profile, View};
@@ -21,7 +21,7 @@ use zeroize::Zeroizing;
 
 use super::page::Page;
 use super::read_only::ReadOnly;
-use super::{Admin, Helper, change, done, not_found, receipt_alone, with_receipt, with_warning};
+use super::{Admin, Helper, change, done, not_found, receipt_alone, with_warning};
 use crate::crypto::password::{MAX_PASSWORD_BYTES, check_form};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
@@ -60,6 +60,16 @@ fn password_of(body: &UserBody) -> Result<Option<Password>, ApiError> {
         },
         (None, None) => Ok(None),
     }
+}
+
+/// A warning about a password that was stored, but that the user could not have chosen on a page.
+fn password_warning(app: &App, name: &str, password: Option<&Zeroizing<String>>) -> Option<String> {
+    let view = app.handle.view();
+    let weakness = view.check_new_password(name, view.user(name)?.profile, password?).err()?;
+    Some(match weakness {
+        Weakness::Short(count) => format!("the password is shorter than the recommended {count} characters"),
+        easy_to_guess => easy_to_guess.to_string(),
+    })
 }
 
 /// Everything that administrators see of a user.
@@ -107,7 +117,8 @@ async fn add(
     let question = AddUser { name: typed.clone(), groups, password, profile: body.profile.into() };
     let (sub, receipt) = change(&app, admin, question, &wait).await?;
     let user = CreatedUser { username: new_login_name(&typed).unwrap_or(typed), sub: sub.to_string() };
-    Ok((StatusCode::CREATED, with_receipt(user, &receipt)).into_response())
+    let warning = password_warning(&app, &user.username, body.password.as_ref());
+    Ok((StatusCode::CREATED, with_warning(user, &receipt, warning)).into_response())
 }
 
 async fn edit(
@@ -135,6 +146,8 @@ async fn edit(
     }
     let edit = EditUser { name: id.clone(), password, profile: body.profile.into() };
     let (receipt, warning) = change_rights(&app, admin, UpdateUser { edit, groups: body.groups }, &id, &wait).await?;
+    let warnings = warning.into_iter().chain(password_warning(&app, &id, body.password.as_ref()));
+    let warning = warnings.reduce(|first, second| format!("{first}; {second}"));
     Ok(match outdated {
         None => receipt_alone(&receipt, &wait, warning),
         Some(outdated) => {

@@ -13,8 +13,8 @@ use hyper::header::HeaderMap;
 use serde_json::json;
 use symbolon_core::ask::Question;
 use symbolon_core::login::{
-    AccountFault, AddPasskeyByLink, ContinueSession, LinkFault, LinkPurpose, MIN_PASSWORD_CHARS, NewPasskeyByLink,
-    OpenLinkSession, OpenSession, Opened, ReadLink, Session, UseLink,
+    AccountFault, AddPasskeyByLink, ContinueSession, LinkFault, LinkPurpose, NewPasskeyByLink, OpenLinkSession,
+    OpenSession, Opened, ReadLink, Session, UseLink,
 };
 use symbolon_core::mutants::{self, Mutant};
 use zeroize::Zeroizing;
@@ -28,6 +28,7 @@ use super::{second_step, shown_user};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::http::ApiError;
 use crate::http::account::{MadePasskey, ways_in};
+use crate::http::login::new_password;
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{self, FormFields, Json, Named, soon};
 use crate::http::middleware::routing::{Routes, get, post};
@@ -142,7 +143,7 @@ impl<'a> Holder<'a> {
             user,
             name: name.unwrap_or(user),
             is_new: self.opened.purpose == LinkPurpose::Invitation,
-            min_password_chars: MIN_PASSWORD_CHARS,
+            min_password_chars: view.min_password_chars(),
             problem,
         };
         if page.problem.is_some() { again(&page) } else { render(&page) }
@@ -216,7 +217,7 @@ async fn set_password(
     let password = Zeroizing::new(form.get("new").unwrap_or_default().to_owned());
     let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
     let holder = Holder::find(&app, visitor, Some(&form)).await?;
-    let refused = || holder.page(Some(app.text.password.refused(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES)));
+    let refused = || holder.page(Some(new_password::refusal(&app, &holder.opened.user, &password)));
     if password.len() > MAX_PASSWORD_BYTES {
         return Err(refused());
     }
@@ -228,12 +229,14 @@ async fn set_password(
         },
         LinkPurpose::Reset => |app, onward| ways_in::redirect(app, onward),
     };
-    holder.act(UseLink { link, user, session, password }, next).await.map_err(|error| match error.error {
-        "invalid" => refused(),
-        "link_void" => closed(&app, &LinkFault::Void),
-        // The second factor was presented too long ago.
-        "sign_in_again" => holder.come_back(go(&app.site().at(PAGE))),
-        _ => not_now(&app, &error.message),
+    holder.act(UseLink { link, user, session, password: password.clone() }, next).await.map_err(|error| {
+        match error.error {
+            "invalid" => refused(),
+            "link_void" => closed(&app, &LinkFault::Void),
+            // The second factor was presented too long ago.
+            "sign_in_again" => holder.come_back(go(&app.site().at(PAGE))),
+            _ => not_now(&app, &error.message),
+        }
     })
 }
 

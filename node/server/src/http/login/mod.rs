@@ -7,6 +7,7 @@ pub(super) mod consent;
 pub(super) mod forgot;
 pub(super) mod guesses;
 pub(super) mod link;
+pub(super) mod new_password;
 pub(super) mod pending;
 pub(super) mod people;
 pub(super) mod recheck;

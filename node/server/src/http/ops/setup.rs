@@ -18,6 +18,7 @@ use symbolon_core::login::MIN_PASSWORD_CHARS;
 use zeroize::Zeroizing;
 
 use crate::crypto::password::MAX_PASSWORD_BYTES;
+use crate::http::login::new_password::easy_to_guess;
 use crate::http::login::people::{again, asset, go, render, tell};
 use crate::http::login::sign_in::AFTER_SETUP;
 use crate::http::middleware::reply::to_json;
@@ -208,7 +209,10 @@ async fn fill_in(
         Err(SetupError::Address) => asked_anew(text.wrong_address()),
         Err(SetupError::Insecure) => asked_anew(text.insecure()),
         Err(SetupError::Name(reason)) => asked_anew(text.wrong_name(&*caller.text.say(&reason))),
-        Err(SetupError::Password) => asked_anew(text.wrong_password(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES)),
+        Err(SetupError::Password(weakness)) => {
+            let limits = || text.wrong_password(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES);
+            asked_anew(weakness.and_then(|weakness| easy_to_guess(&caller.text, weakness)).unwrap_or_else(limits))
+        }
         Err(SetupError::Late) => Ok(tell(caller.site(), StatusCode::GONE, (text.done(), text.done_lead("sign-in")))),
         Err(SetupError::Failed(problem)) => {
             tracing::error!(problem, "could not create the node");

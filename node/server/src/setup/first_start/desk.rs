@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use symbolon_core::login::MIN_PASSWORD_CHARS;
-use symbolon_core::state::name::{new_login_name, password_form};
+use symbolon_core::login::{MIN_PASSWORD_CHARS, Weakness, check_password};
+use symbolon_core::state::name::new_login_name;
 use symbolon_core::time::Wall;
 use tokio::sync::{Mutex, watch};
 use zeroize::Zeroizing;
@@ -42,8 +42,8 @@ pub(crate) enum SetupError {
     Insecure,
     /// The login name is invalid, for this reason.
     Name(String),
-    /// The password is too short or too long.
-    Password,
+    /// The password is too long, or has this weakness.
+    Password(Option<Weakness>),
     /// Somebody else made the node.
     Late,
     /// The files cannot be written.
@@ -92,10 +92,11 @@ impl SetupState {
         };
         let name = new_login_name(&answers.name).map_err(|invalid| SetupError::Name(invalid.to_string()))?;
         let password = answers.password;
-        let is_short = password_form(&password).chars().count() < MIN_PASSWORD_CHARS;
-        if is_short || password.len() > MAX_PASSWORD_BYTES {
-            return Err(SetupError::Password);
+        if password.len() > MAX_PASSWORD_BYTES {
+            return Err(SetupError::Password(None));
         }
+        check_password(&password, MIN_PASSWORD_CHARS, &[&name])
+            .map_err(|weakness| SetupError::Password(Some(weakness)))?;
         let _turn = self.turn.lock().await;
         if *self.made.borrow() {
             return Err(SetupError::Late);
