@@ -1,12 +1,9 @@
 //! The configuration that a replica gets at boot, and every limit of the protocol, each named once. Nothing here reads
 //! a file.
 
-use std::collections::{BTreeMap, BTreeSet};
-||||||| acf6ce1a
-use std::collections::BTreeSet;
 mod policies;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use zeroize::Zeroizing;
