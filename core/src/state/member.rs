@@ -21,13 +21,13 @@ use super::group::{Group, Membership};
 use super::issuer::TrustedIssuer;
 use super::policy::{ClusterPolicies, FilePolicyStart};
 use super::scope::Scope;
-use super::settings::{SiteLogo, StoredSection};
 use super::status;
 use super::subject_salt::SubjectSalt;
 use super::upstream_identity::UpstreamIdentity;
 use super::user::{Credential, Origin, Profile, Sub};
 use super::value::Value;
 use super::wrapping::WrappingKeyMeta;
+use super::{SiteLogo, StoredSection};
 use crate::fault::Invalid;
 
 /// All collections that this build knows. Members of any other are kept and passed on, and never read.
@@ -54,11 +54,11 @@ pub const TABLE: &[Kind] = &[
     held::<Consent>(),
     plain::<ExchangeRule>(),
     held::<SubjectSalt>(),
+    held::<StoredSection>(),
+    held::<SiteLogo>(),
     held::<UpstreamIdentity>(),
     plain::<TrustedIssuer>(),
     held::<SharedSecrets>(),
-    held::<StoredSection>(),
-    held::<SiteLogo>(),
     held::<AppRule>(),
     held::<AppDenial>(),
 ];

@@ -31,7 +31,7 @@ pub(super) const MAX_BODY_BYTES: usize = 256 << 10;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route(PATH, get(list))
+        .route("/api/admin/settings", get(list))
         .route("/api/admin/settings/adopt", post(adopt))
         .route("/api/admin/settings/{section}", get(show).put(write).patch(write).delete(delete))
 }

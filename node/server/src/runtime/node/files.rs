@@ -1,4 +1,4 @@
-//! Reads the files that a node's configuration names: provider secrets, users and the cluster file.
+//! The files that a node's configuration names: the data directory, provider secrets, users and the cluster file.
 
 use symbolon_core::config::StaticUser;
 use symbolon_core::state::Roster;
@@ -6,6 +6,11 @@ use symbolon_core::state::Roster;
 use super::NodeError;
 use crate::cluster::cluster_file::ClusterFile;
 use crate::config::{self, Settings, UsersError};
+
+pub(super) fn create_data_dir(settings: &Settings) -> Result<(), NodeError> {
+    let failed = |source| NodeError::Io { key: "node.data_dir", path: settings.data_dir.clone(), source };
+    std::fs::create_dir_all(&settings.data_dir).map_err(failed)
+}
 
 /// The upstream providers, with the secrets from their files.
 pub fn upstreams(settings: &Settings) -> Result<Vec<symbolon_core::config::Upstream>, NodeError> {

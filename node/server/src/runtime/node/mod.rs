@@ -16,8 +16,8 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
-use self::files::write_cluster_again;
 pub use self::files::{cluster, knows_its_peers, upstreams, users, users_with_warnings};
+use self::files::{create_data_dir, write_cluster_again};
 pub use self::reload::Reloader;
 use crate::cluster::cluster_file::ClusterFile;
 use crate::cluster::kubernetes::Interface;
@@ -223,11 +223,7 @@ impl Node {
             true => None,
             false => Some(tls::server_of(settings)?),
         };
-        std::fs::create_dir_all(&settings.data_dir).map_err(|source| NodeError::Io {
-            key: "node.data_dir",
-            path: settings.data_dir.clone(),
-            source,
-        })?;
+        create_data_dir(settings)?;
         let listeners = match listeners {
             Some(listeners) => listeners,
             None => Listeners::open(settings).await?,
