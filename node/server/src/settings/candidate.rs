@@ -230,3 +230,22 @@ fn read_file(key: &str, path: &Path) -> Result<String, String> {
 fn is_link_local(url: &str) -> bool {
     urls::without_brackets(uri::host(url)).parse().is_ok_and(fetch::is_link_local)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::is_link_local;
+
+    #[test]
+    fn link_local_hosts_are_recognized_in_urls() {
+        for (url, expected) in [
+            ("smtp://169.254.0.7:25", true),
+            ("ldaps://[fe80::1]:636", true),
+            ("https://[::ffff:169.254.0.7]/tenant", true),
+            ("ldap://10.0.0.1", false),
+            ("smtps://mail.example.org", false),
+            ("", false),
+        ] {
+            assert_eq!(is_link_local(url), expected, "{url}");
+        }
+    }
+}

@@ -1,0 +1,311 @@
+//! Replicated settings: how concurrent changes combine, what a removal ends, and which changes are refused.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use symbolon_core::admin::{RemoveSettings, SaveSettings, SectionUpdate};
+use symbolon_core::ask::{Refusal, at_once};
+use symbolon_core::config::{Config, Upstream, Without};
+use symbolon_core::login::{LogInFromUpstream, LoggedIn, OpenSession, UpstreamFault, Vouched};
+use symbolon_core::state::{Capability, MAX_PROVIDERS, SectionName, SectionSettings, SettingValue};
+use symbolon_core::testkit;
+
+use crate::common::cluster::Cluster;
+
+const SECRET: &str = "the provider's client secret";
+
+fn work() -> SectionName {
+    SectionName::Upstream("work".into())
+}
+
+fn settings(values: Value) -> SectionSettings {
+    let value = |value: Value| match value {
+        Value::Bool(flag) => SettingValue::Flag(flag),
+        Value::String(text) => SettingValue::Text(text),
+        list => SettingValue::List(serde_json::from_value(list).expect("strings")),
+    };
+    let Value::Object(values) = values else { panic!("an object") };
+    SectionSettings { values: values.into_iter().map(|(key, it)| (key, value(it))).collect(), ..Default::default() }
+}
+
+/// A provider with these further keys.
+fn provider(values: Value) -> SectionSettings {
+    let mut provider = settings(json!({ "issuer": "https://work.example", "client_id": "symbolon" }));
+    provider.values.extend(settings(values).values);
+    provider.secrets.insert("client_secret".into(), SECRET.into());
+    provider
+}
+
+fn request(cluster: &Cluster, place: usize, section: SectionName, settings: SectionSettings) -> SaveSettings {
+    let based_on = cluster.nodes[place].view.section(&section).map(|current| current.settings.clone());
+    SaveSettings { updates: vec![SectionUpdate { section, settings, logo: None, based_on }], same_users: false }
+}
+
+/// Saves the provider `work`, confirming any change of its issuer.
+fn save(cluster: &mut Cluster, place: usize, settings: SectionSettings) {
+    let request = SaveSettings { same_users: true, ..request(cluster, place, work(), settings) };
+    cluster.ask(place, request).expect("the provider is saved");
+    cluster.run_ms(100);
+}
+
+fn remove(cluster: &mut Cluster, place: usize, section: SectionName) {
+    cluster.ask(place, RemoveSettings { section }).expect("the section exists");
+    cluster.run_ms(100);
+}
+
+/// The field that a refusal names.
+fn refused(cluster: &mut Cluster, request: SaveSettings) -> String {
+    match cluster.ask(0, request) {
+        Err(Refusal::Invalid(invalid)) => invalid.field.into_owned(),
+        other => panic!("expected a refusal, found {other:?}"),
+    }
+}
+
+/// Two nodes that have the provider `work`.
+fn with_provider() -> Cluster {
+    let mut cluster = Cluster::of(2);
+    cluster.run_ms(5_000);
+    save(&mut cluster, 0, provider(json!({})));
+    cluster.run_ms(5_000);
+    cluster
+}
+
+fn heal(cluster: &mut Cluster) {
+    cluster.split(0, 1, false);
+    cluster.run_ms(60_000);
+    cluster.assert_converged();
+}
+
+fn offered(cluster: &Cluster, place: usize) -> Vec<Upstream> {
+    cluster.nodes[place].view.upstreams().cloned().collect()
+}
+
+fn sign_in(cluster: &mut Cluster, place: usize, name: &str) -> Result<LoggedIn, UpstreamFault> {
+    let Value::Object(claims) = json!({ "preferred_username": name }) else { panic!("an object") };
+    let who = Vouched { upstream: "work".into(), subject: name.into(), claims, authenticated: None };
+    cluster.ask(place, LogInFromUpstream(who)).map(|passed| passed.signed_in().expect("there is no second factor"))
+}
+
+fn is_open(cluster: &Cluster, place: usize, signed_in: &LoggedIn) -> bool {
+    let (node, question) = (&cluster.nodes[place], OpenSession { cookie: signed_in.cookie.to_string().into() });
+    at_once(&question, &node.view, cluster.now(place), &node.crypto).is_some_and(|opened| opened.is_ok())
+}
+
+#[test]
+fn provider_works_on_every_node_and_after_a_restart_and_is_encrypted_on_disk() {
+    let mut cluster = with_provider();
+    cluster.kill(1);
+    cluster.boot(1).expect("the disk is intact");
+    cluster.run_ms(5_000);
+    for place in 0..2 {
+        assert_eq!(*offered(&cluster, place)[0].client_secret, SECRET);
+        sign_in(&mut cluster, place, "bob").expect("the provider applies");
+        let has_secret = |bytes: &[u8]| bytes.windows(SECRET.len()).any(|window| window == SECRET.as_bytes());
+        assert!(!testkit::rows(&cluster.nodes[place].disk).filter_map(|row| row.value).any(|it| has_secret(&it)));
+    }
+    assert!(!format!("{:?}", cluster.nodes[0].view.settings).contains(SECRET));
+}
+
+#[test]
+fn concurrent_values_combine_to_the_stricter_result_in_either_order() {
+    let cases = [
+        (json!({ "trust_email": true }), json!({ "new_users": false }), json!({ "new_users": false })),
+        (json!({ "pkce": false }), json!({ "require_nonce": false }), json!({})),
+        (
+            json!({ "groups": ["it = admins", "all = staff"], "trust_email": true }),
+            json!({ "groups": ["ops = admins", "all = staff"], "trust_email": true }),
+            json!({ "groups": ["all = staff"], "trust_email": true }),
+        ),
+        (
+            json!({ "allowed_groups": ["a", "b"] }),
+            json!({ "allowed_groups": ["b", "c"] }),
+            json!({ "allowed_groups": ["b"] }),
+        ),
+        (json!({ "allowed_groups": ["a"] }), json!({ "trust_email": true }), json!({ "allowed_groups": ["a"] })),
+    ];
+    for (one, other, expected) in cases {
+        for (first, second) in [(&one, &other), (&other, &one)] {
+            let mut cluster = with_provider();
+            cluster.split(0, 1, true);
+            save(&mut cluster, 0, provider(first.clone()));
+            save(&mut cluster, 1, provider(second.clone()));
+            heal(&mut cluster);
+            for node in &cluster.nodes {
+                let merged = node.view.section(&work()).expect("it applies");
+                assert_eq!((&merged.settings, merged.is_contested), (&provider(expected.clone()), true));
+            }
+            save(&mut cluster, 0, provider(expected.clone()));
+            assert!(!cluster.nodes[0].view.section(&work()).expect("it applies").is_contested);
+        }
+    }
+}
+
+#[test]
+fn provider_without_a_common_allowed_group_is_not_offered() {
+    let mut cluster = with_provider();
+    cluster.split(0, 1, true);
+    save(&mut cluster, 0, provider(json!({ "allowed_groups": ["a"] })));
+    save(&mut cluster, 1, provider(json!({ "allowed_groups": ["b"] })));
+    heal(&mut cluster);
+    assert_eq!(sign_in(&mut cluster, 0, "bob").err(), Some(UpstreamFault::Unknown));
+    save(&mut cluster, 0, provider(json!({ "allowed_groups": ["b"] })));
+    assert_eq!(offered(&cluster, 0)[0].allowed_groups, ["b"]);
+}
+
+#[test]
+fn concurrent_edits_never_combine_one_server_with_another_secret() {
+    let mut cluster = with_provider();
+    cluster.split(0, 1, true);
+    save(&mut cluster, 0, provider(json!({ "issuer": "https://other.example" })));
+    let rotated = SectionSettings { secrets: [("client_secret".into(), "new".into())].into(), ..provider(json!({})) };
+    save(&mut cluster, 1, rotated.clone());
+    heal(&mut cluster);
+    assert_eq!(cluster.nodes[0].view.section(&work()).expect("it applies").settings, rotated);
+}
+
+#[test]
+fn removal_beats_a_later_concurrent_edit_and_ends_sessions_on_both_sides() {
+    let mut cluster = with_provider();
+    let before = sign_in(&mut cluster, 0, "bob").expect("the provider applies");
+    cluster.run_ms(5_000);
+    // The link fails before the new user is replicated.
+    let newcomer = sign_in(&mut cluster, 1, "eva").expect("the provider applies");
+    cluster.split(0, 1, true);
+    assert!(cluster.nodes[0].view.user("eva").is_none());
+    remove(&mut cluster, 0, work());
+    assert!(!is_open(&cluster, 0, &before));
+    assert_eq!(sign_in(&mut cluster, 0, "bob").err(), Some(UpstreamFault::Unknown));
+
+    save(&mut cluster, 1, provider(json!({ "title": "Work" })));
+    let known = sign_in(&mut cluster, 1, "bob").expect("this node has not received the removal");
+    assert!(is_open(&cluster, 1, &newcomer));
+    heal(&mut cluster);
+    for place in 0..2 {
+        assert_eq!(offered(&cluster, place), []);
+        assert!([&before, &known, &newcomer].iter().all(|session| !is_open(&cluster, place, session)));
+    }
+
+    save(&mut cluster, 1, provider(json!({})));
+    let again = sign_in(&mut cluster, 1, "bob").expect("the provider was added again");
+    cluster.run_ms(5_000);
+    assert_eq!(again.session.sub, before.session.sub);
+    assert!(is_open(&cluster, 0, &again) && !is_open(&cluster, 0, &before));
+}
+
+#[test]
+fn edit_from_before_a_removal_loses_against_the_provider_that_replaced_it() {
+    let mut cluster = with_provider();
+    cluster.split(0, 1, true);
+    remove(&mut cluster, 0, work());
+    save(&mut cluster, 0, provider(json!({ "issuer": "https://new.example" })));
+    save(&mut cluster, 1, provider(json!({ "title": "Old" })));
+    heal(&mut cluster);
+    assert_eq!(offered(&cluster, 1)[0].issuer, "https://new.example");
+}
+
+#[test]
+fn changed_issuer_requires_confirmation_and_keeps_the_accounts() {
+    let mut cluster = with_provider();
+    let before = sign_in(&mut cluster, 0, "bob").expect("the provider applies");
+    let moved = provider(json!({ "issuer": "https://login.work.example" }));
+    let unconfirmed = request(&cluster, 0, work(), moved.clone());
+    assert_eq!(refused(&mut cluster, unconfirmed), SaveSettings::UNCONFIRMED);
+    save(&mut cluster, 0, moved);
+    let after = sign_in(&mut cluster, 0, "bob").expect("the provider applies");
+    assert_eq!(after.session.sub, before.session.sub);
+    remove(&mut cluster, 0, work());
+    assert!(!is_open(&cluster, 0, &after));
+}
+
+#[test]
+fn changed_servers_or_id_attribute_of_the_directory_require_confirmation() {
+    let mut cluster = with_provider();
+    let stored = settings(json!({ "urls": ["ldaps://a.example"], "people": "dc=example" }));
+    let first = request(&cluster, 0, SectionName::Directory, stored.clone());
+    cluster.ask(0, first).expect("there are no directory users yet");
+    for change in [json!({ "urls": ["ldaps://b.example"] }), json!({ "id": "uid" })] {
+        let mut changed = stored.clone();
+        changed.values.extend(settings(change).values);
+        let unconfirmed = request(&cluster, 0, SectionName::Directory, changed);
+        assert_eq!(refused(&mut cluster, unconfirmed), SaveSettings::UNCONFIRMED);
+    }
+    assert!(cluster.nodes[0].view.directory().is_some());
+    remove(&mut cluster, 0, SectionName::Directory);
+    assert!(cluster.nodes[0].view.directory().is_none());
+}
+
+#[test]
+fn secret_is_kept_only_for_its_server_and_account() {
+    let mail = json!({ "server": "smtp://a.example", "user": "me" });
+    let oauth = json!({ "server": "smtp://a.example", "user": "me", "oauth_token_url": "https://a.example/token" });
+    let ldap = json!({ "urls": ["ldap://a.example"], "bind_dn": "cn=me" });
+    let cases: [(SectionName, &Value, &str, &[&str]); 4] = [
+        (SectionName::Mail, &mail, "password", &["server", "plain", "ca", "user"]),
+        (SectionName::Mail, &oauth, "oauth_refresh_token", &["server", "ca", "oauth_token_url", "oauth_client_id"]),
+        (SectionName::Directory, &ldap, "password", &["urls", "plain", "ca", "bind_dn"]),
+        (work(), &json!({}), "client_secret", &["type", "issuer", "base_url", "token_endpoint", "client_id"]),
+    ];
+    for (section, values, secret, binding) in cases {
+        let stored = SectionSettings { secrets: [(secret.into(), SECRET.into())].into(), ..settings(values.clone()) };
+        for key in binding.iter().chain(&["title"]) {
+            let mut changed = settings(values.clone());
+            changed.values.insert((*key).to_owned(), SettingValue::Text("other".into()));
+            let outcome = changed.keep_secrets(&section, &stored, |_| true).map_err(|invalid| invalid.field);
+            let expected = if *key == "title" { Ok(()) } else { Err(secret.into()) };
+            assert_eq!(
+                (outcome, changed.secrets.contains_key(secret)),
+                (expected, *key == "title"),
+                "{section}.{key}"
+            );
+        }
+    }
+}
+
+#[test]
+fn sources_of_users_are_refused_while_an_older_node_is_a_member() {
+    let mut cluster = with_provider();
+    cluster.kill(1);
+    let without =
+        Without { collections: [30, 31].into(), capabilities: [Capability::SETTINGS.0].into(), ..Without::default() };
+    cluster.nodes[1].config = Arc::new(Config { without, ..Config::clone(&cluster.nodes[1].config) });
+    cluster.boot(1).expect("the disk is intact");
+    cluster.run_ms(5_000);
+    assert_eq!(offered(&cluster, 1), []);
+
+    let edit = request(&cluster, 0, work(), provider(json!({ "title": "Work" })));
+    assert_eq!(refused(&mut cluster, edit), SaveSettings::UNSUPPORTED);
+    let pages = request(&cluster, 0, SectionName::Pages, settings(json!({ "name": "Example" })));
+    cluster.ask(0, pages).expect("an older node can ignore the branding safely");
+    remove(&mut cluster, 0, work());
+}
+
+#[test]
+fn outdated_update_and_one_provider_too_many_are_refused() {
+    let mut cluster = with_provider();
+    let outdated = request(&cluster, 0, work(), provider(json!({ "title": "Work" })));
+    remove(&mut cluster, 0, work());
+    assert_eq!(refused(&mut cluster, outdated), SaveSettings::OUTDATED);
+    for number in 0..MAX_PROVIDERS {
+        let one = request(&cluster, 0, SectionName::Upstream(format!("p{number}")), provider(json!({})));
+        cluster.ask(0, one).expect("it is within the limit");
+    }
+    let beyond = request(&cluster, 0, work(), provider(json!({})));
+    assert_eq!(refused(&mut cluster, beyond), "section");
+}
+
+#[test]
+fn own_provider_overrides_that_of_the_cluster_and_is_reported_if_it_differs() {
+    let mut cluster = with_provider();
+    for (title, differing) in [("Local", vec!["upstream.work"]), ("", vec![])] {
+        let local = provider(if title.is_empty() { json!({}) } else { json!({ "title": title }) });
+        let config = Config {
+            upstreams: local.provider(&work()).into_iter().collect(),
+            local_sections: [(work().to_string(), local.fingerprint())].into(),
+            ..Config::clone(&cluster.nodes[1].config)
+        };
+        cluster.reconfigure(1, config);
+        cluster.run_ms(5_000);
+        assert_eq!(offered(&cluster, 1).iter().map(|own| &*own.title).collect::<Vec<_>>(), [title]);
+        assert_eq!(cluster.nodes[0].view.differing_sections().into_keys().collect::<Vec<_>>(), differing);
+    }
+}

@@ -1,0 +1,313 @@
+//! Cluster-wide settings through the admin API: validation, secrets, overrides, and changes that apply without a restart.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use symbolon_core::state::{MAX_SITE_LOGO_BYTES, SectionName};
+use symbolon_server::config;
+use symbolon_server::settings::{Candidate, Mode};
+
+use crate::common::ahead::Ahead;
+use crate::common::browser::html;
+use crate::common::slapd::{self, READER, Slapd};
+use crate::common::smtp::{ACCOUNT, Manners, PLAIN, Smtp, Tls};
+use crate::common::{self, Answer, Gate, PATIENCE, World, directory};
+
+const PLAIN_HTTP: (&str, &str) = ("SYMBOLON_HTTP__PLAIN", "true");
+const SECRET: &str = "a-secret-that-no-response-contains";
+
+async fn start(dir: tempfile::TempDir, environment: &[(&str, &str)]) -> World {
+    let world = World::of(dir, &[&[PLAIN_HTTP], environment].concat()).await;
+    world.login("alice", "alice123").await.expect(200);
+    world
+}
+
+async fn write(world: &World, method: &str, section: &str, values: Value) -> Answer {
+    world.json(method, &format!("/api/admin/settings/{section}"), Some(json!({ "values": values }))).await
+}
+
+async fn read(world: &World, path: &str) -> Value {
+    world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200).json()
+}
+
+async fn send_mail(world: &World) -> Answer {
+    world.json("POST", "/api/admin/mail/test", Some(json!({ "to": "eva@example.org" }))).await
+}
+
+fn mail() -> Value {
+    json!({ "server": "smtps://mail.example.org", "from": "login@example.org", "user": "login", "password": SECRET })
+}
+
+fn ldap() -> Value {
+    json!({ "urls": ["ldaps://ldap.example.org"], "people": "dc=example", "bind_dn": "cn=node", "password": SECRET })
+}
+
+fn provider() -> Value {
+    json!({ "issuer": "https://work.example", "client_id": "symbolon", "client_secret": SECRET })
+}
+
+fn png(length: usize) -> Vec<u8> {
+    b"\x89PNG\r\n\x1a\n".iter().copied().chain(std::iter::repeat(7)).take(length).collect()
+}
+
+#[tokio::test]
+async fn invalid_change_names_its_key_and_leaves_the_stored_value() {
+    let world = start(directory(), &[]).await;
+    for (section, values) in [("mail", mail()), ("directory", ldap()), ("upstream.work", provider())] {
+        write(&world, "PUT", section, values).await.expect(200);
+    }
+    let before = read(&world, "settings").await;
+    let cases = [
+        ("mail", json!({ "server": "mail.example.org", "password": "new" }), "server"),
+        ("mail", json!({ "server": "smtps://other.example.org" }), "password"),
+        ("mail", json!({ "password": [SECRET] }), "password"),
+        ("mail", json!({ "password": null }), "user"),
+        ("mail", json!({ "from": null }), "from"),
+        ("mail", json!({ "plain": "yes" }), "plain"),
+        ("mail", json!({ "password_file": "password.txt" }), "password_file"),
+        ("mail", json!({ "ca": "tls/ca.pem", "password": "new" }), "ca"),
+        ("directory", json!({ "nodes": "cn=topology" }), "nodes"),
+        ("directory", json!({ "people": null }), "people"),
+        ("directory", json!({ "filter": "objectClass=person" }), "filter"),
+        ("directory", json!({ "timeout_ms": 1 }), "timeout_ms"),
+        ("directory", json!({ "groups": ["it"] }), "groups"),
+        ("directory", json!({ "bind_dn": "cn=other" }), "password"),
+        ("upstream.work", json!({ "client_id": "other" }), "client_secret"),
+        ("upstream.work", json!({ "client_secret_file": "secret.txt" }), "client_secret_file"),
+        ("upstream.work", json!({ "userinfo_endpoint": "https://work.example/me" }), "userinfo_endpoint"),
+        ("upstream.new", json!({ "client_id": "a", "client_secret": "b" }), "issuer"),
+        ("upstream.new", json!({ "type": "github", "client_id": "a", "client_secret": "b" }), "allowed_groups"),
+        ("pages", json!({ "accent": "#ffffff" }), "accent"),
+        ("pages", json!({ "texts": ["it.toml"] }), "texts"),
+        ("pages", json!({ "logo": STANDARD.encode("not an image") }), "logo"),
+        ("pages", json!({ "logo": STANDARD.encode(png(MAX_SITE_LOGO_BYTES + 1)) }), "logo"),
+    ];
+    for (section, values, key) in cases {
+        let error = write(&world, "PATCH", section, values).await.error(400, "invalid").json();
+        let message = error["message"].as_str().expect("a message");
+        assert!(message.starts_with(&format!("{key}: ")) && !message.contains(SECRET), "{section}.{key}: {message}");
+    }
+    let moved = json!({ "urls": ["ldaps://other.example.org"], "password": "new" });
+    write(&world, "PATCH", "directory", moved).await.error(409, "same_users_required");
+    write(&world, "PUT", "upstream.Work", provider()).await.error(404, "not_found");
+    assert_eq!(read(&world, "settings").await, before);
+}
+
+#[tokio::test]
+async fn secrets_are_kept_but_never_returned_audited_or_stored_in_clear() {
+    let world = start(directory(), &[]).await;
+    let mut seen = write(&world, "PUT", "mail", mail()).await.expect(200).json().to_string();
+    let unchanged = write(&world, "PUT", "mail", mail()).await.expect(200).json();
+    assert_eq!(unchanged["changed"], false, "{unchanged}");
+    let edited = write(&world, "PATCH", "mail", json!({ "from": "id@example.org", "plain": false })).await;
+    assert_eq!(edited.expect(200).json()["secrets"], json!(["password"]));
+    let (list, audit) = (read(&world, "settings").await, read(&world, "audit").await);
+    assert_eq!(list["cluster_secrets"], json!(["mail.password"]));
+    let lines = audit["lines"].as_array().expect("lines").iter().filter(|line| line["action"] == "save_settings");
+    let keys: Vec<&Value> = lines.map(|line| &line["details"]["keys"]).collect();
+    assert_eq!(keys.len(), 2, "{audit}");
+    assert!(keys.contains(&&json!(["mail.from"])), "{audit}");
+    assert!(keys.contains(&&json!(["mail.from", "mail.password", "mail.server", "mail.user"])), "{audit}");
+
+    seen += &format!("{list}{audit}");
+    let (data, _dir) = (world.settings.data_dir.clone(), world.stop().await);
+    for file in std::fs::read_dir(data).expect("the data directory") {
+        seen += &String::from_utf8_lossy(&std::fs::read(file.expect("a file").path()).unwrap_or_default());
+    }
+    assert!(!seen.contains(SECRET));
+}
+
+#[tokio::test]
+async fn mail_applies_at_once_and_after_a_reload_and_a_restart() {
+    let dir = directory();
+    let tls = dir.path().join("node/tls");
+    let mut server = Smtp::start(&tls, Manners { tls: Tls::FromTheStart, asks_password: true, ..PLAIN }).await;
+    let ca = std::fs::read_to_string(tls.join("ca.pem")).expect("init wrote it");
+    let world = start(dir, &[]).await;
+    let values =
+        json!({ "server": server.url(), "from": ACCOUNT.0, "user": ACCOUNT.0, "password": ACCOUNT.1, "ca": ca });
+    write(&world, "PUT", "mail", values).await.expect(200);
+    world.node.reloader(world.settings.clone()).reload(&world.settings).await.expect("nothing changed");
+    send_mail(&world).await.expect(200);
+    server.next().await;
+
+    let world = start(world.stop().await, &[]).await;
+    send_mail(&world).await.expect(200);
+    server.next().await;
+    world.json("DELETE", "/api/admin/settings/mail", None).await.expect(204);
+    send_mail(&world).await.error(404, "no_mail_server");
+}
+
+#[tokio::test]
+async fn branding_and_providers_apply_on_a_node_that_joins_later() {
+    let (first, logo) = (World::member().await, png(MAX_SITE_LOGO_BYTES));
+    let pages = json!({ "name": "Kestrel Supply", "accent": "#1d4ed8", "logo": STANDARD.encode(&logo) });
+    write(&first, "PUT", "pages", pages).await.expect(200);
+    write(&first, "PUT", "upstream.work", provider()).await.expect(200);
+    let second = World::member().await;
+    first.pin(&second).await;
+    second.pin(&first).await;
+    let arrived = async {
+        while second.node.handle.view().upstreams().next().is_none() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, arrived).await.expect("the settings are replicated");
+    assert_eq!(second.get("/ui/assets/logo").await.expect(200).body, logo);
+    assert!(html(&second.get("/ui/assets/accent.css").await.expect(200)).contains("#1d4ed8"));
+}
+
+#[tokio::test]
+async fn pages_follow_each_change_of_branding_and_providers() {
+    let world = start(directory(), &[]).await;
+    let page = async || html(&world.get("/ui/sign-in?to=/ui/account").await.expect(200));
+    write(&world, "PUT", "pages", json!({ "name": "Kestrel Supply", "logo": STANDARD.encode(png(20)) }))
+        .await
+        .expect(200);
+    write(&world, "PUT", "upstream.work", provider()).await.expect(200);
+    let shown = page().await;
+    assert!(shown.contains("Kestrel Supply") && shown.contains("/ui/upstream/work"), "{shown}");
+
+    write(&world, "PATCH", "pages", json!({ "logo": STANDARD.encode(png(30)) })).await.expect(200);
+    write(&world, "PATCH", "pages", json!({ "help": "it@example.org" })).await.expect(200);
+    assert_eq!(world.get("/ui/assets/logo").await.expect(200).body, png(30));
+    write(&world, "PUT", "pages", json!({ "name": "Osprey" })).await.expect(200);
+    world.get("/ui/assets/logo").await.error(404, "not_found");
+    world.json("DELETE", "/api/admin/settings/upstream.work", None).await.expect(204);
+    world.json("GET", "/api/admin/settings/upstream.work", None).await.error(404, "not_found");
+    let shown = page().await;
+    assert!(shown.contains("Osprey") && !shown.contains("/ui/upstream/work"), "{shown}");
+}
+
+#[tokio::test]
+async fn directory_applies_at_once_and_its_removal_signs_its_users_out() {
+    if !slapd::is_here() {
+        return;
+    }
+    let dir = directory();
+    let tls = dir.path().join("node/tls");
+    let ada = "dn: uid=ada,dc=example,dc=org\nobjectClass: inetOrgPerson\nuid: ada\ncn: Ada\nsn: Lovelace\n\
+               userPassword: lovelace\n";
+    let server = Slapd::start(&tls, "", ada);
+    let ca = std::fs::read_to_string(tls.join("ca.pem")).expect("init wrote it");
+    let world = start(dir, &[]).await;
+    let (bind_dn, password) = READER;
+    let mut values = json!({ "urls": [server.ldaps], "people": "dc=example,dc=org", "ca": ca });
+    (values["bind_dn"], values["password"]) = (json!(bind_dn), json!(password));
+    write(&world, "PUT", "directory", values).await.expect(200);
+    let signed_in = world.login("ada", "lovelace").await.expect(200);
+    let cookie = signed_in.header("set-cookie").split(';').next().expect("a cookie").to_owned();
+
+    world.login("alice", "alice123").await.expect(200);
+    let recheck = world.json("POST", "/api/admin/directory/recheck", Some(json!({}))).await.expect(200).json();
+    assert_eq!(recheck["checked"], 1, "{recheck}");
+    world.json("DELETE", "/api/admin/settings/directory", None).await.expect(204);
+    let request = hyper::Request::get("/api/auth/session").header("cookie", cookie);
+    world.send(request.body(Default::default()).expect("a request")).await.expect(401);
+    world.login("ada", "lovelace").await.expect(401);
+    // Another directory would inherit the accounts of the removed one.
+    write(&world, "PUT", "directory", ldap()).await.error(409, "same_users_required");
+}
+
+#[tokio::test]
+async fn own_section_overrides_the_cluster_and_can_be_adopted_with_its_files() {
+    let dir = directory();
+    std::fs::write(dir.path().join("node/logo.png"), png(20)).expect("our directory");
+    let own = [
+        ("SYMBOLON_PAGES__NAME", "Kestrel Supply"),
+        ("SYMBOLON_PAGES__LOGO", "logo.png"),
+        ("SYMBOLON_UPSTREAM__WORK__CLIENT_ID", "symbolon"),
+        ("SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET", SECRET),
+        ("SYMBOLON_UPSTREAM__WORK__ISSUER", "https://work.example"),
+    ];
+    let world = start(dir, &own).await;
+    let (pages, work) = (read(&world, "settings/pages").await, read(&world, "settings/upstream.work").await);
+    assert_eq!((&pages["source"], &work["secrets"]), (&json!("file"), &json!(["client_secret"])));
+    write(&world, "PATCH", "pages", json!({ "name": "Osprey" })).await.error(409, "overridden");
+    world.json("DELETE", "/api/admin/settings/upstream.work", None).await.error(409, "overridden");
+    let adopt = async |body| world.json("POST", "/api/admin/settings/adopt", Some(body)).await;
+    adopt(json!({ "sections": ["mail"] })).await.error(400, "invalid");
+    assert!(!adopt(json!({})).await.expect(200).json().to_string().contains(SECRET));
+    assert_eq!(read(&world, "status").await["warnings"], Value::Null, "the file and the cluster are equal");
+
+    let world = start(world.stop().await, &[]).await;
+    for before in [pages, work] {
+        let after = read(&world, &format!("settings/{}", before["section"].as_str().expect("a name"))).await;
+        assert_eq!(after["source"], "cluster");
+        assert_eq!((&after["values"], &after["secrets"]), (&before["values"], &before["secrets"]));
+    }
+
+    let other =
+        common::settings(world.dir.path(), &[PLAIN_HTTP, own[2], own[3], (own[4].0, "https://other.example")]);
+    world.node.reloader(world.settings.clone()).reload(&other).await.expect("it is valid");
+    let warned = async {
+        while read(&world, "status").await["warnings"][0]["name"] != "settings_differ" {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, warned).await.expect("the difference is reported");
+    assert_eq!(read(&world, "settings/upstream.work").await["values"]["issuer"], "https://other.example");
+}
+
+#[tokio::test]
+async fn change_requires_a_recent_sign_in_of_a_script_too() {
+    let clock = Arc::new(Ahead::default());
+    let world =
+        World::begin_on(directory(), &[PLAIN_HTTP], Gate::default(), |ports| ports.clock = clock.clone()).await;
+    world.ready().await;
+    world.login("alice", "alice123").await.expect(200);
+    clock.1.store(16, Ordering::SeqCst);
+    read(&world, "settings").await;
+    write(&world, "PUT", "mail", mail()).await.error(403, "sign_in_again");
+    world.json("DELETE", "/api/admin/settings/mail", None).await.error(403, "sign_in_again");
+}
+
+#[tokio::test]
+async fn provider_is_the_same_from_the_file_the_api_and_a_query() {
+    let world = World::plain().await;
+    let providers = [
+        json!({ "issuer": " https://work.example " }),
+        json!({
+            "issuer": "https://work.example", "title": "Work", "scopes": ["openid groups"], "new_users": false,
+            "trust_email": true, "groups_claim": "roles", "groups": ["a=b=staff"], "allowed_groups": ["all"],
+            "claims": ["email=mail"], "response_mode": "form_post", "userinfo": false, "require_nonce": false,
+            "pkce": false, "token_endpoint_auth_method": "client_secret_post",
+        }),
+        json!({
+            "type": "oauth2", "issuer": "https://a.example", "authorization_endpoint": "https://a.example/authorize",
+            "token_endpoint": "https://a.example/token", "userinfo_endpoint": "https://a.example/me",
+        }),
+        json!({ "type": "github", "new_users": true }),
+        json!({ "type": "github", "base_url": "https://GitHub.example.com/", "allowed_groups": ["kestrel"] }),
+    ];
+    for values in providers {
+        let mut values: BTreeMap<String, Value> = serde_json::from_value(values).expect("an object");
+        values.extend([("client_id".into(), json!("symbolon")), ("client_secret".into(), json!(" secret "))]);
+        let lines: Vec<String> = values.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+        let text = format!("[[upstream]]\nname = \"work\"\n{}", lines.join("\n"));
+        let from_file = config::parse(Path::new("symbolon.toml"), &text, []).expect("it is valid").upstreams.pop();
+        let section = SectionName::Upstream("work".into());
+        let candidate =
+            Candidate::resolve(&world.node.handle.view(), &section, &values, Mode::Replace).expect("valid");
+        assert!(candidate.upstream() == from_file, "{text}");
+        assert!(Candidate::from_bytes(&candidate.to_bytes()).expect("valid").upstream() == from_file, "{text}");
+    }
+}
+
+#[tokio::test]
+async fn core_and_ldap_client_agree_on_group_mappings() {
+    let world = World::plain().await;
+    let mut values: BTreeMap<String, Value> = serde_json::from_value(ldap()).expect("an object");
+    values.insert("groups".into(), json!(["cn=it,dc=example,dc=org=admins", "ou=groups,dc=example,dc=org"]));
+    let section = SectionName::Directory;
+    let candidate = Candidate::resolve(&world.node.handle.view(), &section, &values, Mode::Replace).expect("valid");
+    let client = candidate.directory().expect("a directory").clone();
+    assert_eq!((client.groups.len(), client.group_branches.len()), (1, 1));
+    assert!(candidate.into_update().settings.provider(&section) == client.provider());
+}
