@@ -24,6 +24,13 @@ const PLACES: &[&str] = &[
     "node/server/src/recipes/values.rs",
     "node/server/src/recipes/wanted.rs",
 ];
+/// Sources whose sentences may have translations: the console shows those that validate cluster-wide settings.
+const PARTLY_SHOWN: &[&str] = &[
+    "node/server/src/config/",
+    "node/server/src/mail/message.rs",
+    "node/server/src/pki/pem.rs",
+    "node/server/src/settings/",
+];
 /// The source paths whose messages only programs read.
 const FOR_PROGRAMS: &[&str] = &[
     "node/server/src/http/login/browsers.rs",
@@ -177,7 +184,7 @@ fn each_sentence_of_a_recipe_has_its_translations() {
 
 #[test]
 fn no_translation_outlives_its_sentence() {
-    let places = |source: &&Source| PLACES.iter().any(|place| source.path.starts_with(place));
+    let places = |source: &&Source| PLACES.iter().chain(PARTLY_SHOWN).any(|place| source.path.starts_with(place));
     let code = source::project().iter().filter(places).flat_map(|source| source::literals(&source.text));
     let mut said: Vec<String> = code.map(|literal| literal.text).collect();
     said.extend(

@@ -9,6 +9,7 @@ use clap::Subcommand;
 use serde_json::{Value, json};
 use symbolon_api::members::{Founding, LeaveResult, Member, MemberList, NodeInvitation, Statements};
 use symbolon_api::sessions::RevokedSessions;
+use symbolon_api::settings::SettingsList;
 use symbolon_api::statistics::Statistics;
 use symbolon_api::users::UserBody;
 use symbolon_core::crdt::NodeId;
@@ -307,6 +308,7 @@ async fn start_over(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
             false => show::line(&format!("administrator {name} has the password {password}, and no second factor"))?,
         }
     }
+    list_secrets(node).await?;
     if node.json {
         return Ok(());
     }
@@ -317,6 +319,28 @@ async fn start_over(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
          node changed` on the other members too, because each lists only the changes that it received.",
         out.join(", ")
     ))
+}
+
+/// Lists the secrets of the cluster-wide settings, which every member stores. With `--json` they go to standard error,
+/// so that the output that scripts parse keeps its form.
+async fn list_secrets(node: &RemoteNode) -> Result<(), Failure> {
+    // A node of an older release has no such route.
+    let reply = node.ask(("GET", "/api/admin/settings"), None).await.ok();
+    let list: Option<SettingsList> = reply.and_then(|reply| reply.decode_or_warn());
+    let secrets: Vec<String> =
+        list.iter().flat_map(|list| &list.cluster_secrets).map(|name| show::printable(name)).collect();
+    if secrets.is_empty() {
+        return Ok(());
+    }
+    let advice = format!(
+        "Rotate these secrets at the services that issued them, and save the new ones with `symbolon settings`:\n  {}",
+        secrets.join("\n  ")
+    );
+    if node.json {
+        eprintln!("symbolon: warning: {advice}");
+        return Ok(());
+    }
+    show::line(&advice)
 }
 
 /// Describes a member by more than its name, which the member chose itself.

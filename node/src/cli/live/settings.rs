@@ -138,5 +138,16 @@ fn claim_warnings(recipe: &Recipe, users: &[(UserResponse, Value)]) -> Vec<Strin
 /// Values that every recipe has: the addresses of the app and of this server.
 pub(super) async fn common_values(node: &RemoteNode, reach: &Reach, addresses: &[String]) -> Result<Values, Failure> {
     let metadata = node.ask(("GET", "/.well-known/openid-configuration"), None).await?;
-    Ok(values::common(&metadata.json, place(reach), addresses))
+    let name = match place(reach) {
+        Some(name) => Some(name),
+        None => cluster_site_name(node).await,
+    };
+    Ok(values::common(&metadata.json, name, addresses))
+}
+
+/// The site name in the cluster-wide settings. A node of an older release has none.
+async fn cluster_site_name(node: &RemoteNode) -> Option<String> {
+    let reply = node.ask(("GET", "/api/admin/settings/pages"), None).await.ok()?;
+    let pages: symbolon_api::settings::SettingsSection = reply.decode().ok()?;
+    Some(pages.values.get("name").filter(|_| pages.source == "cluster")?.as_str()?.to_owned())
 }

@@ -63,9 +63,9 @@ impl StatusArgs {
     }
 
     pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
-        let mut has_warned = false;
+        let (mut has_warned, mut reported) = (false, Vec::new());
         loop {
-            let (rows, warning) = look(node).await?;
+            let (rows, warning, of_settings) = look(node).await?;
             if self.watch && !node.json {
                 crate::cli::print("\x1b[2J\x1b[H")?;
             }
@@ -82,6 +82,10 @@ impl StatusArgs {
             if let Some(warning) = warning.filter(|_| !(has_warned && node.json)) {
                 warning.print();
                 has_warned = true;
+            }
+            if !node.json || of_settings != reported {
+                of_settings.iter().for_each(|detail| eprintln!("symbolon: warning: {detail}"));
+                reported = of_settings;
             }
             if !self.watch {
                 return Ok(());
@@ -172,7 +176,8 @@ fn status_text(report: &Report) -> String {
     if report.problems.is_empty() { word.to_owned() } else { format!("{word} ({})", report.problems) }
 }
 
-async fn look(node: &RemoteNode) -> Result<(Vec<Row>, Option<IssuerWarning>), Failure> {
+/// The rows, the warning about the issuer URL, and the warnings about the cluster-wide settings.
+async fn look(node: &RemoteNode) -> Result<(Vec<Row>, Option<IssuerWarning>, Vec<String>), Failure> {
     let status: ClusterStatus = node.get("/api/admin/status").await?;
     let warning = IssuerWarning::from_status(&status).filter(|warning| warning.has_peers);
     let mut rows = Vec::new();
@@ -208,7 +213,7 @@ async fn look(node: &RemoteNode) -> Result<(Vec<Row>, Option<IssuerWarning>), Fa
         });
     }
     rows.sort_by(|one, other| one.name.cmp(&other.name));
-    Ok((rows, warning))
+    Ok((rows, warning, status.warnings.iter().map(|warning| show::printable(&warning.detail)).collect()))
 }
 
 /// Whether another node reports the same state digest as the queried node.

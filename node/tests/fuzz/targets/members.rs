@@ -46,6 +46,8 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<AppRule>,
     same::<AppDenial>,
     same::<FactorResets>,
+    same::<StoredSection>,
+    same::<SiteLogo>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -88,15 +90,6 @@ pub fn members() -> Vec<Vec<u8>> {
         resets: None,
         rp_id: Some("id.example".into()),
     };
-    let consent = Consent {
-        scopes: ["read".to_owned()].into(),
-        claims: Default::default(),
-        resources: Default::default(),
-        addresses: ["https://shop.example/back".to_owned()].into(),
-        known: String::new(),
-        given: created,
-        sub: Some(Sub([8; 16])),
-    };
     let crew = Some(["crew".to_owned()].into());
     let values = [
         of(&client),
@@ -112,7 +105,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&Membership::default()),
         of(&Group { description: Some("All".into()), ..Group::default() }),
         of(&Origin {}),
-        of(&consent),
+        of(&consent()),
         of(&ExchangeRule::sample(1)),
         of(&SubjectSalt { salt: [6; 32] }),
         of(&UpstreamIdentity {
@@ -131,8 +124,34 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&AppRule { groups: crew.clone(), second_factor: Some(SecondFactor::Required), former_groups: crew }),
         of(&AppDenial { user: "eva".into(), by: "user ada".into() }),
         of(&FactorResets { sub, resets: minicbor::decode(&[0x40]).expect("an empty byte string") }),
+        of(&stored_section()),
+        of(&SiteLogo { bytes: vec![7; 16] }),
     ];
     values.into_iter().zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+}
+
+fn consent() -> Consent {
+    Consent {
+        scopes: ["read".to_owned()].into(),
+        claims: Default::default(),
+        resources: Default::default(),
+        addresses: ["https://shop.example/back".to_owned()].into(),
+        known: String::new(),
+        given: Wall(7),
+        sub: Some(Sub([8; 16])),
+    }
+}
+
+fn stored_section() -> StoredSection {
+    let values = [
+        ("issuer", SettingValue::Text("https://accounts.example".into())),
+        ("pkce", SettingValue::Flag(false)),
+        ("timeout_ms", SettingValue::Number(100)),
+        ("groups", SettingValue::List(vec!["it = admins".into()])),
+    ];
+    let values = values.map(|(key, value)| (key.to_owned(), value)).into();
+    let settings = SectionSettings { values, secrets: [("client_secret".into(), "secret".into())].into() };
+    StoredSection { settings, is_removed: false, removals: 1, original_issuer: Some("https://old.example".into()) }
 }
 
 /// A member of a plain collection, as administrators send it: the first byte chooses the collection, the rest is JSON.

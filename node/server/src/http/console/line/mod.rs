@@ -272,6 +272,12 @@ impl Teller<'_> {
             "rotate_signing_key" => [done.key_replaced(), not.key_replaced()],
             "withdraw_signing_key" => [done.key_withdrawn(), not.key_withdrawn()],
             "set_wrapping_key" => [done.session_key_added(), not.session_key_added()],
+            "save_settings" => {
+                let keys = deed.details["keys"].as_array().into_iter().flatten().filter_map(Value::as_str);
+                let keys = keys.collect::<Vec<_>>().join(", ");
+                [done.saved(Words::of(if keys.is_empty() { subject } else { &keys })), not.saved(thing)]
+            }
+            "remove_settings" => [done.removed(thing), not.removed(thing)],
             "end_everything" => [done.everything_ended(), not.everything_ended()],
             "administer" => [done.administered(thing), not.administered(thing)],
             "refusals" => [done.more_refusals(more?), not.saved(thing)],
