@@ -27,6 +27,7 @@ use super::upstream_identity::UpstreamIdentity;
 use super::user::{Credential, Origin, Profile, Sub};
 use super::value::Value;
 use super::wrapping::WrappingKeyMeta;
+use super::{SiteLogo, StoredSection};
 use crate::fault::Invalid;
 
 /// All collections that this build knows. Members of any other are kept and passed on, and never read.
@@ -53,6 +54,8 @@ pub const TABLE: &[Kind] = &[
     held::<Consent>(),
     plain::<ExchangeRule>(),
     held::<SubjectSalt>(),
+    held::<StoredSection>(),
+    held::<SiteLogo>(),
     held::<UpstreamIdentity>(),
     plain::<TrustedIssuer>(),
     held::<SharedSecrets>(),

@@ -20,6 +20,7 @@ pub(super) mod policies;
 mod read_only;
 mod recovery;
 mod sessions;
+pub(super) mod settings;
 pub(super) mod trail;
 pub(super) mod trails;
 mod users;
@@ -60,6 +61,7 @@ pub(super) fn routes() -> Routes {
         .merge(recovery::routes())
         .merge(members::routes())
         .merge(sessions::routes())
+        .merge(settings::routes())
         .merge(mail::routes())
 }
 
