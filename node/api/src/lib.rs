@@ -25,6 +25,7 @@ pub mod members;
 pub mod nodes;
 pub mod page;
 pub mod plain;
+pub mod presets;
 pub mod readiness;
 pub mod receipt;
 pub mod recovery;
