@@ -1,0 +1,188 @@
+//! `symbolon settings`: shows, tests and changes the settings that all nodes share.
+
+mod output;
+mod values;
+
+use clap::Subcommand;
+use serde_json::{Value, json};
+use symbolon_api::error::ErrorBody;
+use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsTestBody, SettingsTestResult};
+
+pub(super) use self::output::presets;
+use self::values::{Changes, Keys};
+use super::reach::{RemoteNode, segment};
+use super::{WaitArgs, change, change_or, made, show};
+use crate::cli::Failure;
+
+const PATH: &str = "/api/admin/settings";
+const SECTION_HELP: &str = "The section: mail, directory, pages, policies, or upstream.NAME for a provider";
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum SettingsCommand {
+    /// List the sections of the settings, and where their values come from.
+    List,
+    /// Show the values of a section. Secrets are never shown.
+    Show {
+        #[arg(help = SECTION_HELP)]
+        section: String,
+    },
+    /// Change keys of a section, or add a provider.
+    #[command(after_long_help = values::help())]
+    Set {
+        #[arg(help = SECTION_HELP)]
+        section: String,
+        #[command(flatten)]
+        changes: Changes,
+        #[command(flatten)]
+        options: SaveArgs,
+    },
+    /// Restore the defaults of keys in a section.
+    Unset {
+        #[arg(help = SECTION_HELP)]
+        section: String,
+        /// The keys to reset.
+        #[arg(required = true)]
+        keys: Vec<String>,
+        #[command(flatten)]
+        options: SaveArgs,
+    },
+    /// Remove a section. Removing a provider or the directory signs out its users.
+    Remove {
+        #[arg(help = SECTION_HELP)]
+        section: String,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
+    /// Test a section on every node, with or without changes. Nothing is saved.
+    ///
+    /// Exits with code 1 unless the test passes on every node.
+    #[command(after_long_help = values::help())]
+    Test {
+        #[arg(help = SECTION_HELP)]
+        section: String,
+        #[command(flatten)]
+        changes: Changes,
+        /// For mail: send a test email to this address.
+        #[arg(long, value_name = "ADDRESS")]
+        to: Option<String>,
+        /// For the directory: look up this username, and show the user's mapped groups.
+        #[arg(long, value_name = "NAME")]
+        user: Option<String>,
+    },
+    /// Copy sections from the node's configuration file into the cluster settings.
+    Adopt {
+        /// The sections to copy. Defaults to all that the file or the environment sets.
+        sections: Vec<String>,
+        #[command(flatten)]
+        options: SaveArgs,
+    },
+    /// List the presets for providers and directories, with their setup steps.
+    Presets,
+}
+
+#[derive(clap::Args)]
+pub(in crate::cli) struct SaveArgs {
+    /// Confirm that changed directory servers, a changed ID attribute or a changed issuer still refer to the same
+    /// users.
+    #[arg(long)]
+    same_users: bool,
+    #[command(flatten)]
+    wait: WaitArgs,
+}
+
+impl SettingsCommand {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
+        match self {
+            SettingsCommand::List => output::list(node, &node.ask(("GET", PATH), None).await?),
+            SettingsCommand::Show { section } => {
+                output::section(node, &node.ask(("GET", &path_of(&section)), None).await?).await
+            }
+            SettingsCommand::Set { section, changes, options } => {
+                if changes.is_empty() {
+                    return Err(Failure::Usage(
+                        "nothing to set: give KEY=VALUE or --preset; --help lists the keys".into(),
+                    ));
+                }
+                let values = changes.values(node, &section).await?;
+                save(node, &section, SettingsBody { values, same_users: options.same_users }, &options.wait).await?;
+                output::next_steps(node, &section, changes.preset()?).await
+            }
+            SettingsCommand::Unset { section, keys, options } => {
+                let values = Keys::of(&section)?.defaults(&keys)?;
+                save(node, &section, SettingsBody { values, same_users: options.same_users }, &options.wait).await
+            }
+            SettingsCommand::Remove { section, wait } => {
+                let (done, unchanged) = (format!("removed {section}"), format!("the cluster does not set {section}"));
+                change_or(node, ("DELETE", &path_of(&section)), &wait, &done, &unchanged).await
+            }
+            SettingsCommand::Test { section, changes, to, user } => {
+                let values = changes.values(node, &section).await?;
+                test(node, &section, &SettingsTestBody { values, to, user }).await
+            }
+            SettingsCommand::Adopt { sections, options } => adopt(node, sections, &options).await,
+            SettingsCommand::Presets => presets(node.json),
+        }
+    }
+}
+
+fn path_of(section: &str) -> String {
+    format!("{PATH}/{}", segment(section))
+}
+
+/// The values of a section on this node; null for a provider that does not exist yet.
+async fn stored_values(node: &RemoteNode, section: &str) -> Result<Value, Failure> {
+    let answer = node.answer(("GET", &path_of(section)), None).await?;
+    if answer.status == 404 {
+        return Ok(Value::Null);
+    }
+    if let Ok(ErrorBody { message, .. }) = serde_json::from_value(answer.body.clone()) {
+        return Err(Failure::Failed(message));
+    }
+    Ok(answer.success(&node.origin).map_err(Failure::Failed)?.body["values"].take())
+}
+
+async fn save(node: &RemoteNode, section: &str, body: SettingsBody, wait: &WaitArgs) -> Result<(), Failure> {
+    let done = format!("saved {section}");
+    let reply = change(node, ("PATCH", &path_of(section)), Some(&json!(body)), wait, &done).await;
+    output::warn(&reply.map_err(with_flag_name)?.decode()?);
+    Ok(())
+}
+
+/// Adds the flag to an error that asks for the API's field `same_users`.
+fn with_flag_name(failure: Failure) -> Failure {
+    match failure {
+        Failure::Failed(message) if message.contains("same_users") => {
+            Failure::Failed(format!("{message}\nto confirm, repeat the command with --same-users"))
+        }
+        other => other,
+    }
+}
+
+async fn test(node: &RemoteNode, section: &str, body: &SettingsTestBody) -> Result<(), Failure> {
+    let reply = node.ask(("POST", &format!("{}/test", path_of(section))), Some(&json!(body))).await?;
+    let result: SettingsTestResult = reply.decode()?;
+    if node.json { show::json(&reply.json) } else { output::test_result(&result) }?;
+    let (failed, all) = (result.nodes.iter().filter(|node| node.status != "passed").count(), result.nodes.len());
+    match result.ok {
+        true => Ok(()),
+        false => Err(Failure::Failed(format!("the test did not pass on {failed} of {all} nodes"))),
+    }
+}
+
+async fn adopt(node: &RemoteNode, sections: Vec<String>, options: &SaveArgs) -> Result<(), Failure> {
+    let body = json!(AdoptBody { sections, same_users: options.same_users });
+    let applied = made(node, ("POST", &format!("{PATH}/adopt")), Some(&body), &options.wait).await;
+    let applied = applied.map_err(with_flag_name)?;
+    let SettingsList { sections } = applied.reply.decode()?;
+    let names = sections.iter().map(|section| show::printable(&section.section)).collect::<Vec<_>>().join(", ");
+    applied
+        .report(node, &format!("adopted {names}"), "nothing changed: the cluster already has these values")
+        .await?;
+    match node.json || names.is_empty() {
+        true => Ok(()),
+        false => show::line(&format!(
+            "Files and environment variables still override the cluster settings. Remove {names} from the \
+             configuration of each node, and restart the node."
+        )),
+    }
+}

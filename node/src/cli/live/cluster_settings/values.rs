@@ -1,0 +1,243 @@
+//! Converts the `KEY=VALUE` arguments and the preset of `symbolon settings` to the values of a section.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Map, Value, json};
+use symbolon_api::presets::{PRESETS, Preset};
+use symbolon_core::state::SectionName;
+use symbolon_server::config;
+use symbolon_server::config::options::{self, OptionKind};
+use symbolon_server::settings::{self, Field, Upload};
+
+use super::stored_values;
+use crate::cli::live::fields::Fields;
+use crate::cli::live::reach::RemoteNode;
+use crate::cli::{Failure, ask_password};
+
+/// The largest image that is read. The node applies the exact limit, which is lower.
+const MAX_IMAGE_BYTES: u64 = 128 << 10;
+/// The value of a secret that is read from standard input.
+const STANDARD_INPUT: &str = "-";
+
+type Values = BTreeMap<String, Value>;
+
+/// The changes to a section, as they were typed.
+#[derive(clap::Args)]
+pub(in crate::cli) struct Changes {
+    /// Keys as KEY=VALUE. KEY=@FILE reads a certificate, a logo or a secret from a file, and KEY=- reads a secret from
+    /// standard input or a prompt. Change a list with KEY+=VALUE or KEY-=VALUE. `KEY=` restores the default.
+    #[arg(value_name = "KEY=VALUE")]
+    arguments: Vec<String>,
+    /// Start from the values of a preset. `symbolon settings presets` lists them.
+    #[arg(long, value_name = "NAME")]
+    preset: Option<String>,
+}
+
+/// One argument. `operator` is `=`, `+=` or `-=`.
+struct Argument<'a> {
+    key: String,
+    operator: &'static str,
+    value: &'a str,
+}
+
+/// The keys of one section.
+pub(super) struct Keys(Vec<Field>);
+
+impl Changes {
+    pub(super) fn is_empty(&self) -> bool {
+        self.arguments.is_empty() && self.preset.is_none()
+    }
+
+    pub(super) fn preset(&self) -> Result<Option<&'static Preset>, Failure> {
+        let unknown = |name: &str| {
+            let names: Vec<&str> = PRESETS.iter().map(|preset| preset.name).collect();
+            Failure::Usage(format!("unknown preset {name:?}; use one of {}", names.join(", ")))
+        };
+        self.preset.as_deref().map(|name| Preset::find(name).ok_or_else(|| unknown(name))).transpose()
+    }
+
+    /// The values to send to the node. Arguments take precedence over the preset.
+    pub(super) async fn values(&self, node: &RemoteNode, section: &str) -> Result<Values, Failure> {
+        let keys = Keys::of(section)?;
+        let arguments = self.arguments.iter().enumerate().map(|(index, typed)| Argument::parse(index, typed));
+        let mut arguments = arguments.collect::<Result<Vec<_>, _>>()?;
+        let mut values = self.preset_values(section, &mut arguments)?;
+        let edits_list = arguments.iter().any(|argument| argument.operator != "=");
+        let stored = if edits_list { stored_values(node, section).await? } else { Value::Null };
+        let (verbatim, parsed): (Vec<_>, Vec<_>) = arguments.iter().partition(|argument| {
+            keys.find(&argument.key).is_some_and(|field| field.is_secret || field.upload.is_some())
+        });
+        let mut typed: Vec<String> = parsed.iter().map(|argument| keys.normalized(argument)).collect();
+        // `+=` and `-=` start from the list of the preset, the stored list or the default, unless an argument sets it.
+        for field in keys.0.iter().filter(|field| field.kind == OptionKind::List) {
+            let operators: Vec<_> = parsed.iter().filter(|it| it.key == field.key).map(|it| it.operator).collect();
+            if !operators.is_empty() && !operators.contains(&"=") {
+                let list = values.get(field.key).or(stored.get(field.key)).cloned();
+                typed.push(format!("{}={}", field.key, list.unwrap_or_else(|| field.default_value())));
+            }
+        }
+        values.extend(keys.parser().new_one(&typed)?);
+        let mut contents = Values::new();
+        for argument in verbatim {
+            let field = keys.find(&argument.key).expect("only known keys are read verbatim");
+            if argument.operator != "=" || contents.contains_key(field.key) {
+                return Err(Failure::Usage(format!("{0} takes one value: use {0}=… once", field.key)));
+            }
+            contents.insert(field.key.to_owned(), content(field, argument.value)?.into());
+        }
+        values.extend(contents);
+        Ok(values)
+    }
+
+    /// The values of the preset, if there is one. Removes its parameter from the arguments.
+    fn preset_values(&self, section: &str, arguments: &mut Vec<Argument<'_>>) -> Result<Values, Failure> {
+        let Some(preset) = self.preset()? else { return Ok(Values::new()) };
+        if section.split('.').next() != Some(preset.section) {
+            let expected = if preset.section == "upstream" { "upstream.NAME" } else { preset.section };
+            return Err(Failure::Usage(format!("the preset {} is for the section {expected}", preset.name)));
+        }
+        let name = preset.parameter.map(|parameter| parameter.name);
+        let position = arguments.iter().position(|argument| Some(argument.key.as_str()) == name);
+        preset.values(position.map_or("", |position| arguments.remove(position).value)).map_err(Failure::Usage)
+    }
+}
+
+impl Argument<'_> {
+    /// The error names the argument by its position, because its text could be a secret.
+    fn parse(index: usize, typed: &str) -> Result<Argument<'_>, Failure> {
+        // Unlike other shells, cmd.exe does not strip single quotes.
+        let typed = typed.strip_prefix('\'').and_then(|typed| typed.strip_suffix('\'')).unwrap_or(typed);
+        let invalid =
+            || Failure::Usage(format!("argument {} after the section is not of the form KEY=VALUE", index + 1));
+        let (key, value) = typed.split_once('=').filter(|(key, _)| !key.is_empty()).ok_or_else(invalid)?;
+        let (key, operator) = match (key.strip_suffix('+'), key.strip_suffix('-')) {
+            (Some(key), _) => (key, "+="),
+            (_, Some(key)) => (key, "-="),
+            (None, None) => (key, "="),
+        };
+        Ok(Argument { key: key.to_ascii_lowercase().replace('-', "_"), operator, value })
+    }
+}
+
+impl Keys {
+    pub(super) fn of(section: &str) -> Result<Keys, Failure> {
+        if section == "policies" {
+            return Ok(Keys(options::all().filter_map(policy_field).collect()));
+        }
+        SectionName::parse(section).map(|name| Keys(settings::fields(&name))).ok_or_else(|| {
+            Failure::Usage(format!(
+                "unknown section {section:?}: use mail, directory, pages, policies or upstream.NAME, where NAME \
+                 consists of lowercase letters, digits and hyphens"
+            ))
+        })
+    }
+
+    /// The values that restore the defaults of these keys.
+    pub(super) fn defaults(&self, keys: &[String]) -> Result<Values, Failure> {
+        if keys.iter().any(|key| key.contains('=')) {
+            return Err(Failure::Usage(
+                "unset takes keys without values; use `symbolon settings set` for values".into(),
+            ));
+        }
+        let typed: Vec<String> = keys.iter().map(|key| format!("{key}=")).collect();
+        Ok(self.parser().new_one(&typed)?.into_iter().collect())
+    }
+
+    fn find(&self, key: &str) -> Option<&Field> {
+        self.0.iter().find(|field| field.key == key)
+    }
+
+    /// The parser that all commands use for their fields.
+    fn parser(&self) -> Fields {
+        let property = |field: &Field| {
+            let kind = match field.kind {
+                OptionKind::Flag => "boolean",
+                OptionKind::Number { .. } => "integer",
+                OptionKind::List => "array",
+                OptionKind::Text | OptionKind::Path | OptionKind::Choice(_) => "string",
+            };
+            (field.key.to_owned(), json!({ "type": kind, "description": field.description }))
+        };
+        Fields::in_schema(&json!({ "properties": self.0.iter().map(property).collect::<Map<_, _>>() }), &[])
+    }
+
+    /// The argument for the parser, with a list as JSON. Mappings and group names contain spaces, so only commas
+    /// separate values. A distinguished name contains commas too, so it is never split.
+    fn normalized(&self, Argument { key, operator, value }: &Argument<'_>) -> String {
+        let is_list = self.find(key).is_some_and(|field| field.kind == OptionKind::List);
+        if !is_list || value.trim_start().starts_with('[') || ["", "null"].contains(value) {
+            return format!("{key}{operator}{value}");
+        }
+        let items: Vec<&str> = match key == "groups" && self.find("bind_dn").is_some() {
+            true => vec![value.trim()],
+            false => value.split(',').map(str::trim).filter(|item| !item.is_empty()).collect(),
+        };
+        format!("{key}{operator}{}", json!(items))
+    }
+}
+
+fn policy_field(option: &options::Opt) -> Option<Field> {
+    let (key, default) = (option.key.strip_prefix("policies.")?, option.default.unwrap_or_default());
+    Some(Field {
+        key,
+        kind: option.kind,
+        default,
+        is_secret: false,
+        upload: None,
+        types: &[],
+        description: option.meaning,
+    })
+}
+
+/// The value of a secret, a certificate or a logo: from a file, from standard input, or as it was typed.
+fn content(field: &Field, typed: &str) -> Result<String, Failure> {
+    let key = field.key;
+    let content = match typed.strip_prefix('@') {
+        Some(path) => {
+            read_file(field, path).map_err(|problem| Failure::Usage(format!("{key}: {path}: {problem}")))?
+        }
+        None if field.is_secret && typed == STANDARD_INPUT => ask_password(key)?.to_string(),
+        None if !field.is_secret && std::path::Path::new(typed).is_file() => {
+            return Err(Failure::Usage(format!("{key}: to use the contents of a file, write {key}=@{typed}")));
+        }
+        None => {
+            if field.is_secret && !typed.is_empty() {
+                eprintln!(
+                    "symbolon: warning: a secret on the command line is visible in the shell history and the process \
+                     list; use {key}=@FILE or {key}=- instead"
+                );
+            }
+            return Ok(typed.to_owned());
+        }
+    };
+    // An empty value would clear the key.
+    match content.is_empty() {
+        true => Err(Failure::Usage(format!("{key}: the input is empty; nothing was changed"))),
+        false => Ok(content),
+    }
+}
+
+fn read_file(field: &Field, path: &str) -> Result<String, String> {
+    if !matches!(field.upload, Some(Upload::Image)) {
+        return config::text(path.as_ref()).map_err(|problem| problem.to_string());
+    }
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(MAX_IMAGE_BYTES + 1).read_to_end(&mut bytes));
+    match read.map_err(|problem| problem.to_string())? as u64 > MAX_IMAGE_BYTES {
+        true => Err("the image is too large: use one of at most 63 KiB".to_owned()),
+        false => Ok(STANDARD.encode(bytes)),
+    }
+}
+
+/// The help text that lists the keys of all sections.
+pub(super) fn help() -> String {
+    let describe = |(section, title): (&str, &str)| {
+        Some(Keys::of(section).ok()?.parser().help().replacen("Fields:", &format!("Keys of {title}:"), 1))
+    };
+    let fixed = ["mail", "directory", "pages", "policies"].map(|section| (section, section));
+    fixed.into_iter().chain([("upstream.any", "upstream.NAME")]).filter_map(describe).collect::<Vec<_>>().join("\n")
+}
