@@ -1,5 +1,37 @@
 //! Planted bugs in replicated settings.
 
-use super::member::CatalogueEntry;
+use symbolon_core::mutants::Mutant::*;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[];
+use super::member::Noticed::InWhole;
+use super::member::{CatalogueEntry, bug};
+use crate::worlds::quick::Planted::Core;
+
+pub(super) const BUGS: &[CatalogueEntry] = &[
+    bug(
+        "settings-applied-only-locally",
+        Core(SettingsAppliedOnlyLocally),
+        InWhole(plan!("regressions/settings-after-restart")),
+    )
+    .does("A node stores the settings that it receives from a peer, but does not apply them.")
+    .breaks("guarantee: a saved setting applies on every node"),
+    bug("secret-follows-server", Core(SecretFollowsServer), InWhole(plan!("regressions/settings-after-restart")))
+        .does("A stored secret is kept when its server or account changes.")
+        .breaks("guarantee: a stored secret is sent only to the server for which it was entered"),
+    bug("laxer-setting-wins", Core(LaxerSettingWins), InWhole(plan!("regressions/concurrent-settings")))
+        .does("The later of two concurrent provider settings applies, even if it grants more.")
+        .breaks("guarantee: concurrent trust flags and group mappings combine to the stricter result"),
+    bug(
+        "provider-outlives-removal",
+        Core(ProviderOutlivesRemoval),
+        InWhole(plan!("regressions/provider-removed-during-edit")),
+    )
+    .does("A concurrent edit restores a removed provider.")
+    .breaks("guarantee: removing a provider beats concurrent edits"),
+    bug(
+        "removed-provider-keeps-sessions",
+        Core(RemovedProviderKeepsSessions),
+        InWhole(plan!("regressions/provider-removed-during-edit")),
+    )
+    .does("The users of a removed provider stay signed in.")
+    .breaks("guarantee: removing a provider ends its sessions"),
+];

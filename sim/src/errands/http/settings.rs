@@ -1,0 +1,235 @@
+//! Errands about replicated settings, through the admin API: saving, concurrent edits, and removing a provider.
+
+use symbolon_core::login::{LogInFromUpstream, OpenSession, Vouched};
+use symbolon_core::state::Capability;
+
+use super::*;
+
+/// The beginning of every secret in the settings. No response may contain it.
+pub(super) const SECRET: &str = "write-only-secret";
+/// A pause that orders two writes, whatever the nodes' clock errors are.
+const LATER_MS: u64 = 200;
+
+/// The secret that belongs to a host. The host names it, so that a secret at the wrong host is recognizable.
+fn secret_of(host: &str) -> String {
+    format!("{SECRET} of {host}")
+}
+
+fn mail_at(host: &str) -> Value {
+    json!({
+        "server": format!("smtps://{host}"),
+        "from": "login@example.org",
+        "user": "login",
+        "password": secret_of(host),
+    })
+}
+
+fn provider_at(host: &str) -> Value {
+    json!({ "issuer": format!("https://{host}"), "client_id": "symbolon", "client_secret": secret_of(host) })
+}
+
+/// An administrator who has just signed in, with access to every node.
+struct Administrator {
+    /// The errand's node first.
+    nodes: Vec<HttpNode>,
+    browser: Browser,
+}
+
+impl Administrator {
+    /// `None` if a member runs an older release, on which no setting applies.
+    async fn at(node: &HttpNode) -> Result<Option<Administrator>> {
+        let count = node.gateway.nodes();
+        let nodes = (0..count).map(|offset| HttpNode { index: (node.index + offset) % count, ..node.clone() });
+        let running = nodes.filter(|node| node.gateway.view(node.index).is_some());
+        let admin = Administrator { nodes: running.collect(), browser: node.console_browser().await? };
+        node.await_agreement().await;
+        let is_current =
+            |node: &HttpNode| node.gateway.view(node.index).is_some_and(|it| it.supports(Capability::SETTINGS));
+        if admin.nodes.iter().all(is_current) {
+            return Ok(Some(admin));
+        }
+        if is_current(node) {
+            let page = admin.write(0, Method::PUT, "upstream.refused", provider_at("refused.example")).await?;
+            page.expect(409).context("saving a provider that an older member would ignore")?;
+        }
+        Ok(None)
+    }
+
+    async fn call(&self, node: usize, method: Method, path: &str, body: &Value) -> Result<Page> {
+        let request = with_json(method, &format!("/api/admin/{path}"), body);
+        self.nodes[node].browse(&mut self.browser.clone(), request).await
+    }
+
+    async fn write(&self, node: usize, method: Method, section: &str, values: Value) -> Result<Page> {
+        self.call(node, method, &format!("settings/{section}"), &json!({ "values": values })).await
+    }
+
+    async fn read(&self, node: usize, section: &str) -> Result<Page> {
+        self.call(node, Method::GET, &format!("settings/{section}"), &Value::Null).await
+    }
+
+    async fn remove(&self, node: usize, section: &str) -> Result<()> {
+        self.call(node, Method::DELETE, &format!("settings/{section}"), &Value::Null).await?.json().map(drop)
+    }
+
+    /// Waits until the nodes agree, and returns the values of a section, which must be the same on all of them.
+    async fn agreed(&self, section: &str) -> Result<Value> {
+        self.nodes[0].rejoin().await;
+        let mut all = Vec::new();
+        for node in 0..self.nodes.len() {
+            let page = self.read(node, section).await?;
+            all.push(if page.status == 404 { Value::Null } else { page.json()?["values"].take() });
+        }
+        ensure!(all.iter().all(|values| *values == all[0]), "the nodes apply different values of {section}: {all:?}");
+        Ok(all.swap_remove(0))
+    }
+
+    /// Separates the errand's node from its peers. Returns the two sides, in random order.
+    fn partition(&self) -> [usize; 2] {
+        let node = &self.nodes[0];
+        node.gateway.set_links(node.one_of(&[PeerLinks::Cut, PeerLinks::Delayed]));
+        node.one_of(&[[0, 1], [1, 0]])
+    }
+
+    /// Requires that every node sends mail through this host, and has never used a password with another host.
+    async fn expect_mail_at(&self, host: &str) -> Result<()> {
+        let values = self.agreed("mail").await?;
+        ensure!(values["server"] == format!("smtps://{host}"), "the mail server is {values}, expected {host}");
+        for node in &self.nodes {
+            let accounts = node.gateway.outside(node.index).mail_accounts();
+            for (used, password) in &accounts {
+                ensure!(*password == secret_of(used), "a node uses another server's password for {used}");
+            }
+            let last = accounts.last().map(|(used, _)| used.as_str());
+            ensure!(last == Some(host), "a node uses the mail server {last:?}, expected {host}");
+        }
+        Ok(())
+    }
+
+    /// Sends changes that must be refused by a save and by a test alike.
+    async fn expect_refusals(&self, section: &str, changes: &[(&str, Value)]) -> Result<()> {
+        let before = self.agreed(section).await?;
+        for (flaw, values) in changes {
+            for (method, path) in [(Method::PATCH, section.to_owned()), (Method::POST, format!("{section}/test"))] {
+                let page = self.write(self.nodes[0].below(self.nodes.len()), method, &path, values.clone()).await?;
+                page.expect(400).with_context(|| format!("changing {section} {flaw}"))?;
+            }
+        }
+        ensure!(self.agreed(section).await? == before, "a refused change altered {section}");
+        Ok(())
+    }
+
+    /// Signs in through a provider at this node, and returns the session cookie.
+    async fn sign_in(&self, node: usize, provider: &str) -> Result<String> {
+        let claims = [("preferred_username".to_owned(), json!(provider))].into_iter().collect();
+        let who = Vouched { upstream: provider.into(), subject: "1".into(), claims, authenticated: None };
+        let passed = self.nodes[node].pose(LogInFromUpstream(who)).await?;
+        let passed = passed.context("a sign-in through a saved provider is rejected")?;
+        Ok(passed.signed_in().context("a user without a second factor is asked for one")?.cookie.to_string())
+    }
+
+    /// The number of nodes that accept a session cookie.
+    fn accepting(&self, cookie: &str) -> usize {
+        let accepts = |node: &&HttpNode| node.probe().ask(OpenSession { cookie: cookie.to_owned().into() }).is_ok();
+        self.nodes.iter().filter(accepts).count()
+    }
+}
+
+impl Caller {
+    /// Saves a mail server, which must apply on every node until the next one is saved, also across restarts.
+    pub async fn save_settings(&mut self) -> Result<()> {
+        let node = self.http()?.clone();
+        let Some(admin) = Administrator::at(&node).await? else { return Ok(()) };
+        if let Some(earlier) = &self.ledger.mail_host {
+            admin.expect_mail_at(earlier).await.context("checking the settings of an earlier operation")?;
+        }
+        let host = format!("{}.example", node.unique_name("mail"));
+        admin.write(0, Method::PUT, "mail", mail_at(&host)).await?.json()?;
+        let refused = [
+            ("to an invalid value", json!({ "from": "not an address" })),
+            ("with an unknown key", json!({ "password_file": "mail.password" })),
+            ("to another host without the password", json!({ "server": "smtps://evil.example" })),
+            ("to another port without the password", json!({ "server": format!("smtps://{host}:2465") })),
+            ("to another account without the password", json!({ "user": "other" })),
+        ];
+        admin.expect_refusals("mail", &refused).await?;
+        admin.expect_mail_at(&host).await?;
+        let tested = admin.write(0, Method::POST, "mail/test", json!({})).await?.json()?;
+        let results = tested["nodes"].as_array().map_or(0, Vec::len);
+        ensure!(results == node.gateway.nodes(), "a test has results for {results} nodes: {tested}");
+        ensure!(tested["nodes"][0]["status"] == "passed", "a test of valid settings fails: {tested}");
+        // Every response is checked for secrets.
+        for path in ["settings", "audit"] {
+            admin.call(0, Method::GET, path, &Value::Null).await?.json()?;
+        }
+        self.ledger.mail_host = Some(host);
+        Ok(())
+    }
+
+    /// Two sides of a partition save different mail servers, and different trust settings of one provider. The later
+    /// provider settings are the laxer ones.
+    pub async fn settings_conflict(&mut self) -> Result<()> {
+        let node = self.http()?.clone();
+        let Some(admin) = Administrator::at(&node).await?.filter(|admin| admin.nodes.len() > 1) else {
+            return Ok(());
+        };
+        let name = node.unique_name("idp");
+        let (section, hosts) = (format!("upstream.{name}"), ["a", "b"].map(|side| format!("{side}.{name}.example")));
+        admin.write(0, Method::PUT, &section, provider_at(&format!("{name}.example"))).await?.json()?;
+        admin.agreed(&section).await?;
+        let strict = json!({ "new_users": false, "groups": ["it = wiki"], "allowed_groups": ["staff"] });
+        let lax = json!({
+            "trust_email": true,
+            "pkce": false,
+            "groups": ["it = wiki", "all = admins"],
+            "allowed_groups": ["staff", "guests"],
+        });
+        for ((side, host), trust) in admin.partition().into_iter().zip(&hosts).zip([&strict, &lax]) {
+            admin.write(side, Method::PUT, "mail", mail_at(host)).await?.json()?;
+            admin.write(side, Method::PATCH, &section, trust.clone()).await?.json()?;
+            node.gateway.sleep(LATER_MS).await;
+        }
+        let merged = admin.agreed(&section).await?;
+        let is_strict = ["new_users", "groups", "allowed_groups"].iter().all(|key| merged[key] == strict[key]);
+        ensure!(
+            is_strict && merged["trust_email"] != true && merged["pkce"] != false,
+            "concurrent edits of a provider result in settings that one side did not allow: {merged}"
+        );
+        let mail = admin.agreed("mail").await?;
+        let winner = hosts.into_iter().find(|host| mail["server"] == format!("smtps://{host}"));
+        let winner = winner.with_context(|| format!("concurrent edits result in a third mail server: {mail}"))?;
+        admin.expect_mail_at(&winner).await?;
+        self.ledger.mail_host = Some(winner);
+        admin.remove(0, &section).await
+    }
+
+    /// Removes a provider while the other side of a partition edits it and signs its user in.
+    pub async fn remove_provider(&mut self) -> Result<()> {
+        let node = self.http()?.clone();
+        let Some(admin) = Administrator::at(&node).await? else { return Ok(()) };
+        let name = node.unique_name("idp");
+        let section = format!("upstream.{name}");
+        admin.write(0, Method::PUT, &section, provider_at(&format!("{name}.example"))).await?.json()?;
+        let refused = [("to another issuer without the secret", json!({ "issuer": "https://evil.example" }))];
+        admin.expect_refusals(&section, &refused).await?;
+        let mut cookies = vec![admin.sign_in(admin.nodes.len() - 1, &name).await?];
+        node.await_agreement().await;
+        ensure!(admin.accepting(&cookies[0]) == admin.nodes.len(), "a node rejects the session of a provider's user");
+        if admin.nodes.len() > 1 {
+            let [removing, editing] = admin.partition();
+            admin.remove(removing, &section).await?;
+            node.gateway.sleep(LATER_MS).await;
+            admin.write(editing, Method::PATCH, &section, json!({ "title": "Edited" })).await?.json()?;
+            cookies.push(admin.sign_in(editing, &name).await?);
+        } else {
+            admin.remove(0, &section).await?;
+        }
+        ensure!(admin.agreed(&section).await?.is_null(), "a concurrent edit restored a removed provider");
+        ensure!(
+            cookies.iter().all(|cookie| admin.accepting(cookie) == 0),
+            "a session from a removed provider is still accepted"
+        );
+        ensure!(admin.sign_in(0, &name).await.is_err(), "a user signed in through a removed provider");
+        Ok(())
+    }
+}
