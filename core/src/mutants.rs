@@ -149,12 +149,20 @@ pub enum Mutant {
     SourceTakesAddress,
     LinkedAccountUpdatesProfile,
     NewPasswordEndsNothing,
+    PasswordPolicyIgnored,
     SecondFactorUnasked,
     AnyPasskeyIsTwoFactors,
     // Concurrent changes to one account.
     LaterPasswordWins,
     LaterAddressWins,
     FactorOutlivesReset,
+    // Policies.
+    LaterPolicyWins,
+    PolicyUncheckedOnSession,
+    PolicyUncheckedOnGrant,
+    EnrolmentTicketOpensSession,
+    EnrolmentAfterResetNeedsNoLink,
+    ConcurrentEnrolmentsValid,
     // The node's HTTP interface.
     SessionAlwaysPersistent,
     CookieOutlivesBrowser,
@@ -170,6 +178,12 @@ pub enum Mutant {
     DirectoryTakesAll,
     AllowedGroupsUnchecked,
     FormerMembersReturn,
+    // Replicated settings.
+    ProviderOutlivesRemoval,
+    LaxerSettingWins,
+    SecretFollowsServer,
+    RemovedProviderKeepsSessions,
+    SettingsAppliedOnlyLocally,
     // Rechecks of directory users.
     RemovedUserKeepsAccess,
     OutageSignsOut,

@@ -11,9 +11,11 @@ mod keys;
 mod members;
 mod nodes;
 mod plain;
+mod policies;
 mod recovery;
 mod register;
 mod sessions;
+mod settings;
 mod users;
 
 pub use access::{SetDenial, Verdict, Why};
@@ -27,9 +29,11 @@ pub use members::{
 };
 pub use nodes::{PeerInfo, PinPeer, Terms};
 pub use plain::{PutPlain, RemovePlain};
+pub use policies::SetPolicies;
 pub use recovery::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};
 pub use register::{Manage, ManageRegistration, REGISTRATION_SCOPE, Register};
 pub use sessions::{EndEverything, EndListedSession, EndSession, EndSessions};
+pub use settings::{RemoveSettings, SaveSettings, SectionUpdate};
 pub(crate) use users::import_users;
 pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, UpdateUser, take_up};
 

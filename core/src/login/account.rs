@@ -17,7 +17,6 @@ use super::webauthn::{self, Answer, Made};
 use crate::ask::{Change, Context, Decided, Decision, Stop, Work};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::name::password_form;
 use crate::state::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, Credential, MAX_PASSKEYS, Passkey, RecoveryCodes, Sub,
     UpstreamIdentity, View,
@@ -27,7 +26,7 @@ use crate::uri;
 
 /// After a sign-in, a user may change their password and factors for this long.
 const FRESH_MS: u64 = 5 * 60 * 1000;
-/// Characters of a new password.
+/// The minimum length of a password that a user chooses, unless a policy raises it.
 pub const MIN_PASSWORD_CHARS: usize = 12;
 /// Recovery codes that a person gets at once.
 const RECOVERY_CODES: usize = 8;
@@ -191,11 +190,10 @@ impl Session {
 
 /// Refuses to remove `what` if the user could not sign in without it.
 fn another_way(state: &View, user: &str, what: &'static str) -> Result<(), Invalid> {
-    let config = &state.config;
     let leads_in =
-        |account: &UpstreamIdentity| config.upstreams.iter().any(|upstream| upstream.issuer == account.issuer);
+        |account: &UpstreamIdentity| state.upstreams().any(|upstream| upstream.account_issuer() == account.issuer);
     let accounts = state.upstream_identities(user).into_iter().filter(|(_, account)| leads_in(account));
-    let has_password = |one: &Credential| !one.is_in_directory() || config.directory.is_some();
+    let has_password = |one: &Credential| !one.is_in_directory() || state.directory().is_some();
     if state.usable_passkeys(user).len() + accounts.count() > 1 || state.credential(user).is_some_and(has_password) {
         return Ok(());
     }
@@ -228,11 +226,8 @@ pub(super) fn set_password(
         let right = "your password is managed by your organization's directory: change it there";
         return Err(Invalid::new("password", right).into());
     }
-    // The length is that of the normal form, in which a letter and its accent are one character.
-    if password_form(password).chars().count() < MIN_PASSWORD_CHARS {
-        let right = format!("the new password must have at least {MIN_PASSWORD_CHARS} characters");
-        return Err(Invalid::new("password", right).into());
-    }
+    let user = on.state.user(&session.user).ok_or(AccountFault::SignInAgain)?;
+    on.state.check_new_password(&session.user, user.profile, password).map_err(Invalid::from)?;
     let hash = on.known.hashed().ok_or_else(|| Stop::Work(Work::HashPassword { password: password.clone() }))?;
     let credential = Credential::replacement(hash.to_owned(), on.now.wall, session.sub);
     let put = Change::put(session.user.as_str(), &credential)?;

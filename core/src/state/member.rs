@@ -19,7 +19,9 @@ use super::exchange::ExchangeRule;
 use super::factor::{Authenticator, Passkey, RecoveryCodes};
 use super::group::{Group, Membership};
 use super::issuer::TrustedIssuer;
+use super::policy::{ClusterPolicies, FilePolicyStart};
 use super::scope::Scope;
+use super::settings::{SiteLogo, StoredSection};
 use super::status;
 use super::subject_salt::SubjectSalt;
 use super::upstream_identity::UpstreamIdentity;
@@ -44,6 +46,8 @@ pub const TABLE: &[Kind] = &[
     held::<Passkey>(),
     held::<RecoveryCodes>(),
     held::<FactorResets>(),
+    held::<ClusterPolicies>(),
+    held::<FilePolicyStart>(),
     held::<Membership>(),
     held::<Group>(),
     held::<Origin>(),
@@ -53,6 +57,8 @@ pub const TABLE: &[Kind] = &[
     held::<UpstreamIdentity>(),
     plain::<TrustedIssuer>(),
     held::<SharedSecrets>(),
+    held::<StoredSection>(),
+    held::<SiteLogo>(),
     held::<AppRule>(),
     held::<AppDenial>(),
 ];

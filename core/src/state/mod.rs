@@ -26,6 +26,7 @@ mod member;
 pub mod name;
 mod node;
 mod people_index;
+mod policy;
 mod read;
 mod recovery;
 mod replay_cache;
@@ -35,6 +36,9 @@ mod rotation;
 mod scope;
 mod search;
 mod session_clients;
+mod settings;
+mod settings_index;
+mod settings_merge;
 pub mod status;
 mod subject_salt;
 pub mod text;
@@ -70,6 +74,7 @@ pub use listed::{AppLine, ListedApp, ListedSession, MAX_LISTED, list_of, listed_
 pub use member::{Collection, ConflictRule, Kind, Member, Plain, PlainKind, TABLE, schema_of};
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
 pub use people_index::PeopleIndex;
+pub use policy::{ClusterPolicies, Enrolment, FilePolicyStart, PolicyAuthor};
 pub use read::{TokenKey, User};
 pub use recovery::Unconfirmed;
 pub use replay_cache::{ReplayCache, Seen};
@@ -78,6 +83,11 @@ pub use rotation::{Rotation, TAG_BYTES};
 pub use scope::Scope;
 pub use search::PeopleSlice;
 pub use session_clients::{MAX_SESSION_CLIENTS, SessionClients};
+pub use settings::{
+    MAX_PROVIDERS, MAX_SITE_LOGO_BYTES, SectionName, SectionSettings, SettingValue, SiteLogo, StoredSection,
+};
+pub use settings_index::SettingsIndex;
+pub use settings_merge::MergedSection;
 pub use subject_salt::SubjectSalt;
 pub use upstream_identity::UpstreamIdentity;
 pub use user::{Address, Credential, Origin, Profile, Sub};

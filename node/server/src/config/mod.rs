@@ -7,14 +7,17 @@ mod accent;
 pub mod claim;
 mod directory;
 pub mod docs;
+pub mod fields;
 mod limits;
 mod link;
 mod mail;
 pub mod options;
 mod pages;
+mod policies;
 mod proxy;
 mod read;
 pub(crate) mod saved;
+pub(crate) mod sections;
 mod suspects;
 mod tokens;
 pub mod upstreams;
@@ -77,6 +80,7 @@ pub struct Settings {
     pub users_file: Option<PathBuf>,
     pub admin_group: String,
     pub helper_group: String,
+    pub policies: core::Policies,
     pub password_hashes: usize,
     pub connections: usize,
     pub scrub_interval: Duration,
@@ -199,6 +203,7 @@ impl Settings {
             users_file: None,
             admin_group: String::new(),
             helper_group: String::new(),
+            policies: core::Policies::LAXEST,
             password_hashes: 1,
             connections: 1,
             scrub_interval: Duration::from_secs(3600),
@@ -309,7 +314,8 @@ impl Settings {
         let needs_restart =
             |option: &&Opt| !option.reloads() && self.given.get(option.key) != new.given.get(option.key);
         let kept = options::all().filter(needs_restart).map(|option| option.key).collect();
-        let new = new.clone();
+        let (new, mut given) = (new.clone(), self.given.clone());
+        given.extend(new.given.into_iter().filter(|(key, _)| options::find(key).is_some_and(Opt::reloads)));
         let settings = Settings {
             tls_cert: new.tls_cert,
             tls_key: new.tls_key,
@@ -323,11 +329,13 @@ impl Settings {
             users_file: new.users_file,
             admin_group: new.admin_group,
             helper_group: new.helper_group,
+            policies: new.policies,
             registration: new.registration,
             upstreams: new.upstreams,
             upstream_secret_files: new.upstream_secret_files,
             mail: new.mail,
             log_level: new.log_level,
+            given,
             ..self.clone()
         };
         (settings, kept)
@@ -364,6 +372,7 @@ impl Settings {
 
     /// The settings that the replica needs.
     pub fn replica(&self, users: Vec<core::StaticUser>, cluster: Option<ClusterFile>) -> core::Config {
+        let local_sections = self.local_sections().into_iter();
         core::Config {
             cluster: self.cluster_name.clone(),
             name: self.node_name.clone(),
@@ -378,11 +387,15 @@ impl Settings {
             users,
             admin_group: self.admin_group.clone(),
             helper_group: self.helper_group.clone(),
+            policies: Some(self.policies.clone()).filter(|policies| *policies != core::Policies::LAXEST),
             registration: self.registration,
             certificates_at: self.mtls_listen.map(|_| self.mtls_address.clone()),
             cluster_key: cluster.map(|file| (file.key, file.statements.iter().map(Statement::to_bytes).collect())),
             upstreams: self.upstreams.clone(),
             directory: self.directory.provider(),
+            local_sections: local_sections
+                .map(|(name, local)| (name.to_string(), local.settings.fingerprint()))
+                .collect(),
             without: core::Without::default(),
         }
     }

@@ -16,9 +16,11 @@ mod nodes;
 pub(super) mod operator;
 mod page;
 mod plain;
+pub(super) mod policies;
 mod read_only;
 mod recovery;
 mod sessions;
+pub(super) mod settings;
 pub(super) mod trail;
 pub(super) mod trails;
 mod users;
@@ -59,6 +61,7 @@ pub(super) fn routes() -> Routes {
         .merge(recovery::routes())
         .merge(members::routes())
         .merge(sessions::routes())
+        .merge(settings::routes())
         .merge(mail::routes())
 }
 
