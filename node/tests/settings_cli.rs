@@ -1,7 +1,9 @@
 //! `symbolon settings`: its arguments, and tests that run on every node against mock servers.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::Path;
+use std::sync::Arc;
 
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -9,12 +11,13 @@ use hyper::StatusCode;
 use serde_json::{Value, json};
 use symbolon_api::presets::PRESETS;
 use symbolon_server::i18n::recognize;
+use symbolon_server::runtime::ports::{Connector, Pending, Ports};
 
 use crate::common::slapd::{self, READER, Slapd};
 use crate::common::smtp::{ACCOUNT, Manners, PLAIN, Smtp, Tls};
 use crate::common::solo::Solo;
 use crate::common::trio::{Trio, eventually};
-use crate::common::{at, free_address, symbolon};
+use crate::common::{Gate, World, at, directory, free_address, symbolon};
 
 const CLIENT_SECRET: &str = "the secret of the client";
 const PEOPLE: &str = "\
@@ -273,6 +276,32 @@ fn every_preset_yields_valid_settings_and_has_translated_hints() {
         for message in preset.hints.iter().copied().chain(problem.as_deref()) {
             assert!(recognize(message).is_some(), "{message}");
         }
+    }
+}
+
+/// Resolves every name to a link-local address, and has no client that could connect to it.
+struct LinkLocalNames;
+
+impl Connector for LinkLocalNames {
+    fn resolve(&self, _host: &str) -> Pending<Vec<IpAddr>> {
+        Box::pin(std::future::ready(vec![IpAddr::from([169, 254, 0, 1])]))
+    }
+}
+
+#[tokio::test]
+async fn test_refuses_a_name_with_a_link_local_address_before_it_connects() {
+    let replace = |ports: &mut Ports| ports.connector = Arc::new(LinkLocalNames);
+    let world = World::begin_on(directory(), &[("SYMBOLON_HTTP__PLAIN", "true")], Gate::default(), replace).await;
+    world.ready().await;
+    world.login("alice", "alice123").await.expect(200);
+    for (section, values) in [
+        ("mail", json!({ "server": "smtp://localhost", "from": "login@example.org" })),
+        ("directory", json!({ "urls": ["ldaps://localhost"], "people": "dc=example,dc=org" })),
+    ] {
+        let (path, body) = (format!("/api/admin/settings/{section}/test"), json!({ "values": values }));
+        let result = world.json("POST", &path, Some(body)).await.expect(200).json();
+        let id = result["nodes"][0]["detail"].as_str().and_then(recognize).map(|found| found.id().to_owned());
+        assert_eq!((&result["ok"], id.as_deref()), (&json!(false), Some("settings_test_link_local")), "{result}");
     }
 }
 

@@ -8,11 +8,13 @@ use serde::{Deserialize, Serialize};
 use symbolon_core::config::Upstream;
 use symbolon_core::oauth::{ProbeStep, probe_upstream};
 use symbolon_core::state::SectionName;
+use symbolon_core::uri;
 use zeroize::{Zeroize, Zeroizing};
 
 use crate::config::{DirectorySettings, MailSettings};
 use crate::http::App;
 use crate::http::pages::mails::{About, Recipient};
+use crate::net::{fetch, urls};
 use crate::runtime::ports::ProbeReport;
 use crate::settings::Candidate;
 
@@ -45,7 +47,10 @@ impl Drop for ProbeRequest {
 pub(in crate::http) async fn run(app: &App, request: &ProbeRequest, to: Option<String>) -> ProbeReport {
     let overridden = SectionName::parse(&request.section).filter(|name| app.handle.view().is_overridden(name));
     let candidate = match (&overridden, &request.candidate) {
-        (Some(name), _) if request.tests_current => app.settings.local_candidate(name),
+        (Some(name), _) if request.tests_current => {
+            let (settings, name) = (app.settings.clone(), name.clone());
+            app.blocking_pool.compute(move || settings.local_candidate(&name)).await.unwrap_or(Ok(None))
+        }
         (_, encoded) => encoded.as_ref().map(|encoded| Candidate::from_bytes(encoded.as_bytes())).transpose(),
     };
     let mut report = match candidate {
@@ -55,7 +60,9 @@ pub(in crate::http) async fn run(app: &App, request: &ProbeRequest, to: Option<S
     };
     report.lines.extend(overridden.map(|_| match request.tests_current {
         true => "tested the values in this node's configuration file, which overrides this section".to_owned(),
-        false => "saving has no effect on this node, because its configuration file overrides this section".to_owned(),
+        false => {
+            "saving has no effect on this node, because its configuration file overrides this section".to_owned()
+        }
     }));
     report
 }
@@ -86,6 +93,9 @@ async fn check_in_time(app: &App, candidate: &Candidate, user: Option<String>, t
 }
 
 async fn check_mail(app: &App, mail: &MailSettings, to: Option<String>) -> Result<ProbeReport, String> {
+    if let Some(server) = &mail.server {
+        check_host(app, &server.host).await?;
+    }
     let relay = app.settings.connector().relay(mail)?;
     let mut report = only(match relay.clone().and_then(|relay| relay.probe()) {
         Some(probe) => probe.await,
@@ -103,11 +113,26 @@ async fn check_mail(app: &App, mail: &MailSettings, to: Option<String>) -> Resul
     Ok(report)
 }
 
-async fn check_directory(app: &App, settings: &DirectorySettings, user: Option<String>) -> Result<ProbeReport, String> {
+async fn check_directory(
+    app: &App,
+    settings: &DirectorySettings,
+    user: Option<String>,
+) -> Result<ProbeReport, String> {
+    for url in &settings.urls {
+        check_host(app, urls::without_brackets(uri::host(url))).await?;
+    }
     Ok(match app.settings.connector().directory(settings)?.and_then(|directory| directory.probe(user)) {
         Some(probe) => probe.await,
         None => only(Ok(VALID.to_owned())),
     })
+}
+
+/// Validation rejects link-local addresses, but does not resolve names. HTTP requests have a guard of their own.
+async fn check_host(app: &App, host: &str) -> Result<(), String> {
+    match app.settings.connector().resolve(host).await.into_iter().any(fetch::is_link_local) {
+        true => Err(format!("the host {host} has a link-local IP address, which is not allowed")),
+        false => Ok(()),
+    }
 }
 
 async fn check_upstream(app: &App, upstream: &Upstream) -> ProbeReport {
@@ -142,7 +167,8 @@ fn secrets_of(candidate: &Candidate) -> Vec<Zeroizing<String>> {
 
 /// A message as one line without secrets. It may quote another server.
 fn sanitized(message: &str, secrets: &[Zeroizing<String>]) -> String {
-    let redacted = secrets.iter().fold(message.to_owned(), |text, secret| text.replace(secret.as_str(), "(redacted)"));
+    let redacted =
+        secrets.iter().fold(message.to_owned(), |text, secret| text.replace(secret.as_str(), "(redacted)"));
     redacted.replace(char::is_control, " ")
 }
 

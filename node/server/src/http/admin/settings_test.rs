@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{Path, State};
+use axum::extract::State;
 use serde_json::Value;
 use symbolon_api::settings::{NodeTestResult, SettingsTestBody, SettingsTestResult};
 use symbolon_core::crdt::NodeId;
@@ -17,6 +17,7 @@ use super::settings::{self, FreshAdmin, LargeJson};
 use super::settings_probe::{self, ProbeRequest};
 use super::{Admin, policies};
 use crate::cluster::members::Silence;
+use crate::http::middleware::read::Named;
 use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, post};
 use crate::http::peer::query::settings_test::KIND;
@@ -37,21 +38,22 @@ pub(super) fn routes() -> Routes {
 async fn handle(
     State(app): State<Arc<App>>,
     FreshAdmin(admin): FreshAdmin,
-    Path(section): Path<String>,
+    Named(section): Named,
     LargeJson(body): LargeJson<SettingsTestBody>,
 ) -> Result<axum::Json<Value>, ApiError> {
     Ok(to_json(test(&app, admin, &section, body).await?))
 }
 
 /// Applies the body's values to the stored section, and tests the result on all members concurrently. Without values,
-/// each member tests the section that is in effect there. This node's result is the first.
+/// each member tests the section that is in effect there.
 pub(in crate::http) async fn test(
     app: &Arc<App>,
     admin: Admin,
     section: &str,
     body: SettingsTestBody,
 ) -> Result<SettingsTestResult, ApiError> {
-    let filled = |text: &Option<String>| text.as_deref().map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
+    let filled =
+        |text: &Option<String>| text.as_deref().map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
     let (to, user) = (filled(&body.to), filled(&body.user));
     check_options(section, to.as_deref(), user.as_deref())?;
     if section == policies::SECTION {
@@ -69,7 +71,11 @@ pub(in crate::http) async fn test(
     let request = ProbeRequest { section: section.to_owned(), candidate, tests_current, user };
     let question = Arc::new(Zeroizing::new(serde_json::to_vec(&request).expect("strings can be encoded")));
     if question.len() > MAX_QUESTION_BYTES {
-        return Err(ApiError::new(400, "invalid", "the section is too large to be tested: remove unneeded certificates"));
+        return Err(ApiError::new(
+            400,
+            "invalid",
+            "the section is too large to be tested: remove unneeded certificates",
+        ));
     }
     tracing::info!(actor = ?admin.0, section, "testing settings on all members");
     let mut tests = JoinSet::new();
