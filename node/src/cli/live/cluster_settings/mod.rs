@@ -173,7 +173,7 @@ async fn adopt(node: &RemoteNode, sections: Vec<String>, options: &SaveArgs) -> 
     let body = json!(AdoptBody { sections, same_users: options.same_users });
     let applied = made(node, ("POST", &format!("{PATH}/adopt")), Some(&body), &options.wait).await;
     let applied = applied.map_err(with_flag_name)?;
-    let SettingsList { sections } = applied.reply.decode()?;
+    let SettingsList { sections, .. } = applied.reply.decode()?;
     let names = sections.iter().map(|section| show::printable(&section.section)).collect::<Vec<_>>().join(", ");
     applied
         .report(node, &format!("adopted {names}"), "nothing changed: the cluster already has these values")

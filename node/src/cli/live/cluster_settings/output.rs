@@ -10,7 +10,7 @@ use crate::cli::live::show::{self, field};
 use crate::cli::reply::Reply;
 
 pub(super) fn list(node: &RemoteNode, reply: &Reply) -> Result<(), Failure> {
-    let SettingsList { sections } = reply.decode()?;
+    let SettingsList { sections, .. } = reply.decode()?;
     if node.json {
         return show::json(&reply.json["sections"]);
     }
