@@ -95,7 +95,9 @@ impl Administrator {
     async fn expect_mail_at(&self, host: &str) -> Result<()> {
         let values = self.agreed("mail").await?;
         ensure!(values["server"] == format!("smtps://{host}"), "the mail server is {values}, expected {host}");
-        for node in &self.nodes {
+        for (index, node) in self.nodes.iter().enumerate() {
+            self.call(index, Method::POST, "mail/test", &json!({ "to": "reader@example.org" })).await?.json()?;
+            node.take_mails();
             let accounts = node.gateway.outside(node.index).mail_accounts();
             for (used, password) in &accounts {
                 ensure!(*password == secret_of(used), "a node uses another server's password for {used}");
