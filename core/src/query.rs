@@ -15,8 +15,8 @@ use crate::time::Wall;
 use crate::wire::message::Nonce;
 use crate::wire::query;
 
-/// Bytes of a question.
-pub const MAX_QUESTION_BYTES: usize = 16 << 10;
+/// Bytes of a question. A section of the settings must fit. Builds without replicated settings accept only 16 KiB.
+pub const MAX_QUESTION_BYTES: usize = 128 << 10;
 /// Bytes of an answer.
 pub const MAX_ANSWER_BYTES: usize = 512 << 10;
 

@@ -81,6 +81,7 @@ mod saved_characters;
 mod saved_files;
 mod service;
 mod sessions;
+mod settings_cli;
 mod shared_browser;
 mod sign_in;
 mod sign_in_audit;

@@ -97,6 +97,12 @@ fn object(encoded: &str) -> Option<Map<String, Value>> {
     }
 }
 
+/// Whether a JWK Set has a key that can verify a signature with one of the supported algorithms.
+pub(super) fn has_usable_key(keys: &Value) -> bool {
+    let mut keys = keys.get("keys").and_then(Value::as_array).into_iter().flatten();
+    keys.any(|key| ALGORITHMS.iter().any(|algorithm| foreign_key(algorithm, key).is_some()))
+}
+
 /// The public key in a JWK (RFC 7517), if it is for this algorithm. A JWK with the private half is refused: such a key is no secret any more.
 fn foreign_key(algorithm: &str, key: &Value) -> Option<ForeignKey> {
     let text = |name: &str| key.get(name).and_then(Value::as_str);

@@ -67,6 +67,6 @@ pub use pkeys::pkeys;
 pub use revoke::Revoke;
 pub use rp_logout::{CheckLogoutRedirect, FindLogoutRedirect, Leaving, LogoutRedirect, RejectedRedirect, SignOut};
 pub use token::{IssueToken, Issued, TokenReply};
-pub use upstream::{ComeBack, LeaveFor, Left, Returned};
+pub use upstream::{ComeBack, LeaveFor, Left, ProbeResponse, ProbeStep, Returned, probe_upstream};
 pub use userinfo::{BearerError, UserInfo, UserInfoReply};
 pub use verify::{Flaw, Presented, Proof, VerifiedToken, verify};

@@ -19,6 +19,7 @@ fn aliases(noun: &str, verb: &str) -> &'static [&'static str] {
         (_, "set") => &["update"],
         (_, "delete") => &["rm", "remove"],
         ("node", "invite") | ("key", "rotate") => &["add", "create"],
+        ("settings", "remove") => &["delete", "rm"],
         ("node", "expel") => &["delete", "rm", "remove"],
         ("key", "withdraw") | ("session", "end") => &["revoke", "delete", "rm", "remove"],
         _ => &[],

@@ -50,7 +50,7 @@ fn properties(command: &[&str]) -> (Target, JsonOutput) {
         ["node", "bootstrap"] | ["certificate", "authority"] | ["recipe", "check"] => (Target::None, MESSAGE),
         ["node", "secret"] => (Target::None, JsonOutput::Field("secret")),
         ["user", "hash"] => (Target::None, JsonOutput::Field("password_hash")),
-        ["recipe", "list" | "show"] | ["version"] => (Target::None, JsonOutput::Native),
+        ["recipe", "list" | "show"] | ["settings", "presets"] | ["version"] => (Target::None, JsonOutput::Native),
         ["config", "docs" | "texts"] | ["recipe", "docs"] | ["completions" | "man"] => {
             (Target::None, JsonOutput::Unsupported)
         }

@@ -43,6 +43,8 @@ pub struct Ledger {
     pub(super) grants: Vec<Grant>,
     /// Password links, each with the number of its credential and its person.
     pub(super) links: Vec<(usize, Who, String)>,
+    /// The host of the mail server that was saved last.
+    pub(super) mail_host: Option<String>,
     /// The number of errands so far.
     pub(super) errands: usize,
     credentials: Vec<Credential>,

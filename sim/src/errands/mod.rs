@@ -140,6 +140,9 @@ tasks! {
     FillInConsole fill_in_console 3 "an administrator submits forms in the console",
     Guess guess 3 "an attacker guesses credentials until rate limited",
     RequestLinkByMail request_link_by_mail 2 "a user gets a password link by email",
+    SaveSettings save_settings 1 "an administrator saves and tests the mail settings",
+    SettingsConflict settings_conflict 1 "two nodes change the same settings concurrently",
+    RemoveProvider remove_provider 1 "an administrator removes a provider while another node edits it",
     ShareBrowser share_browser 3 "two users share a browser, each in their own tab",
 }
 
@@ -148,6 +151,7 @@ impl Task {
     pub fn needs_http(self) -> bool {
         use Task::*;
         matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
+            || matches!(self, SaveSettings | SettingsConflict | RemoveProvider)
     }
 }
 

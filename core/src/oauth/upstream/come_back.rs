@@ -15,6 +15,7 @@ use crate::login::{UpstreamFault, Vouched};
 use crate::oauth::Form;
 use crate::oauth::near_miss::{NearMiss, explained};
 use crate::oauth::sealed::{self, SealedKind, UnsealFault};
+use crate::state::View;
 use crate::time::Wall;
 
 /// A sign-in counts as this old if the provider neither supports `prompt=login` nor says when the person signed in.
@@ -101,7 +102,7 @@ impl ComeBack {
             )
             .into());
         }
-        let response = asked(on, redemption(on, upstream, &metadata, code, &journey.verifier()))?;
+        let response = asked(on, redemption(on.state, upstream, &metadata, code, &journey.verifier()))?;
         let tokens = object(response).or_else(|fault| form_tokens(upstream, response).ok_or(fault))?;
         // GitHub and others report errors with status 200.
         if tokens.get("error").is_some_and(Value::is_string) {
@@ -201,11 +202,11 @@ fn authenticated(
 }
 
 /// Redeems a code (RFC 6749, section 4.1.3). Both parts of the credentials are form-encoded (section 2.3.1).
-fn redemption(on: &Context<'_>, upstream: &Upstream, metadata: &Metadata, code: &str, verifier: &str) -> Call {
+pub(super) fn redemption(state: &View, upstream: &Upstream, metadata: &Metadata, code: &str, verifier: &str) -> Call {
     let encoded = |text: &str| -> Zeroizing<String> {
         Zeroizing::new(form_urlencoded(&[("", text)]).trim_start_matches('=').to_owned())
     };
-    let redirect_uri = redirect_uri(on.state, upstream);
+    let redirect_uri = redirect_uri(state, upstream);
     let mut form = vec![("grant_type", "authorization_code"), ("code", code), ("redirect_uri", &redirect_uri)];
     form.extend((!upstream.skips_pkce).then_some(("code_verifier", verifier)));
     let (id, secret) = (upstream.client_id.as_str(), upstream.client_secret.as_str());

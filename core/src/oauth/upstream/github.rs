@@ -93,7 +93,7 @@ pub(super) fn claims(
 }
 
 /// GitHub's own hosts serve the API on a subdomain, and GitHub Enterprise Server serves it under a path.
-fn api_url(base_url: &str) -> String {
+pub(super) fn api_url(base_url: &str) -> String {
     match base_url.strip_prefix("https://") {
         Some(host) if host == "github.com" || host.ends_with(".ghe.com") => format!("https://api.{host}"),
         _ => format!("{base_url}/api/v3"),

@@ -33,10 +33,18 @@ pub(super) struct Metadata {
 impl Metadata {
     /// The metadata of a provider, cached as long as the provider allows.
     pub fn of(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, Stop<UpstreamFault>> {
+        match Metadata::configured(upstream) {
+            Some(metadata) => Ok(metadata),
+            None => Ok(Metadata::parse(upstream, asked(on, Call::read(Metadata::discovery_url(upstream)))?)?),
+        }
+    }
+
+    /// The metadata that follow from the configuration; `None` if they have to be discovered.
+    pub fn configured(upstream: &Upstream) -> Option<Metadata> {
         match upstream.protocol {
-            UpstreamProtocol::OpenId => Metadata::discover(on, upstream),
-            UpstreamProtocol::GitHub => Ok(github::metadata(upstream)),
-            UpstreamProtocol::OAuth2 => Ok(Metadata {
+            UpstreamProtocol::OpenId => None,
+            UpstreamProtocol::GitHub => Some(github::metadata(upstream)),
+            UpstreamProtocol::OAuth2 => Some(Metadata {
                 issuer: upstream.issuer.clone(),
                 authorization_endpoint: upstream.authorization_endpoint.clone(),
                 token_endpoint: upstream.token_endpoint.clone(),
@@ -47,23 +55,24 @@ impl Metadata {
         }
     }
 
-    fn discover(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, Stop<UpstreamFault>> {
-        let address = format!("{}/.well-known/openid-configuration", upstream.issuer.trim_end_matches('/'));
-        let text = asked(on, Call::read(address))?;
+    pub fn discovery_url(upstream: &Upstream) -> String {
+        format!("{}/.well-known/openid-configuration", upstream.issuer.trim_end_matches('/'))
+    }
+
+    /// Parses and validates a discovery document.
+    pub fn parse(upstream: &Upstream, text: &str) -> Result<Metadata, UpstreamFault> {
         let mut metadata: Metadata = serde_json::from_str(text)
             .map_err(|_| UpstreamFault::Untrue("the discovery document is malformed or incomplete"))?;
         if metadata.issuer.contains("{tenantid}") {
             return Err(UpstreamFault::Untrue(
                 "the issuer URL is multi-tenant; configure the URL that contains your tenant ID",
-            )
-            .into());
+            ));
         }
         if metadata.issuer != upstream.issuer {
             return Err(UpstreamFault::Untrue(explained!(
                 "the issuer in the discovery document does not match the configured issuer URL",
                 NearMiss::between(&upstream.issuer, &metadata.issuer)
-            ))
-            .into());
+            )));
         }
         if upstream.skips_userinfo {
             metadata.userinfo_endpoint = None;
@@ -73,7 +82,7 @@ impl Metadata {
         let are_secure = endpoints.into_iter().chain(userinfo_endpoint).all(|url| upstream.allows_endpoint(url));
         match are_secure {
             true => Ok(metadata),
-            false => Err(UpstreamFault::Untrue("an endpoint in the discovery document does not use HTTPS").into()),
+            false => Err(UpstreamFault::Untrue("an endpoint in the discovery document does not use HTTPS")),
         }
     }
 

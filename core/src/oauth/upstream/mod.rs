@@ -9,10 +9,12 @@ mod github;
 mod id_token;
 mod leave;
 mod metadata;
+mod probe;
 mod userinfo;
 
 pub use come_back::{ComeBack, Returned};
 pub use leave::{LeaveFor, Left};
+pub use probe::{ProbeResponse, ProbeStep, probe_upstream};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -7,6 +7,7 @@ mod groups;
 mod hosts;
 pub mod kerberos;
 mod people;
+mod probe;
 mod server;
 mod survey;
 mod verdict;
@@ -105,6 +106,10 @@ impl ports::Directory for Ldap {
         Box::pin(
             async move { within(settings.timeout, servers.ask(|session| hosts::read(session, &settings))).await },
         )
+    }
+
+    fn probe(&self, user: Option<String>) -> Option<Pending<ports::ProbeReport>> {
+        Some(Box::pin(probe::run(self.servers.clone(), self.settings.clone(), user)))
     }
 
     fn recheck_interval(&self) -> Option<Duration> {

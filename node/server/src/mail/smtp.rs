@@ -1,6 +1,8 @@
 //! Sends mails over SMTP, each on a connection of its own. Passwords and mails leave this machine only over TLS,
 //! unless `mail.plain` is set.
 
+mod probe;
+
 use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -37,6 +39,8 @@ const DATA_TIMEOUT: Duration = Duration::from_secs(180);
 const ACCEPTANCE_TIMEOUT: Duration = Duration::from_secs(600);
 /// The end of the error message for a mail that the server may have accepted.
 const UNCONFIRMED: &str = "the message may have been delivered, so it is not sent again";
+/// The error message for a refused `MAIL FROM`.
+const SENDER_REJECTED: &str = "rejected the sender address in mail.from";
 /// The longest wait for the reply to `QUIT`, which does not matter.
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The longest part of a server's reply that is shown, in characters.
@@ -125,7 +129,7 @@ impl SmtpRelay {
             parameters.add("SMTPUTF8");
         }
         let begun = client.mail_from(&from.address, &parameters).await;
-        begun.map_err(|e| self.refused("rejected the sender address in mail.from", e))?;
+        begun.map_err(|e| self.refused(SENDER_REJECTED, e))?;
         let known = client.rcpt_to(&to, &Parameters::new()).await;
         known.map_err(|e| self.refused("rejected the recipient address", e))?;
         let reply = self.transmit(&mut client, &mail.bytes(&from, &to)).await?;
@@ -331,6 +335,10 @@ fn introduction(issuer: &str) -> String {
 impl Relay for SmtpRelay {
     fn send(self: Arc<Self>, mail: Arc<Message>) -> Pending<Result<String, Unsent>> {
         Box::pin(async move { self.deliver(&mail).await })
+    }
+
+    fn probe(self: Arc<Self>) -> Option<Pending<Result<String, String>>> {
+        Some(Box::pin(async move { self.check_sender().await }))
     }
 }
 

@@ -155,6 +155,20 @@ impl Fetcher {
         Worked::Called { address, text, is_new: true }
     }
 
+    /// Sends a request to an upstream provider for a test. The response is neither cached nor logged.
+    pub(crate) async fn probe(&self, call: Call) -> Result<(u16, String), String> {
+        let mut request = match call.form {
+            Some(_) => Request::post(&call.address).header(header::ACCEPT, "application/json"),
+            None => Request::get(&call.address).header(header::ACCEPT, PREFERS_JSON),
+        };
+        if let Some(secret) = call.authorization {
+            request = request.header(header::AUTHORIZATION, secret.as_str());
+        }
+        let form = call.form.map(|form| form.to_string());
+        let (head, body) = self.exchange(UrlSource::Administrator, request, form, Some(MAX_PROVIDER_BYTES)).await?;
+        Ok((head.status.as_u16(), String::from_utf8_lossy(&body).into_owned()))
+    }
+
     fn keep(&self, address: &str, text: Arc<str>, age: Duration) {
         let now = Instant::now();
         let mut allowed = self.allowed.lock().unwrap_or_else(PoisonError::into_inner);

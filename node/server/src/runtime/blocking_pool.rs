@@ -4,8 +4,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use symbolon_core::ask::{Attested, Work, Worked};
+use symbolon_core::ask::{Attested, Call, Work, Worked};
 use symbolon_core::crypto::Crypto;
+use symbolon_core::oauth::ProbeResponse;
 use tokio::sync::Semaphore;
 
 use crate::crypto::password;
@@ -55,6 +56,11 @@ impl Drop for JobGuard {
 }
 
 impl BlockingPool for Threads {
+    fn probe(&self, call: Call) -> Pending<ProbeResponse> {
+        let fetcher = self.fetcher.clone();
+        Box::pin(async move { fetcher.probe(call).await })
+    }
+
     fn work(&self, work: Work) -> Pending<Option<Worked>> {
         if let Work::Tell { app, address, text, signer, source } = work {
             let fetcher = self.fetcher.clone();

@@ -1,11 +1,12 @@
 //! The production connector, which creates SMTP and LDAP clients from replicated settings.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::config::{DirectorySettings, MailSettings, Settings};
 use crate::directory::Ldap;
 use crate::mail::SmtpRelay;
-use crate::runtime::ports::{Connector, Directory, Relay};
+use crate::runtime::ports::{Connector, Directory, Pending, Relay};
 
 /// Creates clients that use the real network.
 pub struct NetworkConnector {
@@ -24,6 +25,11 @@ impl NetworkConnector {
 impl Connector for NetworkConnector {
     fn relay(&self, mail: &MailSettings) -> Result<Option<Arc<dyn Relay>>, String> {
         SmtpRelay::of(&Settings { mail: mail.clone(), ..self.node.clone() }).map_err(|problem| problem.to_string())
+    }
+
+    fn resolve(&self, host: &str) -> Pending<Vec<IpAddr>> {
+        let lookup = tokio::net::lookup_host((host.to_owned(), 0));
+        Box::pin(async move { lookup.await.into_iter().flatten().map(|address| address.ip()).collect() })
     }
 
     fn directory(&self, directory: &DirectorySettings) -> Result<Option<Arc<dyn Directory>>, String> {

@@ -4,8 +4,9 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwapOption;
-use symbolon_core::ask::{Attested, Work, Worked};
+use symbolon_core::ask::{Attested, Call, Work, Worked};
 use symbolon_core::fault::Invalid;
+use symbolon_core::oauth::ProbeResponse;
 use symbolon_core::state::{MergedSection, SectionName, View};
 
 use super::Candidate;
@@ -184,6 +185,10 @@ impl BlockingPool for Redirected<dyn BlockingPool> {
             // A password must not reach the server that only lists the hosts of nodes.
             Ok(None) | Err(_) => Box::pin(std::future::ready(Some(Worked::Attested(Attested::Silent)))),
         }
+    }
+
+    fn probe(&self, call: Call) -> Pending<ProbeResponse> {
+        self.own.probe(call)
     }
 
     fn run(&self, job: Box<dyn FnOnce() + Send>) {

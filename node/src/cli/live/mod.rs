@@ -6,6 +6,7 @@ mod audit;
 mod changed;
 mod check;
 mod clients;
+mod cluster_settings;
 mod directory;
 mod fields;
 mod groups;
@@ -74,6 +75,9 @@ pub(super) enum LiveCommand {
     /// Recheck the users of the LDAP directory.
     #[command(subcommand)]
     Directory(directory::DirectoryCommand),
+    /// Manage the cluster's settings: mail, directory, upstream providers, branding and policies.
+    #[command(subcommand)]
+    Settings(cluster_settings::SettingsCommand),
     /// Test the mail server configuration.
     #[command(subcommand)]
     Mail(mail::MailCommand),
@@ -164,6 +168,9 @@ pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
     if let LiveCommand::Recipe(recipe) = command {
         return recipe.run(reach);
     }
+    if let LiveCommand::Settings(cluster_settings::SettingsCommand::Presets) = command {
+        return cluster_settings::presets(reach.json);
+    }
     if let LiveCommand::Status(status) = &command
         && status.check
     {
@@ -179,6 +186,7 @@ pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
         LiveCommand::Session(command) => command.run(node).await,
         LiveCommand::Key(command) => command.run(node).await,
         LiveCommand::Directory(command) => command.run(node).await,
+        LiveCommand::Settings(command) => command.run(node).await,
         LiveCommand::Mail(command) => command.run(node).await,
         LiveCommand::Status(args) => args.run(node).await,
         LiveCommand::Audit(args) => args.run(node).await,

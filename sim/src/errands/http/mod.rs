@@ -17,6 +17,7 @@ mod page;
 mod responses;
 mod roles;
 mod routes;
+mod settings;
 mod sign_in;
 mod tabs;
 

@@ -33,6 +33,7 @@ const SECRETS_ON_PAGES: [&str; 4] = ["issuer.example/ui/link/", "id=\"codes\"", 
 pub(super) fn check(request: &HttpRequest, page: &Page, probe: &Probe) -> Result<()> {
     ensure!(page.status < 500 || page.status == 503, "the node returned a server error");
     ensure!(!page.header("date").is_empty(), "the Date header is missing");
+    ensure!(!page.text.contains(settings::SECRET), "the response contains a secret of the settings");
     let cookies = SetCookie::all(page)?;
     cookies.iter().try_for_each(|cookie| cookie.check(probe))?;
     let markers: &[&str] = if page.is_html() { &SECRETS_ON_PAGES } else { &SECRETS };

@@ -238,6 +238,7 @@ const ADMIN_API: &[Row] = &[
     ("GET", "/api/admin/settings/{=mail}", Admin, ""),
     ("PUT PATCH", "/api/admin/settings/{=pages}", FreshAdmin, r#"{"values": {"name": "Intruder"}}"#),
     ("DELETE", "/api/admin/settings/{=upstream.absent}", FreshAdmin, ""),
+    ("POST", "/api/admin/settings/{=pages}/test", FreshAdmin, "{}"),
     ("POST", "/api/admin/settings/adopt", FreshAdmin, "{}"),
     ("GET", "/api/admin/status", Admin, ""),
     ("GET", "/api/admin/audit", Admin, ""),

@@ -110,7 +110,7 @@ fn ports(place: Arc<Place>, weather: Arc<NetworkFaults>, net: Arc<dyn Net>) -> P
         blocking_pool: Arc::new(AtOnce(place.clone())),
         directory: place.has_errands.then(|| place.outside.clone() as _),
         mail: if place.has_errands { place.outside.clone() } else { Arc::new(Smtp::default()) },
-        connector: Arc::new(OwnPorts),
+        connector: if place.has_errands { place.outside.clone().connector() } else { Arc::new(OwnPorts) },
         kerberos: None,
         pods: None,
         crypto: place.crypto.clone(),

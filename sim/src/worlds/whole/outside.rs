@@ -7,8 +7,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use symbolon_core::ask::{Attested, Inquiry};
+use symbolon_server::config::MailSettings;
 use symbolon_server::mail::message::Message;
-use symbolon_server::runtime::ports::{Directory, Mail, Pending, PendingBatch, Survey, Unsent};
+use symbolon_server::runtime::ports::{Connector, Directory, Mail, Pending, PendingBatch, Relay, Survey, Unsent};
 
 use crate::errands::DirectoryState;
 
@@ -19,6 +20,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(300);
 #[derive(Default)]
 pub struct Outside {
     mails: Mutex<Vec<Arc<Message>>>,
+    mail_accounts: Mutex<Vec<(String, String)>>,
     logout_tokens: Mutex<Vec<String>>,
     directory: Mutex<DirectoryState>,
     surveys: AtomicU64,
@@ -28,6 +30,17 @@ impl Outside {
     /// Removes and returns the mails that arrived since the last call.
     pub fn take_mails(&self) -> Vec<Arc<Message>> {
         std::mem::take(&mut self.mails.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// The host and the password of each mail server that the node has prepared to use since it started.
+    pub fn mail_accounts(&self) -> Vec<(String, String)> {
+        self.mail_accounts.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The connector for a node that starts.
+    pub(super) fn connector(self: Arc<Self>) -> Arc<dyn Connector> {
+        self.mail_accounts.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self
     }
 
     pub fn logout_tokens(&self) -> Vec<String> {
@@ -60,6 +73,15 @@ impl Mail for Outside {
     fn send(&self, message: Arc<Message>) -> Pending<Result<String, Unsent>> {
         self.mails.lock().unwrap_or_else(PoisonError::into_inner).push(message);
         Box::pin(ready(Ok("250 OK".into())))
+    }
+}
+
+/// Only observes: the node keeps using its own ports.
+impl Connector for Outside {
+    fn relay(&self, mail: &MailSettings) -> Result<Option<Arc<dyn Relay>>, String> {
+        let account = mail.server.as_ref().map(|server| (server.host.clone(), mail.password.0.to_string()));
+        self.mail_accounts.lock().unwrap_or_else(PoisonError::into_inner).extend(account);
+        Ok(None)
     }
 }
 

@@ -21,6 +21,8 @@ mod read_only;
 mod recovery;
 mod sessions;
 pub(super) mod settings;
+pub(super) mod settings_probe;
+pub(super) mod settings_test;
 pub(super) mod trail;
 pub(super) mod trails;
 mod users;
@@ -62,6 +64,7 @@ pub(super) fn routes() -> Routes {
         .merge(members::routes())
         .merge(sessions::routes())
         .merge(settings::routes())
+        .merge(settings_test::routes())
         .merge(mail::routes())
 }
 

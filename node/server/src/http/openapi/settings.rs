@@ -1,7 +1,9 @@
 //! The operations on cluster-wide settings.
 
 use serde_json::json;
-use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsSection};
+use symbolon_api::settings::{
+    AdoptBody, SettingsBody, SettingsList, SettingsSection, SettingsTestBody, SettingsTestResult,
+};
 
 use super::derived::{request, response};
 use super::operation::AllowedCaller::Admin;
@@ -32,6 +34,11 @@ pub(super) fn operations() -> Vec<Operation> {
             .by(Admin)
             .fails(&[404, 409])
             .done(),
+        post("/api/admin/settings/{section}/test", "Tests changes to a section on every node, without saving them.")
+            .by(Admin)
+            .json(request::<SettingsTestBody>(), json!({ "values": { "name": "Example Org" } }))
+            .fails(&[404])
+            .gives(200, response::<SettingsTestResult>()),
         post("/api/admin/settings/adopt", "Copies sections of this node's configuration into the cluster.")
             .by(Admin)
             .waits()

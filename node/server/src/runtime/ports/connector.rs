@@ -1,8 +1,9 @@
 //! The port that creates clients for the mail server and the directory of the replicated settings.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
-use super::{Directory, Relay};
+use super::{Directory, Pending, Relay};
 use crate::config::{DirectorySettings, MailSettings};
 
 /// Creates clients without connecting. `Ok(None)` selects the node's own port instead.
@@ -10,6 +11,11 @@ pub trait Connector: Send + Sync {
     /// The relay for these mail settings.
     fn relay(&self, _mail: &MailSettings) -> Result<Option<Arc<dyn Relay>>, String> {
         Ok(None)
+    }
+
+    /// The IP addresses of a host; none if the name cannot be resolved.
+    fn resolve(&self, _host: &str) -> Pending<Vec<IpAddr>> {
+        Box::pin(std::future::ready(Vec::new()))
     }
 
     /// The client for this directory.

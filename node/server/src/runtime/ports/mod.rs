@@ -2,6 +2,7 @@
 //! rest of a node is the same code in production and in simulations, and reaches the world only through them.
 
 mod connector;
+mod probe;
 mod store_error;
 mod survey;
 
@@ -13,11 +14,12 @@ use std::time::Duration;
 
 use rustls::ClientConfig;
 use serde::{Deserialize, Serialize};
-use symbolon_core::ask::{Attested, Inquiry, Work, Worked};
+use symbolon_core::ask::{Attested, Call, Inquiry, Work, Worked};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::fault::Reject;
 use symbolon_core::link::Asked;
+use symbolon_core::oauth::ProbeResponse;
 use symbolon_core::replica::{Auditor, Fact, Recovered, Row, WriteId};
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
@@ -25,6 +27,7 @@ use tokio::sync::mpsc;
 use zeroize::Zeroizing;
 
 pub use self::connector::{Connector, OwnPorts};
+pub use self::probe::ProbeReport;
 pub use self::store_error::StoreError;
 pub use self::survey::{PendingBatch, Survey};
 use crate::mail::message::Message;
@@ -230,6 +233,17 @@ pub trait BlockingPool: Send + Sync {
     /// Runs a job; `None` if too many are waiting, and this one was not begun.
     fn work(&self, work: Work) -> Pending<Option<Worked>>;
 
+    /// Sends a request to an upstream provider for a test: without the cache, and with the response's status.
+    fn probe(&self, call: Call) -> Pending<ProbeResponse> {
+        let called = self.work(Work::Call(call));
+        Box::pin(async move {
+            match called.await {
+                Some(Worked::Called { text: Some(text), .. }) => Ok((200, text.to_string())),
+                _ => Err("the request timed out".to_owned()),
+            }
+        })
+    }
+
     /// Starts a job that may block, such as a database query, without waiting for its end.
     fn run(&self, job: Box<dyn FnOnce() + Send>) {
         tokio::task::spawn_blocking(job);
@@ -251,6 +265,11 @@ pub trait Directory: Send + Sync {
 
     /// Host names of the nodes that the directory admits, in lower case, or an error message.
     fn hosts(&self) -> Pending<Result<BTreeSet<String>, String>>;
+
+    /// Tests the connection to each server, and looks up a user if one is named; `None` if this is not supported.
+    fn probe(&self, _user: Option<String>) -> Option<Pending<ProbeReport>> {
+        None
+    }
 
     /// The time between periodic rechecks of users; `None` if there are none.
     fn recheck_interval(&self) -> Option<Duration> {
@@ -278,6 +297,11 @@ pub trait Mail: Send + Sync {
 pub trait Relay: Send + Sync {
     /// Sends a mail in one attempt. Returns the last reply of the server.
     fn send(self: Arc<Self>, message: Arc<Message>) -> Pending<Result<String, Unsent>>;
+
+    /// Connects, authenticates and names the sender, but sends no mail; `None` if this is not supported.
+    fn probe(self: Arc<Self>) -> Option<Pending<Result<String, String>>> {
+        None
+    }
 }
 
 /// Why a mail could not be sent.

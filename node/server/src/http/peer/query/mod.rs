@@ -11,6 +11,7 @@ mod certificate;
 pub(in crate::http) mod issuer;
 pub(in crate::http) mod policies;
 pub(in crate::http) mod readiness;
+pub(in crate::http) mod settings_test;
 pub(in crate::http) mod trail;
 
 use std::net::SocketAddr;
@@ -42,6 +43,7 @@ async fn answer(app: &Arc<App>, query: &Query) -> QueryOutcome {
         issuer::KIND => Some(issuer::answer(app)),
         policies::KIND => Some(policies::answer(app)),
         readiness::KIND => Some(readiness::answer(app)),
+        settings_test::KIND => Some(settings_test::answer(app, query).await),
         _ => None,
     }
 }
