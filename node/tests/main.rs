@@ -82,6 +82,7 @@ mod saved_files;
 mod service;
 mod sessions;
 mod settings_api;
+mod settings_cli;
 mod shared_browser;
 mod sign_in;
 mod sign_in_audit;

@@ -18,6 +18,7 @@ const FILES: [&str; 7] = [
     include_str!("../../texts/messages/oauth.toml"),
     include_str!("../../texts/messages/recipes.toml"),
     include_str!("../../texts/messages/settings.toml"),
+    include_str!("../../texts/messages/settings_test.toml"),
 ];
 
 /// The placeholder whose value is a noun from the catalog, such as `group`.
