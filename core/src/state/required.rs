@@ -1,0 +1,32 @@
+//! Capabilities that every member needs while a feature is in use. A node without one would ignore the feature
+//! unsafely, so its peers refuse its gossip and its tokens, and raise an alarm.
+
+use super::{Capability, ClusterPolicies, Collection, Member, NodeRecord, View};
+
+/// Each capability is required while its collection has a member.
+const REQUIRED: &[(Capability, Collection)] = &[(Capability::POLICIES, ClusterPolicies::COLLECTION)];
+
+impl Collection {
+    /// Whether a change to this collection may change the required capabilities.
+    pub fn requires_capability(self) -> bool {
+        REQUIRED.iter().any(|(_, collection)| *collection == self)
+    }
+}
+
+impl View {
+    /// Whether a node's build lacks a capability that is in use.
+    pub fn is_outdated(&self, record: &NodeRecord) -> bool {
+        REQUIRED.iter().any(|(capability, collection)| {
+            !record.capabilities.contains(capability)
+                && record.node != self.identity.node
+                && self.supports(*capability)
+                && self.ids(*collection, "").next().is_some()
+        })
+    }
+
+    /// The records of the peers that are refused because they are [outdated](View::is_outdated).
+    pub fn outdated_peers(&self) -> impl Iterator<Item = &NodeRecord> {
+        let records = self.pinned.keys().filter_map(|node| self.nodes.get(node));
+        records.map(|record| &**record).filter(|record| self.is_outdated(record))
+    }
+}
