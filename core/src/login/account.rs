@@ -7,11 +7,12 @@ use minicbor::{Decode, Encode};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
+use super::enrolment;
 use super::passkey::{self, Ceremony};
 use super::password::{LoggedIn, LoginFault};
 use super::sealed;
 use super::second::use_code;
-use super::session::{self, Session, amr};
+use super::session::{self, Session};
 use super::totp;
 use super::webauthn::{self, Answer, Made};
 use crate::ask::{Change, Context, Decided, Decision, Stop, Work};
@@ -19,7 +20,7 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::name::password_form;
 use crate::state::{
-    AUTHENTICATOR_SECRET_BYTES, Authenticator, Credential, MAX_PASSKEYS, Passkey, RecoveryCodes, Sub,
+    AUTHENTICATOR_SECRET_BYTES, Authenticator, Credential, MAX_PASSKEYS, Passkey, RecoveryCodes, ResetCounts, Sub,
     UpstreamIdentity, View,
 };
 use crate::time::Wall;
@@ -43,6 +44,9 @@ pub enum AccountFault {
     /// The sign-in is too old, or was made without the second factor.
     #[error("sign in again to make this change, with your second factor if you have one")]
     SignInAgain,
+    /// The grace period for setting up a required second factor has ended, or the user's factors were reset.
+    #[error("setting up a second factor requires a link from an administrator")]
+    LinkRequired,
     /// A value cannot be taken.
     #[error(transparent)]
     Invalid(#[from] Invalid),
@@ -170,7 +174,7 @@ impl Session {
 
     /// Whether the user showed a second factor at this sign-in, or has none.
     pub(super) fn has_all_factors(&self, state: &View) -> bool {
-        !state.has_second_factor(&self.user) || self.amr.iter().any(|way| way == amr::SEVERAL)
+        self.is_mfa() || !state.asks_second_factor(&self.user)
     }
 
     /// Validates the session again: on the newest state it may have ended.
@@ -179,6 +183,11 @@ impl Session {
             && on.state.user(&self.user).is_some_and(|user| user.sub == self.sub && !user.is_disabled);
         let may = is_open && !self.is_only_for_link() && self.may_change(on.state, on.now.wall);
         if may { Ok(()) } else { Err(AccountFault::SignInAgain) }
+    }
+
+    /// Refuses a first factor that a policy requires: only an enrolment may add it.
+    fn check_enrolled(&self, state: &View) -> Result<(), AccountFault> {
+        if state.must_enrol(&self.user) { Err(AccountFault::SignInAgain) } else { Ok(()) }
     }
 
     /// Adds to `changes` the changes that end all sessions and tokens of the user.
@@ -200,6 +209,12 @@ fn another_way(state: &View, user: &str, what: &'static str) -> Result<(), Inval
         return Ok(());
     }
     Err(Invalid::new(what, "you cannot remove your only sign-in method: set a password or add a passkey first"))
+}
+
+/// Refuses to remove a user's last second factor while a policy requires one.
+fn check_optional(state: &View, user: &str, what: &'static str) -> Result<(), Invalid> {
+    let problem = "two-factor authentication is required for your account, so you must keep a second factor";
+    if state.requires_two_factors(user) { Err(Invalid::new(what, problem)) } else { Ok(()) }
 }
 
 impl Decision for ChangePassword {
@@ -247,15 +262,35 @@ impl Decision for SetUpAuthenticator {
 
     fn judge(&self, on: &Context<'_>) -> Decided<SetUpStarted, AccountFault> {
         self.session.permit(on)?;
-        let Session { user, sub, .. } = &self.session;
-        let secret = on.crypto.bytes::<AUTHENTICATOR_SECRET_BYTES>();
-        let expires = Wall(on.now.wall.0.saturating_add(SET_UP_TTL_MS));
-        let set_up = SetUp { sub: *sub, secret: *secret, expires };
-        let hidden = sealed::hide_value(on, SET_UP, &set_up).ok_or(LoginFault::NotReady)?;
-        let secret = Zeroizing::new(BASE32_NOPAD.encode(&*secret));
-        let address = Zeroizing::new(totp::key_uri(uri::without_scheme(&on.state.config.issuer), user, &secret));
-        Ok((SetUpStarted { secret, address, hidden }, Vec::new()))
+        Ok((begin_set_up(on, &self.session.user, self.session.sub)?, Vec::new()))
     }
+}
+
+/// Creates the secret of a new authenticator app.
+pub(super) fn begin_set_up(on: &Context<'_>, user: &str, sub: Sub) -> Result<SetUpStarted, LoginFault> {
+    let secret = on.crypto.bytes::<AUTHENTICATOR_SECRET_BYTES>();
+    let expires = Wall(on.now.wall.0.saturating_add(SET_UP_TTL_MS));
+    let hidden =
+        sealed::hide_value(on, SET_UP, &SetUp { sub, secret: *secret, expires }).ok_or(LoginFault::NotReady)?;
+    let secret = Zeroizing::new(BASE32_NOPAD.encode(&*secret));
+    let address = Zeroizing::new(totp::key_uri(uri::without_scheme(&on.state.config.issuer), user, &secret));
+    Ok(SetUpStarted { secret, address, hidden })
+}
+
+/// Checks the first code of a new authenticator app. Returns the app, and the change that marks the code as used.
+pub(super) fn confirm_set_up(
+    on: &Context<'_>,
+    user: &str,
+    sub: Sub,
+    hidden: &str,
+    code: &str,
+) -> Result<(Authenticator, Change), LoginFault> {
+    let set_up: Option<SetUp> = sealed::show_value(on, SET_UP, hidden).ok();
+    let set_up = set_up.filter(|set_up| set_up.sub == sub && !on.state.has_expired(set_up.expires, on.now.wall));
+    let secret = set_up.ok_or(LoginFault::TooLate)?.secret;
+    let code: String = code.chars().filter(char::is_ascii_digit).collect();
+    let used = use_code(on, user, sub, &secret, &code).ok_or(LoginFault::WrongCode)?;
+    Ok((Authenticator { sub, secret, added: on.now.wall, resets: on.state.known_resets(user, sub) }, used))
 }
 
 impl Decision for NewAuthenticator {
@@ -271,13 +306,9 @@ impl Decision for NewAuthenticator {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Codes, AccountFault> {
         self.session.permit(on)?;
+        self.session.check_enrolled(on.state)?;
         let Session { user, sub, .. } = &self.session;
-        let set_up: Option<SetUp> = sealed::show_value(on, SET_UP, &self.hidden).ok();
-        let set_up = set_up.filter(|set_up| set_up.sub == *sub && !on.state.has_expired(set_up.expires, on.now.wall));
-        let secret = set_up.ok_or(LoginFault::TooLate)?.secret;
-        let code: String = self.code.chars().filter(char::is_ascii_digit).collect();
-        let used = use_code(on, user, *sub, &secret, &code).ok_or(LoginFault::WrongCode)?;
-        let app = Authenticator { sub: *sub, secret, added: on.now.wall, resets: on.state.known_resets(user, *sub) };
+        let (app, used) = confirm_set_up(on, user, *sub, &self.hidden, &self.code)?;
         let put = Change::put(user.as_str(), &app)?;
         let mut changes = self.session.and_end_all(on, vec![put, used]);
         let has_codes = on.state.recovery_codes(user).is_some_and(|codes| !codes.is_empty());
@@ -288,11 +319,22 @@ impl Decision for NewAuthenticator {
 
 /// Replaces a user's recovery codes.
 fn new_codes(on: &Context<'_>, session: &Session, changes: &mut Vec<Change>) -> Result<Codes, Invalid> {
+    let Session { user, sub, .. } = session;
+    put_codes(on, user, *sub, on.state.known_resets(user, *sub), changes)
+}
+
+/// Creates recovery codes that record these resets, and adds the change that stores them.
+pub(super) fn put_codes(
+    on: &Context<'_>,
+    user: &str,
+    sub: Sub,
+    resets: Option<ResetCounts>,
+    changes: &mut Vec<Change>,
+) -> Result<Codes, Invalid> {
     let random = || BASE32_NOPAD.encode(&*on.crypto.bytes::<RECOVERY_CODE_BYTES>()).to_ascii_lowercase();
     let codes: Codes = std::iter::repeat_with(|| Zeroizing::new(random())).take(RECOVERY_CODES).collect();
-    let hashes = codes.iter().map(|code| RecoveryCodes::hash(session.sub, code).into()).collect();
-    let kept = RecoveryCodes { sub: session.sub, hashes, resets: on.state.known_resets(&session.user, session.sub) };
-    changes.push(Change::put(session.user.as_str(), &kept)?);
+    let hashes = codes.iter().map(|code| RecoveryCodes::hash(sub, code).into()).collect();
+    changes.push(Change::put(user, &RecoveryCodes { sub, hashes, resets })?);
     let in_fours = |code: &Zeroizing<String>| {
         let fours: Vec<&str> = (0..code.len()).step_by(4).map(|at| &code[at..at + 4]).collect();
         Zeroizing::new(fours.join("-"))
@@ -335,6 +377,7 @@ impl Decision for StopSecondFactor {
     fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
         self.session.permit(on)?;
         let user = &self.session.user;
+        check_optional(on.state, user, "second_factor")?;
         let factors = vec![Change::remove::<Authenticator>(user), Change::remove::<RecoveryCodes>(user)];
         Ok(((), self.session.and_end_all(on, factors)))
     }
@@ -350,20 +393,24 @@ impl Decision for NewPasskey {
     fn judge(&self, on: &Context<'_>) -> Decided<Value, AccountFault> {
         self.session.permit(on)?;
         let Session { sid, user, sub, .. } = &self.session;
-        let party = passkey::party(on)?;
-        let name = on.state.user(user).and_then(|user| user.profile.name.as_deref()).unwrap_or(user);
-        let options = json!({
-            "rp": { "id": party.id, "name": party.id },
-            "user": { "id": passkey::text(&sub.0), "name": user, "displayName": name },
-            "challenge": *passkey::challenge(on, Ceremony::Register, sid)?,
-            "pubKeyCredParams": webauthn::ALGORITHMS.map(|number| json!({ "type": "public-key", "alg": number })),
-            "timeout": FRESH_MS,
-            "excludeCredentials": passkey::descriptors(&on.state.usable_passkeys(user)),
-            "authenticatorSelection": { "residentKey": "preferred", "userVerification": "preferred" },
-            "attestation": "none",
-        });
-        Ok((options, Vec::new()))
+        Ok((passkey_options(on, user, *sub, sid)?, Vec::new()))
     }
+}
+
+/// The options for making a passkey, with a challenge that is bound to `binding`.
+pub(super) fn passkey_options(on: &Context<'_>, user: &str, sub: Sub, binding: &[u8]) -> Result<Value, LoginFault> {
+    let party = passkey::party(on)?;
+    let name = on.state.user(user).and_then(|user| user.profile.name.as_deref()).unwrap_or(user);
+    Ok(json!({
+        "rp": { "id": party.id, "name": party.id },
+        "user": { "id": passkey::text(&sub.0), "name": user, "displayName": name },
+        "challenge": *passkey::challenge(on, Ceremony::Register, binding)?,
+        "pubKeyCredParams": webauthn::ALGORITHMS.map(|number| json!({ "type": "public-key", "alg": number })),
+        "timeout": FRESH_MS,
+        "excludeCredentials": passkey::descriptors(&on.state.usable_passkeys(user)),
+        "authenticatorSelection": { "residentKey": "preferred", "userVerification": "preferred" },
+        "attestation": "none",
+    }))
 }
 
 impl Decision for AddPasskey {
@@ -377,6 +424,7 @@ impl Decision for AddPasskey {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
+        self.session.check_enrolled(on.state)?;
         self.register(on).map(|(_, changes)| ((), changes))
     }
 }
@@ -386,41 +434,62 @@ impl AddPasskey {
     pub(super) fn register(&self, on: &Context<'_>) -> Decided<Made, AccountFault> {
         self.session.permit(on)?;
         let Session { sid, user, sub, .. } = &self.session;
-        let answered = passkey::answered(on, Ceremony::Register, sid, &self.answer);
-        let answered = answered.map_err(|stop| stop.map(AccountFault::from))?;
-        let party = passkey::party(on)?;
-        let made = party.verify_registration(&self.answer).map_err(LoginFault::Passkey)?;
-        if on.state.passkeys(user).len() >= MAX_PASSKEYS {
-            return Err(Invalid::new(
-                "passkeys",
-                format!("you can have at most {MAX_PASSKEYS} passkeys: remove one first"),
-            )
-            .into());
-        }
-        if on.state.passkey(&self.answer.id).is_some() {
-            return Err(LoginFault::Passkey("it is already registered").into());
-        }
-        if on.crypto.jws_verifier(&made.key).is_none() {
-            return Err(LoginFault::Passkey("its public key is invalid").into());
-        }
-        let name = if self.name.trim().is_empty() { "Passkey" } else { self.name.trim() };
-        let passkey = Passkey {
-            owner: user.clone(),
-            sub: *sub,
-            credential: self.answer.id.clone(),
-            key: made.key.clone(),
-            name: name.to_owned(),
-            added: on.now.wall,
-            is_synced: made.is_synced,
-            resets: on.state.known_resets(user, *sub),
-            rp_id: Some(party.id),
-        };
+        let (made, mut passkey, answered) = verify_passkey(on, user, *sub, sid, &self.name, &self.answer)?;
         let mut changes = vec![answered];
-        for cell in passkey.cells() {
-            changes.push(Change::put(cell.id, &passkey)?);
+        if on.state.must_enrol(user) {
+            passkey.resets = enrolment::record(on, user, *sub, &mut changes)?;
         }
+        put_passkey(&passkey, &mut changes)?;
         Ok((made, changes))
     }
+}
+
+/// Verifies a browser's response to [`passkey_options`]. Returns the passkey, and the change that marks the challenge
+/// as used.
+pub(super) fn verify_passkey(
+    on: &Context<'_>,
+    user: &str,
+    sub: Sub,
+    binding: &[u8],
+    name: &str,
+    answer: &Answer,
+) -> Result<(Made, Passkey, Change), Stop<AccountFault>> {
+    let answered = passkey::answered(on, Ceremony::Register, binding, answer);
+    let answered = answered.map_err(|stop| stop.map(AccountFault::from))?;
+    let party = passkey::party(on)?;
+    let made = party.verify_registration(answer).map_err(LoginFault::Passkey)?;
+    if on.state.passkeys(user).len() >= MAX_PASSKEYS {
+        let problem = format!("you can have at most {MAX_PASSKEYS} passkeys: remove one first");
+        return Err(Invalid::new("passkeys", problem).into());
+    }
+    if on.state.passkey(&answer.id).is_some() {
+        return Err(LoginFault::Passkey("it is already registered").into());
+    }
+    if on.crypto.jws_verifier(&made.key).is_none() {
+        return Err(LoginFault::Passkey("its public key is invalid").into());
+    }
+    let name = if name.trim().is_empty() { "Passkey" } else { name.trim() };
+    let passkey = Passkey {
+        owner: user.to_owned(),
+        sub,
+        credential: answer.id.clone(),
+        key: made.key.clone(),
+        name: name.to_owned(),
+        added: on.now.wall,
+        is_synced: made.is_synced,
+        resets: on.state.known_resets(user, sub),
+        rp_id: Some(party.id),
+    };
+    Ok((made, passkey, answered))
+}
+
+/// Adds the changes that store a passkey, in place of any others to the same cells.
+pub(super) fn put_passkey(passkey: &Passkey, changes: &mut Vec<Change>) -> Result<(), Invalid> {
+    for cell in passkey.cells() {
+        changes.retain(|change| change.cell() != Some(&cell));
+        changes.push(Change::put(cell.id, passkey)?);
+    }
+    Ok(())
 }
 
 impl Decision for RemovePasskey {
@@ -449,6 +518,7 @@ impl Decision for RemovePasskey {
         another_way(on.state, user, "passkey")?;
         // Recovery codes alone are no second factor. They go with the last passkey, unless there is an authenticator app.
         if on.state.usable_passkeys(user).len() == 1 && on.state.authenticator(user).is_none() {
+            check_optional(on.state, user, "passkey")?;
             changes.push(Change::remove::<RecoveryCodes>(user));
         }
         Ok(((), changes))

@@ -5,12 +5,14 @@ use minicbor::{Decode, Encode};
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
+use super::enrolment::EnrolmentTicket;
 use super::password::{LoggedIn, LoginFault};
 use super::sealed::{self, UnsealFault};
 use super::session::{self, amr};
 use super::totp;
 use crate::ask::{Change, Context, Decided, Decision, Outcome, Question, Stop};
 use crate::config::CUTOFF_TTL;
+use crate::mutants::{self, Mutant};
 use crate::state::{DataKey, EntryId, EntryKind, KnownCutoffs, RecoveryCodes, Sub, Subject};
 use crate::time::Wall;
 
@@ -27,7 +29,8 @@ const TRUSTED: &[u8] = b"symbolon trusted browser v1";
 pub enum Passed {
     /// They are signed in.
     In(LoggedIn),
-    /// The user has to present a second factor.
+    /// The user has to present a second factor, or to set one up. In that case the ticket is an enrolment ticket, which
+    /// only [`ReadEnrolment`](super::ReadEnrolment) and the steps after it accept.
     Half(Ticket),
 }
 
@@ -139,13 +142,33 @@ struct Trusted {
 /// # Errors
 /// If this node opens no sessions now.
 pub fn admit(on: &Context<'_>, user: &str, sub: Sub, first: &str) -> Result<Passed, LoginFault> {
-    if !on.state.has_second_factor(user) {
-        return open(on, user, sub, &[first]).map(Passed::In);
+    if on.state.must_enrol(user) {
+        return EnrolmentTicket::issue(on, Halfway::new(on, user, sub, first), false).map(Passed::Half);
     }
-    let known = on.state.cutoffs(&[Subject::Everybody, Subject::User(user)]).to_text();
-    let halfway = Halfway { user: user.to_owned(), sub, since: on.now.wall, first: first.to_owned(), known };
-    let ticket = sealed::hide_value(on, TICKET, &halfway).ok_or(LoginFault::NotReady)?;
-    Ok(Passed::Half(Ticket(ticket)))
+    admit_to_link(on, user, sub, first)
+}
+
+/// Like [`admit`], but a user who must enrol passes: a link sets their password first. No node accepts the cookie of such
+/// a session.
+pub(super) fn admit_to_link(on: &Context<'_>, user: &str, sub: Sub, first: &str) -> Result<Passed, LoginFault> {
+    match on.state.asks_second_factor(user) {
+        true => Halfway::new(on, user, sub, first).ticket(on).map(Passed::Half),
+        false => open(on, user, sub, &[first]).map(Passed::In),
+    }
+}
+
+/// Decrypts a ticket with this label.
+pub(super) fn unseal<T>(on: &Context<'_>, label: &[u8], ticket: &str) -> Result<T, Stop<LoginFault>>
+where
+    T: for<'b> Decode<'b, ()>,
+{
+    if !on.state.is_caught_up {
+        return Err(LoginFault::NotReady.into());
+    }
+    sealed::show_value(on, label, ticket).map_err(|flaw| match flaw {
+        UnsealFault::Void => LoginFault::TooLate.into(),
+        UnsealFault::Missing(thing) => Stop::Missing(on.state.newer(thing), LoginFault::TooLate),
+    })
 }
 
 /// Opens a session for somebody who has presented enough factors.
@@ -156,25 +179,35 @@ pub(super) fn open(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Resu
 }
 
 impl Halfway {
+    /// A first factor that was accepted just now.
+    pub fn new(on: &Context<'_>, user: &str, sub: Sub, first: &str) -> Halfway {
+        let known = on.state.cutoffs(&[Subject::Everybody, Subject::User(user)]).to_text();
+        Halfway { user: user.to_owned(), sub, since: on.now.wall, first: first.to_owned(), known }
+    }
+
+    /// The ticket for the second factor.
+    pub fn ticket(&self, on: &Context<'_>) -> Result<Ticket, LoginFault> {
+        sealed::hide_value(on, TICKET, self).map(Ticket).ok_or(LoginFault::NotReady)
+    }
+
     /// Decrypts a ticket, and validates it against the current state of the user.
     pub fn read(on: &Context<'_>, ticket: &str) -> Result<Halfway, Stop<LoginFault>> {
-        let view = on.state;
-        if !view.is_caught_up {
-            return Err(LoginFault::NotReady.into());
-        }
-        let halfway: Halfway = sealed::show_value(on, TICKET, ticket).map_err(|flaw| match flaw {
-            UnsealFault::Void => LoginFault::TooLate.into(),
-            UnsealFault::Missing(thing) => Stop::Missing(view.newer(thing), LoginFault::TooLate),
-        })?;
-        let Halfway { user, sub, since, known, .. } = &halfway;
-        let is_new = on.now.wall.0 < since.0.saturating_add(TICKET_TTL_MS)
+        let halfway: Halfway = unseal(on, TICKET, ticket)?;
+        halfway.check(on, TICKET_TTL_MS)?;
+        Ok(halfway)
+    }
+
+    /// Checks that the first factor is at most `ttl_ms` old, and that the user has not changed since.
+    pub fn check(&self, on: &Context<'_>, ttl_ms: u64) -> Result<(), Stop<LoginFault>> {
+        let (view, Halfway { user, sub, since, known, .. }) = (on.state, self);
+        let is_new = on.now.wall.0 < since.0.saturating_add(ttl_ms)
             && *since <= on.now.wall.after(view.config.gossip.max_clock_drift);
         let known = KnownCutoffs::parse(known).unwrap_or_default();
         if !is_new || view.voids(&[Subject::Everybody, Subject::User(user)], &known) {
             return Err(LoginFault::TooLate.into());
         }
         match view.user(user) {
-            Some(known) if known.sub == *sub && !known.is_disabled => Ok(halfway),
+            Some(known) if known.sub == *sub && !known.is_disabled => Ok(()),
             Some(_) => Err(LoginFault::TooLate.into()),
             None => Err(Stop::Missing(view.newer(DataKey::User(user.clone())), LoginFault::TooLate)),
         }
@@ -220,6 +253,11 @@ impl Decision for ShowSecondFactor {
     const NAME: &'static str = "second_factor";
 
     fn judge(&self, on: &Context<'_>) -> Decided<LoggedIn, LoginFault> {
+        if mutants::on(Mutant::EnrolmentTicketOpensSession)
+            && let Ok(EnrolmentTicket { first, .. }) = EnrolmentTicket::read(on, &self.ticket)
+        {
+            return Ok((open(on, &first.user, first.sub, &[&first.first])?, Vec::new()));
+        }
         let halfway = Halfway::read(on, &self.ticket)?;
         let Halfway { user, sub, first, .. } = &halfway;
         let (changes, ways) = match &self.proof {
@@ -243,6 +281,7 @@ fn is_trusted(on: &Context<'_>, halfway: &Halfway, cookie: &str) -> bool {
     trusted.is_ok_and(|Trusted { sub, expires, known }| {
         let known = KnownCutoffs::parse(&known).unwrap_or_default();
         sub == halfway.sub
+            && on.state.meets_policy(&halfway.user, false)
             && !on.state.has_expired(expires, on.now.wall)
             && !on.state.voids(&[Subject::Everybody, Subject::User(&halfway.user)], &known)
     })

@@ -12,7 +12,7 @@ use crate::ask::{Context, Outcome, Question};
 use crate::codec;
 use crate::config::CUTOFF_TTL;
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, EntryId, KnownCutoffs, Sub, Subject, View, WrappingKey, WrappingKeyId};
+use crate::state::{DataKey, DenialReason, EntryId, KnownCutoffs, Sub, Subject, View, WrappingKey, WrappingKeyId};
 use crate::time::Wall;
 
 /// The cookie's name over plain HTTP.
@@ -183,6 +183,24 @@ pub(super) fn cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<St
 }
 
 impl Session {
+    /// Whether the user presented several factors, or a passkey that verified them.
+    pub fn is_mfa(&self) -> bool {
+        self.amr.iter().any(|method| method == amr::SEVERAL)
+    }
+
+    /// Whether the sign-in satisfies the policies that apply to its user now.
+    pub fn meets_policy(&self, view: &View) -> bool {
+        view.meets_policy(&self.user, self.is_mfa())
+    }
+
+    /// Checks that the user may use an app in this session.
+    ///
+    /// # Errors
+    /// The first reason why they may not.
+    pub fn may_use(&self, view: &View, client: &str) -> Result<(), DenialReason> {
+        view.may_use_after(&self.user, client, self.is_mfa())
+    }
+
     /// Whether the session began with a link and a second factor. It proves that factor to the link's page, and is
     /// valid for nothing else: otherwise a link would sign its user in repeatedly without being used up.
     pub fn is_only_for_link(&self) -> bool {
@@ -216,8 +234,24 @@ impl Question for OpenLinkSession {
 }
 
 impl OpenSession {
-    /// If the cluster has no such wrapping key, the cookie is refused at once, so that garbage causes no question to peers.
     fn open(&self, on: &Context<'_>) -> Outcome<Result<Session, SessionFault>> {
+        match self.open_without_policy(on) {
+            Outcome::Done { answer: Ok(session), .. }
+                if !session.meets_policy(on.state) && !mutants::on(Mutant::PolicyUncheckedOnSession) =>
+            {
+                let fault = Err(SessionFault::Void("two-factor authentication is now required: sign in again"));
+                match session.is_mfa() {
+                    // The user may have enrolled on another node a moment ago.
+                    true => Outcome::Missing(on.state.newer(DataKey::User(session.user)), fault),
+                    false => Outcome::answer(fault),
+                }
+            }
+            opened => opened,
+        }
+    }
+
+    /// If the cluster has no such wrapping key, the cookie is refused at once, so that garbage causes no question to peers.
+    pub(super) fn open_without_policy(&self, on: &Context<'_>) -> Outcome<Result<Session, SessionFault>> {
         let void = |why| Outcome::answer(Err(SessionFault::Void(why)));
         if !on.state.is_caught_up && !mutants::on(Mutant::AnswersBehind) {
             return Outcome::answer(Err(SessionFault::NotYet));

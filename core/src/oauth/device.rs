@@ -250,7 +250,7 @@ impl Decision for AnswerDevice {
         if pending.asked.client != self.client {
             return Err(DeviceFault::Unknown.into());
         }
-        if self.allows && on.state.may_use(&self.session.user, &self.client).is_err() {
+        if self.allows && self.session.may_use(on.state, &self.client).is_err() {
             let wanted = on.state.newer_use(&self.session.user, &self.client);
             return Err(Stop::Missing(wanted, DeviceFault::Barred));
         }

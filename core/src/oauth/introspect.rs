@@ -147,8 +147,7 @@ impl Introspect {
             Ok(VerifiedToken { claims, .. }) if is_for(&caller, &claims) => match person(on, &claims) {
                 // The token may have been issued to another app, whose access rule is not the caller's.
                 Ok(Some(person))
-                    if on.state.may_use(&person.name, &caller.id).is_err()
-                        && !mutants::on(Mutant::IntrospectorRuleUnread) =>
+                    if !person.may_use(on.state, &caller.id) && !mutants::on(Mutant::IntrospectorRuleUnread) =>
                 {
                     unknown(on.state.newer_use(&person.name, &caller.id))
                 }

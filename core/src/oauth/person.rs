@@ -21,6 +21,21 @@ pub(super) struct Person {
     /// Claims that the client asked userinfo for by name.
     #[n(2)]
     pub told: Vec<String>,
+    /// Present if the sign-in had several factors. Older builds omit it.
+    #[n(3)]
+    pub mfa: Option<bool>,
+}
+
+impl Person {
+    /// Whether the sign-in had several factors.
+    pub fn is_mfa(&self) -> bool {
+        self.mfa == Some(true)
+    }
+
+    /// Whether the person may use an app after this sign-in.
+    pub fn may_use(&self, view: &View, client: &str) -> bool {
+        view.may_use_after(&self.name, client, self.is_mfa()).is_ok()
+    }
 }
 
 /// Why a person's token is not valid.
@@ -58,7 +73,7 @@ pub(super) fn person(on: &Context<'_>, claims: &AccessTokenClaims) -> Result<Opt
     if is_over {
         return Err(Gone::Void);
     }
-    match barring(view, name, user.sub, claims) {
+    match barring(view, &person, claims) {
         Some(app) => Err(Gone::Missing(view.newer_use(name, app))),
         None => Ok(Some(person)),
     }
@@ -66,12 +81,12 @@ pub(super) fn person(on: &Context<'_>, claims: &AccessTokenClaims) -> Result<Opt
 
 /// The app because of which the person may not use this token: its client, the client whose token was the first in a chain of exchanges, or a
 /// service in the audience of an exchanged token.
-fn barring<'a>(view: &'a View, name: &str, sub: Sub, claims: &'a AccessTokenClaims) -> Option<&'a str> {
+fn barring<'a>(view: &'a View, person: &Person, claims: &'a AccessTokenClaims) -> Option<&'a str> {
     let audience = match &claims.aud {
         Audience::One(one) => std::slice::from_ref(one),
         Audience::Many(all) => all,
     };
     let (own, first) = (&*claims.client_id, claims.origin.as_deref());
-    let shut = [Some(own), first].into_iter().flatten().find(|app| view.may_use(name, app).is_err());
-    shut.or_else(|| first.and_then(|_| view.out_of_reach(name, sub, audience)))
+    let shut = [Some(own), first].into_iter().flatten().find(|app| !person.may_use(view, app));
+    shut.or_else(|| first.and_then(|_| view.out_of_reach_after(&person.name, person.sub, audience, person.is_mfa())))
 }

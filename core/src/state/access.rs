@@ -95,7 +95,7 @@ pub enum DenialReason {
     Unreadable,
     /// The person is in none of these groups. If the list is empty, nobody may use the app.
     InNoGroup(BTreeSet<String>),
-    /// The app requires a second factor, and the person has none.
+    /// The app or a policy requires a second factor, and the person has none.
     NoSecondFactor,
 }
 
@@ -179,25 +179,36 @@ impl Member for AppDenial {
 }
 
 impl View {
-    /// Checks that a user may use an app now. This is checked before an app gets any token or claim of a person.
+    /// Checks that a user may use an app now, whichever way they sign in.
     ///
     /// # Errors
     /// The first reason why the user may not use the app.
     pub fn may_use(&self, user: &str, client: &str) -> Result<(), DenialReason> {
+        // Under a policy, every sign-in has two factors.
+        self.may_use_after(user, client, self.requires_two_factors(user))
+    }
+
+    /// Checks that a user may use an app now, after a sign-in whose `amr` contains `mfa` or not. This is checked before
+    /// an app gets any token or claim of a user.
+    ///
+    /// # Errors
+    /// The first reason why the user may not use the app.
+    pub fn may_use_after(&self, user: &str, client: &str, is_mfa: bool) -> Result<(), DenialReason> {
         let sub = self.may_use_apps(user)?;
         self.app_denial(sub, client).map_or(Ok(()), Err)?;
-        self.rules_admit(user, client)
+        self.rules_admit(user, client, is_mfa)
     }
 
     /// Checks for many apps whether a user may use them. What depends on the user alone is checked once.
     pub fn may_use_each<'a>(&'a self, user: &'a str) -> impl Fn(&str) -> Result<(), DenialReason> + use<'a> {
         let sub = self.may_use_apps(user);
         let is_denied = sub.as_ref().is_ok_and(|sub| self.denials_of(*sub).next().is_some());
+        let is_mfa = self.requires_two_factors(user);
         move |client| {
             let sub = sub.clone()?;
             let denial = if is_denied { self.app_denial(sub, client) } else { None };
             denial.map_or(Ok(()), Err)?;
-            self.rules_admit(user, client)
+            self.rules_admit(user, client, is_mfa)
         }
     }
 
@@ -207,8 +218,10 @@ impl View {
         if known.is_disabled { Err(DenialReason::Disabled) } else { Ok(known.sub) }
     }
 
-    fn rules_admit(&self, user: &str, client: &str) -> Result<(), DenialReason> {
-        self.obey_rules(client, |group| self.is_member(user, group), || self.is_protected_by_two_factors(user))
+    fn rules_admit(&self, user: &str, client: &str, is_mfa: bool) -> Result<(), DenialReason> {
+        self.obey_rules(client, |group| self.is_member(user, group), || self.counts_as_two_factors(user, is_mfa))?;
+        let meets_policy = self.meets_policy(user, is_mfa) || mutants::on(Mutant::PolicyUncheckedOnGrant);
+        meets_policy.then_some(()).ok_or(DenialReason::NoSecondFactor)
     }
 
     /// Checks that somebody who never signed in here might use an app, if they belonged to these groups.
@@ -239,6 +252,17 @@ impl View {
 
     /// Of the apps that this audience names, one that the user may not use.
     pub fn out_of_reach(&self, user: &str, sub: Sub, audience: &[impl AsRef<str>]) -> Option<&str> {
+        self.out_of_reach_after(user, sub, audience, self.requires_two_factors(user))
+    }
+
+    /// Like [`View::out_of_reach`], with `is_mfa` as in [`View::may_use_after`].
+    pub fn out_of_reach_after(
+        &self,
+        user: &str,
+        sub: Sub,
+        audience: &[impl AsRef<str>],
+        is_mfa: bool,
+    ) -> Option<&str> {
         let restricted = self.ids(AppRule::COLLECTION, "").map(|id| &**id);
         let mut restricted = restricted.chain(self.denials_of(sub));
         let is_meant = |id: &str| {
@@ -246,7 +270,7 @@ impl View {
             let is_own = |named: &str| named == id || own.unwrap_or_default().iter().any(|own| own == named);
             own.is_some() && audience.iter().any(|named| is_own(named.as_ref()))
         };
-        restricted.find(|id| is_meant(id) && self.may_use(user, id).is_err())
+        restricted.find(|id| is_meant(id) && self.may_use_after(user, id, is_mfa).is_err())
     }
 
     /// The clients for which this person has a denial.

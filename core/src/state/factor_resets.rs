@@ -22,6 +22,12 @@ pub struct FactorResets {
     pub resets: ResetCounts,
 }
 
+/// A user's first enrolments under a policy, which count as resets. They have their own collection, so that the audit
+/// log does not report them as resets.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(transparent)]
+pub struct Enrolments(#[n(0)] pub FactorResets);
+
 /// The number of resets that each replica has made, in the encoding of [`Names`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
@@ -50,6 +56,19 @@ impl Member for FactorResets {
     }
 }
 
+impl Member for Enrolments {
+    const COLLECTION: Collection = Collection(37);
+    const NAME: &'static str = "enrolments";
+
+    fn check(&self) -> Result<(), Invalid> {
+        Ok(())
+    }
+
+    fn person(&self) -> Option<Sub> {
+        Some(self.0.sub)
+    }
+}
+
 impl View {
     /// The resets that a factor records if it is written now. `None` if this build does not track resets.
     pub fn known_resets(&self, user: &str, sub: Sub) -> Option<ResetCounts> {
@@ -62,6 +81,11 @@ impl View {
         let mut names = self.known_resets(user, sub)?.names();
         names.0.raise(own, names.0.get(own).saturating_add(1));
         Some(FactorResets { sub, resets: ResetCounts::of(&names) })
+    }
+
+    /// The user's enrolments after one more on this node. `None` if this build does not track resets.
+    pub fn after_enrolment(&self, user: &str, sub: Sub) -> Option<Enrolments> {
+        self.after_reset(user, sub).map(Enrolments)
     }
 
     /// Whether a factor was written with knowledge of all resets. A factor from an older build records none, and stays
@@ -78,7 +102,9 @@ impl View {
 
     fn resets(&self, user: &str, sub: Sub) -> Names {
         let mut names = Names::default();
-        for one in self.all_of_person::<FactorResets>(sub, user).filter_map(|one| one.value.read::<FactorResets>()) {
+        let resets = self.all_of_person::<FactorResets>(sub, user).filter_map(|one| one.value.read::<FactorResets>());
+        let enrolments = self.all_of_person::<Enrolments>(sub, user).filter_map(|one| one.value.read::<Enrolments>());
+        for one in resets.chain(enrolments.map(|one| &one.0)) {
             names.0.join(&one.resets.names().0);
         }
         names

@@ -193,7 +193,7 @@ impl AuthorizationRequest<'_> {
             self.params.expects.as_ref().is_none_or(|expected| expected.is_some() && *expected == sub)
         };
         match session.filter(|session| self.is_fresh(session)) {
-            Some(session) if is_expected(session) => match self.on.state.may_use(&session.user, self.redirect.id) {
+            Some(session) if is_expected(session) => match session.may_use(self.on.state, self.redirect.id) {
                 Ok(()) => self.with_consent(session),
                 Err(why) => Outcome::Missing(
                     self.on.state.newer_use(&session.user, self.redirect.id),

@@ -115,7 +115,7 @@ pub(super) fn issue(
         Owner::Person { .. } | Owner::Service { .. } | Owner::Client => allowed(on.state, caller.client),
     };
     let allowed = match owner {
-        Owner::Person { person, .. } => without_barred_apps(on.state, &person.name, allowed),
+        Owner::Person { person, .. } => without_barred_apps(on.state, person, allowed),
         Owner::Service { .. } | Owner::Client => Cow::Borrowed(allowed),
     };
     let (aud, expires_in) = (audience(&*allowed, form)?, ttl_s(on.state, caller.client));
@@ -129,8 +129,8 @@ pub(super) fn issue(
 
 /// An audience without the client IDs of apps that the user may not use, since such an app may verify tokens offline.
 /// If nothing remains, the audience is the issuer.
-fn without_barred_apps<'a>(view: &'a View, user: &str, audience: &'a [String]) -> Cow<'a, [String]> {
-    let is_barred = |name: &String| view.get::<Client>(name).is_some() && view.may_use(user, name).is_err();
+fn without_barred_apps<'a>(view: &'a View, person: &Person, audience: &'a [String]) -> Cow<'a, [String]> {
+    let is_barred = |name: &String| view.get::<Client>(name).is_some() && !person.may_use(view, name);
     if !audience.iter().any(is_barred) {
         return Cow::Borrowed(audience);
     }

@@ -143,7 +143,12 @@ impl SignIn {
         // A request that is decided several times is about the same person each time.
         request.person.get_or_init(|| self.user.clone());
         let barred = || OAuthError::invalid_grant("the user is not allowed to use this client");
-        view.may_use(&self.user, client).map_err(|_| Stop::Missing(view.newer_use(&self.user, client), barred()))
+        let verdict = view.may_use_after(&self.user, client, self.is_mfa());
+        verdict.map_err(|_| Stop::Missing(view.newer_use(&self.user, client), barred()))
+    }
+
+    fn is_mfa(&self) -> bool {
+        self.amr.iter().any(|way| way == amr::SEVERAL)
     }
 
     /// An access token with these scopes, and an ID token if `openid` is among them.
@@ -155,7 +160,12 @@ impl SignIn {
         nonce: Option<&str>,
     ) -> Result<Issued, Stop<OAuthError>> {
         let (sub, known) = (pairwise::subject(request.on.state, request.caller.client, self.sub)?, self.known());
-        let person = Person { name: self.user.clone(), sub: self.sub, told: self.told.userinfo.clone() };
+        let person = Person {
+            name: self.user.clone(),
+            sub: self.sub,
+            told: self.told.userinfo.clone(),
+            mfa: self.is_mfa().then_some(true),
+        };
         let details = Some(&self.details).filter(|details| !details.is_empty());
         let details: Vec<Value> = details.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
         let (resources, details) = (&self.resources, &details);
@@ -218,7 +228,7 @@ impl SignIn {
             iat: now,
             auth_time: self.authenticated.seconds(),
             sid: hears_of_logout.then(|| session_at(self.sid, &caller.id)),
-            acr: CLASSES[usize::from(self.amr.iter().any(|way| way == amr::SEVERAL))],
+            acr: CLASSES[usize::from(self.is_mfa())],
             amr: &self.amr,
             nonce,
             told,

@@ -84,8 +84,8 @@ fn check_person(
     audience: &AudienceOf<'_>,
 ) -> Result<(), Stop<OAuthError>> {
     let (view, own) = (request.on.state, &*request.caller.id);
-    let shut = Some(own).filter(|own| view.may_use(&person.name, own).is_err());
-    let shut = shut.or_else(|| view.out_of_reach(&person.name, person.sub, audience.names()));
+    let shut = Some(own).filter(|own| !person.may_use(view, own));
+    let shut = shut.or_else(|| view.out_of_reach_after(&person.name, person.sub, audience.names(), person.is_mfa()));
     let error = || {
         OAuthError::invalid_target(
             "the user is not allowed to use this client or a service in the requested audience",

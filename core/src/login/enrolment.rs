@@ -1,0 +1,274 @@
+//! Setting up the first second factor that a policy requires. After the first factor the browser gets an enrolment
+//! ticket instead of a session. It has its own label, so only the questions in this module can read it.
+
+use minicbor::{Decode, Encode};
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+use zeroize::Zeroizing;
+
+use super::account::{self, AccountFault, Codes, SetUpStarted};
+use super::link::enrolment::link_permits;
+use super::password::LoginFault;
+use super::second::{self, Halfway, Ticket};
+use super::session::{self, OpenSession, Session, amr};
+use super::webauthn::Answer;
+use super::{passkey, sealed};
+use crate::ask::{Change, Context, Decided, Decision, Outcome, Stop};
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+use crate::state::{Authenticator, Enrolment, Member, Passkey, ResetCounts, Sub};
+
+/// The lifetime of an enrolment ticket, which leaves time to install an authenticator app.
+pub const ENROLMENT_TTL_MS: u64 = 15 * 60 * 1000;
+const LABEL: &[u8] = b"symbolon enrolment ticket v1";
+
+/// The content of an enrolment ticket.
+#[derive(Encode, Decode)]
+pub(super) struct EnrolmentTicket {
+    #[n(0)]
+    pub first: Halfway,
+    /// Whether the sign-in began with an invitation or reset link from an administrator or the operator.
+    #[n(1)]
+    is_permitted: bool,
+}
+
+/// What a browser presents at each step of an enrolment.
+#[derive(Clone)]
+pub struct EnrolmentProof {
+    /// The enrolment ticket.
+    pub ticket: Zeroizing<String>,
+    /// The value of an enrolment link that the browser has opened.
+    pub link: Option<Zeroizing<String>>,
+}
+
+/// Asks whose enrolment ticket this is, and whether they can proceed.
+pub struct ReadEnrolment(pub EnrolmentProof);
+
+/// A user who has to set up a second factor.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Enrolling {
+    /// The login name.
+    pub user: String,
+    /// Whether the user needs an enrolment link, and has not presented a valid one.
+    pub needs_link: bool,
+}
+
+/// Creates a secret for an authenticator app. Nothing changes before [`Enrol`].
+pub struct BeginAuthenticatorEnrolment(pub EnrolmentProof);
+
+/// Creates the options with which a browser makes a passkey. Nothing changes before [`Enrol`].
+pub struct BeginPasskeyEnrolment(pub EnrolmentProof);
+
+/// Stores a user's first second factor with new recovery codes, and ends their sessions, tickets and links.
+pub struct Enrol {
+    /// The ticket and the link.
+    pub proof: EnrolmentProof,
+    /// [`Enrolling::user`].
+    pub user: String,
+    /// The factor.
+    pub factor: FirstFactor,
+}
+
+/// The factor that a user sets up.
+pub enum FirstFactor {
+    /// An authenticator app.
+    Authenticator {
+        /// [`SetUpStarted::hidden`].
+        hidden: Zeroizing<String>,
+        /// The code that the app shows.
+        code: String,
+    },
+    /// A passkey.
+    Passkey {
+        /// What the user calls it.
+        name: String,
+        /// The browser's response.
+        answer: Answer,
+    },
+}
+
+/// A completed enrolment.
+pub struct Enrolled {
+    /// The session with which the browser continues, after [`ContinueSession`](super::ContinueSession).
+    pub session: Session,
+    /// The recovery codes.
+    pub codes: Codes,
+}
+
+/// Exchanges a session that was opened just now, and does not meet the policies, for a ticket. That happens after a link
+/// has set a password, and when a sign-in itself added the user to a group.
+pub struct DemandSecondFactor {
+    /// The new session.
+    pub session: Session,
+    /// [`Opened::permits_enrolment`](super::Opened::permits_enrolment), if the sign-in used a link.
+    pub is_permitted: bool,
+}
+
+/// Exchanges the cookie of a recent sign-in for an enrolment ticket, if a policy has begun to apply to its user since.
+#[derive(Debug)]
+pub struct ResumeEnrolment(pub OpenSession);
+
+impl EnrolmentTicket {
+    pub(super) fn issue(on: &Context<'_>, first: Halfway, is_permitted: bool) -> Result<Ticket, LoginFault> {
+        let ticket = EnrolmentTicket { first, is_permitted };
+        sealed::hide_value(on, LABEL, &ticket).map(Ticket).ok_or(LoginFault::NotReady)
+    }
+
+    pub(super) fn read(on: &Context<'_>, ticket: &str) -> Result<EnrolmentTicket, Stop<LoginFault>> {
+        let ticket: EnrolmentTicket = second::unseal(on, LABEL, ticket)?;
+        ticket.first.check(on, ENROLMENT_TTL_MS)?;
+        Ok(ticket)
+    }
+}
+
+impl EnrolmentProof {
+    /// The first factor, and whether a link is missing.
+    fn read(&self, on: &Context<'_>) -> Result<(Halfway, bool), Stop<LoginFault>> {
+        let EnrolmentTicket { first, is_permitted } = EnrolmentTicket::read(on, &self.ticket)?;
+        let enrolment = on.state.enrolment(&first.user, on.now.wall).ok_or(LoginFault::TooLate)?;
+        let needs_link = match &self.link {
+            _ if is_permitted || !Enrolment::needs_link(enrolment) => false,
+            Some(link) => !link_permits(on, link, first.sub)?,
+            None => true,
+        };
+        Ok((first, needs_link))
+    }
+
+    fn permit(&self, on: &Context<'_>) -> Result<Halfway, Stop<AccountFault>> {
+        match self.read(on).map_err(|stop| stop.map(AccountFault::from))? {
+            (_, true) => Err(AccountFault::LinkRequired.into()),
+            (first, false) => Ok(first),
+        }
+    }
+
+    /// What the challenge for a passkey is bound to.
+    fn binding(&self) -> [u8; 32] {
+        Sha256::digest(self.ticket.as_bytes()).into()
+    }
+}
+
+/// Adds the changes that record a first enrolment, and returns what its factors must record. An enrolment counts as a
+/// reset, so two concurrent ones invalidate each other's factors: either may be an attacker's.
+pub(super) fn record(
+    on: &Context<'_>,
+    user: &str,
+    sub: Sub,
+    changes: &mut Vec<Change>,
+) -> Result<Option<ResetCounts>, Invalid> {
+    let enrolments = on.state.after_enrolment(user, sub).filter(|_| !mutants::on(Mutant::ConcurrentEnrolmentsValid));
+    let Some(enrolments) = enrolments else { return Ok(on.state.known_resets(user, sub)) };
+    let former = on.state.factor_cells(user).into_iter().filter(|cell| cell.collection == Passkey::COLLECTION);
+    changes.extend(former.map(Change::Remove));
+    changes.push(Change::put(user, &enrolments)?);
+    Ok(Some(enrolments.0.resets))
+}
+
+impl Decision for ReadEnrolment {
+    type Value = Enrolling;
+    type Fault = LoginFault;
+
+    const NAME: &'static str = "read_enrolment";
+
+    fn judge(&self, on: &Context<'_>) -> Decided<Enrolling, LoginFault> {
+        let (Halfway { user, .. }, needs_link) = self.0.read(on)?;
+        Ok((Enrolling { user, needs_link }, Vec::new()))
+    }
+}
+
+impl Decision for BeginAuthenticatorEnrolment {
+    type Value = SetUpStarted;
+    type Fault = AccountFault;
+
+    const NAME: &'static str = "begin_authenticator_enrolment";
+
+    fn judge(&self, on: &Context<'_>) -> Decided<SetUpStarted, AccountFault> {
+        let Halfway { user, sub, .. } = self.0.permit(on)?;
+        Ok((account::begin_set_up(on, &user, sub)?, Vec::new()))
+    }
+}
+
+impl Decision for BeginPasskeyEnrolment {
+    /// The options for the browser, as [`NewPasskey`](super::NewPasskey) returns them.
+    type Value = Value;
+    type Fault = AccountFault;
+
+    const NAME: &'static str = "begin_passkey_enrolment";
+
+    fn judge(&self, on: &Context<'_>) -> Decided<Value, AccountFault> {
+        let Halfway { user, sub, .. } = self.0.permit(on)?;
+        Ok((account::passkey_options(on, &user, sub, &self.0.binding())?, Vec::new()))
+    }
+}
+
+impl Decision for Enrol {
+    type Value = Enrolled;
+    type Fault = AccountFault;
+
+    const NAME: &'static str = "enrol";
+
+    fn subject(&self) -> String {
+        self.user.clone()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<Enrolled, AccountFault> {
+        let Halfway { user, sub, first, .. } = self.proof.permit(on)?;
+        if user != self.user {
+            return Err(LoginFault::TooLate.into());
+        }
+        let mut changes = Vec::new();
+        let resets = record(on, &user, sub, &mut changes)?;
+        let method = match &self.factor {
+            FirstFactor::Authenticator { hidden, code } => {
+                let (app, used) = account::confirm_set_up(on, &user, sub, hidden, code)?;
+                changes.extend([Change::put(user.as_str(), &Authenticator { resets: resets.clone(), ..app })?, used]);
+                amr::CODE
+            }
+            FirstFactor::Passkey { name, answer } => {
+                let (made, key, used) = account::verify_passkey(on, &user, sub, &self.proof.binding(), name, answer)?;
+                account::put_passkey(&Passkey { resets: resets.clone(), ..key }, &mut changes)?;
+                changes.push(used);
+                passkey::method_of(made.is_synced)
+            }
+        };
+        let codes = account::put_codes(on, &user, sub, resets, &mut changes)?;
+        changes.extend(Change::end_all_of(&user, on.state));
+        let session = second::open(on, &user, sub, &[&first, method, amr::SEVERAL])?.session;
+        Ok((Enrolled { session, codes }, changes))
+    }
+}
+
+impl Decision for DemandSecondFactor {
+    type Value = Ticket;
+    type Fault = LoginFault;
+
+    const NAME: &'static str = "demand_second_factor";
+
+    fn judge(&self, on: &Context<'_>) -> Decided<Ticket, LoginFault> {
+        let Session { user, sub, amr, .. } = &self.session;
+        let first = amr.first().filter(|_| session::flaw(on.state, &self.session, on.now.wall).is_none());
+        let first = Halfway::new(on, user, *sub, first.ok_or(LoginFault::TooLate)?);
+        let ticket = match on.state.must_enrol(user) {
+            true => EnrolmentTicket::issue(on, first, self.is_permitted),
+            false => first.ticket(on),
+        };
+        Ok((ticket?, Vec::new()))
+    }
+}
+
+impl Decision for ResumeEnrolment {
+    type Value = Ticket;
+    type Fault = LoginFault;
+
+    const NAME: &'static str = "resume_enrolment";
+
+    fn judge(&self, on: &Context<'_>) -> Decided<Ticket, LoginFault> {
+        let Outcome::Done { answer: Ok(session), .. } = self.0.open_without_policy(on) else {
+            return Err(LoginFault::TooLate.into());
+        };
+        // A session with two factors shows that the user has enrolled on a node whose changes have not arrived yet.
+        if session.is_mfa() || !on.state.must_enrol(&session.user) || !session.may_empower(on.state, on.now.wall) {
+            return Err(LoginFault::TooLate.into());
+        }
+        DemandSecondFactor { session, is_permitted: false }.judge(on)
+    }
+}

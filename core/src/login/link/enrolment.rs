@@ -1,0 +1,121 @@
+//! Enrolment links, with which an administrator or the operator lets a user set up a required second factor. Such a
+//! link replaces no credential: the user still signs in first. So it also works for users of a directory or a provider.
+
+use zeroize::Zeroizing;
+
+use super::{Letter, Link, LinkFault, LinkPurpose, Maker};
+use crate::ask::{Actor, Context, Decided, Decision, Refusal, Stop};
+use crate::login::password::LoginFault;
+use crate::login::{AccountFault, sealed};
+use crate::state::{DataKey, Enrolment, Sub, View};
+
+/// A separate label keeps these links from setting a password.
+const LABEL: &[u8] = b"symbolon enrolment link v1";
+
+/// Makes an enrolment link. It is valid for as long as a reset link, and changes nothing.
+#[derive(Debug)]
+pub struct MakeEnrolmentLink {
+    /// The login name.
+    pub user: String,
+    /// The operator or an administrator.
+    pub maker: Actor,
+}
+
+/// Asks which user an enrolment link is for. The link stays valid.
+pub struct ReadEnrolmentLink {
+    /// The encrypted value.
+    pub link: Zeroizing<String>,
+}
+
+impl Letter {
+    /// Whether the link comes from an administrator or the operator.
+    pub(super) fn permits_enrolment(&self, view: &View) -> bool {
+        match &self.maker {
+            Maker::Operator => true,
+            Maker::Person { user, .. } => view.is_admin(user),
+            Maker::Forgotten => false,
+        }
+    }
+}
+
+/// Refuses a passkey by invitation if it would be an enrolment that the invitation does not permit.
+pub(super) fn check_invitation(on: &Context<'_>, link: &str) -> Result<(), Stop<LinkFault>> {
+    let letter = Letter::read(on, link)?;
+    let needs_link = on.state.enrolment(&letter.user, on.now.wall).is_some_and(Enrolment::needs_link);
+    match needs_link && !letter.permits_enrolment(on.state) {
+        true => Err(LinkFault::Account(AccountFault::LinkRequired).into()),
+        false => Ok(()),
+    }
+}
+
+/// Whether this is a valid enrolment link for the user.
+pub(in crate::login) fn link_permits(on: &Context<'_>, link: &str, sub: Sub) -> Result<bool, Stop<LoginFault>> {
+    match Letter::read_as(on, LABEL, link) {
+        Ok(letter) => Ok(letter.sub == sub && letter.permits_enrolment(on.state)),
+        Err(Stop::Refused(LinkFault::NotReady)) => Err(LoginFault::NotReady.into()),
+        Err(Stop::Missing(wanted, _)) if !on.known.is_nowhere(&wanted) => {
+            Err(Stop::Missing(wanted, LoginFault::NotReady))
+        }
+        Err(_) => Ok(false),
+    }
+}
+
+impl Decision for MakeEnrolmentLink {
+    /// The link; `None` while this node has no wrapping key to encrypt it with.
+    type Value = Option<Link>;
+    type Fault = Refusal;
+
+    const NAME: &'static str = "make_link";
+
+    fn subject(&self) -> String {
+        format!("enrol {}", self.user)
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<Option<Link>, Refusal> {
+        let (view, name) = (on.state, self.user.as_str());
+        let Some(user) = view.user(name) else {
+            return Err(Stop::Missing(view.newer(DataKey::User(name.to_owned())), Refusal::not_found("user", name)));
+        };
+        let refused = |why: String| Err(Refusal::invalid("link", why).into());
+        let maker = match &self.maker {
+            Actor::Operator => Some(Maker::Operator),
+            Actor::User(maker) => view
+                .user(maker)
+                .filter(|known| !known.is_disabled && view.is_admin(maker))
+                .map(|known| Maker::Person { user: maker.clone(), sub: known.sub }),
+            _ => None,
+        };
+        let Some(maker) = maker else {
+            return refused(format!("only an administrator can create a link for {name}"));
+        };
+        if user.is_disabled {
+            return refused(format!("{name} is disabled: enable the user first"));
+        }
+        if view.is_enrolled(name) {
+            return refused(format!(
+                "{name} already has a second factor; if it was lost, first run: symbolon user reset-factors {name}"
+            ));
+        }
+        if !view.has_sign_in_method(name) {
+            return refused(format!("{name} has no sign-in method yet; run: symbolon user invite {name}"));
+        }
+        let letter = Letter::new(on, name, user.sub, LinkPurpose::Reset, maker, None);
+        let link = sealed::hide_value(on, LABEL, &letter).map(|value| Link {
+            address: format!("{}/ui/enrol/{}", view.config.issuer.trim_end_matches('/'), *value).into(),
+            expires: letter.expires(),
+        });
+        Ok((link, Vec::new()))
+    }
+}
+
+impl Decision for ReadEnrolmentLink {
+    /// The login name.
+    type Value = String;
+    type Fault = LinkFault;
+
+    const NAME: &'static str = "read_enrolment_link";
+
+    fn judge(&self, on: &Context<'_>) -> Decided<String, LinkFault> {
+        Ok((Letter::read_as(on, LABEL, &self.link)?.user, Vec::new()))
+    }
+}

@@ -1,0 +1,21 @@
+//! Records when this node's `[policies]` section began to require two-factor authentication.
+
+use super::Replica;
+use crate::ask::Change;
+use crate::config::Policies;
+use crate::state::{FilePolicyStart, Member};
+
+impl Replica {
+    /// Starts the grace period of each audience that no node's file has named before.
+    pub(super) fn date_file_policies(&mut self) {
+        let view = self.journal.head();
+        if !view.is_caught_up || view.unconfirmed().is_some() || !view.knows(FilePolicyStart::COLLECTION) {
+            return;
+        }
+        let audiences = view.config.policies.iter().flat_map(Policies::audiences);
+        let new = audiences.filter(|audience| view.value(FilePolicyStart::COLLECTION, audience).is_none());
+        let start = FilePolicyStart { since: self.clock.wall() };
+        let changes: Vec<Change> = new.filter_map(|audience| Change::put(audience, &start).ok()).collect();
+        changes.into_iter().for_each(|change| self.change(change, &mut Default::default()));
+    }
+}
