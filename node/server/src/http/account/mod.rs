@@ -1,6 +1,7 @@
 //! The page on which people look after their own account: sessions, passkeys, password, second step. Each part has its own template in
 //! `templates/account/`. A change of password or factors, other than a new passkey, ends all sessions, and this browser gets a new one.
 
+pub(super) mod enrolment;
 mod form;
 pub(super) mod ways_in;
 
@@ -24,7 +25,8 @@ use symbolon_core::config::Upstream;
 use symbolon_core::login::webauthn::Answer;
 use symbolon_core::login::{
     AccountFault, AddPasskey, ChangePassword, Codes, ContinueSession, MIN_PASSWORD_CHARS, NewAuthenticator,
-    NewPasskey, NewRecoveryCodes, RemovePasskey, Session, SetUpAuthenticator, StopSecondFactor, UntieUpstream, totp,
+    NewPasskey, NewRecoveryCodes, RemovePasskey, Session, SetUpAuthenticator, SetUpStarted, StopSecondFactor,
+    UntieUpstream, totp,
 };
 use symbolon_core::oauth::{Form, TakeBack};
 use symbolon_core::state::{Credential, ListedApp, ListedSession, Passkey, Scope, View};
@@ -64,6 +66,7 @@ pub(super) fn routes() -> Routes {
         .route("/ui/account/passkeys/answer", post(add_passkey))
         .route("/ui/account/passkeys/remove", post(remove_passkey))
         .route("/ui/account/upstreams/remove", post(remove_account))
+        .merge(enrolment::routes())
 }
 
 #[derive(Template)]
@@ -98,6 +101,8 @@ struct AccountPage<'a> {
     has_directory_password: bool,
     min_password_chars: usize,
     has_app: bool,
+    /// Whether a policy requires two-factor authentication of the user.
+    is_required: bool,
     /// How many recovery codes are left; `None` without a second step.
     codes_left: Option<usize>,
     /// Other providers at which people may sign in.
@@ -149,6 +154,8 @@ struct AuthenticatorPage<'a> {
     hidden: &'a str,
     /// The authorization request of an app that requires a second factor, with which the person goes on afterwards. Empty if no app sent them.
     request: &'a str,
+    /// Whether the user has an enrolment ticket instead of a session.
+    is_enrolment: bool,
     problem: Option<Words<'a>>,
 }
 
@@ -158,6 +165,21 @@ struct AuthenticatorSecret {
     secret: String,
     /// The `otpauth:` address, for an app on the same device.
     address: Zeroizing<String>,
+}
+
+impl AuthenticatorSecret {
+    fn of(site: &Site, user: &str, started: &SetUpStarted) -> AuthenticatorSecret {
+        let address = match site.name == site.host {
+            true => started.address.clone(),
+            false => Zeroizing::new(totp::key_uri(&site.name, user, &started.secret)),
+        };
+        let picture = QrCode::new(address.as_bytes()).map(|code| code.render::<svg::Color<'_>>().build());
+        let picture = picture.unwrap_or_default();
+        // An XML declaration is not allowed inside an HTML page.
+        let picture = picture.split_once("?>").map_or(picture.as_str(), |(_, picture)| picture).to_owned();
+        let secret: Vec<&str> = (0..started.secret.len()).step_by(4).map(|at| &started.secret[at..at + 4]).collect();
+        AuthenticatorSecret { picture, secret: secret.join(" "), address }
+    }
 }
 
 #[derive(Template)]
@@ -289,6 +311,7 @@ impl Person {
             accounts: accounts(text, &view, user),
             min_password_chars: MIN_PASSWORD_CHARS,
             has_app: view.authenticator(user).is_some(),
+            is_required: view.requires_two_factors(user),
             codes_left: view.recovery_codes(user).map(|codes| codes.len()),
         })
     }
@@ -486,17 +509,9 @@ async fn set_up_app(AccountForm(person, form): AccountForm) -> Result<Response, 
         Err(unavailable) => return Err(not_now(app, &unavailable.to_string())),
     };
     let (site, user) = (app.site(), &person.session.user);
-    let address = match site.name == site.host {
-        true => started.address.clone(),
-        false => Zeroizing::new(totp::key_uri(&site.name, user, &started.secret)),
-    };
-    let picture = QrCode::new(address.as_bytes()).map(|code| code.render::<svg::Color<'_>>().build());
-    let picture = picture.unwrap_or_default();
-    // An XML declaration is not allowed inside an HTML page.
-    let picture = picture.split_once("?>").map_or(picture.as_str(), |(_, picture)| picture).to_owned();
-    let secret: Vec<&str> = (0..started.secret.len()).step_by(4).map(|at| &started.secret[at..at + 4]).collect();
-    let start = Some(AuthenticatorSecret { picture, secret: secret.join(" "), address });
-    Ok(render(&AuthenticatorPage { site, user, start, hidden: &started.hidden, request, problem: None }))
+    let start = Some(AuthenticatorSecret::of(&site, user, &started));
+    let hidden = started.hidden.as_str();
+    Ok(render(&AuthenticatorPage { site, user, start, hidden, request, is_enrolment: false, problem: None }))
 }
 
 async fn confirm_app(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
@@ -522,6 +537,7 @@ async fn confirm_app(AccountForm(person, form): AccountForm) -> Result<Response,
                 start: None,
                 hidden: &hidden,
                 request,
+                is_enrolment: false,
                 problem,
             };
             Ok((StatusCode::BAD_REQUEST, render(&page)).into_response())

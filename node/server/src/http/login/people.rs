@@ -27,6 +27,7 @@ use super::sign_in::{Cookies, SignInStep, Visitor};
 use super::{barred, link, pending, second_step, session};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::http::ApiError;
+use crate::http::account::enrolment;
 use crate::http::middleware::error::ErrorContent;
 use crate::http::middleware::origin::{FOREIGN, keeps_no_session};
 use crate::http::middleware::read;
@@ -175,19 +176,21 @@ async fn authorize_by_form(app: Pages, request: Request) -> Response {
 async fn show(app: Pages, peer: ConnectInfo<SocketAddr>, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
     let query = query.unwrap_or_default();
     let query = or_account(&query);
-    // People with a session who want to see one of our pages were sent here to sign in once more, so their name is filled in.
-    let session = match own_page(query) {
-        Some(_) => session::open(&app, &headers, peer.ip().to_string()).await.ok(),
-        None => None,
-    };
+    let (visitor, is_ours) = (Visitor::in_browser(&app, peer.ip(), &headers), own_page(query).is_some());
+    if is_ours && let Some(redirect) = enrolment::after_session(&app, visitor, query).await {
+        return redirect;
+    }
+    // People with a session were sent here to sign in once more. For one of our pages their name is filled in. For an
+    // app, the session only spares users without a password the password field.
+    let session = session::open(&app, &headers, peer.ip().to_string()).await.ok();
+    let session = session.filter(|session| is_ours || app.handle.view().is_passkey_only(&session.user));
     let typed = session.as_ref().map_or_else(Typed::default, |session| Typed {
         username: &session.user,
         stays: session.stays,
         is_signed_in: true,
     });
     let mut response = filled_page(&app, peer, query, typed, None).await;
-    let visitor = Visitor::in_browser(&app, peer.ip(), &headers);
-    if let Some(forget) = visitor.forget_ticket().await {
+    for forget in visitor.forget_ticket().await.into_iter().chain(enrolment::forget(&app, visitor)) {
         response.headers_mut().append(SET_COOKIE, forget);
     }
     response
@@ -237,7 +240,7 @@ async fn filled_page(
     problem: Option<Words<'_>>,
 ) -> Response {
     let stays = app.handle.view().lets_people_stay().then_some(stays);
-    let form = |client: Option<&oauth::App>, request: &str, username: &str| {
+    let form = |client: Option<&oauth::App>, request: &str, username: &str, is_signed_in: bool| {
         let site = app.site();
         let letter = client.map(|client| letter_of(&client.name)).unwrap_or_default();
         let refuse = format!("{}/authorize?{}", site.root, Authorize::refusal(query));
@@ -271,13 +274,17 @@ async fn filled_page(
         with_logo(response, client)
     };
     if own_page(query).is_some() {
-        return form(None, query, username);
+        return form(None, query, username, is_signed_in);
     }
     let question = Authorize::new(query, None);
     match app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await {
         Ok((Authorization::SignIn { app: client, request, hint }, _)) => {
-            let username = if username.is_empty() { hint.as_deref().unwrap_or_default() } else { username };
-            form(Some(&client), &request, username)
+            let hint = hint.as_deref().unwrap_or_default();
+            // An app that names another user gets the full form.
+            let is_other =
+                is_signed_in && !hint.is_empty() && app.handle.view().find_user(hint).as_deref() != Some(username);
+            let username = if username.is_empty() || is_other { hint } else { username };
+            form(Some(&client), &request, username, is_signed_in && !is_other)
         }
         Ok((other, _)) => back(app, &other),
         Err(unavailable) => not_now(app, &unavailable.to_string()),

@@ -20,6 +20,7 @@ use super::people::{again, begin_anew, first_step, go, letter_of, next, not_now,
 use super::session::SameOrigin;
 use super::shown_user;
 use super::sign_in::{SignInStep, TICKET, TICKET_MAX_AGE_S, Visitor};
+use crate::http::account::enrolment;
 use crate::http::middleware::read::{self, Json};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::pages::{Pages, Site};
@@ -98,7 +99,10 @@ async fn page(
             if page.problem.is_some() { again(&page) } else { render(&page) }
         }
         Ok(Err(LoginFault::NotReady)) => not_now(app, &LoginFault::NotReady.to_string()),
-        Ok(Err(_)) => go(&first_step(app, query)),
+        Ok(Err(_)) => {
+            let enrolment = enrolment::after_first_factor(app, visitor, query).await;
+            enrolment.unwrap_or_else(|| go(&first_step(app, query)))
+        }
         Err(error) => not_now(app, &error.message),
     }
 }

@@ -74,7 +74,7 @@ async fn login(
         return Err(ApiError::new(400, "invalid", "the username or password is too long"));
     }
     let visitor = Visitor::program(&app, peer.ip(), &headers);
-    let entry = match (visitor.log_in(&username, password).await??, code) {
+    let entry = match (visitor.log_in_enrolled(&username, password).await?, code) {
         (SignInStep::Half(ticket), Some(code)) => visitor.show_code(ticket, code).await??,
         (entry, _) => entry,
     };

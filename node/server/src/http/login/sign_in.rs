@@ -11,9 +11,9 @@ use symbolon_core::ask::{Actor, Question, WriteConcern, at_once};
 use symbolon_core::login::session::amr;
 use symbolon_core::login::webauthn::Answer;
 use symbolon_core::login::{
-    AddPasskeyByLink, Awaited, FactorProof, KeepInBrowser, LogIn, LogInWithPasskey, LoggedIn, LoginFault,
-    OpenSession, Passed, ReadTicket, RenewSession, Renewed, Session, ShowSecondFactor, TRUST_TTL_MS, TrustBrowser,
-    UseLink, name_in_trail,
+    AddPasskeyByLink, Awaited, DemandSecondFactor, EnrolmentProof, FactorProof, KeepInBrowser, LogIn,
+    LogInWithPasskey, LoggedIn, LoginFault, OpenSession, Passed, ReadEnrolment, ReadTicket, RenewSession, Renewed,
+    Session, ShowSecondFactor, TRUST_TTL_MS, TrustBrowser, UseLink, name_in_trail,
 };
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
@@ -199,6 +199,29 @@ impl Visitor<'_> {
         Ok(self.app.ask(self.actor(), ReadTicket { ticket }, None).await?.0)
     }
 
+    /// Whether this is a valid enrolment ticket.
+    pub(in crate::http) async fn is_enrolment_ticket(self, ticket: &Zeroizing<String>) -> bool {
+        let question = ReadEnrolment(EnrolmentProof { ticket: ticket.clone(), link: None });
+        matches!(self.app.ask(self.actor(), question, None).await, Ok((Ok(_), _)))
+    }
+
+    /// Checks a password for an API. A user who must set up a second factor is refused, because that needs a browser.
+    pub(in crate::http) async fn log_in_enrolled(
+        self,
+        username: &str,
+        password: Zeroizing<String>,
+    ) -> Result<SignInStep, ApiError> {
+        let step = self.log_in(username, password).await??;
+        if let SignInStep::Half(ticket) = &step
+            && self.is_enrolment_ticket(ticket).await
+        {
+            let how =
+                "a policy requires two-factor authentication for this user: sign in with a browser to set it up";
+            return Err(ApiError::new(403, "enrolment_required", how));
+        }
+        Ok(step)
+    }
+
     /// Deletes the ticket of a sign-in that stopped before the second factor. The person who begins anew may be somebody else.
     pub(in crate::http) async fn forget_ticket(self) -> Option<HeaderValue> {
         let is_ticket = self.read_ticket(self.own_cookie(TICKET)?).await.is_ok_and(|read| read.is_ok());
@@ -253,13 +276,18 @@ impl Visitor<'_> {
         Ok(is_known.then(|| shown.to_owned()))
     }
 
-    /// Ends a sign-in: writes it to the audit trail, lists the session, and makes the cookies.
+    /// Ends a sign-in: writes it to the audit trail, lists the session, and makes the cookies. A sign-in that has
+    /// just added its user to a group may fall under a policy, and then continues with a ticket instead.
     pub(in crate::http) async fn welcome(
         self,
         logged_in: LoggedIn,
         how: &'static str,
     ) -> Result<SignInStep, ApiError> {
         let app = self.app;
+        if !logged_in.session.meets_policy(&app.handle.view()) {
+            let question = DemandSecondFactor { session: logged_in.session, is_permitted: false };
+            return Ok(SignInStep::Half(app.ask(self.actor(), question, None).await?.0?.0));
+        }
         let logged_in = match self.wants {
             SessionKind::Program | SessionKind::Tokens => logged_in,
             kind @ (SessionKind::Browser | SessionKind::Staying) => {
@@ -345,6 +373,11 @@ impl Cookies {
         let name = app.own_name(TRUSTED);
         self.0.extend(trusted.map(|value| app.set_cookie(&name, &value, "Strict", TRUST_TTL_MS / 1000)));
         Ok(())
+    }
+
+    /// Adds the deletion of cookies, each given by its name and its `SameSite` attribute.
+    pub(in crate::http) fn delete(&mut self, app: &App, cookies: &[(&str, &str)]) {
+        self.0.extend(cookies.iter().map(|(name, same_site)| app.set_cookie(&app.own_name(name), "", same_site, 0)));
     }
 
     pub(in crate::http) fn set(self, headers: &mut HeaderMap) {

@@ -1,0 +1,43 @@
+//! Enrolment links, which let a user set up a required second factor after the grace period or a reset.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use symbolon_api::users::PasswordLink;
+use symbolon_core::ask::Question;
+use symbolon_core::login::{LoginFault, MakeEnrolmentLink};
+
+use super::users::meant;
+use super::{Admin, MadeLink, change};
+use crate::http::middleware::error::no_store;
+use crate::http::middleware::read::{Named, Wait};
+use crate::http::middleware::reply::to_json;
+use crate::http::middleware::routing::{Routes, post};
+use crate::http::{ApiError, App};
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/admin/users/{name}/enrolment-link", post(create))
+}
+
+async fn create(State(app): State<Arc<App>>, admin: Admin, Named(name): Named) -> Result<Response, ApiError> {
+    let username = meant(&app, name);
+    let MadeLink { address, expires, mailed_to } = enrolment_link_for(&app, admin, &username).await?;
+    let link = PasswordLink { username, link: address, expires: expires.seconds(), mailed_to };
+    let mut response = (StatusCode::CREATED, to_json(link)).into_response();
+    no_store(response.headers_mut());
+    Ok(response)
+}
+
+/// Makes an enrolment link. It is never emailed, because access to the mailbox already allows a password reset.
+pub(in crate::http) async fn enrolment_link_for(app: &App, admin: Admin, user: &str) -> Result<MadeLink, ApiError> {
+    let actor = admin.0.clone();
+    let question = MakeEnrolmentLink { user: user.to_owned(), maker: actor.clone() };
+    let subject = question.subject();
+    let (link, _) = change(app, admin, question, &Wait::default()).await?;
+    let link = link.ok_or(LoginFault::NotReady)?;
+    // A link changes no state, so its audit entry is written here.
+    app.note(&actor, MakeEnrolmentLink::NAME, subject);
+    Ok(MadeLink { address: Some(link.address), expires: link.expires, mailed_to: None })
+}

@@ -1,0 +1,195 @@
+//! Required two-factor authentication over HTTP: the enrolment pages, links, and the APIs that take a password.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use data_encoding::BASE32_NOPAD;
+use serde_json::{Value, json};
+use symbolon_core::admin::SetPolicies;
+use symbolon_core::ask::Actor;
+use symbolon_core::login::totp;
+use symbolon_core::time::Wall;
+
+use crate::common::browser::{Browser, html, value};
+use crate::common::{Answer, World, directory};
+use crate::link_journeys::request;
+use crate::shared_browser::{NEW_PASSWORD, OPTIONS, create_passkey, invite, link, open, world};
+use crate::software_key::SoftwareKey;
+
+async fn set(world: &World, values: Value, author: Option<&str>) {
+    let question = SetPolicies { values, replaces: true, author: author.map(str::to_owned) };
+    world.node.handle.ask(Actor::Operator, question, None).await.expect("a running node").0.expect("valid policies");
+}
+
+/// Requires two factors of the group `guarded`, and adds a user to it.
+async fn guard(world: &World, user: &str, grace_days: u32) {
+    world.json("PUT", "/api/admin/groups/guarded", Some(json!({}))).await;
+    world.json("PUT", &format!("/api/admin/users/{user}/groups/guarded"), None).await.expect(204);
+    set(world, json!({ "two_factor_groups": ["guarded"], "two_factor_grace_days": grace_days }), None).await;
+}
+
+/// Follows redirects to the enrolment page.
+async fn follow(browser: &mut Browser<'_>, mut answer: Answer) -> Answer {
+    let mut address = String::new();
+    while answer.status == 303 {
+        address = answer.header("location").to_owned();
+        answer = browser.get(&address).await;
+    }
+    assert!(address.starts_with("/ui/sign-in/enrol?"), "{address}");
+    answer
+}
+
+async fn enrolment_page(browser: &mut Browser<'_>, user: &str) -> Answer {
+    let first = browser.password(user).await.expect(303);
+    follow(browser, first).await
+}
+
+/// Sets up an authenticator app from the enrolment page, and returns the address at which the user continues.
+#[allow(clippy::disallowed_methods, reason = "an authenticator app has its own clock")]
+async fn enrol(browser: &mut Browser<'_>, page: &Answer) -> String {
+    let request = value(&html(page), "request").replace("&#38;", "&");
+    let page = html(&browser.post("/ui/sign-in/enrol/authenticator", &[("request", &request)]).await.expect(200));
+    let key = page.split("<code>").nth(1).and_then(|rest| rest.split('<').next()).expect("the key");
+    let secret = BASE32_NOPAD.decode(key.replace(' ', "").as_bytes()).expect("base32");
+    let now = Wall(SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis() as u64);
+    let (hidden, code, path) =
+        (value(&page, "hidden"), totp::code(&secret, now), "/ui/sign-in/enrol/authenticator/confirm");
+    browser.post(path, &[("request", &request), ("hidden", &hidden), ("code", "12")]).await.expect(400);
+    let codes =
+        html(&browser.post(path, &[("request", &request), ("hidden", &hidden), ("code", &code)]).await.expect(200));
+    assert!(codes.contains("id=\"codes\"") && !browser.cookies.contains_key("symbolon_enrolment"), "{codes}");
+    let next = codes.split("class=\"btn go\" href=\"").nth(1).and_then(|rest| rest.split('"').next());
+    next.expect("a link").replace("&#38;", "&")
+}
+
+async fn add_notes(world: &World) {
+    let app =
+        json!({ "client_id": "notes", "client_name": "Notes", "redirect_uris": ["https://notes.example/back"] });
+    world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
+}
+
+#[tokio::test]
+async fn user_enrols_on_the_way_to_an_app_and_the_ticket_opens_nothing_else() {
+    let world = world().await;
+    add_notes(&world).await;
+    guard(&world, "bob", 7).await;
+    world.login("bob", "alice123").await.error(403, "enrolment_required");
+    let why = world.json("GET", "/api/admin/clients/notes/access/bob", None).await.expect(200).json();
+    assert_eq!(why["reason"], "no_second_factor");
+
+    let (mut bob, query) = (Browser::new(&world), request("notes"));
+    let form = [("request", query.as_str()), ("username", "bob"), ("password", "alice123")];
+    let first = bob.post("/ui/sign-in", &form).await.expect(303);
+    let page = follow(&mut bob, first).await.expect(200);
+    bob.get("/api/auth/session").await.expect(401);
+    for path in ["/ui/account".to_owned(), format!("/authorize?{query}")] {
+        assert!(bob.get(&path).await.expect(303).header("location").starts_with("/ui/sign-in?"), "{path}");
+    }
+    let next = enrol(&mut bob, &page).await;
+    assert!(bob.get(&next).await.expect(303).header("location").starts_with("https://notes.example/back?code="));
+    assert!(!html(&bob.get("/ui/account").await.expect(200)).contains("second-step/stop"));
+    bob.post("/ui/account/second-step/stop", &[]).await.expect(400);
+}
+
+#[tokio::test]
+async fn administrator_who_saves_a_policy_is_led_to_enrol_with_a_passkey() {
+    let world = world().await;
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await.expect(200);
+    set(&world, json!({ "two_factor": "administrators", "two_factor_grace_days": 0 }), Some("alice")).await;
+    world.json("GET", "/api/admin/users", None).await.expect(401);
+    let redirect = alice.get("/ui/people").await.expect(303);
+    follow(&mut alice, redirect).await.expect(200);
+    let options = alice.json("/ui/sign-in/enrol/passkey", json!({})).await.expect(200).json();
+    let credential = SoftwareKey::new(7, "id.example").create_json(&options);
+    let made = json!({ "name": "", "credential": credential, "request": "to=/ui/people" });
+    let enrolled = alice.json("/ui/sign-in/enrol/passkey/answer", made).await.expect(200).json();
+    assert_eq!((&enrolled["next"], enrolled["codes"].as_array().map(Vec::len)), (&json!("/ui/people"), Some(8)));
+    alice.get("/ui/people").await.expect(200);
+}
+
+#[tokio::test]
+async fn after_the_grace_period_only_an_administrators_link_permits_enrolment() {
+    let world = world().await;
+    guard(&world, "bob", 0).await;
+    let (mut alice, mut bob) = (Browser::new(&world), Browser::new(&world));
+    enrolment_page(&mut bob, "bob").await.expect(403);
+    bob.json("/ui/sign-in/enrol/passkey", json!({})).await.error(403, "link_required");
+    alice.password("alice").await.expect(200);
+    assert!(html(&alice.get("/ui/people/bob/why").await.expect(200)).contains("/ui/people/bob/enrolment-link"));
+    assert!(html(&alice.post("/ui/people/bob/enrolment-link", &[]).await.expect(200)).contains("/ui/enrol/"));
+
+    let made = world.json("POST", "/api/admin/users/bob/enrolment-link", None).await.expect(201).json();
+    let path = made["link"].as_str().and_then(|link| link.strip_prefix("https://id.example")).expect("a link");
+    bob.get(path).await.expect(200);
+    bob.get("/api/auth/session").await.expect(401);
+    let page = enrolment_page(&mut bob, "bob").await.expect(200);
+    assert_eq!(enrol(&mut bob, &page).await, "/ui/account");
+    bob.get(path).await.expect(410);
+}
+
+#[tokio::test]
+async fn invitation_and_reset_link_continue_with_the_enrolment() {
+    let world = world().await;
+    let (eva, ann) = (invite(&world, "eva").await, invite(&world, "ann").await);
+    for user in ["eva", "ann", "bob"] {
+        guard(&world, user, 0).await;
+    }
+    for (path, next) in [(eva, "/ui/my-apps"), (link(&world, "bob", "reset").await, "/ui/account")] {
+        let mut browser = Browser::new(&world);
+        let id = open(&mut browser, &path).await;
+        let used = browser.post("/ui/link", &[("link", &id), ("new", NEW_PASSWORD)]).await.expect(303);
+        assert!(!browser.cookies.contains_key("symbolon_session"));
+        let page = follow(&mut browser, used).await.expect(200);
+        assert_eq!(enrol(&mut browser, &page).await, next);
+    }
+    let mut browser = Browser::new(&world);
+    open(&mut browser, &ann).await;
+    create_passkey(&mut browser, "/ui/link/passkey", "", &mut SoftwareKey::new(7, "id.example")).await;
+    browser.get("/ui/account").await.expect(200);
+}
+
+#[tokio::test]
+async fn configuration_requires_two_factors_without_a_cluster_policy() {
+    let world =
+        World::of(directory(), &[OPTIONS[0], OPTIONS[1], ("SYMBOLON_POLICIES__TWO_FACTOR", "administrators")]).await;
+    world.login("alice", "alice123").await.error(403, "enrolment_required");
+    world.login("bob", "alice123").await.expect(200);
+    enrolment_page(&mut Browser::new(&world), "alice").await.expect(200);
+}
+
+#[tokio::test]
+async fn prompt_login_offers_only_the_passkey_to_a_passkey_only_user() {
+    let world = world().await;
+    add_notes(&world).await;
+    let mut eva = Browser::new(&world);
+    open(&mut eva, &invite(&world, "eva").await).await;
+    create_passkey(&mut eva, "/ui/link/passkey", "", &mut SoftwareKey::new(7, "id.example")).await;
+    for (hint, asks_password) in [("", false), ("&login_hint=eva", false), ("&login_hint=bob", true)] {
+        let redirect = eva.get(&format!("/authorize?{}&prompt=login{hint}", request("notes"))).await.expect(303);
+        let page = html(&eva.get(redirect.header("location")).await.expect(200));
+        assert_eq!(page.contains("name=\"password\""), asks_password, "{hint}");
+        assert!(page.contains("data-passkey="), "{page}");
+    }
+}
+
+#[tokio::test]
+async fn settings_api_tests_saves_and_deletes_the_policies() {
+    let file = ("SYMBOLON_POLICIES__MIN_PASSWORD_LENGTH", "20");
+    let world = World::of(directory(), &[OPTIONS[0], OPTIONS[1], file]).await;
+    world.login("alice", "alice123").await.expect(200);
+    let (path, body) = ("/api/admin/settings/policies", json!({ "values": { "two_factor_groups": ["staff"] } }));
+    let tested = world.json("POST", &format!("{path}/test"), Some(body.clone())).await.expect(200).json();
+    let detail = tested["nodes"][0]["detail"].as_str().expect("a result for this node");
+    assert!(
+        tested["ok"] == true && detail.contains(": 1") && detail.contains("min_password_length = 20"),
+        "{tested}"
+    );
+    world.json("PATCH", path, Some(json!({ "values": { "two_factor": "some" } }))).await.error(400, "invalid");
+    for (method, body, source, status) in [("PATCH", Some(body), "cluster", 403), ("DELETE", None, "default", 200)] {
+        assert!(world.json(method, path, body).await.status < 300);
+        let section = world.json("GET", path, None).await.expect(200).json();
+        assert_eq!((&section["source"], &section["values"]["min_password_length"]), (&json!(source), &json!(12)));
+        let credentials = json!({ "username": "bob", "password": "alice123" });
+        Browser::new(&world).json("/api/auth/login", credentials).await.expect(status);
+    }
+}
