@@ -69,6 +69,7 @@ mod own_command;
 mod passkey_users;
 mod password_login;
 mod pods;
+mod policies;
 mod public_address;
 mod recipe_life_cycle;
 mod recipes;

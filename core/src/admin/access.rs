@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use super::{must_repeat_denials, patched};
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
 use crate::login::{Newcomer, newcomer};
-use crate::state::{AppDenial, AppRule, Client, DenialReason, Member, PasskeyLockout, Subject, View};
+use crate::state::{AppDenial, AppRule, Client, DenialReason, Enrolment, Member, PasskeyLockout, Subject, View};
 
 /// Fields of an access rule, which requests send among those of the app.
 const FIELDS: [&str; 2] = ["for", "second_factor"];
@@ -43,6 +43,10 @@ pub struct Verdict {
     pub barred: Option<DenialReason>,
     /// What the user lacks to sign in, if their passkeys are for another host name.
     pub lockout: Option<PasskeyLockout>,
+    /// How the user can set up the second factor that a policy requires, if they lack one.
+    pub enrolment: Option<Enrolment>,
+    /// Whether the user has a usable passkey, which meets an app's two-factor requirement when they sign in with it.
+    pub has_passkey: bool,
 }
 
 /// Takes the fields of the access rule out of the fields of an app.
@@ -168,7 +172,10 @@ impl Decision for Why {
         }
         let verdict = |user: &str, may_use: Result<(), DenialReason>| {
             let (barred, lockout) = (may_use.err(), on.state.passkey_lockout(user));
-            Ok((Verdict { user: user.to_owned(), client: client.clone(), barred, lockout }, Vec::new()))
+            let (enrolment, has_passkey) =
+                (on.state.enrolment(user, on.now.wall), !on.state.usable_passkeys(user).is_empty());
+            let (user, client) = (user.to_owned(), client.clone());
+            Ok((Verdict { user, client, barred, lockout, enrolment, has_passkey }, Vec::new()))
         };
         if let Some(user) = on.state.find_user(&self.user) {
             return verdict(&user, on.state.may_use(&user, &client));
@@ -186,7 +193,10 @@ impl Decision for Why {
 impl Verdict {
     /// Yes or no with the reason, and what would change it: a sentence or two for administrators.
     pub fn sentence(&self) -> String {
-        let Verdict { user, client, barred, lockout } = self;
+        let Verdict { user, client, barred, lockout, enrolment, has_passkey } = self;
+        if let (Some(DenialReason::NoSecondFactor), Some(enrolment), None) = (barred, enrolment, lockout) {
+            return enrolment.explain(user);
+        }
         if let (None | Some(DenialReason::NoSecondFactor), Some(lockout)) = (barred, lockout) {
             return lockout.explain(user, client, barred.is_none());
         }
@@ -224,9 +234,33 @@ impl Verdict {
                  add-member GROUP {user}`",
                 groups.iter().cloned().collect::<Vec<_>>().join(", ")
             ),
+            DenialReason::NoSecondFactor if *has_passkey => format!(
+                "no: {client} requires two-factor authentication, and {user} has not turned it on; {user} can use the \
+                 app only after signing in with a passkey"
+            ),
             DenialReason::NoSecondFactor => format!(
                 "no: {client} requires two-factor authentication, and {user} has no second factor; {user} can set one \
                  up when signing in to the app"
+            ),
+        }
+    }
+}
+
+impl Enrolment {
+    /// The verdict for a user who lacks the second factor that a policy requires.
+    fn explain(self, user: &str) -> String {
+        match self {
+            Enrolment::OpenUntil(_) => format!(
+                "no: a policy requires two-factor authentication, and {user} has no second factor; {user} will be asked \
+                 to set one up at the next sign-in"
+            ),
+            Enrolment::GraceEnded => format!(
+                "no: a policy requires two-factor authentication, and {user} did not set up a second factor during the \
+                 grace period; run `symbolon user link {user}`"
+            ),
+            Enrolment::AfterReset => format!(
+                "no: a policy requires two-factor authentication, and the second factors of {user} were reset or \
+                 removed; run `symbolon user link {user}`"
             ),
         }
     }

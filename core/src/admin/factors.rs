@@ -3,7 +3,7 @@
 use crate::ask::{Change, Context, Decided, Decision, Refusal};
 
 /// Removes a user's authenticator app, passkeys and recovery codes, and ends all their sessions and tokens. Their
-/// password is enough then. Factors that another node writes concurrently are invalid too.
+/// password is enough then, unless a policy requires a second factor. Factors that another node writes concurrently are invalid too.
 #[derive(Debug)]
 pub struct ResetFactors {
     /// The login name.

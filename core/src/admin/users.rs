@@ -12,8 +12,8 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
-    Credential, FactorResets, Group, Member, Membership, Origin, Profile, Sub, Subject, UpstreamIdentity, View, name,
-    status,
+    Credential, Enrolments, FactorResets, Group, Member, Membership, Origin, Profile, Sub, Subject, UpstreamIdentity,
+    View, name, status,
 };
 use crate::time::Wall;
 
@@ -231,6 +231,7 @@ impl Decision for DeleteUser {
             Change::remove::<Sub>(&self.name),
             Change::remove::<Credential>(&self.name),
             Change::remove::<FactorResets>(&self.name),
+            Change::remove::<Enrolments>(&self.name),
         ]);
         changes.extend(Change::end_all_of(&self.name, on.state));
         if user.is_disabled {

@@ -110,7 +110,8 @@ pub fn is_allowed(config: &Config, node: NodeId, name: &str, address: &str) -> b
 /// nodes must be on the allowlist, if there is one. They need not be pinned here: a pinned peer that relays a record
 /// vouches for it.
 ///
-/// Where there is a cluster key, other nodes must be members, or pinned here.
+/// Where there is a cluster key, other nodes must be members, or pinned here. Their builds must have all capabilities
+/// that are in use.
 ///
 /// An allowlist entry by name matches pinned nodes only, because the author of a record chooses the name in it.
 pub fn may_sign_tokens(view: &View, record: &NodeRecord) -> bool {
@@ -118,7 +119,8 @@ pub fn may_sign_tokens(view: &View, record: &NodeRecord) -> bool {
     let (name, address) = if is_pinned { (&*record.name, &*record.address) } else { ("", "") };
     let belongs = !roster.is_out(record.node)
         && (roster.key().is_none() || is_pinned || roster.is_member(record.node))
-        && is_allowed(&view.config, record.node, name, address);
+        && is_allowed(&view.config, record.node, name, address)
+        && !view.nodes.get(&record.node).is_some_and(|current| view.is_outdated(current));
     record.node == view.identity.node || belongs
 }
 

@@ -3,6 +3,7 @@
 //! the user, which voids this link and all others that they had.
 
 mod dependencies;
+pub(super) mod enrolment;
 mod forgotten;
 
 use minicbor::bytes::ByteVec;
@@ -142,6 +143,8 @@ pub struct Opened {
     pub ticket: Option<Ticket>,
     /// The client ID of the app to which the user was signing in when they requested the link.
     pub app: Option<String>,
+    /// Whether the link lets its user set up a required second factor after the grace period or a reset.
+    pub permits_enrolment: bool,
 }
 
 /// Sets a new password by a link.
@@ -260,11 +263,15 @@ impl Letter {
 
     /// Decrypts a link, and validates it against the current state.
     fn read(on: &Context<'_>, link: &str) -> Result<Letter, Stop<LinkFault>> {
+        Letter::read_as(on, LABEL, link)
+    }
+
+    fn read_as(on: &Context<'_>, label: &[u8], link: &str) -> Result<Letter, Stop<LinkFault>> {
         let view = on.state;
         if !view.is_caught_up {
             return Err(LinkFault::NotReady.into());
         }
-        let letter: Letter = sealed::show_value(on, LABEL, link).map_err(|flaw| match flaw {
+        let letter: Letter = sealed::show_value(on, label, link).map_err(|flaw| match flaw {
             UnsealFault::Void => LinkFault::Damaged.into(),
             UnsealFault::Missing(thing) => Stop::Missing(view.newer(thing), LinkFault::Damaged),
         })?;
@@ -322,7 +329,7 @@ impl Letter {
     /// Signs the user in for the change that the link is for. As after a password, a second factor comes first if the user has one.
     fn admit(&self, on: &Context<'_>, shown: Option<&Session>) -> Result<Result<Session, Ticket>, Stop<LinkFault>> {
         let is_theirs = |session: &&Session| session.user == self.user && session.sub == self.sub;
-        let passed = second::admit(on, &self.user, self.sub, amr::LINK);
+        let passed = second::admit_to_link(on, &self.user, self.sub, amr::LINK);
         match passed.map_err(|_| LinkFault::NotReady)? {
             Passed::In(logged_in) => {
                 Ok(Ok(unrestricted(Session { sid: self.sid(), known: self.known(), ..logged_in.session })))
@@ -425,7 +432,8 @@ impl Decision for ReadLink {
         let letter = Letter::read(on, &self.link)?;
         let ticket = letter.admit(on, self.session.as_ref())?.err();
         let (expires, purpose) = (letter.expires(), letter.purpose);
-        Ok((Opened { user: letter.user, purpose, expires, ticket, app: letter.app }, Vec::new()))
+        let permits_enrolment = letter.permits_enrolment(on.state);
+        Ok((Opened { user: letter.user, purpose, expires, ticket, app: letter.app, permits_enrolment }, Vec::new()))
     }
 }
 
@@ -455,6 +463,7 @@ impl Decision for NewPasskeyByLink {
     const NAME: &'static str = "new_passkey_by_link";
 
     fn judge(&self, on: &Context<'_>) -> Decided<Value, LinkFault> {
+        enrolment::check_invitation(on, &self.link)?;
         let ask = |session: &Session| NewPasskey { session: session.clone() }.judge(on);
         let ((_, mut options), changes) =
             by_link(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), ask)?;
@@ -477,6 +486,7 @@ impl Decision for AddPasskeyByLink {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Session, LinkFault> {
+        enrolment::check_invitation(on, &self.link)?;
         let add = |session: &Session| {
             let (name, answer) = (self.name.clone(), self.answer.clone());
             let (made, changes) = AddPasskey { session: session.clone(), name, answer }.register(on)?;

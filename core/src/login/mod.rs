@@ -5,6 +5,7 @@
 mod account;
 mod browser;
 mod directory;
+mod enrolment;
 mod link;
 mod listing;
 pub mod operator;
@@ -28,6 +29,11 @@ pub use directory::{
     DirectoryAccount, DirectoryBatch, DirectoryUser, HasEnded, Recheck, RecheckPlan, RecheckUser, Rechecked,
 };
 pub(crate) use directory::{Newcomer, newcomer};
+pub use enrolment::{
+    BeginAuthenticatorEnrolment, BeginPasskeyEnrolment, DemandSecondFactor, ENROLMENT_TTL_MS, Enrol, Enrolled,
+    Enrolling, EnrolmentProof, FirstFactor, ReadEnrolment, ResumeEnrolment,
+};
+pub use link::enrolment::{MakeEnrolmentLink, ReadEnrolmentLink};
 pub use link::{
     AddPasskeyByLink, ForgotPassword, ForgotPasswordForApp, Forgotten, Link, LinkFault, LinkPurpose, MakeLink,
     MakeMailedLink, NewPasskeyByLink, Opened, ReadLink, UseLink,

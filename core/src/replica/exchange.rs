@@ -1,6 +1,8 @@
 //! Gossip rounds: processes the peer's half, and sends ours. The peer's half is merged and made durable before it is
 //! answered.
 
+use std::sync::Arc;
+
 use super::parts::{Freshness, Held, OpenedFrame, Rejected};
 use super::{CallId, Destination, Effect, Endpoint, ExchangeId, Fact, Replica};
 use crate::crdt::{Incarnation, NodeId};
@@ -8,6 +10,7 @@ use crate::envelope::Purpose;
 use crate::fault::Reject;
 use crate::gossip::{BrokenOff, Comparison, Incoming, Local, Peer};
 use crate::mutants::{self, Mutant};
+use crate::state::NodeRecord;
 use crate::time::{Tick, Wall};
 use crate::wire::message::{self, Body, FrameRefusal, Message, Nonce};
 
@@ -32,6 +35,10 @@ impl Replica {
         };
         self.count_in(opened.from, bytes.len());
         let OpenedFrame { from, packet } = opened;
+        if packet.purpose != Purpose::Sync && self.is_outdated(from, &[]) {
+            return self
+                .refuse_frame(call, &Rejected { from: Some(from), reason: Reject::NotAdmitted, proven: None });
+        }
         if packet.purpose == Purpose::Claim {
             return self.answer_claim(call, from, &packet);
         }
@@ -158,6 +165,11 @@ impl Replica {
     fn take_round(&mut self, from: NodeId, incarnation: Incarnation, message: Message) -> Result<Comparison, Reject> {
         let own = self.journal.durable().identity.incarnation;
         let records = self.judge_records(&message.records)?;
+        if self.is_outdated(from, &records) {
+            // The peer's own record is kept, so that the alarm can name it.
+            self.take_records(from, records.into_iter().filter(|record| record.node == from).collect());
+            return Err(Reject::NotAdmitted);
+        }
         let peer = self.gossip.peers.get_mut(&from).ok_or(Reject::NotAdmitted)?;
         let heard = peer.receive(Incoming { incarnation, own, message, now: self.clock.tick() });
         self.note_broken_off(from);
@@ -176,6 +188,14 @@ impl Replica {
             }
         }
         Ok(heard.after)
+    }
+
+    /// Whether a peer lacks a capability that is in use, according to the newest of its stored and `received` records.
+    /// An upgraded peer is therefore admitted with its first message.
+    fn is_outdated(&self, peer: NodeId, received: &[Arc<NodeRecord>]) -> bool {
+        let view = self.journal.head();
+        let own = received.iter().filter(|record| record.node == peer).chain(view.nodes.get(&peer));
+        own.max_by_key(|record| record.version).is_some_and(|record| view.is_outdated(record))
     }
 
     /// Reports a delta that was given up before it was complete.

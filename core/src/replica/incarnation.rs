@@ -196,6 +196,7 @@ impl Replica {
         self.advance_keys();
         self.maintain_wrapping_keys();
         self.keep_roster();
+        self.date_file_policies();
         self.purge();
         self.forget_removed();
         let (held, now) = (self.journal.durable().cells.vector(), self.clock.tick());

@@ -19,6 +19,7 @@ mod incarnation;
 mod keys;
 mod merge;
 mod parts;
+mod policies;
 mod pull;
 mod reach;
 mod readiness;

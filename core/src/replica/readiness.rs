@@ -31,6 +31,8 @@ pub(super) struct Against {
     unjoined: bool,
     impersonated: bool,
     doubled: bool,
+    /// The number of peers that lack a capability that is in use.
+    outdated: usize,
 }
 
 impl Against {
@@ -73,15 +75,20 @@ impl Against {
         all.into_iter().filter(|(holds, _, _)| *holds).map(|(_, name, words)| (name, words)).collect()
     }
 
-    /// Problems that need a person at once, even if the node continues to serve.
-    fn alarms(self) -> Vec<(&'static str, String)> {
+    /// Problems that need a person at once, even if the node continues to serve. `nodes` names the outdated peers.
+    fn alarms(self, nodes: &str) -> Vec<(&'static str, String)> {
         let copied = "another process is signing with a copy of this node's identity: expel this node with `symbolon \
              node expel --compromised`";
         let doubled =
             "two members joined with the same invitation: if you recognize only one of them, expel the other";
+        let outdated = format!(
+            "these nodes are refused because their version lacks a feature that the cluster uses: {nodes}. Upgrade or \
+             expel them"
+        );
         let all = [
             (self.impersonated, "impersonated", copied),
             (self.doubled, "invitation_used_twice", doubled),
+            (self.outdated > 0, "outdated_node", outdated.as_str()),
             (self.unconfirmed, "unconfirmed", UNCONFIRMED),
         ];
         all.into_iter().filter(|(holds, _, _)| *holds).map(|(_, name, words)| (name, words.to_owned())).collect()
@@ -127,7 +134,8 @@ impl Replica {
             return; // The obstacles to serving are unchanged, and so are their descriptions.
         }
         let reasons = against.reasons(self.journal.failure().map_or("", |reason| &**reason));
-        let readiness = Readiness { reasons, apart: against.apart(), alarms: against.alarms() };
+        let outdated: Vec<&str> = self.journal.head().outdated_peers().map(|record| &*record.name).collect();
+        let readiness = Readiness { reasons, apart: against.apart(), alarms: against.alarms(&outdated.join(", ")) };
         let Some(former) = self.journal.set_readiness(&readiness, self.clock.now()) else { return };
         if former.reasons != readiness.reasons {
             let names = readiness.reasons.iter().map(|(name, _)| *name).collect();
@@ -153,6 +161,7 @@ impl Replica {
             unjoined: self.is_unjoined() && !self.clock.is_doubtful(), // A wrong clock is the cause, and is named.
             impersonated: self.gossip.stats.impersonations > 0,
             doubled: self.journal.head().roster.doubled().is_some(),
+            outdated: self.journal.head().outdated_peers().count(),
         }
     }
 

@@ -10,13 +10,13 @@ use schemars::generate::SchemaSettings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::FactorResets;
 use super::access::{AppDenial, AppRule};
 use super::client::Client;
 use super::client_auth::{ClientSecret, SharedSecrets};
 use super::consent::Consent;
 use super::exchange::ExchangeRule;
 use super::factor::{Authenticator, Passkey, RecoveryCodes};
+use super::factor_resets::{Enrolments, FactorResets};
 use super::group::{Group, Membership};
 use super::issuer::TrustedIssuer;
 use super::policy::{ClusterPolicies, FilePolicyStart};
@@ -45,6 +45,7 @@ pub const TABLE: &[Kind] = &[
     held::<Passkey>(),
     held::<RecoveryCodes>(),
     held::<FactorResets>(),
+    held::<Enrolments>(),
     held::<ClusterPolicies>(),
     held::<FilePolicyStart>(),
     held::<Membership>(),

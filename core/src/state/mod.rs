@@ -30,6 +30,7 @@ mod policy;
 mod read;
 mod recovery;
 mod replay_cache;
+mod required;
 mod retired_key;
 mod roster;
 mod rotation;
@@ -61,7 +62,7 @@ pub use exchange::ExchangeRule;
 pub use factor::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, MAX_PASSKEYS, MAX_RECOVERY_CODES, Passkey, RecoveryCodes,
 };
-pub use factor_resets::{FactorResets, ResetCounts};
+pub use factor_resets::{Enrolments, FactorResets, ResetCounts};
 pub use factor_usability::PasskeyLockout;
 pub use found::Aliases;
 pub use grant::{ClaimStatus, CodeClaim, GrantId, REDEMPTION_BYTES};

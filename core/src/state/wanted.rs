@@ -65,6 +65,7 @@ impl DataKey {
                 Authenticator::COLLECTION,
                 RecoveryCodes::COLLECTION,
                 FactorResets::COLLECTION,
+                super::Enrolments::COLLECTION,
             ],
             DataKey::Passkey(_) => &[Passkey::COLLECTION],
             DataKey::Consent(_) => &[Consent::COLLECTION],

@@ -22,7 +22,7 @@ impl Caller {
         for who in self.ledger.people.keys() {
             for app in self.ledger.secrets.keys() {
                 let verdict = probe.ask(Why { user: who.to_string(), client: app.to_string() })?;
-                let may = self.ledger.shuts(Gate::MayUse(*who, *app)).is_none();
+                let may = self.ledger.shuts(Gate::MayUse(*who, *app, 1)).is_none();
                 ensure!(
                     verdict.barred.is_none() == may,
                     "the access explanation (`why`) is incorrect: {}",

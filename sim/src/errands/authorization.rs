@@ -67,7 +67,7 @@ impl Caller {
         request.form.retain(|name, _| has_pkce || !name.starts_with("code_challenge"));
         request.form.extend(terms.is_narrow.then(|| ("resource", ORDERS.into())));
         request.form.extend(terms.is_payment.then(|| ("authorization_details", payment(5).to_string())));
-        if !self.may_use(app) {
+        if !self.may_use(app, browser.factors) {
             for request in [request.with("prompt", "none"), request] {
                 let gives = self.probe().gives_code(&self.query(&request), &browser);
                 ensure!(!gives, "{app} received a code for {who}, who does not have access to the app");
@@ -218,7 +218,9 @@ impl Caller {
     /// parameters may count, and a flawed request object must get no code.
     pub async fn sign_request(&mut self) -> Result<()> {
         self.turn_to(App::Wiki).await?;
-        let Some(browser) = self.browser().await?.filter(|_| self.may_use(App::Wiki)) else { return Ok(()) };
+        let Some(browser) = self.browser().await?.filter(|browser| self.may_use(App::Wiki, browser.factors)) else {
+            return Ok(());
+        };
         let (probe, plain) = (self.probe(), parameters(self.app, &self.app.address("back"), "openid"));
         let object =
             plain.form.iter().fold(Jwt::new(&probe, "wiki", ""), |jwt, (name, value)| jwt.with(name, &**value));

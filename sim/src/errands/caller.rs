@@ -75,8 +75,8 @@ impl Caller {
         self.ledger.is_good(number, &self.probe())
     }
 
-    pub fn may_use(&self, app: App) -> bool {
-        self.ledger.shuts(Gate::MayUse(self.who, app)).is_none()
+    pub fn may_use(&self, app: App, factors: u8) -> bool {
+        self.ledger.shuts(Gate::MayUse(self.who, app, factors)).is_none()
     }
 
     pub fn account(&mut self) -> &mut Account {

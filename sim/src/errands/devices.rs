@@ -48,7 +48,7 @@ impl Caller {
             !is_answered || self.probe().ask(answer(app, true)).is_err(),
             "a device request can be approved or denied twice"
         );
-        if !allows || !self.may_use(app) {
+        if !allows || !self.may_use(app, browser.factors) {
             ensure!(
                 !self.probe().grants(&own),
                 "a device received tokens for {who}, who denied the request or has no access to {app}"
@@ -76,7 +76,7 @@ impl Caller {
         let Some(browser) = self.sign_in().await?.filter(|browser| browser.factors == 1) else { return Ok(()) };
         let (who, app) = (self.who, self.app);
         let issue = IssueForLogin { session: browser.session, wish: Default::default() };
-        if !self.may_use(app) {
+        if !self.may_use(app, 1) {
             ensure!(
                 self.probe().ask(issue).is_err(),
                 "{who} obtained tokens for {app} with a password, despite having no access to it"
@@ -100,7 +100,7 @@ impl Caller {
             Credential::new(format!("a refresh token from {who}'s password sign-in"), move |probe, _| {
                 Ok(probe.ask(RenewLogin { renewal: renewal.clone() }).is_ok())
             });
-        let credential = credential.at(who, app).ends_with(session.map(Tie::Credential));
+        let credential = credential.at(who, app, 1).ends_with(session.map(Tie::Credential));
         let number = self.hold(credential.until(self.now_s() + app.access_ttl_s()))?;
         if self.once_in(2) {
             ensure!(self.renew_login(first).await.is_err(), "an old refresh token is accepted");

@@ -69,7 +69,7 @@ impl Terms {
     /// Makes a code or a refresh token end with the session in which it was granted. With `offline_access` the
     /// credential outlives the session.
     pub fn bind(&self, credential: Credential, expires_s: u64) -> Credential {
-        let credential = credential.at(self.browser.who, self.app);
+        let credential = credential.at(self.browser.who, self.app, self.browser.factors);
         if self.scopes.contains(&OFFLINE) {
             return credential.until(expires_s.min(self.given_s + OFFLINE_S));
         }
@@ -149,6 +149,7 @@ impl Caller {
 
     fn access_token(&self, terms: Terms, token: String) -> Credential {
         let (who, app, own) = (self.who, self.app, claims_of(&token));
+        let factors = terms.browser.factors;
         let credential = Credential::new(format!("{who}'s access token for {app}"), move |probe, ledger| {
             let userinfo = probe.userinfo(&Request::bearing(probe, ledger, app, &token));
             let found = probe.introspect(ledger, App::Auditor, &token);
@@ -164,7 +165,7 @@ impl Caller {
             terms.check_access_claims(ledger, &found).context("the introspection response")?;
             terms.check_claims(ledger, &userinfo).map(|()| true)
         });
-        credential.at(who, app).until(self.now_s() + app.access_ttl_s())
+        credential.at(who, app, factors).until(self.now_s() + app.access_ttl_s())
     }
 
     fn check_id_token(&mut self, terms: &Terms, reply: &TokenReply) -> Result<()> {

@@ -43,6 +43,8 @@ pub struct Ledger {
     pub(super) grants: Vec<Grant>,
     /// Password links, each with the number of its credential and its person.
     pub(super) links: Vec<(usize, Who, String)>,
+    /// Whether a policy requires two-factor authentication of everyone.
+    pub(super) requires_two_factors: bool,
     /// The number of errands so far.
     pub(super) errands: usize,
     credentials: Vec<Credential>,
@@ -105,7 +107,10 @@ pub(super) enum Tie {
 pub(super) enum Gate {
     Enabled(Who),
     NoAdministrator(Who),
-    MayUse(Who, App),
+    /// The person may use the app after a sign-in with this many factors.
+    MayUse(Who, App, u8),
+    /// A sign-in with this many factors satisfies the policies.
+    MeetsPolicy(Who, u8),
     /// The other person may make password links for this one.
     HelpedByOther(Who),
 }
@@ -123,6 +128,13 @@ pub(super) struct Credential {
     expires_s: Option<u64>,
     /// The number of the errand that ended the credential, and the reason.
     ended: Option<(usize, &'static str)>,
+}
+
+impl Account {
+    /// Whether a sign-in with this many factors counts as two-factor authentication. A passkey by itself is two.
+    fn has_two_factors(&self, factors: u8) -> bool {
+        self.authenticator.is_some() || self.passkey.is_some() && factors == 2
+    }
 }
 
 impl Who {
@@ -163,9 +175,9 @@ impl Credential {
     }
 
     /// Marks the credential as one that gives this app access to the person's account. It ends with that access, and
-    /// works only while the person may use the app.
-    pub fn at(self, who: Who, app: App) -> Self {
-        self.of(who).ends_with([Tie::App(app), Tie::Access(who, app)]).needs(Gate::MayUse(who, app))
+    /// works only while the person may use the app after a sign-in with this many factors.
+    pub fn at(self, who: Who, app: App, factors: u8) -> Self {
+        self.of(who).ends_with([Tie::App(app), Tie::Access(who, app)]).needs(Gate::MayUse(who, app, factors))
     }
 }
 
@@ -214,6 +226,13 @@ impl Ledger {
         self.credentials.iter().enumerate().filter(is_due).try_for_each(|(_, one)| self.present(probe, one))
     }
 
+    /// Presents the sessions, codes and tokens, which are the credentials that a policy suspends.
+    pub(super) fn present_under_policy(&self, probe: &Probe) -> Result<()> {
+        let is_affected = |gate: &Gate| matches!(gate, Gate::MayUse(..) | Gate::MeetsPolicy(..));
+        let affected = self.credentials.iter().filter(|credential| credential.gates.iter().any(is_affected));
+        affected.filter(|credential| credential.ended.is_none()).try_for_each(|one| self.present(probe, one))
+    }
+
     pub(super) fn present_just_ended(&self, probe: &Probe) -> Result<()> {
         let is_new = |credential: &&Credential| credential.ended.is_some_and(|(errand, _)| errand == self.errands);
         self.credentials.iter().filter(is_new).try_for_each(|credential| self.present(probe, credential))
@@ -246,8 +265,12 @@ impl Ledger {
         let (is_open, why) = match gate {
             Gate::Enabled(who) => (enabled(who).is_some(), "the user is disabled"),
             Gate::NoAdministrator(who) => (!is_in(who, ADMINS), "the user is an administrator"),
-            Gate::MayUse(who, app) => (
-                enabled(who).is_some_and(|account| self.admits(account, app)),
+            Gate::MeetsPolicy(who, factors) => (
+                !self.requires_two_factors || enabled(who).is_some_and(|account| account.has_two_factors(factors)),
+                "a policy requires two factors",
+            ),
+            Gate::MayUse(who, app, factors) => (
+                enabled(who).is_some_and(|account| self.admits(account, app, factors)),
                 "the user does not have access to the app",
             ),
             Gate::HelpedByOther(who) => {
@@ -259,11 +282,12 @@ impl Ledger {
         (!is_open).then_some(why)
     }
 
-    fn admits(&self, account: &Account, app: App) -> bool {
+    fn admits(&self, account: &Account, app: App, factors: u8) -> bool {
         let admits = |rule: &Rule| {
             rule.groups.as_ref().is_none_or(|groups| groups.iter().any(|group| account.groups.contains(group)))
-                && (!rule.wants_second_factor || account.authenticator.is_some())
+                && (!rule.wants_second_factor || account.has_two_factors(factors))
         };
-        !account.denied.contains(&app) && self.rules.get(&app).into_iter().flatten().all(admits)
+        let meets_policy = !self.requires_two_factors || account.has_two_factors(factors);
+        meets_policy && !account.denied.contains(&app) && self.rules.get(&app).into_iter().flatten().all(admits)
     }
 }

@@ -27,6 +27,7 @@ mod ledger;
 mod links;
 mod mailed_links;
 mod passkeys;
+mod policies;
 mod providers;
 mod races;
 mod rechecks;
@@ -107,6 +108,8 @@ tasks! {
     RenewRecoveryCodes renew_recovery_codes 1 "PERSON generates new recovery codes",
     DropFactors drop_factors 1 "turn off two-factor authentication for PERSON",
     Passkey passkey 2 "PERSON adds, uses or removes a passkey",
+    RequireTwoFactors require_two_factors 1 "a policy requires two factors while PERSON has tokens for APP",
+    Enrol enrol 1 "a new user sets up the second factor that a policy requires",
     MakeLink make_link 2 "create a password link for PERSON",
     UseLink use_link 1 "PERSON sets a password with a link",
     MailLink mail_link 2 "email a link to PERSON",

@@ -82,17 +82,18 @@ impl Caller {
         }
         let (first, held) = (claims_of(&token), token.clone());
         let expires_s = first["exp"].as_u64().context("a token has no expiry")?;
+        let factors = grant.terms.browser.factors;
         let is_active = probe.introspect(&self.ledger, App::Orders, &token).is_some();
         ensure!(
-            !is_active || self.may_use(App::Orders),
+            !is_active || self.may_use(App::Orders, factors),
             "introspection reports {who}'s token as active to a service that the user cannot access"
         );
         let way = Credential::new(format!("the exchange of {who}'s token for {app}"), move |probe, ledger| {
             Ok(probe.grants(&exchanging(probe, ledger, App::Orders, &held)))
         });
         let bind = |credential: Credential| {
-            let credential = credential.at(who, app).ends_with([Tie::Grant(grant.code)]);
-            credential.needs(Gate::MayUse(who, App::Orders)).needs(Gate::MayUse(who, App::Stock))
+            let credential = credential.at(who, app, factors).ends_with([Tie::Grant(grant.code)]);
+            credential.needs(Gate::MayUse(who, App::Orders, factors)).needs(Gate::MayUse(who, App::Stock, factors))
         };
         let way = self.hold(bind(way).ends_with([Tie::Credential(number)]).until(expires_s))?;
         if !self.is_good(way) {
@@ -126,7 +127,7 @@ impl Caller {
         let scopes = grant.terms.scopes.iter().copied().filter(|scope| *scope == "email").collect();
         let terms = Terms { app: App::Orders, scopes, ..grant.terms.clone() };
         terms.check_access_claims(&self.ledger, &claims).context("the exchanged token")?;
-        let credential = bind(introspected(format!("{who}'s exchanged token"), next)).at(who, App::Orders);
+        let credential = bind(introspected(format!("{who}'s exchanged token"), next)).at(who, App::Orders, factors);
         self.hold(credential.until(expires_s.min(self.now_s() + App::Orders.access_ttl_s())))?;
         if self.once_in(3) { self.revoke().await } else { Ok(()) }
     }

@@ -117,7 +117,8 @@ impl Caller {
         let credential = Credential::new(format!("{who}'s session"), move |probe, _| {
             Ok(probe.ask(OpenSession { cookie: held.clone() }).is_ok())
         });
-        let number = self.hold(credential.of(who).until(since_s + lifetime_s))?;
+        let credential = credential.of(who).needs(Gate::MeetsPolicy(who, factors));
+        let number = self.hold(credential.until(since_s + lifetime_s))?;
         let browser = SignedIn { number, who, cookie, session, since_s, lifetime_s, factors, id_tokens: Vec::new() };
         self.ledger.sessions.push(browser.clone());
         Ok(browser)

@@ -215,6 +215,11 @@ texts! {
     authenticator: Authenticator {
         title, headline, lead, picture, no_scan, type_this, same_device(link), again, turn_on, cancel, wrong
     }
+    enrolment: Enrolment {
+        title, lead(user), needs_link, add_passkey, link_lead(user), required, sign_in_with_passkey, why_required,
+        why_needs_link, create_link, create_link_for(name), create_link_lead, create_link_end, audit_done(person),
+        audit_refused(person), audit_policies, audit_policies_refused
+    }
     recovery_codes: RecoveryCodes {
         title, headline, lead, copy, copied, saved
     }

@@ -73,6 +73,16 @@
     return () => clearInterval(again);
   };
 
+  // An enrolment returns the user's recovery codes, which are shown only once.
+  const showCodes = ({ codes, next }) => {
+    const part = one('#new-codes');
+    one('#codes').textContent = codes.join('\n');
+    one('a', part).href = next;
+    one('#before-codes').remove();
+    part.hidden = false;
+    one('h1', part).focus();
+  };
+
   if (window.PublicKeyCredential && navigator.credentials) {
     for (const button of all('[data-passkey]')) {
       const url = button.dataset.passkey;
@@ -94,7 +104,9 @@
         const button = one('button', form), url = form.dataset.passkeyAdd;
         try {
           const credential = await navigator.credentials.create({ publicKey: read(await post(url)) });
-          location = (await post(url + '/answer', { name: one('[name=name]', form).value, credential: write(credential) })).next;
+          const made = { name: one('[name=name]', form).value, credential: write(credential), request: one('[name=request]')?.value };
+          const answer = await post(url + '/answer', made);
+          if (answer.codes) showCodes(answer); else location = answer.next;
         } catch (problem) {
           fail(button, form.dataset, problem);
         }

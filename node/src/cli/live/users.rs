@@ -71,6 +71,13 @@ pub(in crate::cli) enum UserCommand {
         #[arg(long)]
         no_mail: bool,
     },
+    /// Create a link with which a user sets up the second factor that a policy requires.
+    ///
+    /// The user needs it after the grace period, and after their second factors were reset. They still sign in first.
+    Link {
+        /// The username.
+        name: String,
+    },
     /// Change a user's fields or password. A different password revokes the user's sessions.
     Set {
         /// The username.
@@ -329,6 +336,9 @@ impl UserCommand {
             }
             UserCommand::Reset { name, no_mail } => {
                 print_link(node, &format!("{}/reset", path(&name)), "", no_mail).await
+            }
+            UserCommand::Link { name } => {
+                print_link(node, &format!("{}/enrolment-link", path(&name)), "", false).await
             }
             UserCommand::Set { name, fields, profile, password, wait } => {
                 let mut profile = known_fields().change(node, &path(&name), &profile.merge(fields)?).await?;

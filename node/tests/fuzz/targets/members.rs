@@ -46,6 +46,9 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<AppRule>,
     same::<AppDenial>,
     same::<FactorResets>,
+    same::<ClusterPolicies>,
+    same::<FilePolicyStart>,
+    same::<Enrolments>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -132,7 +135,17 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&AppDenial { user: "eva".into(), by: "user ada".into() }),
         of(&FactorResets { sub, resets: minicbor::decode(&[0x40]).expect("an empty byte string") }),
     ];
-    values.into_iter().zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+    values.into_iter().chain(policies()).zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+}
+
+/// The values of the collections for policies, in the order of [`MEMBERS`].
+fn policies() -> [Vec<u8>; 3] {
+    let (since, resets) = (Wall(7), minicbor::decode(&[0x40]).expect("an empty byte string"));
+    let policies =
+        ClusterPolicies { policies: Default::default(), since: [("everyone".into(), since)].into(), author: None };
+    let enrolments = Enrolments(FactorResets { sub: Sub([8; 16]), resets });
+    [Value::of(&policies), Value::of(&FilePolicyStart { since }), Value::of(&enrolments)]
+        .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 
 /// A member of a plain collection, as administrators send it: the first byte chooses the collection, the rest is JSON.

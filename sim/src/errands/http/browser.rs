@@ -12,10 +12,12 @@ pub(super) const LINK: &str = "symbolon_link";
 
 /// Every cookie that a node may set: its name, its `SameSite` attribute, and its lifetime. The session cookie lasts as
 /// long as its session, or until the browser closes.
-const COOKIES: [(&str, &str, Option<u64>); 9] = [
+const COOKIES: [(&str, &str, Option<u64>); 11] = [
     (SESSION, "Lax", None),
     (TICKET, "Strict", Some(5 * MINUTE_S)),
     ("symbolon_stays", "Strict", Some(5 * MINUTE_S)),
+    ("symbolon_enrolment", "Strict", Some(15 * MINUTE_S)),
+    ("symbolon_enrolment_link", "Lax", Some(HOUR_S)),
     (TRUSTED, "Strict", Some(30 * DAY_S)),
     (KNOWN, "Lax", Some(365 * DAY_S)),
     (LINK, "Lax", Some(HOUR_S)),

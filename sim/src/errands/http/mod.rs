@@ -9,6 +9,7 @@ mod admin;
 mod browser;
 mod console;
 mod dispatch;
+mod enrolment;
 mod flows;
 mod guessing;
 mod mail;

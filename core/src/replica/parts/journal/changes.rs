@@ -48,7 +48,7 @@ impl Journal {
 
     /// Records what depends on a cell that changed: token keys, wrapping keys, the index of login names.
     fn note_kind(&mut self, key: &CellId) {
-        self.pending.keys |= key.collection == status::KEYS;
+        self.pending.keys |= key.collection == status::KEYS || key.collection.requires_capability();
         self.pending.wrapping |= key.collection == WrappingKeyMeta::COLLECTION;
         self.head.note_aliases(key);
     }
@@ -178,7 +178,9 @@ impl Journal {
         self.pending.records = true;
         let node = record.node;
         self.pending.roster |= self.head.roster.is_member(node) && !self.head.pinned.contains_key(&node);
-        let same = self.head.nodes.get(&node).is_some_and(|before| has_same_keys(before, &record));
+        // The capabilities decide whether the keys count.
+        let before = self.head.nodes.get(&node).filter(|before| before.capabilities == record.capabilities);
+        let same = before.is_some_and(|before| has_same_keys(before, &record));
         self.pending.keys |= !same;
         let before = self.head.nodes.insert(node, record);
         if let Some(before) = before {

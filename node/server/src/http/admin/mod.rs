@@ -5,6 +5,7 @@ mod access;
 mod audit;
 mod clients;
 mod directory;
+pub(super) mod enrolment;
 mod groups;
 pub(super) mod input;
 pub(super) mod issuer_url;
@@ -53,6 +54,7 @@ pub(super) fn routes() -> Routes {
         .merge(access::routes())
         .merge(plain::routes())
         .merge(users::routes())
+        .merge(enrolment::routes())
         .merge(groups::routes())
         .merge(directory::routes())
         .merge(keys::routes())

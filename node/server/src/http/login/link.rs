@@ -13,8 +13,8 @@ use hyper::header::HeaderMap;
 use serde_json::json;
 use symbolon_core::ask::Question;
 use symbolon_core::login::{
-    AccountFault, AddPasskeyByLink, ContinueSession, LinkFault, LinkPurpose, MIN_PASSWORD_CHARS, NewPasskeyByLink,
-    OpenLinkSession, OpenSession, Opened, ReadLink, Session, UseLink,
+    AccountFault, AddPasskeyByLink, ContinueSession, DemandSecondFactor, LinkFault, LinkPurpose, MIN_PASSWORD_CHARS,
+    NewPasskeyByLink, OpenLinkSession, OpenSession, Opened, ReadLink, Session, UseLink,
 };
 use symbolon_core::mutants::{self, Mutant};
 use zeroize::Zeroizing;
@@ -165,6 +165,9 @@ impl<'a> Holder<'a> {
         };
         app.tell_all_apps(user);
         let logged_in = app.ask(self.visitor.actor(), ContinueSession { session }, None).await?.0?;
+        if !logged_in.session.meets_policy(&app.handle.view()) {
+            return self.continue_with_enrolment(logged_in.session).await;
+        }
         let SignInStep::In(session, cookies) = self.visitor.welcome(logged_in, Q::NAME).await? else {
             return Err(LinkFault::NotReady.into());
         };
@@ -172,6 +175,21 @@ impl<'a> Holder<'a> {
         cookies.set(response.headers_mut());
         self.links.remove(app, &self.link, response.headers_mut());
         Ok(pending::forget(app, self.visitor.headers, response))
+    }
+
+    /// Leads a user who has just set their password to the second factor that a policy requires.
+    async fn continue_with_enrolment(&self, session: Session) -> Result<Response, ApiError> {
+        let app = self.app;
+        let query = match (pending::request(self.visitor), self.opened.purpose) {
+            (Some(request), _) => request,
+            (None, LinkPurpose::Invitation) => "to=/ui/my-apps".to_owned(),
+            (None, LinkPurpose::Reset) => "to=/ui/account".to_owned(),
+        };
+        let question = DemandSecondFactor { session, is_permitted: self.opened.permits_enrolment };
+        let ticket = app.ask(self.visitor.actor(), question, None).await?.0?;
+        let mut response = second_step::begin(app, &query, &ticket.0, false);
+        self.links.remove(app, &self.link, response.headers_mut());
+        Ok(response)
     }
 }
 
@@ -185,7 +203,7 @@ fn request_address(app: &Pages, onward: Option<Onward>) -> Option<String> {
 }
 
 /// The page for a link that is not valid, with what its holder can do.
-fn closed(app: &Pages, fault: &LinkFault) -> Response {
+pub(in crate::http) fn closed(app: &Pages, fault: &LinkFault) -> Response {
     let (text, account) = (&app.text.link, app.site().at("/ui/account"));
     match fault {
         LinkFault::NotReady => in_a_moment(app, &fault.to_string()),

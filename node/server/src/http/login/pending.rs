@@ -128,6 +128,12 @@ pub(in crate::http) async fn resume(
     linked.or_else(|| client_of(&pending?.1)).map(Onward::App)
 }
 
+/// The query of the app's request that this browser has interrupted, unless it has expired.
+pub(in crate::http) fn request(visitor: Visitor<'_>) -> Option<String> {
+    let (since_s, request) = read(&visitor.own_cookie(COOKIE)?)?;
+    (visitor.app.now().seconds() < since_s.saturating_add(REQUEST_TTL_S)).then_some(request)
+}
+
 fn read(cookie: &str) -> Option<(u64, String)> {
     let (since_s, request) = cookie.split_once('.')?;
     let request = String::from_utf8(URL_SAFE_NO_PAD.decode(request).ok()?).ok()?;

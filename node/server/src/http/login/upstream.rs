@@ -136,19 +136,20 @@ async fn sign_in(
     {
         answer = Err(UpstreamFault::Unproven);
     }
+    // The ticket for the second step is in a `Strict` cookie, which browsers do not send on a redirect that began at another site. So a page of
+    // ours leads on.
+    let second_step = |ticket: &str| {
+        let next = format!("{}/ui/sign-in/second?{request}", app.site().root);
+        let ticket = app.set_cookie(&app.own_name(TICKET), ticket, "Strict", TICKET_MAX_AGE_S);
+        with(go_on(app, app.text.common.one_moment(), next), ticket)
+    };
     match answer {
         Ok(Passed::In(logged_in)) => match visitor.welcome(logged_in, LogInFromUpstream::NAME).await {
             Ok(SignInStep::In(session, cookies)) => signed_in(app, request, session, cookies).await,
-            Ok(SignInStep::Half(_)) => not_now(app, "the sign-in could not be completed"),
+            Ok(SignInStep::Half(ticket)) => second_step(&ticket),
             Err(error) => not_now(app, &error.message),
         },
-        // The ticket for the second step is in a `Strict` cookie, which browsers do not send on a redirect that began at another site. So a page of
-        // ours leads on.
-        Ok(Passed::Half(ticket)) => {
-            let next = format!("{}/ui/sign-in/second?{request}", app.site().root);
-            let ticket = app.set_cookie(&app.own_name(TICKET), &ticket.0, "Strict", TICKET_MAX_AGE_S);
-            with(go_on(app, app.text.common.one_moment(), next), ticket)
-        }
+        Ok(Passed::Half(ticket)) => second_step(&ticket.0),
         Err(fault) => {
             app.meters.sign_in(SignInMethod::Provider, cause(fault));
             app.note_refusal(&actor, LogInFromUpstream::NAME, subject, &fault.to_string());

@@ -87,6 +87,7 @@ impl From<AccountFault> for ApiError {
     fn from(fault: AccountFault) -> ApiError {
         match fault {
             AccountFault::SignInAgain => ApiError::new(403, "sign_in_again", fault.to_string()),
+            AccountFault::LinkRequired => ApiError::new(403, "link_required", fault.to_string()),
             AccountFault::Invalid(_) => ApiError::new(400, "invalid", fault.to_string()),
             AccountFault::Login(fault) => fault.into(),
         }

@@ -76,7 +76,7 @@ async fn login(
         Required::AllOfOne(choices) => choices,
     };
     let visitor = Visitor::for_tokens(&app, peer.ip(), &headers);
-    let SignInStep::In(session, _) = visitor.log_in(&username, password).await?? else {
+    let SignInStep::In(session, _) = visitor.log_in_enrolled(&username, password).await? else {
         let why = "this user has two-factor authentication enabled, so a password alone is not enough to obtain \
              a token: sign in with a browser";
         return Err(ApiError::new(401, "second_factor_required", why));

@@ -192,6 +192,14 @@ fn users() -> Vec<Operation> {
             "Creates a single-use password reset link, valid for one day. The current password remains valid until \
              the link is used.",
         )),
+        post(
+            "/api/admin/users/{name}/enrolment-link",
+            "Creates a single-use link, valid for one day, that lets a user set up the second factor that a policy \
+             requires. The user still has to sign in.",
+        )
+        .by(Admin)
+        .fails(&[400, 404])
+        .gives(201, link.clone()),
         changes(put(member, "Adds a user to a group.")),
         changes(delete(member, "Removes a user from a group.")),
     ]

@@ -139,6 +139,7 @@ impl Teller<'_> {
                 [done.authenticator_added(who), not.authenticator_added(who)]
             }
             "new_recovery_codes" => [done.codes_made(who), not.codes_made(who)],
+            "enrol" => [self.text.enrolment.audit_done(who), self.text.enrolment.audit_refused(who)],
             "stop_second_factor" => [done.second_step_ended(who), not.second_step_ended(who)],
             "add_passkey" | "new_passkey" => [done.passkey_added(who), not.passkey_added(who)],
             "remove_passkey" => [done.passkey_removed(who), not.passkey_removed(who)],
@@ -204,6 +205,7 @@ impl Teller<'_> {
                 let told = if what == "revoke" { done.left_directory(&who) } else { done.directory_synced(&who) };
                 [told, not.person_changed(&who)]
             }
+            "set_policies" => [self.text.enrolment.audit_policies(), self.text.enrolment.audit_policies_refused()],
             "make_link" => {
                 let who = person(subject.split_once(' ')?.1);
                 [done.link_made(&who), not.link_made(&who)]
@@ -429,6 +431,8 @@ fn action_of<'a>(action: &'a str, collection: &str) -> &'a str {
         ("changed", "users") => "edit_user",
         ("removed", "users") => "delete_user",
         ("changed", "factor_resets") => "reset_factors",
+        ("changed", "enrolments") => "enrol",
+        ("changed" | "removed", "policies") => "set_policies",
         ("changed", "groups") => "edit_group",
         ("removed", "groups") => "delete_group",
         _ => action,

@@ -105,7 +105,7 @@ fn question<'a>(console: &'a Console, user: &str, problem: String) -> Result<Que
     })
 }
 
-fn show(
+pub(super) fn show(
     console: &Console,
     user: &str,
     MadeLink { address, expires, mailed_to }: &MadeLink,

@@ -1,6 +1,7 @@
 //! The pages that find, invite, edit and disable people. Each destructive action has its own confirmation page.
 
 mod edit;
+mod enrolment;
 mod help;
 mod index;
 mod invite;
@@ -40,6 +41,7 @@ pub(super) fn routes() -> Routes {
         .route("/ui/people/{name}/end", get(show::show).post(show::end_one))
         .route("/ui/people/{name}/why", get(why::show).post(why::pardon))
         .route(LINK, get(link::ask).post(link::make))
+        .route("/ui/people/{name}/enrolment-link", get(enrolment::ask).post(enrolment::make))
         .route("/ui/people/{name}/{act}", get(question::ask).post(question::carry_out))
 }
 

@@ -7,7 +7,7 @@ use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use symbolon_core::admin::Why;
 use symbolon_core::ask::Actor;
-use symbolon_core::state::{Client, DenialReason, PasskeyLockout, View};
+use symbolon_core::state::{Client, DenialReason, Enrolment, PasskeyLockout, View};
 
 use super::super::apps::{closed_to, set_denial};
 use super::super::cluster::clock;
@@ -304,6 +304,11 @@ fn against_here<'a>(console: &'a Console, view: &View, name: &str) -> Option<(Wo
     if view.passwords(name).len() > 1 {
         return Some((text.two_passwords(), new_link(console, view, name)));
     }
+    if view.enrolment(name, console.app.now()).is_some_and(Enrolment::needs_link) {
+        let (text, address) = (&console.app.text.enrolment, format!("{}/enrolment-link", below(name)));
+        let remedy = AccessRemedy::page(text.create_link(), console.app.site().at(&address));
+        return Some((text.why_needs_link(), console.is_admin().then_some(remedy).into_iter().collect()));
+    }
     let next = clock(&console.app.text, console.app.next_guess_at(name)?);
     let link = new_link(console, view, name);
     Some((if link.is_empty() { text.too_many_guesses(next) } else { text.too_many_or_link(next) }, link))
@@ -346,6 +351,9 @@ fn explain<'a>(
             let proposed = if view.user(name).is_some() { PROPOSED_GROUPS } else { 0 };
             let mends = groups.iter().take(proposed).map(join).chain([change_app()]).collect();
             (text.in_no_group(all.join(", ")), mends)
+        }
+        DenialReason::NoSecondFactor if view.must_enrol(name) => {
+            (console.app.text.enrolment.why_required(), Vec::new())
         }
         DenialReason::NoSecondFactor if can_use_passkey(view, name) => (text.passkey_unasked(), Vec::new()),
         DenialReason::NoSecondFactor => (text.no_second_step(), Vec::new()),
