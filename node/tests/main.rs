@@ -70,6 +70,7 @@ mod passkey_users;
 mod password_checks;
 mod password_login;
 mod pods;
+mod policies;
 mod public_address;
 mod recipe_life_cycle;
 mod recipes;

@@ -48,6 +48,9 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<FactorResets>,
     same::<StoredSection>,
     same::<SiteLogo>,
+    same::<ClusterPolicies>,
+    same::<FilePolicyStart>,
+    same::<Enrolments>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -127,7 +130,17 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&stored_section()),
         of(&SiteLogo { bytes: vec![7; 16] }),
     ];
-    values.into_iter().zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+    values.into_iter().chain(policies()).zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+}
+
+/// The values of the collections for policies, in the order of [`MEMBERS`].
+fn policies() -> [Vec<u8>; 3] {
+    let (since, resets) = (Wall(7), minicbor::decode(&[0x40]).expect("an empty byte string"));
+    let policies =
+        ClusterPolicies { policies: Default::default(), since: [("everyone".into(), since)].into(), author: None };
+    let enrolments = Enrolments(FactorResets { sub: Sub([8; 16]), resets });
+    [Value::of(&policies), Value::of(&FilePolicyStart { since }), Value::of(&enrolments)]
+        .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 
 fn consent() -> Consent {
