@@ -312,6 +312,9 @@ texts! {
         more, new_scope, scope_help, people_read_help, define, delete_scope(scope), delete_lead, delete,
         withdraw_key(node), withdraw_lead(node), withdraw_why, withdraw_it, cancel, key_replaced, key_withdrawn
     }
+    settings_tabs: SettingsTabs {
+        title, site, mail, providers, directory, policies, tokens
+    }
     public_address: PublicAddress {
         title, lead, differ, needs, tokens, apps(count), passkeys(host), links, providers(names), places, place,
         in_file(file), in_no_file(file), in_variable(variable), untold, change, change_lead, new, new_help, show, set,

@@ -23,6 +23,7 @@ pub(in crate::http) enum Here {
     Groups,
     Nodes,
     Audit,
+    Settings,
     Advanced,
     /// The apps that the reader may use.
     MyApps,
@@ -76,6 +77,20 @@ struct Toast<'a> {
     frame: &'a Frame,
 }
 
+/// The links between the settings pages.
+#[derive(Template)]
+#[template(path = "console/settings/tabs.html")]
+struct SettingsTabs<'a> {
+    frame: &'a Frame,
+    tabs: [Tab<'a>; 6],
+}
+
+struct Tab<'a> {
+    path: &'static str,
+    label: Words<'a>,
+    is_current: bool,
+}
+
 impl Deref for Frame {
     type Target = Site;
 
@@ -118,6 +133,20 @@ impl Frame {
 
     pub(in crate::http) fn toast(&self) -> impl Display {
         Toast { frame: self }
+    }
+
+    /// The tab bar of the settings pages. `current` is the path of the selected tab.
+    pub(in crate::http) fn settings_tabs<'a>(&'a self, current: &str) -> impl Display + use<'a> {
+        let text = &self.text.settings_tabs;
+        let tabs = [
+            ("/ui/settings", text.site()),
+            ("/ui/settings/mail", text.mail()),
+            ("/ui/settings/providers", text.providers()),
+            ("/ui/settings/directory", text.directory()),
+            ("/ui/settings/policies", text.policies()),
+            ("/ui/settings/tokens", text.tokens()),
+        ];
+        SettingsTabs { frame: self, tabs: tabs.map(|(path, label)| Tab { path, label, is_current: path == current }) }
     }
 
     /// Lets a template test the current menu item by name, such as `frame.is_at("Apps")`.
