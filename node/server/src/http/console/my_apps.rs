@@ -8,11 +8,12 @@ use axum::extract::RawQuery;
 use axum::response::Response;
 use symbolon_core::state::{Client, DenialReason, View};
 
-use super::apps::{SearchResults, further_clients, is_found, start_of};
+use super::apps::{AppIcon, SearchResults, further_clients, is_found, start_of};
 use super::frame::{Frame, Here};
 use super::{Reader, parameter};
-use crate::http::login::people::{letter_of, render, with_logos};
+use crate::http::login::people::{render, with_logos};
 use crate::http::middleware::routing::{Routes, get};
+use crate::http::pages::app_logos;
 use crate::i18n::Words;
 
 /// Apps on one page. Each logo adds its host to a header of the answer.
@@ -35,8 +36,7 @@ struct MyAppsPage<'a> {
 struct Tile<'a> {
     name: &'a str,
     start: String,
-    logo: Option<&'a str>,
-    letter: String,
+    icon: AppIcon,
 }
 
 async fn show(reader: Reader, RawQuery(query): RawQuery) -> Response {
@@ -46,7 +46,7 @@ async fn show(reader: Reader, RawQuery(query): RawQuery) -> Response {
     let number = parameter(&query, "page").and_then(|page| page.parse().ok()).unwrap_or(1);
     let apps = usable(&view, &reader.session.user, &typed);
     let apps = SearchResults::new(apps, typed, number, PAGE);
-    let logos: Vec<String> = apps.shown.iter().filter_map(|app| app.logo.map(str::to_owned)).collect();
+    let logos: Vec<String> = apps.shown.iter().filter_map(|app| app.icon.url.clone()).collect();
     let person = view.user(&reader.session.user).map(|user| user.profile);
     let name = person.and_then(|profile| profile.given_name.as_deref().or(profile.name.as_deref()));
     let (name, text) = (name.unwrap_or(&reader.session.user), &reader.app.text.my_apps);
@@ -74,8 +74,8 @@ fn usable<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
     let may_use = |id: &str| matches!(verdict(id), Ok(()) | Err(DenialReason::NoSecondFactor));
     let tile = |(id, client): (&'a Arc<str>, &'a Client)| {
         let start = start_of(client, &view.config.issuer).filter(|_| may_use(id))?;
-        let (name, logo) = (&*client.name, client.logo_uri.as_deref());
-        Some(Tile { name, start, logo, letter: letter_of(name) })
+        let icon = AppIcon::new(app_logos::url(view, id, client.logo_uri.as_deref()), &client.name);
+        Some(Tile { name: &client.name, start, icon })
     };
     let mut apps: Vec<Tile<'_>> = all.filter_map(tile).collect();
     apps.sort_by_cached_key(|app| app.name.to_lowercase());

@@ -2,6 +2,7 @@
 
 mod access;
 mod delete;
+mod logo;
 mod new;
 mod of_group;
 mod of_person;
@@ -28,8 +29,9 @@ use self::start::{place, segment};
 use super::frame::{Frame, Here};
 use super::{Console, parameter};
 use crate::http::account::shown_day;
-use crate::http::login::people::render;
+use crate::http::login::people::{letter_of, render};
 use crate::http::middleware::routing::{Routes, get};
+use crate::http::pages::app_logos;
 use crate::i18n::{Texts, Words};
 use crate::recipes::known;
 use crate::recipes::wanted::of_suffix;
@@ -50,10 +52,25 @@ pub(super) fn routes() -> Routes {
         .merge(new::routes())
         .merge(one::routes())
         .merge(settings::routes())
+        .merge(logo::routes())
         .merge(secret::routes())
         .merge(delete::routes())
         .merge(access::routes())
         .merge(trial::routes())
+}
+
+/// An app's logo, or else its initial.
+#[derive(Template)]
+#[template(path = "console/app-icon.html")]
+pub(super) struct AppIcon {
+    pub(super) url: Option<String>,
+    letter: String,
+}
+
+impl AppIcon {
+    pub(super) fn new(url: Option<String>, name: &str) -> AppIcon {
+        AppIcon { url, letter: letter_of(name) }
+    }
 }
 
 /// One page of the results of a search.
@@ -216,6 +233,7 @@ struct AppRow<'a> {
     name: &'a str,
     /// The address at which people open the app, or else its id.
     place: String,
+    icon: AppIcon,
     kind: AppKind,
     client: &'a Client,
     /// How many people use it.
@@ -274,7 +292,18 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
         let start = start_of(client, &view.config.issuer);
         let place = start.map_or_else(|| id.to_string(), |start| place(&start).to_owned());
         let is_out_of_use = access::AccessSummary::of(&view, id).is_for_nobody();
-        AppRow { id, name: &client.name, place, kind: AppKind::of(client), client, people, latest, is_out_of_use }
+        let icon = AppIcon::new(app_logos::url(&view, id, None), &client.name);
+        AppRow {
+            id,
+            name: &client.name,
+            place,
+            icon,
+            kind: AppKind::of(client),
+            client,
+            people,
+            latest,
+            is_out_of_use,
+        }
     });
     render(&AppsPage { frame: console.frame(Here::Apps, &query), apps, kind, has_uses })
 }

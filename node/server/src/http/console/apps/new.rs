@@ -14,13 +14,14 @@ use zeroize::Zeroizing;
 use super::access::{AccessSummary, names};
 use super::settings::{Occasion, SettingsSource, common_values, saved, show};
 use super::tested::Verification;
-use super::{AppKind, Console, Frame, Here};
+use super::{AppIcon, AppKind, Console, Frame, Here};
 use crate::http::ApiError;
 use crate::http::console::parameter;
 use crate::http::console::people::{TYPED, fresh_with};
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{self, FormFields, Wait};
 use crate::http::middleware::routing::{Routes, get};
+use crate::http::pages::app_logos;
 use crate::i18n::{Texts, Words};
 use crate::recipes::wanted::{WantedApp, of_suffix, origin, slug, with_defaults};
 use crate::recipes::{Addresses, Recipe, Values, all_known, known};
@@ -42,6 +43,10 @@ struct ChoicePage<'a> {
 }
 
 impl ChoicePage<'_> {
+    fn icon(&self, name: &str, recipe: &Recipe) -> AppIcon {
+        AppIcon::new(app_logos::of_recipe(&self.frame.root, name), &recipe.title)
+    }
+
     fn verification(&self, recipe: &Recipe) -> Verification {
         Verification::of(&self.frame.text, recipe)
     }

@@ -14,13 +14,14 @@ use super::new::Problems;
 use super::people::{self, Using};
 use super::settings::none;
 use super::start::{segment, start_of};
-use super::{AppKind, Console, Frame, Here, access, proof};
+use super::{AppIcon, AppKind, Console, Frame, Here, access, proof};
 use crate::http::ApiError;
 use crate::http::account::shown_day;
 use crate::http::console::parameter;
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{self, FormFields, Named, Wait};
 use crate::http::middleware::routing::{Routes, get};
+use crate::http::pages::app_logos;
 use crate::i18n::Words;
 
 /// Scopes that every app may ask for.
@@ -50,6 +51,8 @@ struct AppPage<'a> {
     id: &'a str,
     segment: &'a str,
     client: &'a Client,
+    icon: AppIcon,
+    has_uploaded_logo: bool,
     kind: AppKind,
     /// Whether people are redirected back to the app after signing in.
     has_ways_back: bool,
@@ -223,6 +226,8 @@ fn page<'a>(
         id,
         segment,
         client,
+        icon: AppIcon::new(app_logos::url(view, id, None), &client.name),
+        has_uploaded_logo: view.app_logo(id).is_some(),
         kind: AppKind::of(client),
         has_ways_back: client.grants.contains("authorization_code"),
         start: start_of(client, &view.config.issuer),
@@ -244,6 +249,11 @@ pub(super) fn refused(
     problem: &str,
 ) -> Response {
     again(&AppPage { problems: Problems::of_error(problem, &[]), ..page(console, view, app, segment, "") })
+}
+
+/// Renders the page of an app with an error next to the logo field.
+pub(super) fn logo_refused(console: &Console, view: &View, app: (&str, &Client), problem: &str) -> Response {
+    again(&AppPage { problems: Problems::one("logo", problem), ..page(console, view, app, &segment(app.0), "") })
 }
 
 /// The custom scopes, and those of the app's scopes that are not defined.

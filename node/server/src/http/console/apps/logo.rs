@@ -1,0 +1,43 @@
+//! The form on an app's page that uploads or removes its logo.
+
+use axum::extract::Request;
+use axum::response::Response;
+use symbolon_core::admin::{RemoveAppLogo, SetAppLogo};
+use symbolon_core::ask::Receipt;
+use symbolon_core::state::{Client, MAX_APP_LOGO_BYTES};
+
+use super::settings::none;
+use super::start::segment;
+use super::{Console, one};
+use crate::http::middleware::read::{self, Named, Wait};
+use crate::http::middleware::routing::{Routes, post};
+use crate::setup::branding::Logo;
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/apps/{id}/logo", post(submit))
+}
+
+async fn submit(console: Console, Named(id): Named, request: Request) -> Response {
+    let outcome = apply(&console, id.clone(), request).await;
+    let view = console.view();
+    let Some(client) = view.get::<Client>(&id) else { return none(&console) };
+    match outcome {
+        Ok(receipt) => console.done(&format!("/ui/apps/{}", segment(&id)), "saved", &receipt),
+        Err(problem) => one::logo_refused(&console, &view, (&id, client), &console.app.text.say(&problem)),
+    }
+}
+
+async fn apply(console: &Console, id: String, request: Request) -> Result<Receipt, String> {
+    let (form, file) = read::upload(request).await.map_err(|error| match error.status {
+        413 => Logo::too_large(MAX_APP_LOGO_BYTES),
+        _ => error.message,
+    })?;
+    let changed = if form.get("remove").is_some() {
+        console.change(RemoveAppLogo { id }, &Wait::default()).await
+    } else {
+        let logo = Logo::parse(&file.unwrap_or_default(), MAX_APP_LOGO_BYTES)?;
+        let question = SetAppLogo { id, media_type: logo.content_type, image: logo.bytes.into() };
+        console.change(question, &Wait::default()).await
+    };
+    changed.map(|((), receipt)| receipt).map_err(|error| error.message)
+}
