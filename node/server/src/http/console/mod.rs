@@ -21,6 +21,7 @@ mod line;
 mod my_apps;
 mod people;
 mod question;
+mod settings;
 mod steps;
 mod zone;
 
@@ -57,6 +58,7 @@ pub(super) fn routes() -> Routes {
         .merge(audit_export::routes())
         .merge(advanced::routes())
         .merge(address::routes())
+        .merge(settings::routes())
         .merge(people::routes())
         .merge(groups::routes())
         .merge(group::routes())

@@ -1,0 +1,131 @@
+//! The labels and help texts of the settings forms.
+
+use super::form::{Area, Form};
+use crate::i18n::{Texts, Words};
+
+/// The title and the introduction of a form.
+pub(super) fn heading<'a>(text: &'a Texts, form: &Form) -> [Words<'a>; 2] {
+    let (tabs, provider) = (&text.settings_tabs, &text.settings_provider);
+    match form.area {
+        Area::Site => [tabs.site(), text.settings_site.lead()],
+        Area::Mail => [tabs.mail(), text.settings_mail.lead()],
+        Area::Provider if form.is_new => [provider.add(), provider.form_lead()],
+        Area::Provider => [provider.edit(&form.name), provider.form_lead()],
+        Area::Directory => [tabs.directory(), text.settings_directory.lead()],
+        Area::Policies => [tabs.policies(), text.settings_policies.lead()],
+    }
+}
+
+/// The label and the help of a field. A key without texts is its own label.
+pub(super) fn field<'a>(text: &'a Texts, area: Area, key: &str) -> [Words<'a>; 2] {
+    let words = match area {
+        Area::Site => site(text, key),
+        Area::Mail => mail(text, key),
+        Area::Provider => provider(text, key),
+        Area::Directory => directory(text, key),
+        Area::Policies => policies(text, key),
+    };
+    words.unwrap_or_else(|| [Words::of(key), Words::of("")])
+}
+
+/// The label of an option in a list. Protocol values are not translated.
+pub(super) fn choice<'a>(text: &'a Texts, value: &str) -> Words<'a> {
+    match value {
+        "off" => text.settings_policies.off(),
+        "administrators" => text.settings_policies.administrators(),
+        "everyone" => text.settings_policies.everyone(),
+        other => Words::of(other),
+    }
+}
+
+fn site<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
+    let text = &text.settings_site;
+    Some(match key {
+        "name" => [text.name(), text.name_help()],
+        "logo" => [text.logo(), text.logo_help()],
+        "accent" => [text.accent(), text.accent_help()],
+        "help" => [text.help(), text.help_help()],
+        _ => return None,
+    })
+}
+
+fn mail<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
+    let text = &text.settings_mail;
+    Some(match key {
+        "server" => [text.server(), text.server_help()],
+        "from" => [text.from(), text.from_help()],
+        "user" => [text.user(), text.user_help()],
+        "password" => [text.password(), text.password_help()],
+        "ca" => [text.ca(), text.ca_help()],
+        "plain" => [text.plain(), text.plain_help()],
+        "oauth_token_url" => [text.oauth_token_url(), text.oauth_token_url_help()],
+        "oauth_client_id" => [text.oauth_client_id(), text.oauth_client_id_help()],
+        "oauth_client_secret" => [text.oauth_client_secret(), text.oauth_client_secret_help()],
+        "oauth_scope" => [text.oauth_scope(), text.oauth_scope_help()],
+        "oauth_refresh_token" => [text.oauth_refresh_token(), text.oauth_refresh_token_help()],
+        _ => return None,
+    })
+}
+
+fn directory<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
+    let text = &text.settings_directory;
+    Some(match key {
+        "urls" => [text.urls(), text.urls_help()],
+        "bind_dn" => [text.bind_dn(), text.bind_dn_help()],
+        "password" => [text.password(), text.password_help()],
+        "people" => [text.people(), text.people_help()],
+        "ca" => [text.ca(), text.ca_help()],
+        "groups" => [text.groups(), text.groups_help()],
+        "trust_email" => [text.trust_email(), text.trust_email_help()],
+        "plain" => [text.plain(), text.plain_help()],
+        "timeout_ms" => [text.timeout_ms(), text.timeout_ms_help()],
+        "connections" => [text.connections(), text.connections_help()],
+        "filter" => [text.filter(), text.filter_help()],
+        "login" => [text.login(), text.login_help()],
+        "id" => [text.id(), text.id_help()],
+        "claims" => [text.claims(), text.claims_help()],
+        "groups_attribute" => [text.groups_attribute(), text.groups_attribute_help()],
+        "groups_base" => [text.groups_base(), text.groups_base_help()],
+        "recheck_interval_s" => [text.recheck_interval_s(), text.recheck_interval_s_help()],
+        _ => return None,
+    })
+}
+
+fn provider<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
+    let text = &text.settings_provider;
+    Some(match key {
+        "title" => [text.title(), text.title_help()],
+        "issuer" => [text.issuer(), text.issuer_help()],
+        "client_id" => [text.client_id(), text.client_id_help()],
+        "client_secret" => [text.client_secret(), text.client_secret_help()],
+        "new_users" => [text.new_users(), text.new_users_help()],
+        "trust_email" => [text.trust_email(), text.trust_email_help()],
+        "allowed_groups" => [text.allowed_groups(), text.allowed_groups_help()],
+        "token_endpoint_auth_method" => [text.token_endpoint_auth_method(), text.token_endpoint_auth_method_help()],
+        "scopes" => [text.scopes(), text.scopes_help()],
+        "groups_claim" => [text.groups_claim(), text.groups_claim_help()],
+        "groups" => [text.groups(), text.groups_help()],
+        "claims" => [text.claims(), text.claims_help()],
+        "response_mode" => [text.response_mode(), text.response_mode_help()],
+        "userinfo" => [text.userinfo(), text.userinfo_help()],
+        "require_nonce" => [text.require_nonce(), text.require_nonce_help()],
+        "pkce" => [text.pkce(), text.pkce_help()],
+        "authorization_endpoint" => [text.authorization_endpoint(), text.authorization_endpoint_help()],
+        "token_endpoint" => [text.token_endpoint(), text.token_endpoint_help()],
+        "userinfo_endpoint" => [text.userinfo_endpoint(), text.userinfo_endpoint_help()],
+        "base_url" => [text.base_url(), text.base_url_help()],
+        _ => return None,
+    })
+}
+
+fn policies<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
+    let text = &text.settings_policies;
+    Some(match key {
+        "two_factor" => [text.two_factor(), text.two_factor_help()],
+        "two_factor_groups" => [text.two_factor_groups(), text.two_factor_groups_help()],
+        "two_factor_grace_days" => [text.two_factor_grace_days(), text.two_factor_grace_days_help()],
+        "check_passwords" => [text.check_passwords(), text.check_passwords_help()],
+        "min_password_length" => [text.min_password_length(), text.min_password_length_help()],
+        _ => return None,
+    })
+}

@@ -1,0 +1,113 @@
+//! The pages for cluster-wide settings. All sections share one form, which saves and tests through the same functions
+//! as the admin API.
+
+mod draft;
+mod form;
+mod labels;
+mod page;
+mod presets;
+mod providers;
+mod remove;
+
+use axum::extract::{RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use hyper::body::Bytes;
+use symbolon_api::settings::{SettingsBody, SettingsSection, SettingsTestBody};
+
+use self::draft::Draft;
+use self::form::{Area, Form};
+use self::page::Outcome;
+use super::{Console, parameter};
+use crate::http::ApiError;
+use crate::http::admin::{self, Admin};
+use crate::http::middleware::read::{self, FormFields, Wait};
+use crate::http::middleware::routing::{Routes, get};
+use crate::settings::Mode;
+
+/// A page, or the redirect or error that replaces it.
+type Page = Result<Response, Response>;
+
+pub(super) fn routes() -> Routes {
+    let areas = [Area::Site, Area::Mail, Area::Directory, Area::Policies];
+    let routes = areas.into_iter().fold(Routes::new(), |routes, area| {
+        let show = move |console: Console, RawQuery(query): RawQuery| show(console, Form::of(area), query);
+        let submit = move |console: Console, request: Request| async move {
+            let (fields, file) = read::upload(request).await.map_err(IntoResponse::into_response)?;
+            let form = Form::of(area).with_preset(fields.get("preset"));
+            submit(&console, &form, &fields, file).await
+        };
+        routes.route(area.path(), get(show).post(submit))
+    });
+    routes.merge(providers::routes()).merge(remove::routes())
+}
+
+/// The section that a form edits. That of a new provider is empty.
+fn stored(console: &Console, form: &Form) -> Result<SettingsSection, Response> {
+    match form.is_new {
+        true => Ok(SettingsSection::default()),
+        false => admin::settings::section(&console.app, &form.section()).map_err(IntoResponse::into_response),
+    }
+}
+
+/// Shows a form. The sign-in is renewed first, because saving requires a recent one.
+async fn show(console: Console, form: Form, query: Option<String>) -> Page {
+    console.must_be_fresh()?;
+    let query = query.unwrap_or_default();
+    let form = form.with_preset(parameter(&query, "preset").as_deref());
+    let section = stored(&console, &form)?;
+    let mut draft = Draft::of(section.values.clone());
+    if let Some(Ok(values)) = form.preset.map(|preset| presets::values(preset, &query)) {
+        draft.values.extend(values);
+    }
+    Ok(page::render(&console, &form, &section, &draft, Outcome::None, &query))
+}
+
+async fn submit(console: &Console, form: &Form, fields: &FormFields, file: Option<Bytes>) -> Page {
+    let section = stored(console, form)?;
+    let mut draft = Draft::read(console, form, fields, file);
+    draft.keep_formatting(&section.values);
+    if let Some(problem) = providers::name_problem(console, form) {
+        draft.problems.insert("name".into(), problem);
+    }
+    let (status, outcome) = if console.must_be_fresh().is_err() {
+        // A redirect to the sign-in page would discard the input.
+        (StatusCode::FORBIDDEN, Outcome::SignInAgain)
+    } else if !draft.problems.is_empty() {
+        (StatusCode::BAD_REQUEST, Outcome::Refused)
+    } else {
+        let result = match fields.get("action") {
+            Some("test") => test(console, form, &section, &draft).await,
+            _ => save(console, form, &draft).await,
+        };
+        match result {
+            Ok(response) => return Ok(response),
+            Err(error) => {
+                draft.refuse(console, form, &error);
+                (StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST), Outcome::Refused)
+            }
+        }
+    };
+    Ok((status, page::render(console, form, &section, &draft, outcome, "")).into_response())
+}
+
+async fn save(console: &Console, form: &Form, draft: &Draft) -> Result<Response, ApiError> {
+    let admin = Admin::judged(&console.app, &console.session, &console.path)?;
+    let body = SettingsBody { values: draft.changes(), same_users: draft.same_users == Some(true) };
+    let wait = Wait::default().or_a_moment();
+    let (_, receipt) = admin::settings::save(&console.app, admin, &form.section(), &body, Mode::Patch, &wait).await?;
+    Ok(console.done(form.area.path(), "saved", &receipt))
+}
+
+async fn test(
+    console: &Console,
+    form: &Form,
+    section: &SettingsSection,
+    draft: &Draft,
+) -> Result<Response, ApiError> {
+    let admin = Admin::judged(&console.app, &console.session, &console.path)?;
+    let input = |area| Some(draft.test_input.clone()).filter(|input| form.area == area && !input.is_empty());
+    let body = SettingsTestBody { values: draft.changes(), to: input(Area::Mail), user: input(Area::Directory) };
+    let result = admin::settings_test::test(&console.app, admin, &form.section(), body).await?;
+    Ok(page::render(console, form, section, draft, Outcome::Tested(result), ""))
+}

@@ -1,0 +1,64 @@
+//! Removes the mail server, the directory or a provider, after a confirmation.
+
+use axum::response::IntoResponse;
+use hyper::Method;
+
+use super::form::{Area, Form};
+use super::{Page, providers};
+use crate::http::admin::{self, Admin};
+use crate::http::console::Console;
+use crate::http::console::frame::Here;
+use crate::http::console::question::QuestionPage;
+use crate::http::login::people::{again, render};
+use crate::http::middleware::read::{Named, Wait};
+use crate::http::middleware::routing::{Routes, get};
+
+pub(super) fn routes() -> Routes {
+    let section = |area| {
+        let handler = move |console: Console, method: Method| remove(console, method, Form::of(area));
+        get(handler).post(handler)
+    };
+    Routes::new()
+        .route("/ui/settings/mail/remove", section(Area::Mail))
+        .route("/ui/settings/directory/remove", section(Area::Directory))
+        .route("/ui/settings/providers/{name}/remove", get(provider).post(provider))
+}
+
+async fn provider(console: Console, method: Method, Named(name): Named) -> Page {
+    console.must_be_fresh()?;
+    let form = providers::existing(&console, name)?;
+    remove(console, method, form).await
+}
+
+async fn remove(console: Console, method: Method, form: Form) -> Page {
+    console.must_be_fresh()?;
+    if method != Method::POST {
+        return Ok(render(&question(&console, &form, String::new())));
+    }
+    let admin = Admin::judged(&console.app, &console.session, &console.path).map_err(IntoResponse::into_response)?;
+    Ok(match admin::settings::remove(&console.app, admin, &form.section(), &Wait::default().or_a_moment()).await {
+        Ok(receipt) => console.done(form.area.path(), "deleted", &receipt),
+        Err(error) => again(&question(&console, &form, console.app.text.say(&error.message).into_owned())),
+    })
+}
+
+fn question<'a>(console: &'a Console, form: &Form, problem: String) -> QuestionPage<'a> {
+    let (text, frame) = (&console.app.text, console.frame(Here::Settings, ""));
+    let (headline, effect) = match form.area {
+        Area::Mail => (text.settings_mail.remove(), text.settings_mail.remove_effect()),
+        Area::Directory => (text.settings_directory.remove(), text.settings_directory.remove_effect()),
+        _ => (text.settings_provider.remove(&form.name), text.settings_provider.remove_effect()),
+    };
+    let back = frame.at(&form.action());
+    QuestionPage {
+        frame,
+        headline,
+        points: vec![effect],
+        last: text.settings.remove_final(),
+        button: text.settings.remove(),
+        is_final: true,
+        address: format!("{back}/remove"),
+        back,
+        problem,
+    }
+}

@@ -1,0 +1,207 @@
+//! The console's forms for cluster-wide settings.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use serde_json::{Value, json};
+
+use crate::common::ahead::Ahead;
+use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::smtp::{ACCOUNT, Manners, PLAIN, Smtp};
+use crate::common::{Answer, Gate, World, directory};
+
+const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+const MAIL: &str = "/ui/settings/mail";
+const PROVIDERS: &str = "/ui/settings/providers";
+const DIRECTORY: &str = "/ui/settings/directory";
+const LOGO: &str = r#"<svg xmlns="http://www.w3.org/2000/svg"/>"#;
+
+async fn administrator(world: &World) -> Browser<'_> {
+    world.login("alice", "alice123").await.expect(200);
+    let mut alice = Browser::new(world);
+    alice.password("alice").await;
+    alice
+}
+
+async fn section(world: &World, name: &str) -> Value {
+    world.json("GET", &format!("/api/admin/settings/{name}"), None).await.expect(200).json()
+}
+
+/// The name of the control that is marked as invalid.
+fn invalid_field(answer: &Answer) -> String {
+    let page = html(answer);
+    let (before, _) = page.split_once(" aria-invalid").unwrap_or_else(|| panic!("no field is invalid: {page}"));
+    before.rsplit_once(" name=\"").and_then(|(_, rest)| rest.split('"').next()).expect("a name").to_owned()
+}
+
+/// A form with some fields added or replaced. The first value of a field counts.
+fn with<'a>(form: &[(&'a str, &'a str)], more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
+    [more, form].concat()
+}
+
+#[tokio::test]
+async fn every_field_has_a_label_of_its_own() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut alice = administrator(&world).await;
+    let providers = ["?type=oidc", "?type=oauth2", "?preset=github"].map(|query| format!("{PROVIDERS}{query}"));
+    let others = ["/ui/settings", MAIL, DIRECTORY, "/ui/settings/policies"].map(str::to_owned);
+    for path in others.into_iter().chain(providers) {
+        let page = html(&alice.get(&path).await.expect(200));
+        let names: Vec<&str> = page.split(" name=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
+        assert!(names.len() > 5, "{path}");
+        for name in names {
+            assert!(
+                ![format!(">{name}</label>"), format!("<span>{name}</span>")].iter().any(|raw| page.contains(raw)),
+                "{path}: {name}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn secret_survives_a_test_without_appearing_in_a_page() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut server = Smtp::start(&world.dir.path().join("node/tls"), Manners { asks_password: true, ..PLAIN }).await;
+    let mut alice = administrator(&world).await;
+    let (url, (user, password)) = (server.url(), ACCOUNT);
+    let form = [("server", &*url), ("from", "login@example.org"), ("user", user)];
+    let test = with(&form, &[("password", password), ("action", "test"), ("test_input", "eva@example.org")]);
+    let tested = html(&alice.post(MAIL, &test).await.expect(200));
+    assert!(tested.contains("data-result=\"passed\"") && tested.contains(&url), "{tested}");
+    assert!(!tested.contains(password));
+    assert!(server.next().await.to.contains("eva@example.org"));
+    assert_eq!(section(&world, "mail").await["source"], "default");
+
+    let sealed = value(&tested, "password-carried");
+    let save = with(&form, &[("password-carried", &sealed)]);
+    let mut other_session = administrator(&world).await;
+    assert_eq!(invalid_field(&other_session.post(MAIL, &save).await.expect(400)), "password");
+    let other_field = alice.post(DIRECTORY, &[("password-carried", &sealed)]).await.expect(400);
+    assert_eq!(invalid_field(&other_field), "password");
+    alice.post(MAIL, &save).await.expect(303);
+    let saved = html(&alice.get(MAIL).await.expect(200));
+    assert!(saved.contains("data-state=\"set\"") && !saved.contains(password), "{saved}");
+    let again = html(&alice.post(MAIL, &with(&form, &[("action", "test")])).await.expect(200));
+    assert!(again.contains("data-result=\"passed\""), "the stored password is the typed one: {again}");
+
+    let moved = alice.post(MAIL, &with(&form, &[("server", "smtp://127.0.0.1:1")])).await.expect(400);
+    assert_eq!(invalid_field(&moved), "password");
+    alice.post(MAIL, &[form[0], form[1], ("password-remove", "on")]).await.expect(303);
+    assert_eq!(section(&world, "mail").await["secrets"], json!([]));
+    alice.post("/ui/settings/mail/remove", &[]).await.expect(303);
+    assert_eq!(section(&world, "mail").await["source"], "default");
+}
+
+#[tokio::test]
+async fn errors_appear_at_their_field_and_nothing_is_saved() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut alice = administrator(&world).await;
+    let before = world.json("GET", "/api/admin/settings", None).await.expect(200).json();
+    let provider = [("name", "work"), ("issuer", "https://sso.example"), ("client_id", "a"), ("client_secret", "b")];
+    for (path, form, (field, typed)) in [
+        ("/ui/settings", &[][..], ("accent", "#ffcc00")),
+        (MAIL, &[("from", "login@example.org")][..], ("server", "ftp://mail.example")),
+        (DIRECTORY, &[("urls", "ldaps://127.0.0.1:1"), ("people", "dc=example")][..], ("timeout_ms", "soon")),
+        ("/ui/settings/policies", &[][..], ("min_password_length", "3")),
+        (PROVIDERS, &provider[..], ("name", "Not A Name")),
+        (PROVIDERS, &provider[..], ("issuer", "sso.example")),
+    ] {
+        let answer = alice.post(path, &with(form, &[(field, typed)])).await.expect(400);
+        assert_eq!(invalid_field(&answer), field);
+        assert!(html(&answer).contains(&format!("value=\"{typed}\"")), "{field}");
+    }
+    let scripted = LOGO.replace("/>", "><script/></svg>");
+    assert_eq!(
+        invalid_field(&alice.upload("/ui/settings", &[("name", "Kestrel")], &scripted).await.expect(400)),
+        "logo"
+    );
+    assert_eq!(world.json("GET", "/api/admin/settings", None).await.json(), before);
+}
+
+#[tokio::test]
+async fn site_logo_survives_a_test_and_stays_until_it_is_removed() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut alice = administrator(&world).await;
+    let name = ("name", "Kestrel");
+    let tested = html(&alice.upload("/ui/settings", &[name, ("action", "test")], LOGO).await.expect(200));
+    world.get("/ui/assets/logo").await.expect(404);
+    alice.upload("/ui/settings", &[name, ("logo-carried", &value(&tested, "logo-carried"))], "").await.expect(303);
+    alice.upload("/ui/settings", &[name, ("accent", "#1d4ed8")], "").await.expect(303);
+    assert_eq!(world.get("/ui/assets/logo").await.expect(200).body, LOGO);
+    assert!(html(&world.get("/ui/sign-in?to=/ui/account").await).contains("Kestrel"));
+    alice.upload("/ui/settings", &[name, ("logo-remove", "on")], "").await.expect(303);
+    world.get("/ui/assets/logo").await.expect(404);
+}
+
+#[tokio::test]
+async fn provider_is_added_edited_and_removed() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut alice = administrator(&world).await;
+    let google = html(&alice.get(&format!("{PROVIDERS}?preset=google")).await.expect(200));
+    assert!(google.contains("https://accounts.google.com") && google.contains(&format!("{ISSUER}/ui/upstream/")));
+    assert_eq!(invalid_field(&alice.get(&format!("{PROVIDERS}?preset=entra&parameter=common")).await), "parameter");
+
+    let form = [("name", "work"), ("issuer", "https://sso.example"), ("client_id", "a"), ("pkce", "on")];
+    let with_secret = with(&form, &[("client_secret", "provider-secret")]);
+    alice.post(PROVIDERS, &with_secret).await.expect(303);
+    assert_eq!(invalid_field(&alice.post(PROVIDERS, &with_secret).await.expect(400)), "name");
+    let path = format!("{PROVIDERS}/work");
+    assert!(html(&alice.get(PROVIDERS).await.expect(200)).contains(&path));
+    alice.post(&path, &with(&form, &[("title", "Work account")])).await.expect(303);
+    let saved = section(&world, "upstream.work").await;
+    assert_eq!((&saved["values"]["new_users"], &saved["secrets"]), (&json!(false), &json!(["client_secret"])));
+    assert!(html(&world.get("/ui/sign-in?to=/ui/account").await).contains("Work account"));
+
+    alice.get(&format!("{path}/remove")).await.expect(200);
+    alice.get(&path).await.expect(200);
+    alice.post(&format!("{path}/remove"), &[]).await.expect(303);
+    alice.post(&path, &with_secret).await.expect(404);
+}
+
+#[tokio::test]
+async fn changing_directory_servers_requires_confirmation() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut alice = administrator(&world).await;
+    let preset = html(&alice.get(&format!("{DIRECTORY}?preset=freeipa&parameter=corp.example")).await.expect(200));
+    assert!(preset.contains("cn=users,cn=accounts,dc=corp,dc=example"), "{preset}");
+    let form = [("urls", "ldaps://127.0.0.1:1"), ("people", "dc=example"), ("recheck_interval_s", "0")];
+    alice.post(DIRECTORY, &form).await.expect(303);
+    let moved = with(&form, &[("urls", "ldaps://127.0.0.1:2\r\nldaps://127.0.0.1:3\r\n")]);
+    assert_eq!(invalid_field(&alice.post(DIRECTORY, &moved).await.expect(409)), "same_users");
+    alice.post(DIRECTORY, &with(&moved, &[("same_users", "on")])).await.expect(303);
+    let urls = json!(["ldaps://127.0.0.1:2", "ldaps://127.0.0.1:3"]);
+    assert_eq!(section(&world, "directory").await["values"]["urls"], urls);
+}
+
+#[tokio::test]
+async fn section_from_the_environment_is_read_only() {
+    let world = World::of(directory(), &with(&OPTIONS, &[("SYMBOLON_PAGES__NAME", "Local")])).await;
+    let mut alice = administrator(&world).await;
+    let page = html(&alice.get("/ui/settings").await.expect(200));
+    assert!(page.contains("symbolon settings adopt pages") && !page.contains("name=\"action\""), "{page}");
+    alice.post("/ui/settings", &[("name", "Cluster")]).await.expect(409);
+}
+
+#[tokio::test]
+async fn stale_session_signs_in_again_without_losing_input() {
+    let clock = Arc::new(Ahead::default());
+    let own = clock.clone();
+    let world = World::begin_on(directory(), &OPTIONS, Gate::default(), |ports| ports.clock = own).await;
+    world.ready().await;
+    let mut alice = administrator(&world).await;
+    clock.1.store(20, Ordering::SeqCst);
+    assert_eq!(alice.get(MAIL).await.expect(303).header("location"), format!("/ui/sign-in?to={MAIL}"));
+    let form = [("server", "smtps://127.0.0.1:1"), ("from", "login@example.org"), ("user", "login")];
+    let page = html(&alice.post(MAIL, &with(&form, &[("password", "typed-secret")])).await.expect(403));
+    assert!(page.contains(form[0].1) && !page.contains("typed-secret"), "{page}");
+    assert_eq!(section(&world, "mail").await["source"], "default");
+
+    let sealed = value(&page, "password-carried");
+    let save = with(&form, &[("password-carried", &sealed)]);
+    alice.password("alice").await;
+    alice.post(MAIL, &save).await.expect(303);
+    assert_eq!(section(&world, "mail").await["secrets"], json!(["password"]));
+    clock.1.store(51, Ordering::SeqCst);
+    alice.password("alice").await;
+    assert_eq!(invalid_field(&alice.post(MAIL, &save).await.expect(400)), "password");
+}
