@@ -68,7 +68,7 @@ class Node:
     def __init__(self, symbolon, directory, options=None, host="localhost", more="", invitation=None, wire=None):
         self.symbolon, self.directory, port = symbolon, Path(directory), free_port()
         # Browsers know passkeys for names, not for addresses. And all servers of one name share their cookies.
-        self.origin, self.wire = f"http://{host}:{port}", wire
+        self.origin, self.port, self.wire = f"http://{host}:{port}", port, wire
         if wire:
             wire.lead_to(self.origin)
             options = {**(options or {}), "HTTP__ADDRESS": wire.origin}
@@ -182,7 +182,7 @@ class Proxy(ThreadingHTTPServer):
 
     def lead_to(self, *nodes):
         """People find these nodes at the address of the proxy from now on."""
-        self.ports = itertools.cycle([urlsplit(node.origin).port for node in nodes])
+        self.ports = itertools.cycle([node.port for node in nodes])
         for node in nodes:
             node.origin = self.origin
 

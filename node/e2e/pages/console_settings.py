@@ -1,0 +1,302 @@
+"""Scenes in which an administrator configures a cluster in the browser, and the pages for logos, tokens and names."""
+
+import json
+import re
+
+from console import administer
+from playwright.sync_api import expect
+from scenes import LOGO, Authenticator, scene
+from stage import PASSWORD, PATIENCE_MS, Node, Person, Post, Proxy, Stage
+
+SITE = "Kestrel Supply"
+PROVIDER = "Head office"
+
+
+def upload(person: Person, label: str, svg: str) -> None:
+    field = person.page.get_by_label(label, exact=True).and_(person.page.locator("[type=file]"))
+    field.set_input_files({"name": "logo.svg", "mimeType": "image/svg+xml", "buffer": svg.encode()})
+
+
+def expect_image(person: Person, selector: str) -> None:
+    """Waits until the browser has decoded an image."""
+    image = person.page.locator(selector).first
+    image.scroll_into_view_if_needed()
+    expect(image).not_to_have_js_property("naturalWidth", 0, timeout=PATIENCE_MS)
+
+
+def run_test(person: Person, passed: int) -> None:
+    person.press("Test")
+    expect(person.page.locator("[data-result=passed]")).to_have_count(passed, timeout=PATIENCE_MS)
+
+
+def save(person: Person) -> None:
+    person.press("Save")
+    expect(person.page.locator(".toast")).to_be_visible(timeout=PATIENCE_MS)
+
+
+def submit(person: Person, field: str) -> None:
+    """Presses the primary button of the form that contains a field."""
+    person.page.locator(f"form:has({field}) button.go").click()
+
+
+def visitor(stage: Stage, node: Node, name: str) -> Person:
+    person = Person(stage, name)
+    person.node = node
+    return person
+
+
+def name_site(admin: Person) -> None:
+    admin.look("settings-site")
+    admin.fill("Site name", SITE)
+    admin.fill("Accent color", "#ffcc00")
+    upload(admin, "Site logo", LOGO)
+    admin.press("Save")
+    expect(admin.page.locator("#accent[aria-invalid]")).to_be_focused()
+    admin.look("settings-site-wrong")
+    admin.fill("Accent color", "#1d4ed8")
+    run_test(admin, passed=3)
+    save(admin)
+    expect(admin.page.locator(".brand")).to_contain_text(SITE)
+    expect_image(admin, ".brand img")
+    admin.look("settings-site-saved")
+
+
+def set_up_mail(admin: Person, post: Post) -> None:
+    admin.press("Email")
+    admin.fill("SMTP server", post.address)
+    admin.fill("Sender address", "login@example.org")
+    admin.fill("Test recipient", "ada@example.org")
+    run_test(admin, passed=3)
+    post.read()
+    admin.page.locator("details > summary").click()
+    admin.look("settings-mail-tested")
+    save(admin)
+
+
+def add_provider(admin: Person, office: Node) -> None:
+    admin.press("Identity providers")
+    admin.see("Add a provider")
+    admin.look("settings-providers-empty")
+    admin.press("Set up Google")
+    expect(admin.page.locator("#issuer")).to_have_value("https://accounts.google.com")
+    admin.look("settings-provider-preset")
+    admin.press("Identity providers")
+    admin.press("OpenID Connect")
+    admin.fill("Short name", "office")
+    redirect_uris = json.dumps([admin.page.locator("#redirect-uri").inner_text()])
+    client = office.run("client", "add", SITE, f"redirect_uris={redirect_uris}")
+    admin.fill("Button label", PROVIDER)
+    admin.fill("Issuer URL", office.origin)
+    admin.fill("Client ID", client["client_id"])
+    admin.fill("Client secret", client["client_secret"])
+    run_test(admin, passed=3)
+    assert client["client_secret"] not in admin.page.content(), "the secret is in the page"
+    admin.page.locator("details > summary").click()
+    admin.look("settings-provider-tested")
+    save(admin)
+    admin.look("settings-providers")
+    admin.press(PROVIDER)
+    expect(admin.page.locator("[data-state=set]")).to_be_visible()
+    admin.press("Remove")
+    admin.see("Remove the provider office?")
+    admin.look("settings-provider-remove")
+    admin.press("Cancel")
+
+
+def look_at_directory(admin: Person) -> None:
+    admin.press("Directory")
+    admin.see("Start from a preset")
+    admin.look("settings-directory")
+    admin.page.locator("#freeipa").fill("corp.example")
+    admin.press("Set up FreeIPA")
+    expect(admin.page.locator("#people")).to_have_value("cn=users,cn=accounts,dc=corp,dc=example")
+    admin.page.locator("details > summary").click()
+    admin.look("settings-directory-preset")
+
+
+def require_two_factors(admin: Person) -> Authenticator:
+    """Saves the policy, which sends the administrator to enrolment."""
+    admin.press("Policies")
+    admin.page.locator("#two_factor").select_option("administrators")
+    run_test(admin, passed=3)
+    admin.look("settings-policies-tested")
+    admin.press("Save")
+    admin.see("Set up two-factor authentication")
+    admin.look("enrolment")
+    admin.press("Set up an authenticator app")
+    phone = Authenticator((admin.page.locator("details code").text_content() or "").replace(" ", ""))
+    admin.fill("6-digit code", phone.code())
+    admin.press("Turn on")
+    admin.press("I have saved them")
+    expect(admin.page.locator("#two_factor")).to_have_value("administrators")
+    return phone
+
+
+def link_in_next_mail(post: Post) -> str:
+    text, _ = post.read()
+    found = re.search(r"http\S+/ui/\S+", text)
+    assert found, f"the email has no link: {text}"
+    return found[0]
+
+
+def invite(admin: Person, post: Post, name: str) -> str:
+    """Invites a user, and returns the link in their email."""
+    admin.open("/ui/people/new")
+    admin.fill("Email address", f"{name}@example.org")
+    admin.press("Create invitation link")
+    return link_in_next_mail(post)
+
+
+def accept(user: Person, link: str) -> None:
+    user.open(link)
+    user.fill("New password", PASSWORD)
+    user.press("Save password")
+    user.see("My apps")
+
+
+@scene("settings made in the browser outlive their node and reach a new one", plain=False)
+def cluster_settings(stage: Stage, person: Person) -> None:
+    proxy, post = Proxy(), Post()
+    options = {"CLUSTER__ISSUER": proxy.origin}
+
+    def join(name: str, member: Node) -> Node:
+        node: Node = stage.begin_node(name, options, invitation=member.run("node", "invite")["invitation"])
+        return node
+
+    first = stage.begin_node("settings-1", options)
+    second, third = join("settings-2", first), join("settings-3", first)
+    office = stage.begin_node("settings-office", host="127.0.0.1")
+    office.run("user", "add", "olga", text=PASSWORD + "\n")
+    first.run("user", "add", person.name, text=PASSWORD + "\n")
+    proxy.lead_to(first)
+    person.node = first
+    administer(person, "/ui/settings")
+    person.see("Site")
+    name_site(person)
+    set_up_mail(person, post)
+    add_provider(person, office)
+    look_at_directory(person)
+    phone = require_two_factors(person)
+    link = invite(person, post, "eva")
+
+    first.end()
+    fourth = join("settings-4", second)
+    proxy.lead_to(fourth)
+    admin = visitor(stage, fourth, person.name)
+    admin.open("/ui/settings/mail")
+    expect(admin.page.locator(".brand")).to_contain_text(SITE)
+    expect_image(admin, ".brand img")
+    admin.look("sign-in-configured")
+    admin.give_password()
+    admin.fill("6-digit code", phone.code())
+    admin.press("Continue")
+    expect(admin.page.locator("#server")).to_have_value(post.address)
+    run_test(admin, passed=3)
+    expect(admin.page.locator("[data-result=unreachable]")).to_have_count(1)
+    admin.look("settings-mail-node-down")
+    accept(visitor(stage, fourth, "eva"), link)
+    accept(visitor(stage, fourth, "tom"), invite(admin, post, "tom"))
+
+    # The policy also applies to an administrator who is appointed later.
+    fourth.run("group", "join", "admins", "eva")
+    eva = visitor(stage, fourth, "eva")
+    eva.open("/ui/settings")
+    eva.give_password()
+    eva.see("Set up two-factor authentication")
+
+    proxy.lead_to(second, third, fourth)
+    olga = visitor(stage, fourth, "olga")
+    olga.open("/ui/account")
+    olga.press(PROVIDER)
+    olga.page.wait_for_url(f"{office.origin}/**")
+    olga.give_password()
+    olga.page.wait_for_url(f"{proxy.origin}/ui/account")
+    olga.see("olga")
+    for node in (second, third, fourth, office):
+        node.end()
+
+
+@scene("settings from a node's own configuration are read-only", plain=False)
+def overridden_settings(stage: Stage, person: Person) -> None:
+    person.node = stage.begin_node("settings-file", {"PAGES__NAME": SITE})
+    person.node.run("user", "add", person.name, text=PASSWORD + "\n")
+    administer(person, "/ui/settings")
+    person.read("symbolon settings adopt pages")
+    expect(person.page.locator("#name")).to_be_disabled()
+    person.look("settings-read-only")
+
+
+@scene("an administrator uploads a logo")
+def app_logo(stage: Stage, person: Person) -> None:
+    client = stage.client(f"Notes of {person.name}", "consent_required=true", "client_uri=https://notes.example")
+    administer(person, f"/ui/apps/{client}")
+    upload(person, "Logo", LOGO.replace("<path", "<script/><path"))
+    person.press("Upload logo")
+    person.page.locator("#logo[aria-invalid]").wait_for()
+    person.look("app-logo-wrong")
+    upload(person, "Logo", LOGO)
+    person.press("Upload logo")
+    person.read("Saved.")
+    for name, address, source in [
+        ("app", f"/ui/apps/{client}", "apps"),
+        ("list", f"/ui/apps?q={client}", "apps"),
+        ("my-apps", f"/ui/my-apps?q={client}", "apps"),
+        ("consent", stage.authorize(client), "apps"),
+        ("catalog", "/ui/apps/new", "recipes"),
+    ]:
+        person.open(address)
+        expect_image(person, f"img[src*='/ui/assets/{source}/']")
+        person.look(f"logo-{name}")
+    person.open(f"/ui/apps/{client}")
+    person.press("Remove logo")
+    expect(person.page.locator("span.coin")).to_be_visible()
+
+
+@scene("API tokens, reusable invitations and new names", plain=False)
+def tokens_and_names(stage: Stage, person: Person) -> None:
+    post = Post()
+    person.node = node = stage.begin_node("names", {"MAIL__SERVER": post.address, "MAIL__FROM": "login@example.org"})
+    node.run("user", "add", person.name, text=PASSWORD + "\n")
+    node.run("group", "set", "dispatch", "description=Drivers")
+    administer(person, "/ui/settings/tokens")
+    person.see("API tokens")
+    person.look("tokens-empty")
+    create_token(person)
+
+    person.open("/ui/invitations/new")
+    person.look("invitation-new")
+    person.page.locator("#description").fill("Drivers")
+    person.page.get_by_label("dispatch").check()
+    submit(person, "#description")
+    link = person.page.locator("#link").inner_text()
+    person.look("invitation-link")
+    tom = visitor(stage, node, "tom")
+    tom.open(link)
+    tom.look("invitation-join")
+    tom.page.locator("#username").fill(tom.name)
+    tom.page.locator("#password").fill(PASSWORD)
+    submit(tom, "#password")
+    tom.see("My apps")
+    person.open("/ui/invitations")
+    person.look("invitations")
+
+    for kind, name, new_name in [("people", "tom", "thomas"), ("groups", "dispatch", "drivers")]:
+        person.open(f"/ui/{kind}/{name}/rename")
+        person.look(f"rename-{kind}")
+        person.page.locator("#name").fill(new_name)
+        submit(person, "#name")
+        person.see(new_name)
+        person.look(f"renamed-{kind}")
+
+    tom.open("/ui/account")
+    tom.page.locator("details:has(#email) > summary").click()
+    tom.look("account-profile")
+    tom.page.locator("#email").fill("thomas@example.org")
+    submit(tom, "#email")
+    confirmation = link_in_next_mail(post)
+    tom.look("account-email-pending")
+    tom.open(confirmation)
+    tom.look("email-confirm")
+    submit(tom, "[name=link]")
+    tom.page.wait_for_url(lambda url: url != confirmation)
+    tom.look("email-confirmed")
