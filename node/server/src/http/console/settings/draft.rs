@@ -76,17 +76,6 @@ impl Draft {
         draft
     }
 
-    /// Restores values that differ only in line endings, since a stored secret is bound to the exact CA certificate.
-    pub(super) fn keep_formatting(&mut self, stored: &BTreeMap<String, Value>) {
-        for (key, value) in &mut self.values {
-            if let (Some(typed), Some(Value::String(before))) = (value.as_str(), stored.get(key))
-                && typed.trim().lines().eq(before.trim().lines())
-            {
-                *value = json!(before);
-            }
-        }
-    }
-
     fn read_secret(&mut self, console: &Console, form: &Form, key: &'static str, fields: &FormFields) {
         let (view, app, known) = (console.view(), &console.app, Known::default());
         let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };

@@ -66,7 +66,10 @@ async fn show(console: Console, form: Form, query: Option<String>) -> Page {
 async fn submit(console: &Console, form: &Form, fields: &FormFields, file: Option<Bytes>) -> Page {
     let section = stored(console, form)?;
     let mut draft = Draft::read(console, form, fields, file);
-    draft.keep_formatting(&section.values);
+    // Conflicting lists of allowed groups appear as an empty one. Submitting that must not open the provider to all.
+    if !section.values.contains_key("allowed_groups") {
+        draft.values.retain(|key, value| key != "allowed_groups" || !value.is_null());
+    }
     if let Some(problem) = providers::name_problem(console, form) {
         draft.problems.insert("name".into(), problem);
     }

@@ -147,13 +147,12 @@ pub(super) fn render(
     query: &str,
 ) -> Response {
     let (text, frame) = (&*console.app.text, console.frame(Here::Settings, query));
-    let has_logo = frame.has_logo;
     let input = |spec: &Spec| {
         let value = match spec.control {
             Control::Secret | Control::Image => String::new(),
             _ => shown(draft.values.get(spec.key).unwrap_or(&spec.default)),
         };
-        let is_stored = if spec.control == Control::Image { has_logo } else { section.secrets.contains(spec.key) };
+        let is_stored = section.secrets.contains(spec.key) || spec.control == Control::Image && section.values.contains_key(spec.key);
         let words = labels::field(text, form.area, spec.key);
         Input { control: spec.control, is_stored, ..Input::new(text, draft, spec.key, words, value) }
     };
