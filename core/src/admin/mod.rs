@@ -15,6 +15,7 @@ mod policies;
 mod recovery;
 mod register;
 mod sessions;
+mod settings;
 mod users;
 
 pub use access::{SetDenial, Verdict, Why};
@@ -32,6 +33,7 @@ pub use policies::SetPolicies;
 pub use recovery::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};
 pub use register::{Manage, ManageRegistration, REGISTRATION_SCOPE, Register};
 pub use sessions::{EndEverything, EndListedSession, EndSession, EndSessions};
+pub use settings::{RemoveSettings, SaveSettings, SectionUpdate};
 pub(crate) use users::import_users;
 pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, UpdateUser, take_up};
 

@@ -21,6 +21,7 @@ use super::group::{Group, Membership};
 use super::issuer::TrustedIssuer;
 use super::policy::{ClusterPolicies, FilePolicyStart};
 use super::scope::Scope;
+use super::settings::{SiteLogo, StoredSection};
 use super::status;
 use super::subject_salt::SubjectSalt;
 use super::upstream_identity::UpstreamIdentity;
@@ -56,6 +57,8 @@ pub const TABLE: &[Kind] = &[
     held::<UpstreamIdentity>(),
     plain::<TrustedIssuer>(),
     held::<SharedSecrets>(),
+    held::<StoredSection>(),
+    held::<SiteLogo>(),
     held::<AppRule>(),
     held::<AppDenial>(),
 ];
