@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::body::Bytes;
 use serde_json::{Value, json};
 use symbolon_core::ask::{Context, Known};
-use symbolon_core::state::MAX_APP_LOGO_BYTES;
+use symbolon_core::state::MAX_SITE_LOGO_BYTES;
 use zeroize::Zeroizing;
 
 use super::form::{Area, Control, Form};
@@ -101,7 +101,7 @@ impl Draft {
     fn read_image(&mut self, console: &Console, key: &'static str, fields: &FormFields, file: Option<Bytes>) {
         let carried = || fields.get(&format!("{key}-carried")).map(|text| STANDARD.decode(text).unwrap_or_default());
         let Some(bytes) = file.or_else(|| carried().map(Bytes::from)) else { return };
-        match Logo::parse(&bytes, MAX_APP_LOGO_BYTES) {
+        match Logo::parse(&bytes, MAX_SITE_LOGO_BYTES) {
             Ok(logo) => {
                 let encoded = STANDARD.encode(logo.bytes);
                 self.values.insert(key.to_owned(), json!(encoded));

@@ -152,7 +152,8 @@ pub(super) fn render(
             Control::Secret | Control::Image => String::new(),
             _ => shown(draft.values.get(spec.key).unwrap_or(&spec.default)),
         };
-        let is_stored = section.secrets.contains(spec.key) || spec.control == Control::Image && section.values.contains_key(spec.key);
+        let is_stored = section.secrets.contains(spec.key)
+            || spec.control == Control::Image && section.values.contains_key(spec.key);
         let words = labels::field(text, form.area, spec.key);
         Input { control: spec.control, is_stored, ..Input::new(text, draft, spec.key, words, value) }
     };
