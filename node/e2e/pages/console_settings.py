@@ -4,7 +4,7 @@ import json
 import re
 
 from console import administer
-from playwright.sync_api import expect
+from playwright.sync_api import expect  # type: ignore[import-not-found, unused-ignore]
 from scenes import LOGO, Authenticator, scene
 from stage import PASSWORD, PATIENCE_MS, Node, Person, Post, Proxy, Stage
 
@@ -261,7 +261,17 @@ def tokens_and_names(stage: Stage, person: Person) -> None:
     administer(person, "/ui/settings/tokens")
     person.see("API tokens")
     person.look("tokens-empty")
-    create_token(person)
+    person.open("/ui/settings/tokens/new")
+    person.look("token-new")
+    person.page.locator("#name").fill("deploy")
+    person.page.locator("[name=role]").first.check()
+    submit(person, "#name")
+    token = person.page.locator("#token").inner_text()
+    person.look("token-created")
+    person.press("Done")
+    person.read("deploy")
+    assert token not in person.page.content(), "the token is shown again"
+    person.look("tokens")
 
     person.open("/ui/invitations/new")
     person.look("invitation-new")

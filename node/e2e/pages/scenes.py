@@ -6,10 +6,12 @@ import json
 import re
 import struct
 import time
+from collections.abc import Callable
 from pathlib import Path
 
-from stage import PASSWORD, WIDTHS, Person, Post, Proxy
+from stage import PASSWORD, WIDTHS, Person, Post, Proxy, Stage
 
+Act = Callable[[Stage, Person], None]
 ALL = []
 LOGO = """<svg xmlns="http://www.w3.org/2000/svg" width="28" height="28" viewBox="0 0 4 4"><path fill="#1d4ed8" d="M0 4 2 0l2 4z"/></svg>"""
 DEVICE_GRANT = "urn:ietf:params:oauth:grant-type:device_code"
@@ -25,7 +27,7 @@ class Scene:
         self.act(stage, stage.person(f"{self.act.__name__}{'' if self.scripts else '-plain'}".replace("_", "-"), self.scripts))
 
 
-def scene(title, plain=True):
+def scene(title: str, plain: bool = True) -> Callable[[Act], Act]:
     """Adds a scene; `plain` tells that it also goes without scripts."""
 
     def add(act):
