@@ -155,7 +155,8 @@ async fn an_app_without_a_recipe_gets_what_most_take() {
     assert_eq!(sync["grant_types"], json!(["client_credentials"]));
     // The app with the id `new` has a page, too.
     let list = html(&alice.get("/ui/apps?q=new").await.expect(200));
-    let (_, link) = list.split_once("<th scope=\"row\"><a href=\"").expect("it is found");
+    let (_, link) =
+        list.split_once("<tbody>").and_then(|(_, rows)| rows.split_once("<a href=\"")).expect("it is found");
     let page = html(&alice.get(link.split('"').next().expect("an address")).await.expect(200));
     assert!(page.contains("<h1>New</h1>"), "{page}");
     let found = html(&alice.get("/ui/apps?q=shop.ex").await.expect(200));

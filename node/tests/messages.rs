@@ -23,6 +23,7 @@ const PLACES: &[&str] = &[
     "node/server/src/recipes/roles.rs",
     "node/server/src/recipes/values.rs",
     "node/server/src/recipes/wanted.rs",
+    "node/server/src/setup/branding/upload.rs",
 ];
 /// The source paths whose messages only programs read.
 const FOR_PROGRAMS: &[&str] = &[

@@ -316,6 +316,7 @@ impl Decision for DeleteClient {
             Change::remove::<ClientSecret>(&self.id),
             Change::remove::<SharedSecrets>(&self.id),
         ];
+        changes.extend(super::logos::removal(on.state, &self.id));
         if !mutants::on(Mutant::DenyLoses) {
             changes.push(Change::deny(status::CLIENTS, &self.id));
         }

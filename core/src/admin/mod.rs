@@ -8,6 +8,7 @@ mod groups;
 mod hosts;
 mod key_set;
 mod keys;
+mod logos;
 mod members;
 mod nodes;
 mod plain;
@@ -24,6 +25,7 @@ pub use factors::ResetFactors;
 pub use groups::{DeleteGroup, EditGroup, SetMembership};
 pub use hosts::{HostFault, JoinByHost};
 pub use keys::{RotateSigningKey, SetWrappingKey, WithdrawSigningKey};
+pub use logos::{RemoveAppLogo, SetAppLogo};
 pub use members::{
     Departure, Found, Invitation, Invite, Join, Leave, TellRoster, fingerprint, joining, open_invitations, welcoming,
 };

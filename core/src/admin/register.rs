@@ -200,12 +200,13 @@ impl Decision for ManageRegistration {
         match &self.wish {
             Manage::Read => Ok((record(on, &self.id, client, None, &self.token), Vec::new())),
             Manage::Delete => {
-                let changes = vec![
+                let mut changes = vec![
                     Change::remove::<Client>(&self.id),
                     Change::remove::<ClientSecret>(&self.id),
                     Change::remove::<SharedSecrets>(&self.id),
                     Change::deny(status::CLIENTS, &self.id),
                 ];
+                changes.extend(super::logos::removal(on.state, &self.id));
                 Ok((Value::Null, changes))
             }
             Manage::Replace(document) => self.replace(on, client, secrets, document),

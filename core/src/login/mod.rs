@@ -5,6 +5,7 @@
 mod account;
 mod browser;
 mod directory;
+mod form_secret;
 mod link;
 mod listing;
 pub mod operator;

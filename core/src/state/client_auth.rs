@@ -93,7 +93,7 @@ impl View {
     }
 
     /// The latest of the concurrent values of a cell for which `is_such` returns true.
-    fn latest_of<T: Member>(&self, id: &str, is_such: impl Fn(&T) -> bool) -> Option<&T> {
+    pub(super) fn latest_of<T: Member>(&self, id: &str, is_such: impl Fn(&T) -> bool) -> Option<&T> {
         let all = self.cell(T::COLLECTION, id)?.siblings();
         let such = all.filter(|sibling| sibling.value.read::<T>().is_some_and(&is_such));
         latest(such, self.latest_stamp())?.value.read()

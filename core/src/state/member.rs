@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 
 use super::FactorResets;
 use super::access::{AppDenial, AppRule};
+use super::app_logo::AppLogo;
 use super::client::Client;
 use super::client_auth::{ClientSecret, SharedSecrets};
 use super::consent::Consent;
@@ -34,6 +35,7 @@ use crate::fault::Invalid;
 pub const TABLE: &[Kind] = &[
     held::<Client>(),
     held::<ClientSecret>(),
+    held::<AppLogo>(),
     denials(status::CLIENTS, "client_statuses"),
     plain::<Scope>(),
     held::<WrappingKeyMeta>(),

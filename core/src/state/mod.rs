@@ -5,6 +5,7 @@
 
 mod access;
 mod app_index;
+mod app_logo;
 mod capability;
 mod cell_id;
 pub(crate) mod claims;
@@ -52,6 +53,7 @@ mod wrapping;
 
 pub use access::{AppDenial, AppRule, DenialReason, RESTRICTIONS, SecondFactor};
 pub use app_index::AppIndex;
+pub use app_logo::{AppLogo, MAX_APP_LOGO_BYTES};
 pub use capability::Capability;
 pub use cell_id::CellId;
 pub use claims::{ClaimTypes, Claims, OwnClaims, TOKEN_CLAIMS};

@@ -45,6 +45,17 @@ impl Browser<'_> {
         self.send(request, serde_urlencoded::to_string(form).expect("pairs")).await
     }
 
+    /// Submits a multipart form whose field `logo` has this file.
+    pub async fn upload(&mut self, path: &str, form: &[(&str, &str)], file: &str) -> Answer {
+        let part = |name: &str, more: &str, value: &str| {
+            format!("--boundary\r\nContent-Disposition: form-data; name=\"{name}\"{more}\r\n\r\n{value}\r\n")
+        };
+        let fields: String = form.iter().map(|(name, value)| part(name, "", value)).collect();
+        let body = format!("{fields}{}--boundary--\r\n", part("logo", "; filename=\"logo.png\"", file));
+        let request = Request::post(path).header("content-type", "multipart/form-data; boundary=boundary");
+        self.send(request.header("origin", ISSUER), body).await
+    }
+
     pub async fn json(&mut self, path: &str, body: Value) -> Answer {
         let request = Request::post(path).header("content-type", "application/json").header("origin", ISSUER);
         self.send(request, body.to_string()).await

@@ -254,6 +254,7 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(forgot::routes())
         .merge(upstream::routes())
         .merge(branding::routes())
+        .merge(pages::app_logos::routes())
         .merge(authority::routes())
         .merge(second_step::routes())
         .merge(account::routes())

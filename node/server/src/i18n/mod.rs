@@ -315,6 +315,44 @@ texts! {
     settings_tabs: SettingsTabs {
         title, site, mail, providers, directory, policies, tokens
     }
+    settings: SettingsTexts {
+        test, advanced, remove, remove_final, not_saved, sign_in_again(link), test_passed, test_failed, results,
+        result, passed, failed, unreachable, unsupported, secret_set, secret_unset, entered, secret_expired,
+        same_users, same_users_help, same_users_required, read_only(node), presets, set_up(product), example(value),
+        step, step_lead, step_do, no_mail(link)
+    }
+    settings_site: SettingsSite {
+        lead, name, name_help, logo, logo_help, accent, accent_help, help, help_help
+    }
+    settings_mail: SettingsMail {
+        lead, server, server_help, from, from_help, user, user_help, password, password_help, ca, ca_help, plain,
+        plain_help, oauth_token_url, oauth_token_url_help, oauth_client_id, oauth_client_id_help,
+        oauth_client_secret, oauth_client_secret_help, oauth_scope, oauth_scope_help, oauth_refresh_token,
+        oauth_refresh_token_help, test_to, test_to_help, remove, remove_effect
+    }
+    settings_directory: SettingsDirectory {
+        lead, domain, urls, urls_help, bind_dn, bind_dn_help, password, password_help, people, people_help, ca,
+        ca_help, groups, groups_help, trust_email, trust_email_help, plain, plain_help, timeout_ms, timeout_ms_help,
+        connections, connections_help, filter, filter_help, login, login_help, id, id_help, claims, claims_help,
+        groups_attribute, groups_attribute_help, groups_base, groups_base_help, recheck_interval_s,
+        recheck_interval_s_help, test_user, test_user_help, remove, remove_effect
+    }
+    settings_provider: SettingsProvider {
+        lead, form_lead, none, provider, source, in_file, in_cluster, needs_attention, add, edit(name), other,
+        other_lead, tenant, organization, redirect_uri, name, name_help, name_invalid, name_taken, title, title_help,
+        issuer, issuer_help, client_id, client_id_help, client_secret, client_secret_help, new_users, new_users_help,
+        trust_email, trust_email_help, allowed_groups, allowed_groups_help, token_endpoint_auth_method,
+        token_endpoint_auth_method_help, scopes, scopes_help, groups_claim, groups_claim_help, groups, groups_help,
+        claims, claims_help, response_mode, response_mode_help, userinfo, userinfo_help, require_nonce,
+        require_nonce_help, pkce, pkce_help, authorization_endpoint, authorization_endpoint_help, token_endpoint,
+        token_endpoint_help, userinfo_endpoint, userinfo_endpoint_help, base_url, base_url_help, remove(name),
+        remove_effect
+    }
+    settings_policies: SettingsPolicies {
+        lead, two_factor, two_factor_help, off, administrators, everyone, two_factor_groups, two_factor_groups_help,
+        two_factor_grace_days, two_factor_grace_days_help, check_passwords, check_passwords_help,
+        min_password_length, min_password_length_help
+    }
     public_address: PublicAddress {
         title, lead, differ, needs, tokens, apps(count), passkeys(host), links, providers(names), places, place,
         in_file(file), in_no_file(file), in_variable(variable), untold, change, change_lead, new, new_help, show, set,
@@ -403,6 +441,9 @@ texts! {
         about, id, issuer, end, end_lead, delete, gone, gone_lead(link), out_of_use, put_out, is_out, is_back,
         back_for(groups), back_for_all, people, people_lead(link), nobody, keeps_nothing, counting(link), end_for(name),
         ended
+    }
+    logo: LogoTexts {
+        label, help, upload, remove, trademarks
     }
     app_secret: AppSecret {
         question(app), once, former, go, cancel, none(app), none_public(link), none_key(link), none_certificate(link)

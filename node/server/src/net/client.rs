@@ -127,15 +127,28 @@ impl Client {
         right: &[(&str, &str)],
         body: Option<&Value>,
     ) -> Result<NodeResponse, String> {
+        let mut headers = right.to_vec();
+        headers.extend(body.map(|_| ("content-type", "application/json")));
+        let bytes = body.map_or_else(Vec::new, |body| body.to_string().into_bytes());
+        self.send_bytes(origin, (method, path), &headers, bytes).await
+    }
+
+    /// Like [`Client::send`], with a body whose media type is among the headers.
+    ///
+    /// # Errors
+    /// The errors of [`Client::ask`].
+    pub async fn send_bytes(
+        &self,
+        origin: &str,
+        (method, path): (&str, &str),
+        headers: &[(&str, &str)],
+        body: Vec<u8>,
+    ) -> Result<NodeResponse, String> {
         let mut request = Request::builder().method(method).uri(path);
-        for (name, value) in right {
+        for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        if body.is_some() {
-            request = request.header(header::CONTENT_TYPE, "application/json");
-        }
-        let bytes = body.map_or_else(Bytes::new, |body| body.to_string().into());
-        let response = self.exchange(origin, request.body(Full::new(bytes)).map_err(|e| e.to_string())?).await?;
+        let response = self.exchange(origin, request.body(Full::from(body)).map_err(|e| e.to_string())?).await?;
         Ok(NodeResponse::of(&response))
     }
 

@@ -202,7 +202,7 @@ fn logo(base64: &str) -> Result<SiteLogo, Invalid> {
     let bytes = STANDARD.decode(base64.split_ascii_whitespace().collect::<String>());
     let logo = SiteLogo { bytes: bytes.map_err(|_| Invalid::new("logo", "must be an image file in base64"))? };
     logo.check()?;
-    Logo::of(logo.bytes.clone()).map_err(|problem| Invalid::new("logo", problem.to_string()))?;
+    Logo::parse(&logo.bytes, state::MAX_SITE_LOGO_BYTES).map_err(|problem| Invalid::new("logo", problem))?;
     Ok(logo)
 }
 

@@ -1,5 +1,7 @@
 //! The operator's branding of the pages for people: a name, a logo, a colour and further languages. All of it is checked when the node starts.
 
+mod upload;
+
 use std::io::{Error, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 

@@ -34,6 +34,8 @@ pub(in crate::cli) enum AppCommand {
         #[arg(long = "as", value_name = "FORM")]
         way: Option<String>,
     },
+    /// Upload or remove an app's logo.
+    Logo(super::logo::LogoArgs),
     #[command(flatten)]
     Registered(clients::RegisteredClientCommand),
 }
@@ -60,6 +62,7 @@ impl AppCommand {
     pub(super) async fn run(self, node: &RemoteNode, reach: &Reach) -> Result<(), Failure> {
         match self {
             AppCommand::Add(add) => add.run(node, reach).await,
+            AppCommand::Logo(logo) => logo.run(node).await,
             AppCommand::Settings { name, way } => settings(node, reach, &name, way).await,
             AppCommand::Registered(clients::RegisteredClientCommand::Delete { id, wait }) => {
                 delete(node, &id, &wait).await

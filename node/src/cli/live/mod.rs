@@ -11,6 +11,7 @@ mod fields;
 mod groups;
 mod issuer_warning;
 mod keys;
+mod logo;
 mod mail;
 pub(super) mod members;
 mod plain;
@@ -268,7 +269,11 @@ async fn made(
     wait: &WaitArgs,
 ) -> Result<Applied, Failure> {
     let path = format!("{path}{}", wait.query()?);
-    let reply = node.ask((method, &path), body).await?;
+    applied(node.ask((method, &path), body).await?, wait)
+}
+
+/// Reads the receipt in the response to a change.
+fn applied(reply: Reply, wait: &WaitArgs) -> Result<Applied, Failure> {
     let receipt: Receipt = reply.decode()?;
     let (held, peers) = (receipt.held_by.len(), receipt.peers);
     let replicated = match wait.wait.is_some() && !receipt.concern_met {

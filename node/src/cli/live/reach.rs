@@ -209,7 +209,18 @@ impl RemoteNode {
         (method, path): (&str, &str),
         body: Option<&Value>,
     ) -> Result<NodeResponse, String> {
-        let bytes = body.map_or_else(Vec::new, |body| body.to_string().into_bytes());
+        let body = body.map(|body| ("application/json", body.to_string().into_bytes()));
+        self.send_bytes(origin, (method, path), body).await
+    }
+
+    /// Like [`RemoteNode::send`], with a body of any media type.
+    pub(super) async fn send_bytes(
+        &self,
+        origin: &str,
+        (method, path): (&str, &str),
+        body: Option<(&str, Vec<u8>)>,
+    ) -> Result<NodeResponse, String> {
+        let (media_type, bytes) = body.map(|(media_type, bytes)| (Some(media_type), bytes)).unwrap_or_default();
         let mut secret = None;
         let (header, value) = match &self.right {
             Right::Session(cookie) => ("cookie", cookie.clone()),
@@ -223,7 +234,8 @@ impl RemoteNode {
         };
         let mut right = vec![(header, value.as_str())];
         right.extend(secret.as_deref().map(|secret| (SECRET_HEADER, secret)));
-        self.client.send(origin, (method, path), &right, body).await
+        right.extend(media_type.map(|media_type| ("content-type", media_type)));
+        self.client.send_bytes(origin, (method, path), &right, bytes).await
     }
 
     /// The names of nodes, by their ids: ` (n2, n3)`.

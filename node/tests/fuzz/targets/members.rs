@@ -46,6 +46,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<AppRule>,
     same::<AppDenial>,
     same::<FactorResets>,
+    same::<AppLogo>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -64,6 +65,20 @@ fn same<T: Member>(bytes: &[u8]) -> bool {
     true
 }
 
+fn passkey(sub: Sub, created: Wall) -> Passkey {
+    Passkey {
+        owner: "eva".into(),
+        sub,
+        credential: vec![1; 40],
+        key: JwsPublicKey::Es256([4; 65]),
+        name: "phone".into(),
+        added: created,
+        is_synced: true,
+        resets: None,
+        rp_id: Some("id.example".into()),
+    }
+}
+
 pub fn members() -> Vec<Vec<u8>> {
     let client = Client {
         name: "shop".into(),
@@ -77,17 +92,6 @@ pub fn members() -> Vec<Vec<u8>> {
     let former = Some(FormerSecret { hash: [2; 32], until: Wall(9) });
     let claims = Some([("team".to_owned(), vec!["red".to_owned()])].into());
     let (sub, created) = (Sub([8; 16]), Wall(7));
-    let passkey = Passkey {
-        owner: "eva".into(),
-        sub,
-        credential: vec![1; 40],
-        key: JwsPublicKey::Es256([4; 65]),
-        name: "phone".into(),
-        added: created,
-        is_synced: true,
-        resets: None,
-        rp_id: Some("id.example".into()),
-    };
     let consent = Consent {
         scopes: ["read".to_owned()].into(),
         claims: Default::default(),
@@ -107,7 +111,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&sub),
         of(&Credential { password: "hash".into(), changed: created, sub: None, by_link: None }),
         of(&Authenticator { sub, secret: [5; AUTHENTICATOR_SECRET_BYTES], added: created, resets: None }),
-        of(&passkey),
+        of(&passkey(sub, created)),
         of(&RecoveryCodes { sub, hashes: vec![[3; 16].into()], resets: None }),
         of(&Membership::default()),
         of(&Group { description: Some("All".into()), ..Group::default() }),
@@ -131,6 +135,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&AppRule { groups: crew.clone(), second_factor: Some(SecondFactor::Required), former_groups: crew }),
         of(&AppDenial { user: "eva".into(), by: "user ada".into() }),
         of(&FactorResets { sub, resets: minicbor::decode(&[0x40]).expect("an empty byte string") }),
+        of(&AppLogo { media_type: "image/png".into(), image: vec![7; 16], version: 1, creation: Some([8; 16]) }),
     ];
     values.into_iter().zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }

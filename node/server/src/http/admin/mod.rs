@@ -9,6 +9,7 @@ mod groups;
 pub(super) mod input;
 pub(super) mod issuer_url;
 mod keys;
+mod logos;
 mod mail;
 mod members;
 pub(super) mod node_name;
@@ -51,6 +52,7 @@ use crate::http::middleware::routing::Routes;
 pub(super) fn routes() -> Routes {
     Routes::new()
         .merge(clients::routes())
+        .merge(logos::routes())
         .merge(access::routes())
         .merge(plain::routes())
         .merge(users::routes())

@@ -7,7 +7,7 @@ use symbolon_core::oauth::AccessDenied;
 use symbolon_core::state::{DenialReason, View};
 
 use super::people::{render, with_logo};
-use crate::http::pages::{Pages, Site};
+use crate::http::pages::{Pages, Site, app_logos};
 
 #[derive(Template)]
 #[template(path = "barred.html")]
@@ -18,6 +18,7 @@ struct BarredPage<'a> {
     lacks_factor: bool,
     /// Whether the person has a passkey, which can be their second factor.
     has_passkey: bool,
+    logo: Option<String>,
     /// Whether nobody may use the app.
     is_closed: bool,
 }
@@ -32,6 +33,7 @@ pub(in crate::http) fn page(app: &Pages, turned: &AccessDenied) -> Response {
     let (site, lacks_factor) = (app.site(), turned.why == DenialReason::NoSecondFactor);
     let has_passkey = can_use_passkey(&app.handle.view(), &turned.user);
     let is_closed = matches!(&turned.why, DenialReason::InNoGroup(groups) if groups.is_empty());
-    let page = BarredPage { site, turned, lacks_factor, has_passkey, is_closed };
+    let logo = app_logos::of_request(&app.handle.view(), &turned.app);
+    let page = BarredPage { site, logo, turned, lacks_factor, has_passkey, is_closed };
     (StatusCode::FORBIDDEN, with_logo(render(&page), Some(&turned.app))).into_response()
 }

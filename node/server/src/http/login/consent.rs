@@ -15,7 +15,7 @@ use super::shown_user;
 use crate::http::ApiError;
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
-use crate::http::pages::{Pages, Site};
+use crate::http::pages::{Pages, Site, app_logos};
 use crate::i18n::{Texts, Words};
 
 pub(in crate::http) fn routes() -> Routes {
@@ -28,6 +28,7 @@ struct ConsentPage<'a> {
     site: Site,
     asking: &'a Asking,
     letters: [String; 2],
+    logo: Option<String>,
     asks: Vec<ConsentItem<'a>>,
 }
 
@@ -49,7 +50,9 @@ async fn show(
     match app.authorize(peer.ip(), question).await {
         Ok((Authorization::Consent(asking), _)) => {
             let letters = [letter_of(&asking.app.name), letter_of(&asking.user)];
-            let page = ConsentPage { site: app.site(), letters, asks: asks(&app.text, &asking), asking: &asking };
+            let logo = app_logos::of_request(&app.handle.view(), &asking.app);
+            let page =
+                ConsentPage { site: app.site(), letters, logo, asks: asks(&app.text, &asking), asking: &asking };
             with_logo(render(&page), Some(&asking.app))
         }
         Ok((Authorization::SignIn { request, .. }, _)) => go(&format!("{}/ui/sign-in?{request}", app.site().root)),

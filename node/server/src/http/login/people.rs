@@ -63,6 +63,7 @@ struct FormPostPage<'a> {
 #[template(path = "sign-in.html")]
 struct SignInPage<'a> {
     site: Site,
+    logo: Option<String>,
     /// The app to which the person goes on; `None` for a page of ours.
     app: Option<&'a oauth::App>,
     letter: String,
@@ -256,6 +257,7 @@ async fn filled_page(
         let page = SignInPage {
             site,
             app: client,
+            logo: client.and_then(|client| crate::http::pages::app_logos::of_request(&view, client)),
             letter,
             request,
             username,

@@ -24,6 +24,11 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 pub(in crate::http) const MAX_JSON_BYTES: usize = 64 << 10;
 /// The maximum size in bytes of a form from one of our pages.
 pub(in crate::http) const MAX_FORM_BYTES: usize = 64 << 10;
+/// The maximum size of a form with a file. It far exceeds any accepted file, so that a form with an oversized file can
+/// be shown again with its input.
+const MAX_UPLOAD_BYTES: usize = 4 << 20;
+/// The maximum size of the other fields of such a form, which may include an earlier upload in Base64.
+const MAX_UPLOAD_TEXT_BYTES: usize = 256 << 10;
 /// A write concern waits at most this long.
 const MAX_WAIT: Duration = Duration::from_secs(60);
 /// How long a change that shuts somebody out waits for the peers in reach.
@@ -91,6 +96,33 @@ pub(in crate::http) struct FormFields(Vec<(String, Zeroizing<String>)>);
 /// The form of a page. It may hold the whole request of an app, encoded twice.
 pub(in crate::http) async fn form(sent: Body) -> Result<FormFields, ApiError> {
     FormFields::parse(&body(sent, MAX_FORM_BYTES).await?)
+}
+
+/// A form with at most one file, as `multipart/form-data`. A URL-encoded form is accepted as one without a file.
+pub(in crate::http) async fn upload(request: Request) -> Result<(FormFields, Option<Bytes>), ApiError> {
+    let content_type = request.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let Ok(boundary) = multer::parse_boundary(content_type.unwrap_or_default()) else {
+        return Ok((form(request.into_body()).await?, None));
+    };
+    let bytes = body(request.into_body(), MAX_UPLOAD_BYTES).await?;
+    let mut parts = multer::Multipart::new(Body::from(bytes).into_data_stream(), boundary);
+    let damaged = |problem| ApiError::new(400, "invalid", format!("the form data is malformed: {problem}"));
+    let (mut fields, mut file, mut text_bytes) = (Vec::new(), None, 0);
+    while let Some(part) = parts.next_field().await.map_err(damaged)? {
+        if part.file_name().is_some() {
+            // Browsers send an empty part if no file was chosen.
+            file = Some(part.bytes().await.map_err(damaged)?).filter(|bytes| !bytes.is_empty()).or(file);
+            continue;
+        }
+        let name = part.name().unwrap_or_default().to_owned();
+        let value = Zeroizing::new(part.text().await.map_err(damaged)?);
+        text_bytes += name.len() + value.len() + 1;
+        if text_bytes > MAX_UPLOAD_TEXT_BYTES {
+            return Err(Unread::TooLarge.into());
+        }
+        fields.push((name, value));
+    }
+    Ok((FormFields(fields), file))
 }
 
 impl FormFields {

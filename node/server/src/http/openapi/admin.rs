@@ -106,6 +106,27 @@ fn mail() -> Vec<Operation> {
     vec![test.gives(200, response::<TestMailResult>())]
 }
 
+fn logo() -> [Operation; 3] {
+    let path = "/api/admin/clients/{id}/logo";
+    let example =
+        json!(r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 2 2"><circle cx="1" cy="1" r="1"/></svg>"#);
+    let show = get(path, "Returns the app's uploaded logo.").by(Admin).fails(&[404]);
+    let types = ["image/png", "image/jpeg", "image/webp", "image/svg+xml"];
+    [
+        types.iter().fold(show, |show, media_type| show.gives_as(200, media_type, json!(""))),
+        put(
+            path,
+            "Sets the app's logo: a PNG, JPEG, WebP or SVG file of at most 63 KiB. The \
+             format is detected from the content.",
+        )
+        .by(Admin)
+        .takes("application/octet-stream", json!(""), example)
+        .fails(&[404, 408, 413])
+        .done(),
+        delete(path, "Removes the app's uploaded logo.").by(Admin).fails(&[404]).done(),
+    ]
+}
+
 fn clients() -> Vec<Operation> {
     let profile = json!({ "client_name": "notes", "redirect_uris": ["https://notes.example.org/back"] });
     let mut operations = collection("clients", "{id}", "client", "ClientProfile", "Client", profile.clone());
@@ -131,6 +152,7 @@ fn clients() -> Vec<Operation> {
         .fails(&[404])
         .gives(200, all(&[secret, a("Receipt")])),
     );
+    operations.extend(logo());
     let denied = "/api/admin/clients/{id}/denied/{user}";
     operations.extend([
         get("/api/admin/clients/{id}/access/{user}", "Returns whether a user may access an app, and why.")

@@ -28,7 +28,7 @@ async fn logo(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
     let branding = app.branding();
     let Some(logo) = &branding.logo else { return none() };
     // Without this policy, an SVG that is opened as a page could run scripts in the origin of this server.
-    let policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
+    let policy = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; sandbox";
     let headers =
         [(CONTENT_TYPE, logo.content_type), (CONTENT_SECURITY_POLICY, policy), (X_CONTENT_TYPE_OPTIONS, "nosniff")];
     (headers, cached(&app, &request, logo.bytes.clone())).into_response()

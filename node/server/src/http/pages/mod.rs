@@ -1,5 +1,6 @@
 //! What all pages have in common: the language of their reader, and the branding of the server.
 
+pub(super) mod app_logos;
 pub(super) mod branding;
 pub(super) mod mails;
 

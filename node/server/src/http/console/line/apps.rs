@@ -21,6 +21,9 @@ impl Teller<'_> {
             "edit_client" | "manage_registration" if deed.is_new => [done.app_added(app), not.app_added(app)],
             "edit_client" | "manage_registration" => [self.edited(deed, app), not.app_changed(app)],
             "delete_client" => [done.app_deleted(app), not.app_deleted(app)],
+            "set_app_logo" | "remove_app_logo" => {
+                [done.app_changed_in(app, self.text.logo.label()), not.app_changed(app)]
+            }
             "rotate_secret" => [done.new_secret(app), not.new_secret(app)],
             "authorize" if deed.actor.starts_with("user ") => {
                 [done.app_opened(app), not.turned_away(self.person(deed, ""), app)]
@@ -95,5 +98,5 @@ impl Teller<'_> {
 fn app_of<'a>(deed: &Deed<'a>) -> &'a str {
     let of_denial = || deed.entry.strip_prefix(DENIALS)?.split_once(" in ").map(|(_, id)| id);
     let of_entry = deed.entry.strip_prefix("clients/").or_else(|| deed.entry.strip_prefix(RULES)).or_else(of_denial);
-    of_entry.unwrap_or(deed.subject)
+    of_entry.or_else(|| deed.entry.strip_prefix("app_logos/")).unwrap_or(deed.subject)
 }
