@@ -26,6 +26,7 @@ const PLACES: &[&str] = &[
     "node/server/src/recipes/roles.rs",
     "node/server/src/recipes/values.rs",
     "node/server/src/recipes/wanted.rs",
+    "node/server/src/setup/branding/upload.rs",
 ];
 /// Sources whose sentences may have translations: the console shows those that validate cluster-wide settings.
 const PARTLY_SHOWN: &[&str] = &[

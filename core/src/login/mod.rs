@@ -6,6 +6,7 @@ mod account;
 mod browser;
 mod directory;
 mod enrolment;
+mod form_secret;
 mod link;
 mod listing;
 pub mod operator;

@@ -11,6 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::access::{AppDenial, AppRule};
+use super::app_logo::AppLogo;
 use super::client::Client;
 use super::client_auth::{ClientSecret, SharedSecrets};
 use super::consent::Consent;
@@ -34,6 +35,7 @@ use crate::fault::Invalid;
 pub const TABLE: &[Kind] = &[
     held::<Client>(),
     held::<ClientSecret>(),
+    held::<AppLogo>(),
     denials(status::CLIENTS, "client_statuses"),
     plain::<Scope>(),
     held::<WrappingKeyMeta>(),

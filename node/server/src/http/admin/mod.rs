@@ -10,6 +10,7 @@ mod groups;
 pub(super) mod input;
 pub(super) mod issuer_url;
 mod keys;
+mod logos;
 mod mail;
 mod members;
 pub(super) mod node_name;
@@ -54,6 +55,7 @@ use crate::http::middleware::routing::Routes;
 pub(super) fn routes() -> Routes {
     Routes::new()
         .merge(clients::routes())
+        .merge(logos::routes())
         .merge(access::routes())
         .merge(plain::routes())
         .merge(users::routes())
