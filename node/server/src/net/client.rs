@@ -169,7 +169,15 @@ impl Client {
     /// # Errors
     /// A message: no origin, no connection, or no answer in time.
     pub async fn certificates(&self, origin: &str) -> Result<Vec<CertificateDer<'static>>, String> {
-        let target = Target::parse(origin)?;
+        self.certificates_for(origin, origin).await
+    }
+
+    /// Like [`Client::certificates`], for callers that reach the node under the host name of `url`.
+    ///
+    /// # Errors
+    /// The errors of [`Client::certificates`].
+    pub async fn certificates_for(&self, origin: &str, url: &str) -> Result<Vec<CertificateDer<'static>>, String> {
+        let target = Target::parse(origin)?.named_as(Target::parse(url)?);
         let anybody = tls::for_peers(None).map_err(|e| e.to_string())?;
         let shown = tokio::time::timeout(TIMEOUT, self.dialler.certificates(&target, anybody)).await;
         shown.map_err(|_| format!("{origin}: no response within {TIMEOUT:?}"))?

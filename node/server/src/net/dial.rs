@@ -153,6 +153,11 @@ impl Target {
         Ok(Target { authority: authority.to_string(), host, port: authority.port_u16().unwrap_or(port), tls })
     }
 
+    /// The same destination, with the TLS server name of `other` if both use TLS.
+    pub(crate) fn named_as(self, other: Target) -> Target {
+        Target { tls: self.tls.map(|own| other.tls.unwrap_or(own)), ..self }
+    }
+
     /// Returns true if the connection is encrypted.
     pub fn is_secure(&self) -> bool {
         self.tls.is_some()

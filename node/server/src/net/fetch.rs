@@ -3,6 +3,7 @@
 
 mod guard;
 mod route;
+mod service;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,6 +22,7 @@ use tokio::time::Instant;
 
 use self::guard::Guard;
 use self::route::Connector;
+pub(crate) use self::service::ServiceClient;
 use crate::config::ProxySettings;
 use crate::pki::tls::{self, TlsError};
 

@@ -17,6 +17,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
@@ -26,7 +27,7 @@ use crate::net::callers::Callers;
 use crate::net::connection_limits::{ConnectionLimits, ConnectionSlot};
 use crate::net::dial::Stream;
 use crate::net::write_timeout::WriteTimeout;
-use crate::pki::tls::{ClientChain, ServerTls};
+use crate::pki::tls::{ACME_TLS, ClientChain, ServerTls};
 use crate::runtime::ports::Pending;
 use crate::runtime::shutdown::{StopGuard, StopSignal, stopped};
 use crate::runtime::task;
@@ -214,6 +215,10 @@ impl Inbound {
         let Some(tls) = &self.tls else { return self.serve(stream, caller, None, slot).await };
         let handshake = TlsAcceptor::from(tls.load().config.clone()).accept(stream);
         match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
+            // The handshake is the whole TLS-ALPN-01 challenge (RFC 8737, section 4).
+            Ok(Ok(mut stream)) if stream.get_ref().1.alpn_protocol() == Some(ACME_TLS) => {
+                tokio::time::timeout(WRITE_TIMEOUT, stream.shutdown()).await.ok();
+            }
             Ok(Ok(stream)) => {
                 let chain = ClientChain::on(stream.get_ref().1, tls);
                 self.serve(Box::new(stream), caller, chain, slot).await

@@ -1,5 +1,6 @@
 //! TLS, X.509 certificates and the cluster's certificate authority.
 
+pub mod acme;
 pub mod authority;
 pub mod certificate;
 pub mod dn;

@@ -72,9 +72,11 @@ pub struct JudgedCertificate {
 
 impl<'a> ExpectedCertificate<'a> {
     /// What callers expect of a node with these settings. Behind a proxy people see the proxy's certificate, so this one need not cover the issuer.
+    /// The same applies if the node has an ACME certificate for the issuer.
     pub fn of(settings: &'a Settings) -> ExpectedCertificate<'a> {
         let (own, ca) = (bare_host(&settings.address), settings.gossip_ca.as_deref());
-        let issuer = Some(bare_host(&settings.issuer)).filter(|_| settings.callers.proxies.is_empty());
+        let is_public = settings.callers.proxies.is_empty() && !settings.has_acme_issuer();
+        let issuer = Some(bare_host(&settings.issuer)).filter(|_| is_public);
         let is_verified = ca.is_some() || issuer.as_ref() == Some(&own);
         let mut hosts = Vec::from_iter(is_verified.then(|| (own.clone(), OWN_ADDRESS)));
         hosts.extend(issuer.filter(|issuer| *issuer != own).map(|issuer| (issuer, "the issuer's host")));
@@ -125,6 +127,11 @@ impl JudgedCertificate {
     /// The time at which the certificate expires.
     pub fn ends(&self) -> Wall {
         self.ends
+    }
+
+    /// The period in which the certificate is valid.
+    pub fn validity(&self) -> std::ops::Range<Wall> {
+        self.begins..self.ends
     }
 
     /// The name of the authority that signed the certificate, if neither the certificate file nor this machine has that authority. That is normal

@@ -1,7 +1,10 @@
 //! TLS 1.3 with aws-lc. The hybrid key exchange X25519MLKEM768 comes first. Only third-party servers may use TLS 1.2:
 //! providers, apps, directories.
 
+mod acme_state;
+mod challenges;
 mod flaws;
+mod hints;
 mod mismatch;
 mod pinning;
 
@@ -24,8 +27,11 @@ use symbolon_core::oauth::ClientCertificate;
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
+pub use self::acme_state::{ACME_TLS, AcmeCertificate, AcmeState, AcmeStatus};
+pub use self::challenges::{Announced, CHALLENGE_LIFETIME, Challenge, Challenges};
 pub(crate) use self::flaws::bare_host;
 pub use self::flaws::{CertificateFlaw, ENDS_SOON, ExpectedCertificate, JudgedCertificate};
+use self::hints::Hinting;
 use self::pinning::PinningVerifier;
 pub(crate) use self::pinning::explain_handshake;
 use crate::config::Settings;
@@ -75,6 +81,8 @@ pub struct ServerTls {
     pub certificate: Option<JudgedCertificate>,
     /// The authorities that vouch for client certificates.
     authorities: Option<Arc<dyn ClientCertVerifier>>,
+    /// The ACME certificate and challenges, if ACME is enabled.
+    pub acme: Option<Arc<AcmeState>>,
 }
 
 impl ServerTls {
@@ -124,14 +132,19 @@ impl ClientChain {
 /// TLS for everybody.
 pub fn server(cert: &Path, key: &Path) -> Result<Arc<ServerTls>, TlsError> {
     let config = serving(chain_of(cert, key)?, Arc::new(NoClientAuth))?;
-    Ok(Arc::new(ServerTls { config, certificate: None, authorities: None }))
+    Ok(Arc::new(ServerTls { config, certificate: None, authorities: None, acme: None }))
 }
 
 /// The TLS configuration of a node with these settings, with a judgement of its certificate.
 pub fn server_of(settings: &Settings) -> Result<Arc<ServerTls>, TlsError> {
     let (chain, key) = chain_of(&settings.tls_cert, &settings.tls_key)?;
     let certificate = JudgedCertificate::of(&chain, &ExpectedCertificate::of(settings));
-    Ok(Arc::new(ServerTls { config: serving((chain, key), Arc::new(NoClientAuth))?, certificate, authorities: None }))
+    Ok(Arc::new(ServerTls {
+        config: serving((chain, key), Arc::new(NoClientAuth))?,
+        certificate,
+        authorities: None,
+        acme: None,
+    }))
 }
 
 /// TLS for clients that may present a certificate, whoever signed it. The names in a certificate count only if an
@@ -155,7 +168,7 @@ pub fn server_for_clients(
         }
     };
     let config = serving(chain_of(cert, key)?, Arc::new(AnyClient(provider())))?;
-    Ok(Arc::new(ServerTls { config, certificate: None, authorities }))
+    Ok(Arc::new(ServerTls { config, certificate: None, authorities, acme: None }))
 }
 
 /// A certificate chain as callers see it, with the certificate of the key first, and the key.
@@ -195,6 +208,9 @@ pub fn client(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
 /// The TLS configuration of clients that trust only the certificates in this file. `key` is the option that names the file.
 pub(crate) fn trusting(key: &'static str, ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| authorities(key, path))?;
+    if let Some(verifier) = verifier_of(&roots) {
+        return knowing(verifier, &roots);
+    }
     let mut config = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(TlsError::Pair)?
@@ -202,6 +218,16 @@ pub(crate) fn trusting(key: &'static str, ca: Option<&Path>) -> Result<Arc<Clien
         .with_no_client_auth();
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(Arc::new(config))
+}
+
+/// Verifies servers against these CAs; `None` if there are none.
+fn verifier_of(roots: &RootCertStore) -> Option<Arc<WebPkiServerVerifier>> {
+    WebPkiServerVerifier::builder_with_provider(Arc::new(roots.clone()), provider()).build().ok()
+}
+
+/// The TLS configuration for the ACME server.
+pub(crate) fn for_acme(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+    for_others("acme.ca", ca).map(Arc::new)
 }
 
 pub fn for_directory(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
@@ -295,7 +321,7 @@ pub fn for_peers(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
         return client(ca);
     }
     let verifier = PinnedVerifier { certificate: None, others: None, provider: provider() };
-    knowing(verifier)
+    knowing(Arc::new(verifier), &RootCertStore::empty())
 }
 
 /// The TLS configuration of commands. It trusts a server that has the key of the certificate in this file, whatever name the certificate is for,
@@ -303,19 +329,16 @@ pub fn for_peers(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
 pub fn client_of(certificate: &Path, ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     let certificate = pem::leaf(certificates("tls.cert", certificate)?);
     let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| authorities("gossip.ca", path))?;
-    let others = match roots.is_empty() {
-        true => None,
-        false => WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build().ok(),
-    };
-    knowing(PinnedVerifier { certificate: Some(certificate), others, provider: provider() })
+    let others = verifier_of(&roots);
+    knowing(Arc::new(PinnedVerifier { certificate: Some(certificate), others, provider: provider() }), &roots)
 }
 
-fn knowing(verifier: PinnedVerifier) -> Result<Arc<ClientConfig>, TlsError> {
+fn knowing(verifier: Arc<dyn ServerCertVerifier>, roots: &RootCertStore) -> Result<Arc<ClientConfig>, TlsError> {
     let mut config = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(TlsError::Pair)?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
+        .with_custom_certificate_verifier(Arc::new(Hinting::new(verifier, roots)))
         .with_no_client_auth();
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(Arc::new(config))
