@@ -16,6 +16,7 @@ use symbolon_core::state::{Roster, Statement, StatementKind};
 use symbolon_core::wire::imports::ImportRecord;
 use zeroize::Zeroizing;
 
+use super::init_acme::AcmeArgs;
 use super::{Failure, print};
 use symbolon_server::cluster::cluster_file::ClusterFile;
 use symbolon_server::cluster::join;
@@ -63,10 +64,12 @@ pub(super) struct InitArgs {
     /// No administrator or cluster key is generated, because the cluster already has both.
     #[arg(long, value_name = "INVITATION", conflicts_with = "like")]
     join: Option<String>,
-    /// Copy the cluster name, issuer URL, users and CA from another node's directory, so that the two nodes can
+    /// Copy the cluster name, issuer URL, users, CA and ACME options from another node's directory, so that the two nodes can
     /// form a cluster.
     #[arg(long, value_name = "DIR")]
     like: Option<PathBuf>,
+    #[command(flatten)]
+    acme: AcmeArgs,
 }
 
 /// A node that `init` created.
@@ -87,25 +90,16 @@ pub(super) fn run(args: &InitArgs, as_json: bool) -> Result<(), Failure> {
         let what = what.display().to_string();
         move |e: std::io::Error| Failure::Failed(format!("{what}: {e}"))
     };
-    super::place::check_free_for_init(dir)?;
-    if in_the_way(dir, &[]).is_some() {
-        return Err(Failure::Usage(format!(
-            "{} is not empty: choose a new or empty directory, because init never overwrites files",
-            dir.display()
-        )));
-    }
-    if args.listen.ip().is_unspecified() && args.address.is_none() {
-        return Err(Failure::Usage(format!(
-            "{} is a wildcard address: pass --address with the origin at which clients and peers reach \
-             this node",
-            args.listen
-        )));
-    }
+    check_arguments(args)?;
     let name = name(args)?;
-    let shared = ClusterBasics::of(args, &name)?;
-    let config = symbolon_toml(args, &name, &shared);
+    let mut shared = ClusterBasics::of(args, &name)?;
+    let like = args.like.as_ref().map(|other| super::settings(&other.join("symbolon.toml"))).transpose()?;
+    let acme = args.acme.resolve(like.as_ref(), args.join.is_some())?;
+    let config = symbolon_toml(args, &name, &shared) + &acme.section.text();
     let settings = config::parse(&dir.join("symbolon.toml"), &config, []).map_err(refused)?;
+    shared.note += &args.acme.check(&settings)?;
     fs::create_dir_all(dir.join("tls")).map_err(failed(dir))?;
+    acme.write_files(dir)?;
     let crypto = crypto::production();
     let write = |name: &str, text: &str, mode: u32| {
         let path = dir.join(name);
@@ -145,6 +139,26 @@ pub(super) fn run(args: &InitArgs, as_json: bool) -> Result<(), Failure> {
 
     let node = NewNode { name, id: keys.node(), dir, shared, password, cluster_key };
     print(&Zeroizing::new(if as_json { node.json() } else { node.text() }))
+}
+
+/// Rejects a directory that is in use, and a listen address from which no origin can be derived.
+fn check_arguments(args: &InitArgs) -> Result<(), Failure> {
+    let dir = &args.dir;
+    super::place::check_free_for_init(dir)?;
+    if in_the_way(dir, &[]).is_some() {
+        return Err(Failure::Usage(format!(
+            "{} is not empty: choose a new or empty directory, because init never overwrites files",
+            dir.display()
+        )));
+    }
+    if args.listen.ip().is_unspecified() && args.address.is_none() {
+        return Err(Failure::Usage(format!(
+            "{} is a wildcard address: pass --address with the origin at which clients and peers reach \
+             this node",
+            args.listen
+        )));
+    }
+    Ok(())
 }
 
 impl NewNode<'_> {

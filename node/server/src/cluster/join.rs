@@ -33,6 +33,7 @@ use crate::crypto::{identity, provider as crypto, secret_text};
 use crate::directory;
 use crate::net::client::{Client, NodeResponse, Trust};
 use crate::net::urls::with_default_scheme;
+use crate::pki::acme::AcmeSection;
 use crate::pki::certificate::{CertificateFiles, Issued, SignedCertificateRequest, wishing};
 use crate::pki::tls::ExpectedCertificate;
 use crate::runtime::clock::SystemClock;
@@ -74,6 +75,14 @@ pub async fn join(settings: &Settings, string: &str) -> Result<(), String> {
     };
     welcome.keep(settings).map_err(|e| format!("{}: {e}", settings.cluster_file().display()))?;
     take_certificate(settings, welcome.certificate.as_ref());
+    match welcome.acme.map_or(Ok(false), |section| section.adopt(settings)) {
+        Ok(true) => tracing::info!(file = %settings.file.display(), "added the cluster's ACME options"),
+        Ok(false) => {}
+        Err(problem) => tracing::warn!(
+            problem,
+            "the cluster uses ACME, but its options cannot be added to this node: copy the section [acme] from a member"
+        ),
+    }
     Ok(())
 }
 
@@ -360,6 +369,8 @@ pub struct Welcome {
     pub peers: Vec<PinnedPeer>,
     /// The certificate of the new node, if the member has an authority.
     pub certificate: Option<Issued>,
+    /// The ACME options that the new node inherits, if the member uses ACME.
+    pub acme: Option<AcmeSection>,
 }
 
 impl Welcome {
@@ -412,7 +423,8 @@ impl Welcome {
         let peers = answer["peers"].as_array()?.iter().map(peer).collect::<Option<_>>()?;
         // Nodes of older versions send no certificate.
         let certificate = serde_json::from_value(answer["certificate"].clone()).ok();
-        Some(Welcome { file: ClusterFile { key, statements }, peers, certificate })
+        let acme = serde_json::from_value(answer["acme"].clone()).ok();
+        Some(Welcome { file: ClusterFile { key, statements }, peers, certificate, acme })
     }
 
     /// Checks that the node that made the invitation signed the whole answer. Otherwise an on-path attacker could leave

@@ -37,6 +37,8 @@ pub(super) fn tighten(config: &Path, settings: &Settings) {
         settings.peers_file(),
         settings.imports_file(),
         settings.invitation_file(),
+        settings.acme_account_file(),
+        settings.acme_certificate_file(),
         database.with_extension("lock"),
         home.join(link::FILE),
     ];

@@ -187,6 +187,12 @@ impl Process {
             }
             _ => self.runtime.block_on(enter(&settings, invitation)).map_err(Failure::Failed)?,
         }
+        if !has_served && knows_its_peers(&settings) {
+            // Joining may have added the cluster's ACME options to the file.
+            let Settings { identity_key, socket, .. } = settings;
+            settings = self::settings(&config)?;
+            (settings.identity_key, settings.socket) = (identity_key, socket);
+        }
         let signals = self.take_signals()?;
         let Process { runtime, log_level, manager, .. } = self;
         let is_invited_late = has_served && invitation.is_some_and(|invitation| !join::is_for_pods(invitation));

@@ -17,6 +17,7 @@ use symbolon_api::readiness::{Condition, Readiness};
 use symbolon_core::login::MIN_PASSWORD_CHARS;
 use zeroize::Zeroizing;
 
+use crate::config::acme::{self, ChallengeKind};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::http::login::people::{again, asset, go, render, tell};
 use crate::http::login::sign_in::AFTER_SETUP;
@@ -26,7 +27,7 @@ use crate::http::pages::{Pages, Site};
 use crate::http::{ApiError, date, names_one_host, unless_it_panics};
 use crate::i18n::{Texts, Words};
 use crate::net::server;
-use crate::net::urls::origin_of;
+use crate::net::urls::{origin_of, with_default_scheme};
 use crate::runtime::ports::Pending;
 use crate::setup::first_start::{SetupError, SetupForm, SetupState, link};
 
@@ -48,7 +49,19 @@ struct SetupPage<'a> {
     is_chosen: bool,
     name: &'a str,
     min_password_chars: usize,
+    acme: Option<AcmeOffer<'a>>,
     problem: Option<Words<'a>>,
+}
+
+/// The checkbox that enables ACME.
+struct AcmeOffer<'a> {
+    ca: String,
+    terms_url: &'a str,
+    /// The port to which the CA connects; `None` for DNS-01.
+    port: Option<u16>,
+    /// Whether the address has a public host name. The page's script updates this while the user types.
+    is_shown: bool,
+    is_checked: bool,
 }
 
 /// Answers for a server that is not set up yet.
@@ -144,8 +157,21 @@ impl<'a> SetupRequest<'a> {
         problem: Option<Words<'b>>,
     ) -> SetupPage<'b> {
         let chosen = self.desk.chosen_address();
+        let host = acme::host(&with_default_scheme(chosen.unwrap_or(address).trim()));
+        let acme = self.desk.acme_offer().map(|settings| AcmeOffer {
+            ca: settings.ca_name(),
+            terms_url: settings.terms_url(),
+            port: match settings.challenge {
+                ChallengeKind::TlsAlpn => Some(443),
+                ChallengeKind::Http => Some(80),
+                ChallengeKind::Dns => None,
+            },
+            is_shown: acme::is_public_name(&host),
+            is_checked: false,
+        });
         SetupPage {
             site: self.site(),
+            acme,
             token,
             address: chosen.unwrap_or(address),
             is_chosen: chosen.is_some(),
@@ -190,13 +216,18 @@ async fn fill_in(
     let field = |name: &str| form.get(name).unwrap_or_default();
     let (issuer, name) = (field("address"), field("name"));
     let text = &caller.text.setup;
-    let asked_anew = |problem: Words<'_>| Ok(again(&caller.page(token, issuer, name, Some(problem))));
+    let uses_acme = form.get("acme").is_some();
+    let asked_anew = |problem: Words<'_>| {
+        let mut page = caller.page(token, issuer, name, Some(problem));
+        page.acme.iter_mut().for_each(|offer| offer.is_checked = uses_acme && offer.is_shown);
+        Ok(again(&page))
+    };
     let password = Zeroizing::new(field("password").to_owned());
     // Browsers without scripts ask for the password twice. In all others people can make it visible.
     if form.get("again").is_some_and(|again| again != *password) {
         return asked_anew(text.differ());
     }
-    let answers = SetupForm { address: issuer.to_owned(), name: name.to_owned(), password };
+    let answers = SetupForm { address: issuer.to_owned(), name: name.to_owned(), password, uses_acme };
     match desk.make(answers).await {
         Ok(()) => {
             tracing::info!(by = %peer.ip(), "setup form submitted and node created");
@@ -207,6 +238,7 @@ async fn fill_in(
         }
         Err(SetupError::Address) => asked_anew(text.wrong_address()),
         Err(SetupError::Insecure) => asked_anew(text.insecure()),
+        Err(SetupError::Acme) => asked_anew(text.acme_unavailable()),
         Err(SetupError::Name(reason)) => asked_anew(text.wrong_name(&*caller.text.say(&reason))),
         Err(SetupError::Password) => asked_anew(text.wrong_password(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES)),
         Err(SetupError::Late) => Ok(tell(caller.site(), StatusCode::GONE, (text.done(), text.done_lead("sign-in")))),

@@ -12,6 +12,7 @@ use zeroize::Zeroizing;
 use super::files::UserSource;
 use super::link::SetupLock;
 use super::{PendingSetup, now};
+use crate::config::acme::{self, AcmeSettings};
 use crate::crypto::password::{self, MAX_PASSWORD_BYTES};
 use crate::i18n::Languages;
 use crate::net::urls::{origin_of, with_default_scheme};
@@ -32,6 +33,8 @@ pub(crate) struct SetupForm {
     /// The administrator's name.
     pub(crate) name: String,
     pub(crate) password: Zeroizing<String>,
+    /// Whether the box for an ACME certificate, which accepts the CA's terms, was checked.
+    pub(crate) uses_acme: bool,
 }
 
 /// Why the setup form did not create a node.
@@ -40,6 +43,8 @@ pub(crate) enum SetupError {
     Address,
     /// This server uses TLS, but the entered address is not HTTPS.
     Insecure,
+    /// An ACME certificate was requested, but is not available for this server or host name.
+    Acme,
     /// The login name is invalid, for this reason.
     Name(String),
     /// The password is too short or too long.
@@ -84,12 +89,23 @@ impl SetupState {
         !self.vacant.settings.plain
     }
 
+    /// The ACME options, if the form can enable ACME: the node terminates TLS, and the form writes its configuration.
+    pub(crate) fn acme_offer(&self) -> Option<&AcmeSettings> {
+        let settings = &self.vacant.settings;
+        let is_direct = self.speaks_tls() && settings.callers.proxies.is_empty();
+        (is_direct && !self.vacant.has_config && !settings.acme.enabled).then_some(&settings.acme)
+    }
+
     /// Creates the node from the submitted setup form.
     pub(crate) async fn make(&self, answers: SetupForm) -> Result<(), SetupError> {
         let issuer = match self.chosen_address() {
             Some(issuer) => issuer.to_owned(),
             None => meant(&answers.address, self.speaks_tls())?,
         };
+        let uses_acme = answers.uses_acme;
+        if uses_acme && (self.acme_offer().is_none() || !acme::is_public_name(&acme::host(&issuer))) {
+            return Err(SetupError::Acme);
+        }
         let name = new_login_name(&answers.name).map_err(|invalid| SetupError::Name(invalid.to_string()))?;
         let password = answers.password;
         let is_short = password_form(&password).chars().count() < MIN_PASSWORD_CHARS;
@@ -103,7 +119,7 @@ impl SetupState {
         let vacant = self.vacant.clone();
         let making = tokio::task::spawn_blocking(move || {
             let hash = password::hash(&password, &vacant.crypto)?;
-            vacant.make(UserSource::Administrator { name: &name, hash: &hash }, &issuer)
+            vacant.make(UserSource::Administrator { name: &name, hash: &hash, uses_acme }, &issuer)
         });
         making.await.unwrap_or_else(|panic| Err(panic.to_string())).map_err(SetupError::Failed)?;
         self.made.send_replace(true);

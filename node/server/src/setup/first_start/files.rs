@@ -16,6 +16,7 @@ use crate::config::options::{self, Given};
 use crate::config::{self, Settings};
 use crate::crypto::identity::{self, write_new, write_over};
 use crate::net::urls::origin_of;
+use crate::pki::acme::AcmeSection;
 use crate::pki::authority::{Authority, KEY, hosts};
 use crate::setup::new_node::{Basics, NO_USERS, Pems, first_validity, users_toml};
 
@@ -29,12 +30,11 @@ pub(super) enum UserSource<'a> {
     Administrator {
         name: &'a str,
         hash: &'a str,
+        /// Whether the administrator chose ACME and accepted the CA's terms.
+        uses_acme: bool,
     },
     /// The node joins the cluster of this name, and gets its users from that cluster.
-    Invited {
-        cluster: &'a str,
-        invitation: &'a str,
-    },
+    Invited { cluster: &'a str, invitation: &'a str },
 }
 
 fn at(path: &Path) -> impl Fn(io::Error) -> String {
@@ -75,7 +75,14 @@ impl PendingSetup {
             UserSource::Administrator { .. } => &self.settings.cluster_name,
             UserSource::Invited { cluster, .. } => *cluster,
         };
-        let config = self.config(cluster, issuer, matches!(origin, UserSource::Invited { .. }));
+        let mut config = self.config(cluster, issuer, matches!(origin, UserSource::Invited { .. }));
+        if let UserSource::Administrator { uses_acme: true, .. } = origin {
+            // This includes the environment's options, so the file names the CA whose terms were accepted.
+            let mut section = AcmeSection::of(&self.settings);
+            section.set("enabled", true);
+            section.set("accept_terms", true);
+            config += &section.text();
+        }
         let settings = match self.has_config {
             true => self.settings.clone(),
             false => config::parse(&self.dir.join(CONFIG), &config, self.environment.clone()).map_err(told)?,
@@ -88,7 +95,7 @@ impl PendingSetup {
         identity::create(&aside.join("identity.key"), &IdentityKeys::generate(&self.crypto))
             .map_err(|e| e.to_string())?;
         match origin {
-            UserSource::Administrator { name, hash } => write("users.toml", &users_toml(name, hash), 0o600)?,
+            UserSource::Administrator { name, hash, .. } => write("users.toml", &users_toml(name, hash), 0o600)?,
             UserSource::Invited { invitation, .. } => {
                 write("users.toml", NO_USERS, 0o600)?;
                 write("identity.invitation", &format!("{}\n", invitation.trim()), 0o600)?;
