@@ -107,6 +107,26 @@ tests:
               description: "Renew the certificate now. A running node loads the new file within a minute."
               runbook: docs/operate/alerts.md#certificate-problem
 
+  - name: failing ACME orders alert after an hour, but not if a retry succeeds
+    interval: 1m
+    input_series:
+      - series: 'symbolon_alarm{job="symbolon", instance="n1", alarm="acme_failed"}'
+        values: '1x70'
+      - series: 'symbolon_alarm{job="symbolon", instance="n2", alarm="acme_failed"}'
+        values: '1x40 stale'
+    alert_rule_test:
+      - alertname: SymbolonAcmeFailing
+        eval_time: 30m
+        exp_alerts: []
+      - alertname: SymbolonAcmeFailing
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {job: symbolon, instance: n1, alarm: acme_failed, severity: warning}
+            exp_annotations:
+              summary: "n1 cannot obtain an ACME certificate"
+              description: "The node keeps its current certificate and retries. Its log names the cause."
+              runbook: docs/operate/alerts.md#acme-orders-failing
+
   - name: data that differ ring
     interval: 15s
     input_series:

@@ -72,6 +72,16 @@ groups:
           description: "Renew the certificate now. A running node loads the new file within a minute."
           runbook: docs/operate/alerts.md#certificate-problem
 
+      - alert: SymbolonAcmeFailing
+        expr: symbolon_alarm{alarm="acme_failed"} == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot obtain an ACME certificate"
+          description: "The node keeps its current certificate and retries. Its log names the cause."
+          runbook: docs/operate/alerts.md#acme-orders-failing
+
       - alert: SymbolonClock
         expr: >-
           max by (job, instance) (abs(symbolon_peer_clock_offset_seconds)) > 3

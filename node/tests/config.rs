@@ -248,7 +248,9 @@ fn a_running_node_takes_up_some_options_and_names_all_others() {
     let oauth = "oauth_token_url = \"https://a\"\noauth_client_id = \"a\"\noauth_client_secret_file = \"a\"\n";
     for option in options::all() {
         let credentials = if option.key.starts_with("mail.oauth_") { oauth } else { "password_file = \"a\"\n" };
-        let text = &format!("{directory}{mail}{credentials}");
+        let acme = "[acme]\naccept_terms = true\nnames = [\"a.example\"]\n";
+        let acme = if option.key == "acme.enabled" { acme } else { "" };
+        let text = &format!("{acme}{directory}{mail}{credentials}");
         let before = read(text, &[]).expect("there is a default for everything else");
         let variable = format!("SYMBOLON_{}", option.key.replace('.', "__").to_uppercase());
         let default = option.default.unwrap_or_default();
@@ -263,6 +265,9 @@ fn a_running_node_takes_up_some_options_and_names_all_others() {
             {
                 "127.0.0.1:1".to_owned()
             }
+            OptionKind::Text if option.key == "acme.http_listen" => "127.0.0.1:1".to_owned(),
+            OptionKind::Text if option.key == "acme.contact" => "other@other.example".to_owned(),
+            OptionKind::List if option.key == "acme.names" => "other.example".to_owned(),
             OptionKind::Text if option.key == "pages.accent" => "#0b6a5c".to_owned(),
             OptionKind::Text if option.key == "kubernetes.account" => "auth/symbolon".to_owned(),
             OptionKind::List if option.key == "tokens.id_token_algorithms" => "ES256,EdDSA".to_owned(),

@@ -7,12 +7,14 @@ use std::path::Path;
 use super::{Failure, identity, print, settings};
 use symbolon_server::config::{self, Settings};
 use symbolon_server::crypto::provider as crypto;
+use symbolon_server::date::date_time;
 use symbolon_server::directory::{self, Ldap};
 use symbolon_server::i18n::Languages;
 use symbolon_server::mail;
 use symbolon_server::net::fetch::Fetcher;
+use symbolon_server::pki::acme::AcmeCa;
 use symbolon_server::pki::tls;
-use symbolon_server::pki::tls::JudgedCertificate;
+use symbolon_server::pki::tls::{AcmeCertificate, JudgedCertificate};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::node;
 use symbolon_server::runtime::ports::Clock as _;
@@ -29,8 +31,14 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let notices = settings.plaintext_warnings().fold(notices, |text, line| format!("{text}warning: {line}\n"));
     let flaws = flaws_of_certificate(&settings);
     let warnings: String = flaws.iter().map(|flaw| format!("warning: tls.cert: {flaw}\n")).collect();
-    let verdict =
-        if flaws.is_empty() { "no problems" } else { "the node can start, but its certificate has problems" };
+    let (acme_note, acme_flaws) = acme_report(&settings);
+    let warnings =
+        acme_flaws.iter().fold(acme_note + &warnings, |text, flaw| format!("{text}warning: acme: {flaw}\n"));
+    let verdict = if flaws.is_empty() && acme_flaws.is_empty() {
+        "no problems"
+    } else {
+        "the node can start, but its certificate has problems"
+    };
     print(&format!("{notices}{warnings}{}: {verdict}\n", path.display()))
 }
 
@@ -45,6 +53,7 @@ fn problems(settings: &Settings) -> Vec<String> {
         told(settings.link.secrets()),
         told(Branding::read(settings)),
         told(serving()),
+        settings.acme.enabled.then(|| told(AcmeCa::of(settings))).flatten(),
         settings.mtls_listen.and_then(|_| told(for_clients())),
         told(tls::for_peers(settings.gossip_ca.as_deref())),
         told(Fetcher::new(outgoing_ca.as_deref(), settings.calls_private_addresses)),
@@ -66,6 +75,31 @@ fn flaws_of_certificate(settings: &Settings) -> Vec<String> {
     let judged = if settings.plain { None } else { JudgedCertificate::in_file(settings) };
     let flaws = judged.map_or_else(Vec::new, |judged| judged.flaws(SystemClock::default().now().wall));
     flaws.into_iter().map(|(_, detail)| detail).collect()
+}
+
+/// A line about the ACME certificate, which may be empty, and the problems with it. The CA is not contacted.
+fn acme_report(settings: &Settings) -> (String, Vec<String>) {
+    let acme = &settings.acme;
+    if !acme.enabled {
+        let note = "note: the section [acme] has no effect, because acme.enabled is false\n";
+        return (if acme.accepts_terms { note.to_owned() } else { String::new() }, Vec::new());
+    }
+    let (names, mut flaws) = (acme.names.join(", "), Vec::from_iter(acme.obstacle()));
+    let stored = AcmeCertificate::read(&settings.acme_certificate_file()).unwrap_or_else(|problem| {
+        flaws.push(format!("{problem}; the node will order a new certificate"));
+        None
+    });
+    let mut note = match stored.filter(|certificate| certificate.has_names(&acme.names)) {
+        Some(AcmeCertificate { judged, .. }) => {
+            flaws.extend(judged.flaws(SystemClock::default().now().wall).into_iter().map(|(_, detail)| detail));
+            format!("note: acme: the certificate for {names} expires on {}\n", date_time(judged.ends()))
+        }
+        None => format!("note: acme: no certificate for {names} yet; the node orders one from {}\n", acme.directory),
+    };
+    if !settings.has_acme_issuer() {
+        note += "note: acme.names does not include the issuer's host, so users and apps see tls.cert there\n";
+    }
+    (note, flaws)
 }
 
 /// Warnings about settings with which a node starts, but which are probably unintended.

@@ -11,6 +11,7 @@ mod confirm;
 mod global_flags;
 mod identity;
 mod init;
+mod init_acme;
 mod live;
 mod place;
 mod reply;
@@ -45,7 +46,7 @@ const EXIT_CODES: &str = "Exit codes: 0 success, 1 failure, 2 usage or configura
 #[derive(Subcommand)]
 enum Command {
     /// Create a node directory with a configuration, an identity, a certificate and an administrator.
-    Init(init::InitArgs),
+    Init(Box<init::InitArgs>),
     /// Run a node. If no node exists yet, start the browser-based setup.
     ///
     /// SIGTERM and SIGINT stop the node. SIGHUP reloads its configuration and certificates.

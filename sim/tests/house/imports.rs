@@ -96,7 +96,7 @@ const SERVER: Layers = &[
     &["cluster::join", "runtime::node"],
     &["runtime::driver", "http", "storage::store"],
     &["storage::backup", "setup::first_start", "storage::recording", "runtime::systemd"],
-    &["setup::branding", "pki::certificate", "setup::new_node", "cluster::new_pod"],
+    &["setup::branding", "pki::acme", "pki::certificate", "setup::new_node", "cluster::new_pod"],
     &["runtime::blocking_pool", "cluster::link", "net::listeners", "cluster::members", "setup::own_command", "mail"],
     &["directory", "net::fetch", "cluster::kubernetes", "cluster::peer_http", "recipes", "net::server"],
     &["net::client", "runtime::handle", "i18n"],

@@ -4,6 +4,7 @@
 //! The tables behind [`options::all`] are the only source of names, defaults, checks and docs/reference/configuration.md.
 
 mod accent;
+pub mod acme;
 pub mod claim;
 mod directory;
 pub mod docs;
@@ -65,6 +66,7 @@ pub struct Settings {
     pub drain: Duration,
     pub tls_cert: PathBuf,
     pub tls_key: PathBuf,
+    pub acme: acme::AcmeSettings,
     pub mtls_listen: Option<SocketAddr>,
     pub mtls_address: String,
     pub mtls_ca: Option<PathBuf>,
@@ -187,6 +189,7 @@ impl Settings {
             drain: Duration::ZERO,
             tls_cert: PathBuf::new(),
             tls_key: PathBuf::new(),
+            acme: acme::AcmeSettings::default(),
             mtls_listen: None,
             mtls_address: String::new(),
             mtls_ca: None,
@@ -248,6 +251,7 @@ impl Settings {
             );
             found.push(("http.address", message));
         }
+        found.extend(self.acme_contradictions());
         if self.gossip.heartbeat < self.gossip.interval {
             found.push(("gossip.heartbeat_ms", "must not be less than gossip.interval_ms".to_owned()));
         }
@@ -297,6 +301,7 @@ impl Settings {
             self.issuer = self.address.clone();
         }
         self.link.announce(&self.address);
+        self.acme.complete(base, &self.issuer, self.listen);
         if let Some(listen) = self.mtls_listen.filter(|_| self.mtls_address.is_empty()) {
             let host = urls::parsed_host(&self.issuer);
             let host = host.unwrap_or_else(|| listen.ip().to_string());

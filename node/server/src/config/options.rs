@@ -182,6 +182,7 @@ pub(super) const fn number(unit: &'static str, min: u64, max: u64) -> OptionKind
 pub fn all() -> impl Iterator<Item = &'static Opt> + Clone {
     OPTIONS
         .iter()
+        .chain(super::acme::OPTIONS)
         .chain(tokens::OPTIONS)
         .chain(users::OPTIONS)
         .chain(limits::OPTIONS)

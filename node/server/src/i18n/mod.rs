@@ -174,6 +174,7 @@ texts! {
     setup: Setup {
         title, headline, lead, address, address_help, address_chosen, name, name_help, password_help(count), again,
         go, wrong_address, insecure, wrong_name(reason), wrong_password(least, most), differ, failed(reason),
+        acme(ca, link), acme_port(port), acme_help, acme_unavailable,
         over, over_lead, not_yet, not_yet_lead, done, done_lead(link), first_sign_in
     }
     problem: Problem {

@@ -154,6 +154,15 @@ impl Meters {
         self.gauge("symbolon_certificate_expires_seconds", at.seconds() as f64);
     }
 
+    /// Sets the metrics of the ACME client. The counts of orders are totals since the start.
+    pub fn acme(&self, expiry: Option<Wall>, next_order: Option<Wall>, (issued, failed): (u64, u64)) {
+        let seconds = |at: Option<Wall>| at.map_or(0.0, |at| at.seconds() as f64);
+        self.gauge("symbolon_acme_certificate_expiry_timestamp_seconds", seconds(expiry));
+        self.gauge("symbolon_acme_next_order_timestamp_seconds", seconds(next_order));
+        self.count("symbolon_acme_orders_total", [("outcome", "ok")]).absolute(issued);
+        self.count("symbolon_acme_orders_total", [("outcome", "failed")]).absolute(failed);
+    }
+
     /// Moves samples into their buckets. Must be called every few seconds, since samples use memory until then.
     pub fn upkeep(&self) {
         self.handle.run_upkeep();

@@ -121,9 +121,11 @@ pub(super) fn authority(reach: &Reach) -> Option<(PathBuf, String)> {
 }
 
 /// The authority beside the certificate of a node, if it signed the certificate that apps see. `init` leaves an authority there. Apps do not need
-/// it if the operator installed another certificate, or if a proxy does TLS for the node.
+/// it if the operator installed another certificate, if the node uses ACME, or if a proxy does TLS for the node.
 fn beside(settings: &Settings) -> Option<PathBuf> {
-    CertificateFiles::of(settings).filter(|_| settings.callers.proxies.is_empty())?.of_authority()
+    CertificateFiles::of(settings)
+        .filter(|_| settings.callers.proxies.is_empty() && !settings.has_acme_issuer())?
+        .of_authority()
 }
 
 /// The display name of this server (`pages.name`), if the operator chose one.

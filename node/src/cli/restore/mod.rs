@@ -28,7 +28,15 @@ const KEPT: &str = "before-restore";
 /// The suffix of a restored file until it is moved to its final path.
 const NEXT: &str = "restored";
 /// Files that a node writes by itself. Those on the disk are newer than any backup, so they stay.
-const NEWER: [&str; 5] = [IDENTITY, "identity.peers", "identity.cluster", "identity.hosts", "identity.imports"];
+const NEWER: [&str; 7] = [
+    IDENTITY,
+    "identity.peers",
+    "identity.cluster",
+    "identity.hosts",
+    "identity.imports",
+    "identity.acme",
+    "identity.acme.pem",
+];
 
 #[derive(clap::Args)]
 pub(super) struct RestoreArgs {

@@ -219,7 +219,7 @@ pub fn welcome(data: &[u8]) -> bool {
     let Cluster { crypto, settings, alice, newcomer, invitation, .. } = &*CLUSTER;
     let signature = alice.signer().sign(&welcoming(newcomer.node(), text));
     let answer = json!({ "welcome": text, "signature": URL_SAFE_NO_PAD.encode(signature) });
-    let Ok(Welcome { file, peers, certificate: _ }) = Welcome::open(&answer, settings, invitation, newcomer) else {
+    let Ok(Welcome { file, peers, .. }) = Welcome::open(&answer, settings, invitation, newcomer) else {
         return false;
     };
     let roster = Roster::of(file.key, &file.statements, crypto);

@@ -19,7 +19,7 @@ use symbolon_core::time::Tick;
 use super::App;
 use crate::http::middleware::reply::to_json;
 use crate::http::middleware::routing::{Routes, get};
-use crate::pki::tls::JudgedCertificate;
+use crate::pki::tls::{AcmeState, JudgedCertificate};
 use crate::telemetry::Present;
 
 /// Counting walks the whole view, so a count is cached this long before it is made anew.
@@ -46,7 +46,14 @@ pub(super) fn readiness(app: &App) -> Readiness {
     let told =
         |(name, detail): &(&'static str, String)| Condition { name: (*name).to_owned(), detail: detail.clone() };
     let reasons: Vec<Condition> = app.handle.reasons().iter().map(told).collect();
-    let of_certificate = served(app).map_or_else(Vec::new, |certificate| certificate.flaws(app.now()));
+    let mut of_certificate = served(app).map_or_else(Vec::new, |certificate| certificate.flaws(app.now()));
+    for (name, detail) in acme(app).map_or_else(Vec::new, |acme| acme.alarms(app.now())) {
+        // Each alarm is one time series, so its name must not appear twice.
+        match of_certificate.iter_mut().find(|(other, _)| *other == name) {
+            Some((_, first)) => *first = format!("{first}; {detail}"),
+            None => of_certificate.push((name, detail)),
+        }
+    }
     let alarms =
         view.readiness.alarms.iter().chain(&of_certificate).chain(&app.rechecks.alarms()).map(told).collect();
     Readiness { ready: reasons.is_empty(), reasons, alarms, version: env!("CARGO_PKG_VERSION").to_owned() }
@@ -55,6 +62,11 @@ pub(super) fn readiness(app: &App) -> Readiness {
 /// The TLS certificate that this node serves, if it could be checked.
 pub(super) fn served(app: &App) -> Option<JudgedCertificate> {
     app.tls.as_ref()?.load().certificate.clone()
+}
+
+/// The ACME state, if ACME is enabled.
+pub(super) fn acme(app: &App) -> Option<Arc<AcmeState>> {
+    app.tls.as_ref()?.load().acme.clone()
 }
 
 async fn metrics(State(app): State<Arc<App>>) -> Response {
@@ -66,8 +78,13 @@ async fn metrics(State(app): State<Arc<App>>) -> Response {
     if let Some(room) = app.storage.room() {
         app.meters.room(room);
     }
+    let acme_ends = acme(&app).and_then(|acme| {
+        let (status, ends) = (acme.status().clone(), acme.certificate.load_full().map(|own| own.judged.ends()));
+        app.meters.acme(ends, status.next_order, (status.issued, status.failed));
+        ends
+    });
     if let Some(certificate) = served(&app) {
-        app.meters.certificate_ends(certificate.ends());
+        app.meters.certificate_ends(acme_ends.map_or(certificate.ends(), |ends| ends.min(certificate.ends())));
     }
     let mut text = app.meters.render(app.handle.load(), &view, is.ready, stats.as_deref());
     text += &present(&view, &is);

@@ -19,8 +19,9 @@ use crate::cluster::peer_http::SECRET_HEADER;
 use crate::http::admin::{Peer, peer_info};
 use crate::http::middleware::read::Json;
 use crate::http::middleware::routing::{Routes, post};
-use crate::http::{ApiError, App};
+use crate::http::{ApiError, App, ops};
 use crate::net::callers::network;
+use crate::pki::acme::AcmeSection;
 use crate::pki::certificate::{CertificateOwner, Issued, SignedCertificateRequest, wishing};
 use crate::pki::tls::bare_host;
 
@@ -147,6 +148,7 @@ pub(in crate::http) fn welcome(app: &App, introduced: &PeerInfo, wish: Option<&S
         "statements": view.roster.statements().map(|said| encode(&said.to_bytes())).collect::<Vec<_>>(),
         "peers": members.map(|record| gossip::introduction(record)).collect::<Vec<_>>(),
         "certificate": wish.and_then(|wish| certificate(app, introduced, wish)),
+        "acme": ops::acme(app).and_then(|acme| AcmeSection::to_inherit(&acme.settings)),
     })
     .to_string()
 }

@@ -1,5 +1,6 @@
 //! One running node, from its settings and ports to open sockets, until it stops. The command, tests and simulations all use it.
 
+mod certificates;
 mod reload;
 
 use std::net::SocketAddr;
@@ -34,7 +35,7 @@ use crate::net::dial::TcpDial;
 use crate::net::fetch::Fetcher;
 use crate::net::listeners::{HEALTH_CONNECTIONS, Listeners};
 use crate::net::server::{Listen, ListenError, Server, affordable, listen};
-use crate::pki::certificate::{self, CertificateFiles};
+use crate::pki::certificate::CertificateFiles;
 use crate::pki::tls::{self, ServerTls, TlsError};
 use crate::runtime::blocking_pool::Threads;
 use crate::runtime::clock::{CryptoEntropy, SystemClock};
@@ -63,6 +64,9 @@ pub enum NodeError {
     /// Certificates and keys.
     #[error(transparent)]
     Tls(#[from] TlsError),
+    /// A file that the section `acme` names cannot be used.
+    #[error("{0}")]
+    Acme(String),
     /// The secrets of the replica link cannot be used.
     #[error(transparent)]
     Secret(#[from] SecretError),
@@ -112,7 +116,7 @@ impl NodeError {
             NodeError::Store(error) => error.is_corrupt(),
             NodeError::Identity(_) | NodeError::Users(_) | NodeError::Tls(_) | NodeError::Listen(_) => false,
             NodeError::Secret(_) | NodeError::Branding(_) | NodeError::Directory(_) | NodeError::Mail(_) => false,
-            NodeError::NoPod(_) => false,
+            NodeError::NoPod(_) | NodeError::Acme(_) => false,
             NodeError::Belonging { .. } | NodeError::Io { .. } | NodeError::Superseded => false,
         }
     }
@@ -229,7 +233,7 @@ impl Node {
         let for_clients = for_clients(settings).await?;
         let link = link(settings, &mut ports, &keys).await?;
         let max_connections = connections(settings, 1 + usize::from(for_clients.is_some()));
-        let setup = Setup {
+        let mut setup = Setup {
             address: listeners.callers.local_addr().unwrap_or(settings.listen),
             keys,
             config: Arc::new(config),
@@ -244,6 +248,7 @@ impl Node {
             office: CertificateFiles::of(settings),
             issuer_place: settings.issuer_place.clone(),
         };
+        let acme = certificates::prepare_acme(settings, &mut setup).await?;
         let directory = ports.directory.clone().filter(|_| !settings.directory.nodes.is_empty());
         let clock = ports.clock.clone();
         let recording = Recording::of(settings, &mut ports);
@@ -256,9 +261,7 @@ impl Node {
         if !has_cluster_file {
             write_cluster_again(settings, &node.handle.view().roster);
         }
-        if let Some(serving) = node.tls.clone() {
-            task::spawn(certificate::keep_warning(serving, clock, node.stop.subscribe()));
-        }
+        certificates::maintain(&node, acme, clock);
         if let Some(directory) = directory {
             let file = settings.hosts_file();
             let interval = settings.directory.nodes_interval;
@@ -381,6 +384,7 @@ fn replica_config(
 fn connections(settings: &Settings, ports: usize) -> usize {
     let spare_files =
         settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| HEALTH_CONNECTIONS);
+    let spare_files = spare_files + settings.acme.http_listen.map_or(0, |_| crate::pki::acme::HTTP01_CONNECTIONS);
     affordable(settings.connections * ports, spare_files) / ports
 }
 

@@ -91,13 +91,17 @@ impl Reloader {
         let (cert, key) = (&settings.tls_cert, &settings.tls_key);
         let fresh = self.tls.as_ref().map(|_| tls::server_of(settings)).transpose()?;
         if let Some(serving) = &self.tls_for_clients {
-            serving.store(tls::server_for_clients((cert, key), settings.authorities())?);
+            serving.store(tls::server_for_clients((cert, key), settings.authorities())?.with_acme(self.acme()));
         }
         // From here on nothing can fail.
         if let (Some(serving), Some(fresh)) = (&self.tls, fresh) {
-            serving.store(fresh);
+            serving.store(fresh.with_acme(self.acme()));
         }
         Ok(())
+    }
+
+    fn acme(&self) -> Option<Arc<tls::AcmeState>> {
+        self.tls.as_ref()?.load().acme.clone()
     }
 
     /// Applies all settings in `new` that can change while the node runs, and reads the certificates and the users file
@@ -115,6 +119,9 @@ impl Reloader {
         let seen = FileHashes::now(&settings);
         self.serve_certificates(&settings)?;
         self.seen = seen;
+        if let Some(acme) = self.acme() {
+            acme.wake.notify_one();
+        }
         self.net.trust(trust);
         self.mail.change(mail);
         if let Some(links) = &self.links {

@@ -12,8 +12,8 @@ pub const IDENTITY: &str = "identity.key";
 pub const DATABASE: &str = "symbolon.db";
 
 /// Options that name files without secrets. The files of all other options count as private, also those of options that a later build adds.
-const OPEN: [&str; 7] =
-    ["users.file", "gossip.ca", "mtls.ca", "mtls.revoked", "outgoing.ca", "directory.ca", "pages.logo"];
+const OPEN: [&str; 8] =
+    ["users.file", "acme.ca", "gossip.ca", "mtls.ca", "mtls.revoked", "outgoing.ca", "directory.ca", "pages.logo"];
 /// Options whose files are not backed up as such. The database and the identity are members of their own. The key of a protected identity is kept
 /// apart on purpose, and each pod gets a new token.
 const ELSEWHERE: [&str; 4] =
@@ -39,6 +39,8 @@ pub fn parts(place: &Path, settings: &Settings) -> Vec<NodeFile> {
         part("identity.cluster", settings.cluster_file(), false),
         part("identity.imports", settings.imports_file(), false),
         part("identity.hosts", settings.hosts_file(), false),
+        part("identity.acme", settings.acme_account_file(), true),
+        part("identity.acme.pem", settings.acme_certificate_file(), true),
     ];
     let base = place.parent().unwrap_or(Path::new(""));
     for option in options::all().filter(|option| option.kind == OptionKind::Path && !ELSEWHERE.contains(&option.key))

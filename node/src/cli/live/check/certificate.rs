@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
+use symbolon_api::status::ClusterStatus;
 
 use super::{Check, CheckedNode, readiness};
 use crate::cli::Failure;
@@ -21,9 +22,10 @@ struct ServedCertificate {
 /// Checks that apps accept the certificate of every node. Something that only may cause trouble is a note.
 pub(super) async fn judge(check: &Check) -> Result<(), Failure> {
     let (mut outcome, mut notes, mut first) = (Ok(()), Vec::new(), None);
+    let issuer = check.node.get("/api/admin/status").await.ok().and_then(|status: ClusterStatus| status.issuer);
     for place in &check.places {
         let seen = async {
-            let mut seen = look(check, place).await?;
+            let mut seen = look(check, place, issuer.as_deref()).await?;
             let soon = seen.flaws.remove(ENDS_SOON).map(|detail| format!("{}: {detail}", place.name));
             match seen.flaws.is_empty() {
                 true => Ok((seen.judged, soon)),
@@ -51,11 +53,15 @@ pub(super) async fn judge(check: &Check) -> Result<(), Failure> {
 }
 
 /// The flaws that the node reports about its certificate, and those that every client sees.
-async fn look(check: &Check, place: &CheckedNode) -> Result<ServedCertificate, String> {
+async fn look(check: &Check, place: &CheckedNode, issuer: Option<&str>) -> Result<ServedCertificate, String> {
     let others = &check.node.others;
     let alarms = readiness(check, place).await?.alarms.into_iter();
     let told = alarms.filter(|alarm| alarm.name.starts_with(ALARMS)).map(|alarm| (alarm.name, alarm.detail));
-    let shown = others.certificates(&place.origin).await?;
+    // A node chooses its certificate by name. A proxy in front of one node may reject the issuer's name.
+    let shown = match others.certificates_for(&place.origin, issuer.unwrap_or(&place.origin)).await {
+        Ok(shown) => shown,
+        Err(_) => others.certificates(&place.origin).await?,
+    };
     let judged = JudgedCertificate::of(&shown, &ExpectedCertificate::default());
     let seen = judged.as_ref().map_or_else(Vec::new, |judged| judged.flaws(reach::now()));
     let flaws =

@@ -183,6 +183,8 @@ pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, qu
     let app = &console.app;
     let authority =
         app.ca_files.as_ref().filter(|_| app.callers.proxies.is_empty()).and_then(|one| one.of_authority());
+    let authority =
+        authority.filter(|_| !crate::http::ops::acme(app).is_some_and(|acme| acme.settings.has_acme_issuer()));
     let authority = authority.and_then(|path| values::authority_in(&path));
     let has_private_ca = authority.is_some();
     values.extend(authority.map(|text| ("ca".to_owned(), text)));

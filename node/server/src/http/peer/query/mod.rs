@@ -5,8 +5,9 @@
 //! answers it, and add its line to [`answer`]. The node that asks calls [`Members::ask`](crate::cluster::members::Members::ask)
 //! with that name. The bytes of question and answer are yours: they have to be bounded, and to leave room for later
 //! fields. For a member whose build does not know the kind, the result is
-//! [`Silence::Older`](crate::cluster::members::Silence::Older). An answer changes nothing.
+//! [`Silence::Older`](crate::cluster::members::Silence::Older). An answer changes no replicated state.
 
+mod acme;
 mod certificate;
 pub(in crate::http) mod issuer;
 pub(in crate::http) mod readiness;
@@ -37,6 +38,7 @@ type QueryOutcome = Option<Result<Vec<u8>, String>>;
 async fn answer(app: &Arc<App>, query: &Query) -> QueryOutcome {
     match &*query.kind {
         trail::KIND => Some(trail::answer(app, query).await),
+        acme::KIND => Some(acme::answer(app, query)),
         certificate::KIND => Some(certificate::answer(app, query)),
         issuer::KIND => Some(issuer::answer(app)),
         readiness::KIND => Some(readiness::answer(app)),
