@@ -3,6 +3,7 @@
 
 mod guard;
 mod route;
+mod service;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -22,6 +23,7 @@ use tokio::time::Instant;
 use self::guard::Guard;
 pub(crate) use self::guard::is_link_local;
 use self::route::Connector;
+pub(crate) use self::service::ServiceClient;
 use crate::config::ProxySettings;
 use crate::pki::tls::{self, TlsError};
 
