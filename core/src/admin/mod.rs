@@ -2,6 +2,7 @@
 //! the table of [`crate::state`].
 
 mod access;
+mod api_tokens;
 mod clients;
 mod factors;
 mod groups;
@@ -14,9 +15,14 @@ mod plain;
 mod recovery;
 mod register;
 mod sessions;
+mod token_guard;
 mod users;
 
 pub use access::{SetDenial, Verdict, Why};
+pub use api_tokens::{
+    API_TOKEN_PREFIX, ApiTokenFault, AuthenticateApiToken, CreateApiToken, CreatedApiToken, DEFAULT_TOKEN_LIFETIME,
+    MAX_ACTIVE_TOKENS, MAX_INACTIVE_TOKENS, RevokeApiToken, TransferApiToken, api_token_id,
+};
 pub use clients::{CreateClient, CreateGiven, Created, DeleteClient, EditClient, Given, RotateSecret, new_client};
 pub use factors::ResetFactors;
 pub use groups::{DeleteGroup, EditGroup, SetMembership};
@@ -30,6 +36,7 @@ pub use plain::{PutPlain, RemovePlain};
 pub use recovery::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};
 pub use register::{Manage, ManageRegistration, REGISTRATION_SCOPE, Register};
 pub use sessions::{EndEverything, EndListedSession, EndSession, EndSessions};
+pub use token_guard::OnBehalfOf;
 pub(crate) use users::import_users;
 pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, UpdateUser, take_up};
 

@@ -9,7 +9,8 @@ use crate::crdt::{Hlc, ReplicaId};
 use crate::state::{Profile, Unconfirmed, View};
 
 /// Accepts an unconfirmed database as the truth. Because revocations may be missing from it, everything that could
-/// have been revoked is ended: sessions, grants, consents, links, node invitations, signing keys and wrapping keys.
+/// have been revoked is ended: sessions, grants, consents, links, API tokens, node invitations, signing keys and
+/// wrapping keys.
 #[derive(Debug)]
 pub struct AcceptDatabase;
 

@@ -4,6 +4,7 @@
 //! A question without changes is answered from the published view, on any core ([`at_once`]). Any other one passes the replica,
 //! which runs the same function again on its newest state, so that two requests on one node never use the same thing twice.
 
+mod api_tokens;
 mod arbiter;
 mod change;
 mod decision;
@@ -12,6 +13,7 @@ mod receipt;
 
 use std::any::Any;
 use std::fmt;
+use std::sync::Arc;
 
 use serde_json::{Map, Value};
 
@@ -23,7 +25,7 @@ pub use receipt::{Holders, Receipt, WriteConcern};
 
 use crate::crypto::Crypto;
 use crate::fault::Invalid;
-use crate::state::View;
+use crate::state::{TokenAccess, TokenDenial, View};
 use crate::time::Now;
 
 /// Named fields that a line of the audit trail records besides the subject. Never a secret.
@@ -67,6 +69,19 @@ pub enum Actor {
     Client(String),
     /// The operator at the machine itself.
     Operator,
+    /// A script with an API token, with the rights that the token had when the request arrived.
+    ApiToken(Arc<TokenAccess>),
+}
+
+impl Actor {
+    /// The user who is responsible for a request: the signed-in user, or the owner of the API token.
+    pub fn user(&self) -> Option<&str> {
+        match self {
+            Actor::User(name) => Some(name),
+            Actor::ApiToken(token) => Some(&token.owner),
+            Actor::Anonymous(_) | Actor::Client(_) | Actor::Operator => None,
+        }
+    }
 }
 
 /// Formats the actor as the audit trail names them.
@@ -77,6 +92,7 @@ impl fmt::Display for Actor {
             Actor::User(name) => write!(f, "user {name}"),
             Actor::Client(id) => write!(f, "client {id}"),
             Actor::Operator => f.write_str("operator"),
+            Actor::ApiToken(token) => token.fmt(f),
         }
     }
 }
@@ -103,6 +119,9 @@ pub enum Refusal {
     /// A value cannot be taken.
     #[error(transparent)]
     Invalid(#[from] Invalid),
+    /// The caller's API token does not permit the change.
+    #[error(transparent)]
+    Forbidden(TokenDenial),
     /// The thing is protected.
     #[error("{what} {name:?} is protected and cannot be deleted")]
     Protected {

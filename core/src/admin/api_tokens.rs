@@ -1,0 +1,357 @@
+//! API tokens: creating, authenticating, revoking and transferring them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::json;
+use sha2::{Digest, Sha256};
+use subtle::ConstantTimeEq;
+use zeroize::Zeroizing;
+
+use crate::ask::{Actor, Change, Context, Decided, Decision, Details, Refusal, Stop};
+use crate::state::{
+    ApiToken, Capability, CellId, DataKey, MAX_TOKEN_OWNERS, Subject, TokenAccess, TokenDenial, TokenGrant,
+    TokenOwner, TokenRole, TokenStatus, View, status,
+};
+use crate::time::Wall;
+
+/// The start of every API token, by which secret scanners can recognize one.
+pub const API_TOKEN_PREFIX: &str = "symbolon_api_";
+/// The most active tokens at which a node still creates another. Concurrent creations on other nodes may exceed it.
+pub const MAX_ACTIVE_TOKENS: usize = 200;
+/// The number of expired and revoked tokens that stay listed. Creating a token removes the oldest beyond that.
+pub const MAX_INACTIVE_TOKENS: usize = 100;
+/// The lifetime of a token unless its creator chooses another.
+pub const DEFAULT_TOKEN_LIFETIME: Duration = Duration::from_secs(90 * DAY_S);
+
+const DAY_S: u64 = 24 * 3600;
+const MIN_LIFETIME: Duration = Duration::from_secs(60);
+const MAX_LIFETIME: Duration = Duration::from_secs(366 * DAY_S);
+/// A revocation is kept until its token has expired, with a margin for clock errors.
+const REVOCATION_TTL: Duration = Duration::from_secs(MAX_LIFETIME.as_secs() + 30 * DAY_S);
+/// The lengths of a token's ID in hexadecimal, and of its 256-bit secret in base64url.
+const ID_CHARS: usize = 16;
+const SECRET_CHARS: usize = 43;
+
+/// Creates an API token.
+#[derive(Debug)]
+pub struct CreateApiToken {
+    /// A name that no active token has.
+    pub name: String,
+    /// The role.
+    pub role: TokenRole,
+    /// The privileges beyond the role.
+    pub grants: BTreeSet<TokenGrant>,
+    /// How long the token is valid: from one minute to 366 days.
+    pub lifetime: Duration,
+    /// The owner's login name. Defaults to the creator, so the operator must name one.
+    pub owner: Option<String>,
+    /// The operator, or an administrator who has signed in recently.
+    pub creator: Actor,
+}
+
+/// A new token. Only its hash is stored.
+pub struct CreatedApiToken {
+    /// The public part of the token.
+    pub id: String,
+    /// The whole token.
+    pub token: Zeroizing<String>,
+}
+
+/// Revokes an API token permanently.
+#[derive(Debug)]
+pub struct RevokeApiToken {
+    /// The token's ID.
+    pub id: String,
+}
+
+/// Gives an active API token another owner.
+#[derive(Debug)]
+pub struct TransferApiToken {
+    /// The token's ID.
+    pub id: String,
+    /// The new owner's login name.
+    pub owner: String,
+    /// The operator, or an administrator who has signed in recently.
+    pub by: Actor,
+}
+
+/// Checks a presented API token, and returns its current rights.
+pub struct AuthenticateApiToken {
+    /// The token as the caller sent it.
+    pub token: Zeroizing<String>,
+}
+
+/// Why an API token is not accepted. Only a caller with the correct secret learns the token's status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ApiTokenFault {
+    /// No token matches.
+    #[error("the API token is not valid: check that it was copied completely")]
+    Unknown,
+    /// The token has expired.
+    #[error("the API token has expired: create a new one")]
+    Expired,
+    /// The token was revoked.
+    #[error("the API token was revoked, or its owner was disabled or deleted: create a new one")]
+    Revoked,
+    /// This node may lack revocations.
+    #[error("this node is not ready")]
+    NotReady,
+}
+
+/// The ID in a well-formed API token.
+pub fn api_token_id(token: &str) -> Option<&str> {
+    let (id, secret) = token.strip_prefix(API_TOKEN_PREFIX)?.split_once('_')?;
+    let is_base64url = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
+    (is_id(id) && secret.len() == SECRET_CHARS && secret.bytes().all(is_base64url)).then_some(id)
+}
+
+fn is_id(text: &str) -> bool {
+    text.len() == ID_CHARS && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+fn hash(token: &str) -> [u8; 32] {
+    Sha256::digest(token.as_bytes()).into()
+}
+
+/// The user who manages tokens, or `None` for the operator.
+fn manager<'a>(state: &View, actor: &'a Actor) -> Result<Option<&'a str>, Refusal> {
+    match actor {
+        Actor::Operator => Ok(None),
+        Actor::User(user) if state.is_admin(user) && state.user(user).is_some_and(|user| !user.is_disabled) => {
+            Ok(Some(user))
+        }
+        _ => Err(Refusal::Forbidden(TokenDenial::Never)),
+    }
+}
+
+/// Checks that a user may own a token with this role.
+fn eligible_owner(state: &View, user: &str, role: TokenRole) -> Result<TokenOwner, Refusal> {
+    let owner = state.token_owner(user).ok_or_else(|| Refusal::not_found("user", user))?;
+    let problem = match role {
+        _ if state.user(user).is_some_and(|user| user.is_disabled) => {
+            format!("{user} is disabled: enable the user first")
+        }
+        TokenRole::HelpDesk if !state.has_role(user) => {
+            format!("{user} is neither an administrator nor a help desk member, so cannot own an API token")
+        }
+        TokenRole::Admin | TokenRole::ReadOnly if !state.is_admin(user) => {
+            format!("{user} is not an administrator, so cannot own an API token with this role")
+        }
+        _ => return Ok(owner),
+    };
+    Err(Refusal::invalid("owner", problem))
+}
+
+/// Finds a token, which another node may have created a moment ago.
+fn find(state: &View, id: &str) -> Result<ApiToken, Stop<Refusal>> {
+    state.merged_token(id).ok_or_else(|| match is_id(id) {
+        true => Stop::Missing(state.newer(DataKey::ApiToken(id.to_owned())), Refusal::not_found("API token", id)),
+        // The text may be a whole token, which must not reach the audit log.
+        false => Refusal::invalid("id", "an API token's ID consists of 16 hexadecimal digits").into(),
+    })
+}
+
+/// The audit log's subject for a token's ID.
+fn subject_of(id: &str) -> String {
+    if is_id(id) { id.to_owned() } else { String::new() }
+}
+
+fn details<const N: usize>(fields: [(&str, serde_json::Value); N]) -> Details {
+    fields.into_iter().filter(|(_, value)| !value.is_null()).map(|(key, value)| (key.to_owned(), value)).collect()
+}
+
+impl CreateApiToken {
+    fn owner(&self) -> Option<&str> {
+        match (&self.owner, &self.creator) {
+            (Some(user), _) | (None, Actor::User(user)) => Some(user),
+            (None, _) => None,
+        }
+    }
+
+    fn check(&self, state: &View, now: Wall) -> Result<(), Refusal> {
+        let older = state.members_without(Capability::API_TOKENS);
+        if !older.is_empty() {
+            let problem = format!(
+                "these nodes run a version without API tokens: {}. Upgrade them first, or expel those that no longer \
+                 exist",
+                older.into_iter().collect::<Vec<_>>().join(", ")
+            );
+            return Err(Refusal::invalid("nodes", problem));
+        }
+        if !(MIN_LIFETIME..=MAX_LIFETIME).contains(&self.lifetime) {
+            return Err(Refusal::invalid("expires_in", "an API token's lifetime must be from 1 minute to 366 days"));
+        }
+        if state.active_tokens(now).any(|(_, token)| token.name == self.name) {
+            return Err(Refusal::Exists { what: "API token", name: self.name.clone() });
+        }
+        if state.active_tokens(now).count() >= MAX_ACTIVE_TOKENS {
+            let problem = format!("the cluster already has {MAX_ACTIVE_TOKENS} active API tokens: revoke one first");
+            return Err(Refusal::invalid("tokens", problem));
+        }
+        Ok(())
+    }
+}
+
+/// Removes the oldest inactive tokens. Their revocations stay longer, because a concurrent transfer restores a record.
+fn prune(state: &View, now: Wall) -> Vec<Change> {
+    let all = state.all::<ApiToken>("").filter(|(id, _)| state.token_status(id, now) != Some(TokenStatus::Active));
+    let mut inactive: Vec<(Wall, &str)> = all.map(|(id, token)| (token.created, &**id)).collect();
+    inactive.sort_unstable();
+    let tokens = inactive.into_iter().rev().skip(MAX_INACTIVE_TOKENS).map(|(_, id)| Change::remove::<ApiToken>(id));
+    let is_obsolete = |(id, revoked): &(&str, Wall)| {
+        state.get::<ApiToken>(id).is_none() && state.has_expired(revoked.after(REVOCATION_TTL), now)
+    };
+    let revocations = state.token_revocations().filter(is_obsolete);
+    tokens.chain(revocations.map(|(id, _)| Change::Remove(CellId::new(status::API_TOKENS, id)))).collect()
+}
+
+impl Decision for CreateApiToken {
+    type Value = CreatedApiToken;
+    type Fault = Refusal;
+
+    const NAME: &'static str = "create_api_token";
+
+    fn subject(&self) -> String {
+        self.name.clone()
+    }
+
+    fn details(&self, _: &View) -> Details {
+        let grants: Vec<&str> = self.grants.iter().map(|grant| grant.name()).collect();
+        details([
+            ("owner", json!(self.owner())),
+            ("role", json!(self.role.name())),
+            ("grants", json!(grants)),
+            ("expires_in", json!(self.lifetime.as_secs())),
+        ])
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<CreatedApiToken> {
+        let (state, now) = (on.state, on.now.wall);
+        let creator = manager(state, &self.creator)?;
+        self.check(state, now)?;
+        let unnamed = || Refusal::invalid("owner", "an API token that is created on a node's host needs an owner");
+        let owner = eligible_owner(state, self.owner().ok_or_else(unnamed)?, self.role)?;
+        let creator = creator.filter(|creator| *creator != owner.user).and_then(|user| state.token_owner(user));
+        let id = format!("{:016x}", u64::from_be_bytes(*on.crypto.bytes()));
+        let secret = Zeroizing::new(URL_SAFE_NO_PAD.encode(&on.crypto.bytes::<32>()[..]));
+        let token = Zeroizing::new([API_TOKEN_PREFIX, &id, "_", &secret].concat());
+        let record = ApiToken {
+            name: self.name.clone(),
+            hash: hash(&token),
+            role: self.role,
+            grants: self.grants.clone(),
+            created: now,
+            expires: now.after(self.lifetime),
+            owner,
+            former_owners: creator.into_iter().collect(),
+            resets: state.token_resets(),
+            cutoffs: state.cutoffs(&[Subject::Everybody]).to_text(),
+        };
+        let mut changes = vec![Change::put(id.as_str(), &record)?];
+        changes.extend(prune(state, now));
+        Ok((CreatedApiToken { id, token }, changes))
+    }
+}
+
+impl Decision for RevokeApiToken {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "revoke_api_token";
+
+    fn subject(&self) -> String {
+        subject_of(&self.id)
+    }
+
+    fn details(&self, before: &View) -> Details {
+        details([("name", json!(before.get::<ApiToken>(&self.id).map(|token| &token.name)))])
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided {
+        find(on.state, &self.id)?;
+        let is_revoked = on.state.is_denied(status::API_TOKENS, &self.id);
+        Ok(((), Vec::from_iter((!is_revoked).then(|| Change::deny(status::API_TOKENS, &self.id)))))
+    }
+}
+
+impl Decision for TransferApiToken {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "transfer_api_token";
+
+    fn subject(&self) -> String {
+        subject_of(&self.id)
+    }
+
+    fn details(&self, before: &View) -> Details {
+        let token = before.get::<ApiToken>(&self.id);
+        details([
+            ("name", json!(token.map(|token| &token.name))),
+            ("former_owner", json!(token.map(|token| &token.owner.user))),
+            ("owner", json!(self.owner)),
+        ])
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided {
+        let (state, id) = (on.state, self.id.as_str());
+        manager(state, &self.by)?;
+        let mut token = find(state, id)?;
+        if state.token_status(id, on.now.wall) != Some(TokenStatus::Active) {
+            return Err(Refusal::invalid("id", "an expired or revoked API token cannot be transferred").into());
+        }
+        let owner = eligible_owner(state, &self.owner, token.role)?;
+        if state.token_versions(id).all(|version| version.owner == owner) {
+            return Ok(((), Vec::new()));
+        }
+        let former = std::mem::replace(&mut token.owner, owner);
+        token.former_owners.push(former);
+        token.former_owners.retain(|former| former.user != self.owner);
+        token.former_owners.drain(..token.former_owners.len().saturating_sub(MAX_TOKEN_OWNERS - 1));
+        // The write is needed even if it repeats the latest value, because it replaces the concurrent ones.
+        let change = Change::edit(state, id, &token)?.map_or_else(|| Change::put(id, &token), Ok)?;
+        Ok(((), vec![change]))
+    }
+}
+
+impl Decision for AuthenticateApiToken {
+    type Value = TokenAccess;
+    type Fault = ApiTokenFault;
+
+    const NAME: &'static str = "use_api_token";
+
+    fn judge(&self, on: &Context<'_>) -> Decided<TokenAccess, ApiTokenFault> {
+        let state = on.state;
+        if !state.is_caught_up || state.is_recovering() {
+            return Err(ApiTokenFault::NotReady.into());
+        }
+        let id = api_token_id(&self.token).ok_or(ApiTokenFault::Unknown)?;
+        let Some(record) = state.get::<ApiToken>(id) else {
+            return Err(Stop::Missing(state.newer(DataKey::ApiToken(id.to_owned())), ApiTokenFault::Unknown));
+        };
+        if !bool::from(record.hash[..].ct_eq(&hash(&self.token)[..])) {
+            return Err(ApiTokenFault::Unknown.into());
+        }
+        Ok((active_access(state, id, on.now.wall)?, Vec::new()))
+    }
+}
+
+/// The rights of a token, if it is active.
+pub(super) fn active_access(state: &View, id: &str, now: Wall) -> Result<TokenAccess, ApiTokenFault> {
+    match state.token_status(id, now) {
+        Some(TokenStatus::Active) => state.token_access(id).ok_or(ApiTokenFault::Unknown),
+        Some(TokenStatus::Expired) => Err(ApiTokenFault::Expired),
+        Some(TokenStatus::Revoked) => Err(ApiTokenFault::Revoked),
+        None => Err(ApiTokenFault::Unknown),
+    }
+}
+
+/// Prints only the ID.
+impl std::fmt::Debug for CreatedApiToken {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("CreatedApiToken").field("id", &self.id).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,208 @@
+//! What an API token may do: its role and its grants, limited by its owner's current role.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use minicbor::{Decode, Encode};
+
+use super::{ApiToken, View};
+use crate::mutants::{self, Mutant};
+
+/// The role of an API token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode)]
+#[cbor(index_only)]
+pub enum TokenRole {
+    /// Reads and changes everything that needs no [grant](TokenGrant).
+    #[n(0)]
+    Admin,
+    /// Reads users, and creates password links for users without a role.
+    #[n(1)]
+    HelpDesk,
+    /// Reads what an administrator can read.
+    #[n(2)]
+    ReadOnly,
+}
+
+/// A privilege that a token with the admin role has only if it was granted at creation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[cbor(index_only)]
+pub enum TokenGrant {
+    /// Invite nodes, and change the cluster's membership.
+    #[n(0)]
+    Nodes,
+    /// Change cluster-wide settings.
+    #[n(1)]
+    Settings,
+    /// Appoint and dismiss administrators and help desk members, and change their credentials.
+    #[n(2)]
+    Administrators,
+}
+
+/// What a request requires of an API token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Permission {
+    /// Reading users.
+    ViewUsers,
+    /// Creating password links.
+    CreateLinks,
+    /// Reading anything else.
+    View,
+    /// Making a change that needs no grant.
+    Change,
+    /// Making a change that needs this grant.
+    Granted(TokenGrant),
+    /// No token may make the request.
+    Never,
+}
+
+/// The rights of an API token at one moment.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct TokenAccess {
+    /// The token's ID.
+    pub id: String,
+    /// The token's name.
+    pub name: String,
+    /// The owner's login name.
+    pub owner: String,
+    role: TokenRole,
+    grants: BTreeSet<TokenGrant>,
+    /// [`TokenRole::Admin`], [`TokenRole::HelpDesk`], or `None` if the owner has no role.
+    owner_role: Option<TokenRole>,
+}
+
+/// Why a valid token may not make a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TokenDenial {
+    /// The token's own role is insufficient.
+    #[error("the API token's role does not permit this request")]
+    Role,
+    /// The token's role is sufficient, but its owner's is not.
+    #[error("the API token's owner no longer has the role that this request requires")]
+    OwnerRole,
+    /// The token lacks a grant.
+    #[error("this request requires an API token that was created with the grant `{}`", .0.name())]
+    Grant(TokenGrant),
+    /// The token ended while its request was waiting.
+    #[error("the API token expired or was revoked while the request was in progress")]
+    Inactive,
+    /// The request needs a user or the operator.
+    #[error("API tokens cannot make this request: sign in as an administrator, or run the command on a node's host")]
+    Never,
+}
+
+impl TokenRole {
+    /// All roles, the least privileged first.
+    pub const ALL: [TokenRole; 3] = [TokenRole::ReadOnly, TokenRole::HelpDesk, TokenRole::Admin];
+
+    /// The stable name in requests and responses.
+    pub fn name(self) -> &'static str {
+        match self {
+            TokenRole::Admin => "admin",
+            TokenRole::HelpDesk => "help-desk",
+            TokenRole::ReadOnly => "read-only",
+        }
+    }
+
+    /// The role with this name.
+    pub fn parse(name: &str) -> Option<TokenRole> {
+        TokenRole::ALL.into_iter().find(|role| role.name() == name)
+    }
+
+    fn allows(self, permission: Permission) -> bool {
+        match permission {
+            Permission::ViewUsers => true,
+            Permission::CreateLinks => self != TokenRole::ReadOnly,
+            Permission::View => self != TokenRole::HelpDesk,
+            Permission::Change | Permission::Granted(_) => self == TokenRole::Admin,
+            Permission::Never => false,
+        }
+    }
+}
+
+impl TokenGrant {
+    /// All grants.
+    pub const ALL: [TokenGrant; 3] = [TokenGrant::Nodes, TokenGrant::Settings, TokenGrant::Administrators];
+
+    /// The stable name in requests and responses.
+    pub fn name(self) -> &'static str {
+        match self {
+            TokenGrant::Nodes => "nodes",
+            TokenGrant::Settings => "settings",
+            TokenGrant::Administrators => "administrators",
+        }
+    }
+
+    /// The grant with this name.
+    pub fn parse(name: &str) -> Option<TokenGrant> {
+        TokenGrant::ALL.into_iter().find(|grant| grant.name() == name)
+    }
+}
+
+impl TokenAccess {
+    /// Checks that the token has a permission.
+    ///
+    /// # Errors
+    /// What the token or its owner lacks.
+    pub fn check(&self, permission: Permission) -> Result<(), TokenDenial> {
+        let owner_allows =
+            self.owner_role.is_some_and(|role| role.allows(permission)) || mutants::on(Mutant::ApiTokenExceedsOwner);
+        let is_granted = |grant| self.grants.contains(&grant) || mutants::on(Mutant::ApiTokenGrantUnchecked);
+        match permission {
+            Permission::Never => Err(TokenDenial::Never),
+            _ if !self.role.allows(permission) => Err(TokenDenial::Role),
+            _ if !owner_allows => Err(TokenDenial::OwnerRole),
+            Permission::Granted(grant) if !is_granted(grant) => Err(TokenDenial::Grant(grant)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks that the token may create a sign-in link for this user.
+    ///
+    /// # Errors
+    /// As [`TokenAccess::check`].
+    pub fn check_link_for(&self, state: &View, user: &str) -> Result<(), TokenDenial> {
+        self.check(match state.has_role(user) {
+            true => Permission::Granted(TokenGrant::Administrators),
+            false => Permission::CreateLinks,
+        })
+    }
+}
+
+/// Formats the token as the audit log names it.
+impl fmt::Display for TokenAccess {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "token {} ({})", self.name, self.id)
+    }
+}
+
+impl View {
+    /// The rights that a token has while it is active. `None` if it does not exist.
+    pub fn token_access(&self, id: &str) -> Option<TokenAccess> {
+        let token = self.get::<ApiToken>(id)?;
+        let all_owners =
+            |test: fn(&View, &str) -> bool| self.token_versions(id).all(|one| test(self, &one.owner.user));
+        let owner_role = match all_owners(View::is_admin) {
+            true => Some(TokenRole::Admin),
+            false => all_owners(View::has_role).then_some(TokenRole::HelpDesk),
+        };
+        let (name, owner) = (token.name.clone(), token.owner.user.clone());
+        Some(TokenAccess {
+            id: id.to_owned(),
+            name,
+            owner,
+            role: token.role,
+            grants: token.grants.clone(),
+            owner_role,
+        })
+    }
+
+    /// Whether a user is an administrator or a help desk member.
+    pub fn has_role(&self, user: &str) -> bool {
+        self.is_admin(user) || self.is_helper(user)
+    }
+
+    /// Whether the members of a group are administrators or help desk members.
+    pub fn confers_role(&self, group: &str) -> bool {
+        group == self.config.admin_group || group == self.config.helper_group
+    }
+}
