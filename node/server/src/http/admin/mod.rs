@@ -1,8 +1,10 @@
-//! The routes of administrators. Each needs the session of an administrator, or a request that the operator of the machine signed; a few also admit
-//! helpers. The answer to a change can say which nodes hold it.
+//! The routes of administrators. Each needs the session of an administrator, an API token, or a request that the operator of the machine signed; a
+//! few also admit helpers. The answer to a change can say which nodes hold it.
 
 mod access;
+mod api_tokens;
 mod audit;
+pub(super) mod bearer;
 mod clients;
 mod directory;
 mod groups;
@@ -19,11 +21,13 @@ mod plain;
 mod read_only;
 mod recovery;
 mod sessions;
+mod token_routes;
 pub(super) mod trail;
 pub(super) mod trails;
 mod users;
 
 pub(super) use access::rule_of;
+pub(super) use api_tokens::creation as token_creation;
 pub(super) use nodes::{Peer, peer_info};
 pub(super) use recovery::bootstrap_session;
 pub(super) use users::{MadeLink, link_for};
@@ -36,10 +40,12 @@ use hyper::StatusCode;
 use hyper::http::request::Parts;
 use serde::Serialize;
 use symbolon_api::receipt::{self, WithReceipt};
+use symbolon_core::admin::OnBehalfOf;
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::{AccountFault, Session};
 
 use super::{ApiError, App};
+use crate::http::admin::bearer::Bearer;
 use crate::http::admin::operator::Operator;
 use crate::http::login::session::Signed;
 use crate::http::middleware::read::Wait;
@@ -55,6 +61,7 @@ pub(super) fn routes() -> Routes {
         .merge(groups::routes())
         .merge(directory::routes())
         .merge(keys::routes())
+        .merge(api_tokens::routes())
         .merge(nodes::routes())
         .merge(recovery::routes())
         .merge(members::routes())
@@ -62,15 +69,15 @@ pub(super) fn routes() -> Routes {
         .merge(mail::routes())
 }
 
-/// The administrator who asks.
+/// The caller of an admin route: an administrator, the operator, or an API token that may use the route.
 pub(super) struct Admin(Actor);
 
 impl FromRequestParts<Arc<App>> for Admin {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Admin, ApiError> {
-        if parts.extensions.get::<Operator>().is_some() {
-            return input::check(parts).map(|()| Admin(Actor::Operator));
+        if let Some(actor) = actor_without_session(parts) {
+            return input::check(parts).map(|()| Admin(actor));
         }
         let Signed(session) = Signed::from_request_parts(parts, app).await?;
         let admin = Admin::judged(app, &session, parts.uri.path())?;
@@ -78,6 +85,12 @@ impl FromRequestParts<Arc<App>> for Admin {
         input::check(parts)?;
         Ok(admin)
     }
+}
+
+/// The operator or the API token, if the middleware has authorized the request for either. Neither needs a recent sign-in.
+fn actor_without_session(parts: &Parts) -> Option<Actor> {
+    let token = || parts.extensions.get().map(|Bearer(access)| Actor::ApiToken(access.clone()));
+    parts.extensions.get::<Operator>().map(|_| Actor::Operator).or_else(token)
 }
 
 /// An administrator or a helper. Helpers see users, and make the links with which users set their first or a new
@@ -88,7 +101,7 @@ impl FromRequestParts<Arc<App>> for Helper {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Helper, ApiError> {
-        if parts.extensions.get::<Operator>().is_none() {
+        if actor_without_session(parts).is_none() {
             let Signed(session) = Signed::from_request_parts(parts, app).await?;
             if app.handle.view().is_helper(&session.user) {
                 check_recent(app, &session, parts)?;
@@ -137,9 +150,10 @@ impl Admin {
 pub(super) async fn change<Q, T>(app: &App, admin: Admin, question: Q, wait: &Wait) -> Result<(T, Receipt), ApiError>
 where
     Q: Question<Answer = Result<T, Refusal>>,
+    T: Send + 'static,
 {
     let (actor, subject) = (admin.0.clone(), question.subject());
-    let (answer, receipt) = app.ask(admin.0, question, wait.concern()).await?;
+    let (answer, receipt) = app.ask(admin.0, OnBehalfOf(actor.clone(), question), wait.concern()).await?;
     if let Err(refusal) = &answer
         && Q::is_worth_a_line(&answer)
     {

@@ -1,4 +1,4 @@
-//! The operator at the machine itself, who signs each request with the node's identity file. Everybody else needs a session.
+//! The operator at the machine itself, who signs each request with the node's identity file. Other callers need a session or an API token.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};

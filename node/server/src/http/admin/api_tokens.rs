@@ -1,0 +1,132 @@
+//! The routes that list, create, revoke and transfer API tokens.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{FromRequestParts, State};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use hyper::http::request::Parts;
+use symbolon_api::api_tokens::{ApiTokenInfo, CreatedApiToken, NewApiToken, NewOwner};
+use symbolon_core::admin::{CreateApiToken, DEFAULT_TOKEN_LIFETIME, RevokeApiToken, TransferApiToken};
+use symbolon_core::ask::{Actor, Refusal};
+use symbolon_core::login::LoginFault;
+use symbolon_core::state::{ApiToken, TokenGrant, TokenRole, View};
+use symbolon_core::time::Wall;
+
+use super::page::Page;
+use super::users::meant;
+use super::{Admin, change, done, not_found, with_receipt};
+use crate::http::login::session::Signed;
+use crate::http::middleware::error::no_store;
+use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::reply::to_json;
+use crate::http::middleware::routing::{Routes, get, put};
+use crate::http::{ApiError, App};
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/admin/tokens", get(list).post(create))
+        .route("/api/admin/tokens/{id}", get(show).delete(revoke))
+        .route("/api/admin/tokens/{id}/owner", put(transfer))
+}
+
+/// The operator, or an administrator with a recent sign-in. Unlike elsewhere in the API, that applies to scripts'
+/// sessions too, because a token outlives the session.
+struct FreshAdmin(Admin);
+
+impl FromRequestParts<Arc<App>> for FreshAdmin {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<FreshAdmin, ApiError> {
+        let admin = Admin::from_request_parts(parts, app).await?;
+        if admin.0 != Actor::Operator {
+            let Signed(session) = Signed::from_request_parts(parts, app).await?;
+            if !session.may_empower(&app.handle.view(), app.now()) {
+                let how = "API tokens can be created or transferred only within 15 minutes of a full sign-in: sign in \
+                           again";
+                app.note_refusal(&admin.0, "administer", parts.uri.path().to_owned(), how);
+                return Err(ApiError::new(403, "sign_in_again", how));
+            }
+        }
+        Ok(FreshAdmin(admin))
+    }
+}
+
+fn render(view: &View, id: &str, now: Wall) -> Option<ApiTokenInfo> {
+    let token = view.get::<ApiToken>(id)?;
+    Some(ApiTokenInfo {
+        id: id.to_owned(),
+        name: token.name.clone(),
+        owner: token.owner.user.clone(),
+        role: token.role.name().to_owned(),
+        grants: token.grants.iter().map(|grant| grant.name().to_owned()).collect(),
+        created: token.created.seconds(),
+        expires: token.expires.seconds(),
+        status: view.token_status(id, now)?.name().to_owned(),
+    })
+}
+
+/// Parses a request for a new token.
+pub(in crate::http) fn creation(app: &App, body: NewApiToken, creator: Actor) -> Result<CreateApiToken, Refusal> {
+    let NewApiToken { name, role, grants, expires_in, owner } = body;
+    let wrong_role = || Refusal::invalid("role", "an API token's role must be admin, help-desk or read-only");
+    let wrong_grant = || Refusal::invalid("grants", "an API token's grants are nodes, settings and administrators");
+    Ok(CreateApiToken {
+        name,
+        role: TokenRole::parse(&role).ok_or_else(wrong_role)?,
+        grants: grants
+            .iter()
+            .map(|name| TokenGrant::parse(name).ok_or_else(wrong_grant))
+            .collect::<Result<_, _>>()?,
+        lifetime: expires_in.map_or(DEFAULT_TOKEN_LIFETIME, Duration::from_secs),
+        owner: owner.map(|typed| meant(app, typed)),
+        creator,
+    })
+}
+
+async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
+    let (view, now) = (app.handle.view(), app.now());
+    let ids = view.all::<ApiToken>(&page.query.after).map(|(id, _)| id);
+    page.respond("tokens", ids.filter_map(|id| render(&view, id, now)))
+}
+
+async fn show(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {
+    let token = render(&app.handle.view(), &id, app.now()).ok_or_else(|| not_found("API token", &id))?;
+    Ok(to_json(token).into_response())
+}
+
+async fn create(
+    State(app): State<Arc<App>>,
+    FreshAdmin(admin): FreshAdmin,
+    Params(wait): Params<Wait>,
+    Json(body): Json<NewApiToken>,
+) -> Result<Response, ApiError> {
+    let question = creation(&app, body, admin.0.clone())?;
+    let (created, receipt) = change(&app, admin, question, &wait.or_soon()).await?;
+    let info = render(&app.handle.view(), &created.id, app.now()).ok_or(LoginFault::NotReady)?;
+    let body = CreatedApiToken { token: created.token, info };
+    let mut response = (StatusCode::CREATED, with_receipt(body, &receipt)).into_response();
+    no_store(response.headers_mut());
+    Ok(response)
+}
+
+async fn revoke(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(id): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, RevokeApiToken { id }, &wait.or_soon()).await
+}
+
+async fn transfer(
+    State(app): State<Arc<App>>,
+    FreshAdmin(admin): FreshAdmin,
+    Named(id): Named,
+    Params(wait): Params<Wait>,
+    Json(NewOwner { owner }): Json<NewOwner>,
+) -> Result<Response, ApiError> {
+    let question = TransferApiToken { id, owner: meant(&app, owner), by: admin.0.clone() };
+    done(&app, admin, question, &wait.or_soon()).await
+}

@@ -1,0 +1,140 @@
+//! The permission that an API token needs for each route of the admin API. No token can use a route that is not listed.
+//!
+//! The core also checks the changes of each request, in `OnBehalfOf`. It refuses those that affect administrators and
+//! help desk members, so routes such as `PATCH /api/admin/users/{name}` need only `Change` here.
+
+use hyper::Method;
+use symbolon_core::state::Permission::{self, Change, CreateLinks, Granted, Never, View as Read, ViewUsers};
+use symbolon_core::state::{TokenGrant, View};
+
+use self::Need::{Always, ChangeUser, RenameGroup, Section};
+
+const NODES: Permission = Granted(TokenGrant::Nodes);
+const SETTINGS: Permission = Granted(TokenGrant::Settings);
+const ADMINISTRATORS: Permission = Granted(TokenGrant::Administrators);
+
+/// What a request needs. Some needs depend on the first path parameter.
+#[derive(Clone, Copy, Debug)]
+enum Need {
+    Always(&'static [Permission]),
+    /// A change to the user that the core's check does not recognize, and that needs a grant if the user has a role.
+    ChangeUser,
+    RenameGroup,
+    /// Changing or testing a section of the settings.
+    Section,
+}
+
+const NO_TOKEN: Need = Always(&[Never]);
+
+/// The path below `/api/admin/` with `{}` for each parameter, the need of `GET`, and the need of all other methods.
+const ROUTES: &[(&str, Permission, Need)] = &[
+    ("users", ViewUsers, Always(&[Change])),
+    ("users/{}", ViewUsers, Always(&[Change])),
+    ("users/{}/name", Never, ChangeUser),
+    ("users/{}/enrolment-link", Never, ChangeUser),
+    ("users/{}/disabled", Never, Always(&[Change])),
+    ("users/{}/factors", Never, Always(&[Change])),
+    ("users/{}/groups/{}", Never, Always(&[Change])),
+    ("users/{}/invitation", Never, Always(&[CreateLinks])),
+    ("users/{}/reset", Never, Always(&[CreateLinks])),
+    ("users/{}/sessions", Read, Always(&[Change])),
+    ("users/{}/sessions/{}", Never, Always(&[Change])),
+    ("users/{}/apps/{}", Never, Always(&[Change])),
+    ("invitations", Read, Always(&[Change])),
+    ("invitations/{}", Read, Always(&[Change])),
+    ("sessions", Never, Always(&[Change])),
+    ("sessions/{}", Never, Always(&[Change])),
+    ("groups", Read, NO_TOKEN),
+    ("groups/{}", Read, Always(&[Change])),
+    ("groups/{}/name", Never, RenameGroup),
+    ("groups/{}/members", Read, NO_TOKEN),
+    ("clients", Read, Always(&[Change])),
+    ("clients/{}", Read, Always(&[Change])),
+    ("clients/{}/logo", Read, Always(&[Change])),
+    ("clients/{}/secret", Never, Always(&[Change])),
+    ("clients/{}/access/{}", Read, NO_TOKEN),
+    ("clients/{}/denied/{}", Never, Always(&[Change])),
+    ("scopes", Read, NO_TOKEN),
+    ("scopes/{}", Read, Always(&[Change])),
+    ("exchange_rules", Read, NO_TOKEN),
+    ("exchange_rules/{}", Read, Always(&[Change])),
+    ("trusted_issuers", Read, NO_TOKEN),
+    // A trusted issuer asserts identities, as an upstream provider does.
+    ("trusted_issuers/{}", Read, Always(&[ADMINISTRATORS])),
+    ("tokens", Read, NO_TOKEN),
+    ("tokens/{}", Read, Always(&[Change])),
+    ("tokens/{}/owner", Never, NO_TOKEN),
+    ("keys", Read, NO_TOKEN),
+    ("keys/rotate", Never, Always(&[Change])),
+    ("keys/{}", Never, Always(&[Change])),
+    ("keys/cluster", Read, Always(&[ADMINISTRATORS])),
+    ("keys/wrapping", Read, Always(&[ADMINISTRATORS])),
+    ("nodes", Read, NO_TOKEN),
+    ("nodes/seed", Never, Always(&[NODES])),
+    ("members", Read, NO_TOKEN),
+    ("members/found", Never, NO_TOKEN),
+    ("members/invite", Never, Always(&[NODES])),
+    ("members/invitations", Read, NO_TOKEN),
+    ("members/invitations/{}", Read, Always(&[NODES])),
+    ("members/leave", Never, Always(&[NODES])),
+    ("members/statements", Never, Always(&[NODES])),
+    ("database/accept", Never, NO_TOKEN),
+    ("status", Read, NO_TOKEN),
+    ("audit", Read, NO_TOKEN),
+    ("directory/recheck", Never, Always(&[Change])),
+    ("mail/test", Never, Always(&[Change])),
+    ("settings", Read, NO_TOKEN),
+    ("settings/adopt", Never, Always(&[SETTINGS, ADMINISTRATORS])),
+    ("settings/{}", Read, Section),
+    ("settings/{}/test", Never, Section),
+];
+
+fn need_of(method: &Method, route: &str) -> Option<Need> {
+    let segments = route.strip_prefix("/api/admin/")?.split('/');
+    let pattern: Vec<&str> = segments.map(|segment| if segment.starts_with('{') { "{}" } else { segment }).collect();
+    let pattern = pattern.join("/");
+    let (_, read, write) = ROUTES.iter().find(|(path, ..)| *path == pattern)?;
+    Some(if method.is_safe() { Always(std::slice::from_ref(read)) } else { *write })
+}
+
+/// All permissions that a request needs. `route` is the router's path pattern, and `target` its first parameter.
+pub(super) fn permissions(view: &View, method: &Method, route: &str, target: &str) -> &'static [Permission] {
+    let has_help_desk = || view.memberships_in(&[&view.config.helper_group]).next().is_some();
+    match need_of(method, route).unwrap_or(NO_TOKEN) {
+        Always(permissions) => permissions,
+        ChangeUser if view.find_user(target).is_some_and(|user| view.has_role(&user)) => &[ADMINISTRATORS],
+        RenameGroup if view.confers_role(target) => &[ADMINISTRATORS],
+        ChangeUser | RenameGroup => &[Change],
+        Section if matches!(target, "pages" | "policies") => &[SETTINGS],
+        // The mail server receives the password links of help desk members, but never those of administrators.
+        Section if target == "mail" && !has_help_desk() => &[SETTINGS],
+        // A provider or the directory decides who signs in as a user, and can map its groups to roles.
+        Section => &[SETTINGS, ADMINISTRATORS],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::http::route_list;
+
+    #[test]
+    fn only_the_intended_admin_routes_are_closed_to_all_tokens() {
+        let is_closed = |(method, path): &(Method, String)| match need_of(method, path) {
+            None => panic!("add {method} {path} to ROUTES in token_routes.rs"),
+            Some(need) => matches!(need, Always([Never])),
+        };
+        let admin_routes = route_list().into_iter().filter(|(_, path)| path.starts_with("/api/admin/"));
+        let mut closed: Vec<String> = admin_routes.filter(is_closed).map(|(_, path)| path).collect();
+        closed.sort();
+        let expected = ["database/accept", "members/found", "tokens", "tokens/{id}/owner"];
+        assert_eq!(closed, expected.map(|path| format!("/api/admin/{path}")));
+    }
+
+    #[test]
+    fn unlisted_route_has_no_permission() {
+        for route in ["/api/admin/new", "/api/admin/users/{name}/new", "/ui/people", ""] {
+            assert!(need_of(&Method::GET, route).is_none(), "{route}");
+        }
+    }
+}
