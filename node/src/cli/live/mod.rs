@@ -1,6 +1,7 @@
 //! Commands on a running cluster. Each asks one node over HTTP, exactly as any administrator can, and reports which
 //! nodes hold a change.
 
+mod api_tokens;
 mod apps;
 mod audit;
 mod changed;
@@ -36,9 +37,9 @@ use symbolon_api::receipt::Receipt;
 pub(super) use plain::commands as plain_commands;
 pub(super) use reach::Reach;
 
-use super::Failure;
 use super::reply::Reply;
-use reach::RemoteNode;
+use super::{Failure, variable};
+use reach::{RemoteNode, TOKEN_VARIABLE};
 use show::TableColumn;
 
 /// A command on a running cluster.
@@ -68,6 +69,11 @@ pub(super) enum LiveCommand {
     /// List and revoke a user's sessions.
     #[command(subcommand)]
     Session(users::SessionCommand),
+    /// Manage API tokens for scripts and pipelines.
+    ///
+    /// To use a token, set the environment variable SYMBOLON_TOKEN and pass --url to any command.
+    #[command(subcommand, alias = "api-token")]
+    Token(api_tokens::TokenCommand),
     /// List, rotate and revoke signing keys.
     #[command(subcommand)]
     Key(keys::KeyCommand),
@@ -152,6 +158,10 @@ pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
     {
         return outcome;
     }
+    if matches!(command, LiveCommand::Login(_) | LiveCommand::Logout) && variable(TOKEN_VARIABLE).is_some() {
+        let why = "is set, so commands use the API token instead of a session: unset it to sign in or out";
+        return Err(Failure::Usage(format!("{TOKEN_VARIABLE} {why}")));
+    }
     if let LiveCommand::Login(login) = command {
         return login.run(reach);
     }
@@ -178,6 +188,7 @@ pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
         LiveCommand::Client(command) => command.run(node).await,
         LiveCommand::Session(command) => command.run(node).await,
         LiveCommand::Key(command) => command.run(node).await,
+        LiveCommand::Token(command) => command.run(node).await,
         LiveCommand::Directory(command) => command.run(node).await,
         LiveCommand::Mail(command) => command.run(node).await,
         LiveCommand::Status(args) => args.run(node).await,

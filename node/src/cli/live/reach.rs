@@ -1,5 +1,5 @@
-//! How a command reaches a node: on this machine with the node's own identity file, elsewhere with a session that
-//! `login` saved.
+//! How a command reaches a node: on this machine with the node's own identity file, elsewhere with an API token or
+//! a session that `login` saved.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -13,6 +13,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use symbolon_api::error::ErrorBody;
 use symbolon_api::nodes::NodeList;
+use symbolon_core::admin::{API_TOKEN_PREFIX, api_token_id};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::link::{Place, Secrets};
 use symbolon_core::login::operator::{self, Request};
@@ -25,12 +26,17 @@ use zeroize::Zeroizing;
 use super::saved::Saved;
 use crate::cli::identity::unlocked;
 use crate::cli::reply::Reply;
-use crate::cli::{Failure, place, settings};
+use crate::cli::{Failure, place, settings, variable};
 use symbolon_server::cluster::peer_http::SECRET_HEADER;
 use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::http::JUST_BEGUN;
 use symbolon_server::net::client::{Client, NodeResponse, Trust};
 use symbolon_server::runtime::clock;
+
+/// The environment variable with the API token for `--url`.
+pub(super) const TOKEN_VARIABLE: &str = "SYMBOLON_TOKEN";
+/// The environment variable that names the CA certificate for requests with an API token.
+const CA_VARIABLE: &str = "SYMBOLON_CA";
 
 /// How long to wait for a newly started node to load its identity, and how often to poll it.
 const START: Duration = Duration::from_secs(5);
@@ -45,8 +51,8 @@ pub(in crate::cli) struct Reach {
     /// /etc/symbolon, /var/lib/symbolon or ~/.local/share/symbolon.
     #[arg(long, global = true, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// The URL of a remote node, such as `https://id.example.org`. Requires `symbolon login` first. Can be repeated
-    /// for `symbolon check`.
+    /// The URL of a remote node, such as `https://id.example.org`. Requires an API token in $SYMBOLON_TOKEN, or
+    /// `symbolon login` first. Can be repeated for `symbolon check`.
     #[arg(long, global = true, value_name = "ORIGIN", conflicts_with = "config")]
     pub(super) url: Vec<String>,
     /// Print the output as JSON.
@@ -70,6 +76,8 @@ enum Right {
     Identity(Box<IdentityKeys>, Secrets, PathBuf),
     /// A session's cookie.
     Session(Zeroizing<String>),
+    /// The `Authorization` header with an API token, and the only origins that may receive it.
+    Token(Zeroizing<String>, Vec<String>),
 }
 
 impl Reach {
@@ -87,8 +95,13 @@ impl Reach {
         }
     }
 
-    /// Picks, from the nodes that `--url` names, the one for which a session is saved.
+    /// Picks, from the nodes that `--url` names, the one for which a session is saved. With an API token, picks the first.
     pub(super) fn any_node(&self) -> Result<RemoteNode, Failure> {
+        match variable(TOKEN_VARIABLE).map(Zeroizing::new) {
+            Some(token) if !self.url.is_empty() => return self.node_with_token(token.trim()),
+            Some(_) => eprintln!("symbolon: warning: {TOKEN_VARIABLE} is used only with --url, so it is ignored"),
+            None => {}
+        }
         if !self.url.is_empty() {
             let Saved { origin, ca, cookie } = Saved::read(&self.url)?;
             let client = Arc::new(Client::new(ca.as_deref()).map_err(Failure::Usage)?);
@@ -116,6 +129,21 @@ impl Reach {
         };
         let (origin, right) = (format!("{scheme}://{address}"), Right::Identity(keys, secrets, cluster_file));
         Ok(RemoteNode { client, others, origin, json: self.json, right })
+    }
+
+    /// The first node that `--url` names. The client follows no redirects, and uses plain HTTP only on loopback.
+    fn node_with_token(&self, token: &str) -> Result<RemoteNode, Failure> {
+        if api_token_id(token).is_none() {
+            return Err(Failure::Usage(format!(
+                "{TOKEN_VARIABLE} does not contain a complete API token, which starts with {API_TOKEN_PREFIX}"
+            )));
+        }
+        let ca = variable(CA_VARIABLE).map(PathBuf::from);
+        let client = Arc::new(Client::for_api_token(ca.as_deref()).map_err(Failure::Usage)?);
+        let origins: Vec<String> = self.url.iter().map(|url| url.trim_end_matches('/').to_owned()).collect();
+        origins.iter().try_for_each(|origin| client.check(origin).map(drop)).map_err(Failure::Usage)?;
+        let (origin, right) = (origins[0].clone(), Right::Token(["Bearer ", token].concat().into(), origins));
+        Ok(RemoteNode { others: client.clone(), client, origin, json: self.json, right })
     }
 
     /// Whether the command prints JSON.
@@ -189,16 +217,16 @@ impl RemoteNode {
         }
     }
 
-    /// Whether other nodes of the cluster accept the same credentials. They accept sessions, and do not know this node's identity file.
+    /// Whether other nodes of the cluster accept the same credentials. They accept sessions and API tokens, and do not know this node's identity file.
     pub(super) fn is_known_elsewhere(&self) -> bool {
-        matches!(self.right, Right::Session(_))
+        matches!(self.right, Right::Session(_) | Right::Token(..))
     }
 
     /// The node's id and the file with its cluster key, if the node is on this machine.
     pub(super) fn own(&self) -> Option<(NodeId, &Path)> {
         match &self.right {
             Right::Identity(keys, _, cluster_file) => Some((keys.node(), cluster_file)),
-            Right::Session(_) => None,
+            Right::Session(_) | Right::Token(..) => None,
         }
     }
 
@@ -213,6 +241,12 @@ impl RemoteNode {
         let mut secret = None;
         let (header, value) = match &self.right {
             Right::Session(cookie) => ("cookie", cookie.clone()),
+            Right::Token(header, origins) if origins.iter().any(|named| named == origin) => {
+                ("authorization", header.clone())
+            }
+            Right::Token(..) => {
+                return Err(format!("{origin}: the API token is sent only to the nodes that --url names"));
+            }
             Right::Identity(keys, secrets, _) => {
                 let proof = secrets.asks(Place { to: keys.node().0, path }, &bytes);
                 secret = proof.map(|proof| URL_SAFE_NO_PAD.encode(proof.header()));

@@ -1,0 +1,142 @@
+//! The commands that create, list, revoke and transfer API tokens.
+
+use std::time::Duration;
+
+use clap::Subcommand;
+use serde_json::json;
+use symbolon_api::api_tokens::{ApiTokenInfo, CreatedApiToken, NewApiToken, NewOwner};
+use symbolon_core::admin::{API_TOKEN_PREFIX, api_token_id};
+use symbolon_core::state::{TokenGrant, TokenRole, TokenStatus};
+use symbolon_core::time::Wall;
+use symbolon_server::date::date_time;
+
+use super::reach::{RemoteNode, segment};
+use super::show::{self, field};
+use super::{WaitArgs, all, change, change_or, made, span};
+use crate::cli::Failure;
+
+const PATH: &str = "/api/admin/tokens";
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum TokenCommand {
+    /// Create an API token. It is shown only once.
+    Create(Creation),
+    /// List API tokens with their owner, role, expiry and status.
+    List,
+    /// Revoke an API token permanently.
+    Revoke {
+        /// The token's name or ID.
+        name: String,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
+    /// Transfer an API token to another owner. The token itself does not change.
+    Transfer {
+        /// The token's name or ID.
+        name: String,
+        /// The new owner's username.
+        owner: String,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
+}
+
+#[derive(clap::Args)]
+pub(in crate::cli) struct Creation {
+    /// The name that identifies the token in lists and in the audit log.
+    name: String,
+    /// The token's role.
+    #[arg(long, value_parser = TokenRole::ALL.map(TokenRole::name))]
+    role: String,
+    /// A privilege beyond the admin role. Can be repeated.
+    #[arg(long, value_delimiter = ',', value_parser = TokenGrant::ALL.map(TokenGrant::name))]
+    grant: Vec<String>,
+    /// The token's lifetime, such as 12h or 30d, from 1m to 366d. Defaults to 90d.
+    #[arg(long, value_name = "DURATION", value_parser = span::parse_lifetime)]
+    expires_in: Option<Duration>,
+    /// The user who owns the token. Required on a node's host; with --url, defaults to the signed-in user.
+    #[arg(long, value_name = "USER")]
+    owner: Option<String>,
+    #[command(flatten)]
+    wait: WaitArgs,
+}
+
+impl TokenCommand {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
+        match self {
+            TokenCommand::Create(creation) => creation.run(node).await,
+            TokenCommand::List => list(node).await,
+            TokenCommand::Revoke { name, wait } => {
+                let path = path_of(node, &name).await?;
+                change_or(node, ("DELETE", &path), &wait, "revoked the API token", "it is already revoked").await
+            }
+            TokenCommand::Transfer { name, owner, wait } => {
+                let (path, body) = (format!("{}/owner", path_of(node, &name).await?), json!(NewOwner { owner }));
+                change(node, ("PUT", &path), Some(&body), &wait, "transferred the API token").await.map(drop)
+            }
+        }
+    }
+}
+
+impl Creation {
+    async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
+        let Creation { name, role, grant, expires_in, owner, wait } = self;
+        if owner.is_none() && node.own().is_some() {
+            let why = "--owner is required on a node's host: name the user who is responsible for the token";
+            return Err(Failure::Usage(why.into()));
+        }
+        let expires_in = expires_in.map(|lifetime| lifetime.as_secs());
+        let body = json!(NewApiToken { name, role, grants: grant, expires_in, owner });
+        let applied = made(node, ("POST", PATH), Some(&body), &wait).await?;
+        if node.json {
+            show::json(&applied.reply.json)?;
+        } else {
+            let CreatedApiToken { token, info } = applied.reply.decode()?;
+            // Standard output has only the token, so that a script can capture it.
+            eprintln!(
+                "symbolon: created API token {} ({}), which expires on {}. It is shown only once.",
+                show::printable(&info.name),
+                show::printable(&info.id),
+                expiry(&info)
+            );
+            show::line(&show::printable(&token))?;
+        }
+        applied.replicated
+    }
+}
+
+fn expiry(token: &ApiTokenInfo) -> String {
+    date_time(Wall::from_seconds(token.expires))
+}
+
+async fn list(node: &RemoteNode) -> Result<(), Failure> {
+    let mut tokens = all::<ApiTokenInfo>(node, "tokens").await?;
+    tokens.sort_by(|(one, _), (other, _)| (&one.name, one.created).cmp(&(&other.name, other.created)));
+    if node.json {
+        return show::json(&tokens.into_iter().map(|(_, json)| json).collect());
+    }
+    let rows = tokens.into_iter().map(|(token, mut row)| {
+        row["expires"] = expiry(&token).into();
+        row
+    });
+    show::table(&["name", "id", "owner", "role", "status", "expires", "grants"].map(field), &rows.collect::<Vec<_>>())
+}
+
+/// The path of the token with this ID or name. A name refers to the active token that has it, or else to the newest.
+async fn path_of(node: &RemoteNode, name: &str) -> Result<String, Failure> {
+    let name = match api_token_id(name) {
+        Some(id) => id,
+        None if name.starts_with(API_TOKEN_PREFIX) => "",
+        None => name,
+    };
+    let tokens = all::<ApiTokenInfo>(node, "tokens").await?;
+    let named = || tokens.iter().map(|(token, _)| token).filter(|token| token.id == name || token.name == name);
+    let active: Vec<&ApiTokenInfo> = named().filter(|token| token.status == TokenStatus::Active.name()).collect();
+    if active.len() > 1 {
+        let why = format!("several active API tokens are named {name:?}: use an ID from `symbolon token list`");
+        return Err(Failure::Failed(why));
+    }
+    let token = active.first().copied().or_else(|| named().max_by_key(|token| token.created));
+    let unknown = || Failure::Failed(format!("API token {name:?} not found: see `symbolon token list`"));
+    Ok(format!("{PATH}/{}", segment(&token.ok_or_else(unknown)?.id)))
+}
