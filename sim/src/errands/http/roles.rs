@@ -1,6 +1,7 @@
 //! Tries every route in one role. The node must admit the role exactly where the [table](super::routes) says so, and
 //! neither a refused request nor a `GET` may change anything.
 
+use symbolon_core::state::{TokenGrant, TokenRole};
 use symbolon_core::testkit::{PASSWORD, USER};
 
 use super::admin::FRESH_S;
@@ -33,10 +34,17 @@ enum Role {
     /// A page of another site in the browser of an administrator (CSRF).
     OtherSite,
     Operator,
+    ReadOnlyToken,
+    HelpDeskToken,
+    /// An API token with the admin role and no grants.
+    AdminToken,
+    /// An API token with the admin role and all grants.
+    GrantedToken,
+    RevokedToken,
 }
 
 /// The roles, each as often as it should be tried.
-const ROLES: [Role; 15] = [
+const ROLES: [Role; 20] = [
     Role::Anonymous,
     Role::User,
     Role::ServiceToken,
@@ -52,7 +60,18 @@ const ROLES: [Role; 15] = [
     Role::OtherSite,
     Role::OtherSite,
     Role::Operator,
+    Role::ReadOnlyToken,
+    Role::HelpDeskToken,
+    Role::AdminToken,
+    Role::GrantedToken,
+    Role::RevokedToken,
 ];
+
+/// The paths below `/api/admin/`, by prefix, at which an API token needs a grant for any change.
+const NEED_A_GRANT: [&str; 6] =
+    ["members/", "nodes/", "settings", "keys/cluster", "keys/wrapping", "trusted_issuers/"];
+/// The paths below `/api/admin/` at which no API token can make a change.
+const CLOSED_TO_TOKENS: [&str; 4] = ["tokens", "tokens/{unknown}/owner", "database/accept", "members/found"];
 
 /// The headers with which browsers mark a request from another origin.
 const OTHER_ORIGINS: [&[(&str, &str)]; 11] = [
@@ -70,10 +89,31 @@ const OTHER_ORIGINS: [&[(&str, &str)]; 11] = [
 ];
 
 impl Role {
-    fn may_use(self, access: Access) -> bool {
+    /// The role and the grants of the API token that a caller in this role has, if any.
+    fn api_token(self) -> Option<(TokenRole, &'static [TokenGrant])> {
+        match self {
+            Role::ReadOnlyToken => Some((TokenRole::ReadOnly, &[])),
+            Role::HelpDeskToken => Some((TokenRole::HelpDesk, &[])),
+            Role::AdminToken => Some((TokenRole::Admin, &[])),
+            Role::GrantedToken | Role::RevokedToken => Some((TokenRole::Admin, &TokenGrant::ALL)),
+            _ => None,
+        }
+    }
+
+    fn may_use(self, route: &Route) -> bool {
         use Access::*;
+        let (access, is_read) = (route.access, route.method == Method::GET);
+        let path = route.path.strip_prefix("/api/admin/").unwrap_or_default();
+        let is_open_to_tokens = is_read || !CLOSED_TO_TOKENS.contains(&path);
+        let needs_grant = !is_read && NEED_A_GRANT.iter().any(|prefix| path.starts_with(prefix));
         match self {
             _ if matches!(access, Public | Peer) => true,
+            _ if self.api_token().is_some() && path.is_empty() => access == OwnPage,
+            Role::ReadOnlyToken => is_read,
+            Role::HelpDeskToken => matches!(access, HelpDesk | FreshHelpDesk),
+            Role::AdminToken => is_open_to_tokens && !needs_grant,
+            Role::GrantedToken => is_open_to_tokens,
+            Role::RevokedToken => false,
             Role::Anonymous | Role::ServiceToken | Role::DisabledAdministrator => access == OwnPage,
             Role::User | Role::DemotedAdministrator => matches!(access, OwnPage | User | FreshUser),
             Role::HelpDesk => !matches!(access, Admin | FreshAdmin | Operator),
@@ -145,9 +185,13 @@ impl Visitor<'_> {
             (Role::OtherSite, Access::Public) => self.send_without_effect(request).await.map(drop),
             (Role::Anonymous, Access::Public) if is_read => self.read(request).await.map(drop),
             (_, Access::Public) => Ok(()),
-            (role, access) if !role.may_use(access) => {
+            (role, _) if !role.may_use(route) => {
                 let page = self.send_without_effect(request).await?;
-                let is_refused = if role == Role::OtherSite { page.status == 403 } else { is_refusal(&page) };
+                let is_refused = match role {
+                    Role::OtherSite => page.status == 403,
+                    Role::RevokedToken => page.status == 429 || is_refusal(&page),
+                    _ => is_refusal(&page),
+                };
                 ensure!(is_refused, "{}, but the role is not allowed to use this route", page.summary());
                 Ok(())
             }
@@ -279,6 +323,11 @@ impl HttpNode {
         let name = self.unique_name("visitor");
         match role {
             Role::Anonymous | Role::ServiceToken | Role::Operator => Ok(Browser::script()),
+            Role::ReadOnlyToken
+            | Role::HelpDeskToken
+            | Role::AdminToken
+            | Role::GrantedToken
+            | Role::RevokedToken => Ok(Browser::script()),
             Role::HelpDesk => self.sign_in_as(self.any_client(), HELP_DESK, OWN_PASSWORD).await,
             Role::Administrator | Role::OtherSite => self.sign_in_as(self.any_client(), USER, PASSWORD).await,
             Role::StaleHelpDesk | Role::StaleAdministrator => {
@@ -333,14 +382,23 @@ impl HttpNode {
 impl Caller {
     pub async fn try_routes(&mut self) -> Result<()> {
         check_route_table()?;
-        let node = self.http()?;
+        let node = &self.http()?.clone();
         let role = match node.one_of(&ROLES) {
             role @ Role::StaleHelpDesk if node.stale_browser(role).is_none() => Role::HelpDesk,
             role @ Role::StaleAdministrator if node.stale_browser(role).is_none() => Role::OtherSite,
+            role if role.api_token().is_some() && !self.has_api_tokens() => Role::Anonymous,
             role => role,
         };
         let (targets, mut browser, mut authorization) =
             (node.create_targets().await?, node.client_in(role).await?, None);
+        if let Some((token_role, grants)) = role.api_token() {
+            let held = self.create_api_token(USER, token_role, grants).await?;
+            if role == Role::RevokedToken {
+                self.ask(held.revocation()).await?;
+                self.expect_token_ended(&held, "it was revoked")?;
+            }
+            authorization = Some(format!("Bearer {}", held.token));
+        }
         match role {
             Role::ServiceToken => {
                 let request = Request::grant(&self.probe(), &self.ledger, App::Auditor, "client_credentials");
