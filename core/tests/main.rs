@@ -11,6 +11,7 @@ mod software_key;
 
 mod access_drawn;
 mod access_rules;
+mod admin_api_tokens;
 mod admin_repeats;
 mod app_index;
 mod crdt_campaign;

@@ -7,6 +7,7 @@ mod software_key;
 
 mod admin_api;
 mod admin_cli;
+mod api_tokens;
 mod app_access;
 mod app_trial;
 mod backup;

@@ -124,7 +124,8 @@ impl Decision for EndEverything {
     fn judge(&self, on: &Context<'_>) -> Decided<Vec<String>> {
         let names = on.state.all::<Profile>("").map(|(name, _)| name);
         let administrators = names.filter(|name| on.state.is_admin(name)).map(|name| name.to_string()).collect();
-        let changes = vec![Change::ReplaceWrappingKeys, Change::cut_off(Subject::Everybody)];
+        let mut changes = vec![Change::ReplaceWrappingKeys, Change::cut_off(Subject::Everybody)];
+        changes.extend(Change::end_all_api_tokens(on.state));
         Ok((administrators, changes))
     }
 }

@@ -195,6 +195,7 @@ impl Decision for SetDisabled {
             (_, true) => {
                 let mut changes = Change::end_all_of(&self.name, on.state);
                 changes.push(Change::deny(status::USERS, &self.name));
+                changes.extend(Change::end_api_tokens_of(&self.name, on.state, on.now.wall));
                 changes
             }
             (true, false) => vec![Change::reinstate(status::USERS, &self.name)],
@@ -233,6 +234,7 @@ impl Decision for DeleteUser {
             Change::remove::<FactorResets>(&self.name),
         ]);
         changes.extend(Change::end_all_of(&self.name, on.state));
+        changes.extend(Change::end_api_tokens_of(&self.name, on.state, on.now.wall));
         if user.is_disabled {
             changes.push(Change::reinstate(status::USERS, &self.name));
         }

@@ -106,7 +106,7 @@ pub struct MakeLink {
     pub user: String,
     /// What it is for.
     pub purpose: LinkPurpose,
-    /// Who makes the link: the operator, an administrator, or a helper.
+    /// Who makes the link: the operator, an administrator, a helper, or an API token.
     pub maker: Actor,
 }
 
@@ -280,6 +280,7 @@ impl Letter {
             return Err(Stop::Missing(view.newer(DataKey::User(letter.user)), LinkFault::Void));
         }
         letter.check_mailbox(view)?;
+        letter.check_api_token(view, on.now.wall)?;
         letter.judge_maker(on)?;
         Ok(letter)
     }
@@ -366,16 +367,20 @@ impl MakeLink {
         if view.credential(name).is_some_and(Credential::is_in_directory) {
             return refused(format!("the password for {name} is managed by the directory: change it there"));
         }
-        let maker = match &self.maker {
-            Actor::Operator => Some(Maker::Operator),
-            Actor::User(maker) => view
+        let token = if let Actor::ApiToken(token) = &self.maker { Some(token) } else { None };
+        token.map_or(Ok(()), |token| token.check_link_for(view, name)).map_err(Refusal::Forbidden)?;
+        let maker = match self.maker.user() {
+            Some(maker) => view
                 .user(maker)
                 .filter(|known| !known.is_disabled && view.may_let_in(maker, name))
-                .map(|known| Maker::Person { user: maker.clone(), sub: known.sub }),
-            Actor::Anonymous(_) | Actor::Client(_) => None,
+                .map(|known| Maker::Person { user: maker.to_owned(), sub: known.sub }),
+            None => (self.maker == Actor::Operator).then_some(Maker::Operator),
         };
         match maker {
-            Some(maker) => Ok((Letter::new(on, name, user.sub, self.purpose, maker, mailed_to).seal(on), Vec::new())),
+            Some(maker) => {
+                let letter = Letter::new(on, name, user.sub, self.purpose, maker, mailed_to);
+                Ok((letter.with_api_token(token.map(|token| &*token.id)).seal(on), Vec::new()))
+            }
             None => refused(format!("only an administrator can create a link for {name}")),
         }
     }

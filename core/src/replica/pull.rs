@@ -45,6 +45,7 @@ impl Replica {
             DataKey::Client(_)
             | DataKey::User(_)
             | DataKey::Passkey(_)
+            | DataKey::ApiToken(_)
             | DataKey::Use { .. }
             | DataKey::Consent(_)
             | DataKey::Identity(_)

@@ -7,7 +7,7 @@ use crate::ask::Actor;
 use crate::config::CUTOFF_TTL;
 use crate::gossip::Peer;
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, CellId, Consent, Member, Subject, Unconfirmed, status};
+use crate::state::{ApiToken, Capability, CellId, Consent, Member, Subject, Unconfirmed, status};
 use crate::time::Wall;
 use crate::wire::audit::AuditEntry;
 
@@ -89,6 +89,9 @@ impl Replica {
         self.recovery.stop_waiting();
         for subject in [Subject::Everybody, Subject::Acceptance] {
             self.cut_off(subject.entry(), now.after(CUTOFF_TTL));
+        }
+        if self.journal.head().supports(Capability::API_TOKENS) {
+            self.write(ApiToken::reset_cell(), status::denied());
         }
         // Consents would outlive the cutoff.
         let consents: Vec<_> = self.journal.head().ids(Consent::COLLECTION, "").cloned().collect();

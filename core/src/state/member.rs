@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 
 use super::FactorResets;
 use super::access::{AppDenial, AppRule};
+use super::api_token::ApiToken;
 use super::client::Client;
 use super::client_auth::{ClientSecret, SharedSecrets};
 use super::consent::Consent;
@@ -47,6 +48,8 @@ pub const TABLE: &[Kind] = &[
     held::<Membership>(),
     held::<Group>(),
     held::<Origin>(),
+    held::<ApiToken>(),
+    denials(status::API_TOKENS, "api_token_statuses"),
     held::<Consent>(),
     plain::<ExchangeRule>(),
     held::<SubjectSalt>(),

@@ -4,6 +4,7 @@
 //! nothing here knows messages or peers.
 
 mod access;
+mod api_token;
 mod app_index;
 mod capability;
 mod cell_id;
@@ -38,6 +39,7 @@ mod session_clients;
 pub mod status;
 mod subject_salt;
 pub mod text;
+mod token_access;
 mod upstream_identity;
 mod user;
 mod user_code;
@@ -47,6 +49,7 @@ mod wanted;
 mod wrapping;
 
 pub use access::{AppDenial, AppRule, DenialReason, RESTRICTIONS, SecondFactor};
+pub use api_token::{ApiToken, KnownWrites, MAX_TOKEN_OWNERS, TokenOwner, TokenStatus};
 pub use app_index::AppIndex;
 pub use capability::Capability;
 pub use cell_id::CellId;
@@ -79,6 +82,7 @@ pub use scope::Scope;
 pub use search::PeopleSlice;
 pub use session_clients::{MAX_SESSION_CLIENTS, SessionClients};
 pub use subject_salt::SubjectSalt;
+pub use token_access::{Permission, TokenAccess, TokenDenial, TokenGrant, TokenRole};
 pub use upstream_identity::UpstreamIdentity;
 pub use user::{Address, Credential, Origin, Profile, Sub};
 pub use user_code::{DeviceRequest, UserCode};

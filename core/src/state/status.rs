@@ -9,6 +9,8 @@ pub const CLIENTS: Collection = Collection(3);
 pub const KEYS: Collection = Collection(7);
 /// Denials of users, who were disabled.
 pub const USERS: Collection = Collection(11);
+/// Denials of API tokens, which were revoked. They are never lifted.
+pub const API_TOKENS: Collection = Collection(39);
 
 /// The CBOR number 0.
 const DENIED: &[u8] = &[0];

@@ -1,9 +1,9 @@
 //! Describes data that a question lacks here and that peers may have. Nothing here asks a peer.
 
 use super::{
-    AppDenial, AppRule, Authenticator, Client, ClientSecret, Collection, Consent, Credential, EntryId, ExchangeRule,
-    FactorResets, Member as _, Membership, Passkey, Profile, RecoveryCodes, SharedSecrets, Sub, UpstreamIdentity,
-    View, WrappingKeyId, status,
+    ApiToken, AppDenial, AppRule, Authenticator, Client, ClientSecret, Collection, Consent, Credential, EntryId,
+    ExchangeRule, FactorResets, Member as _, Membership, Passkey, Profile, RecoveryCodes, SharedSecrets, Sub,
+    UpstreamIdentity, View, WrappingKeyId, status,
 };
 use crate::crdt::Hlc;
 
@@ -38,6 +38,8 @@ pub enum DataKey {
     Consent(String),
     /// The owner of an account at an external provider, by the account's id.
     Identity(String),
+    /// An API token, by ID.
+    ApiToken(String),
     /// A token signing key, by kid.
     TokenKey(String),
     /// A wrapping key. Its id comes from an encrypted value, so callers cannot invent ids to cause lookups.
@@ -67,6 +69,7 @@ impl DataKey {
                 FactorResets::COLLECTION,
             ],
             DataKey::Passkey(_) => &[Passkey::COLLECTION],
+            DataKey::ApiToken(_) => &[ApiToken::COLLECTION],
             DataKey::Consent(_) => &[Consent::COLLECTION],
             DataKey::Identity(_) => &[UpstreamIdentity::COLLECTION],
             DataKey::Use { .. } | DataKey::TokenKey(_) | DataKey::WrappingKey(_) | DataKey::Entry(_) => &[],
@@ -91,6 +94,7 @@ impl View {
             DataKey::Client(_)
             | DataKey::User(_)
             | DataKey::Passkey(_)
+            | DataKey::ApiToken(_)
             | DataKey::Use { .. }
             | DataKey::Consent(_)
             | DataKey::Identity(_) => self.seen(&wanted.thing) > wanted.seen,
@@ -106,6 +110,7 @@ impl View {
             DataKey::Client(id)
             | DataKey::User(id)
             | DataKey::Passkey(id)
+            | DataKey::ApiToken(id)
             | DataKey::Consent(id)
             | DataKey::Identity(id) => thing.collections().iter().filter_map(|one| touched(*one, id)).max(),
             DataKey::Use { user, client } => {

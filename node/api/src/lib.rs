@@ -12,6 +12,7 @@
 //! Types that contain a secret do not implement `Debug`. The doc comments of fields appear in the OpenAPI document.
 
 pub mod access;
+pub mod api_tokens;
 pub mod audit;
 pub mod auth;
 pub mod clients;

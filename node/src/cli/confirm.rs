@@ -23,6 +23,7 @@ fn prompt(noun: &str, verb: &str) -> Option<Prompt> {
         ("app" | "client", "delete") => (format!("Delete {noun}"), Some("id")),
         (_, "delete") => (format!("Delete {}", noun.replace('-', " ")), Some("name")),
         ("user", "reset-factors") => ("Remove all second factors and passkeys of user".into(), Some("name")),
+        ("token", "revoke") => ("Revoke API token".into(), Some("name")),
         ("key", "withdraw") => ("Invalidate all tokens signed with key".into(), Some("kid")),
         ("node", "expel") => ("Permanently expel".into(), Some("nodes")),
         ("node", "leave") => ("Permanently remove this node from the cluster".into(), None),

@@ -12,6 +12,7 @@
 mod access;
 mod account_conflicts;
 mod accounts;
+mod api_tokens;
 mod apps;
 mod authorization;
 mod caller;
@@ -132,6 +133,9 @@ tasks! {
     RotateSecret rotate_secret 1 "rotate the secret of APP",
     RotateKey rotate_key 1 "rotate the key that signed PERSON's ID token for APP",
     DeleteApp delete_app 1 "delete APP",
+    RevokeApiToken revoke_api_token 1 "revoke an API token while another node transfers it",
+    RemoveTokenOwner remove_token_owner 1 "disable and delete the owner of API tokens",
+    UseApiToken use_api_token 1 "a script tests the limits of its API token",
     Register register 1 "an app registers itself and requests authorization from PERSON",
     Race race 3 "two nodes change PERSON or APP concurrently",
     CutOff cut_off 1 "a new user or app sends a request to an isolated node",
@@ -147,7 +151,10 @@ impl Task {
     /// Whether the task tests the HTTP interface itself, and so runs only in turmoil mode.
     pub fn needs_http(self) -> bool {
         use Task::*;
-        matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
+        matches!(
+            self,
+            UseApiToken | TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser
+        )
     }
 }
 

@@ -274,6 +274,7 @@ impl<'a> Account<'a> {
         let (state, name) = (self.state, &*self.user.name);
         !self.was_revoked()
             || state.is_signed_in(name, now)
+            || state.tokens_of(name, now).next().is_some()
             || state.last_sign_in(name).is_some() && !state.apps_of(name, now).is_empty()
     }
 
@@ -308,6 +309,7 @@ impl<'a> Account<'a> {
         }
         if !mutants::on(Mutant::RemovedUserKeepsAccess) {
             changes.extend(Change::end_all_of(&self.user.name, self.state));
+            changes.extend(Change::end_api_tokens_of(&self.user.name, self.state, now));
         }
         let record = UpstreamIdentity {
             user: self.user.name.to_string(),

@@ -7,7 +7,8 @@ use minicbor::{Decode, Encode};
 use super::{Letter, LinkFault, Maker};
 use crate::ask::Stop;
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, KnownCutoffs, Names, Subject, View};
+use crate::state::{DataKey, KnownCutoffs, Names, Subject, TokenStatus, View};
+use crate::time::Wall;
 
 /// The state of a link's dependencies when it was created.
 #[derive(Clone, Encode, Decode)]
@@ -18,6 +19,9 @@ pub(super) struct Dependencies {
     /// The writes that made the creator an administrator or a help desk member, in the encoding of [`Names`].
     #[n(1)]
     role: ByteVec,
+    /// The ID of the API token with which the link was created.
+    #[n(2)]
+    api_token: Option<String>,
 }
 
 impl Dependencies {
@@ -33,7 +37,7 @@ impl Dependencies {
                 role.0.raise(dot.replica, dot.seq);
             }
         }
-        Dependencies { cutoffs: letter.subjects().map(known), role: role.to_bytes().into() }
+        Dependencies { cutoffs: letter.subjects().map(known), role: role.to_bytes().into(), api_token: None }
     }
 }
 
@@ -88,6 +92,30 @@ impl Letter {
     /// Whether the creator's sessions were revoked after the link was created. The link may come from a stolen one.
     pub(super) fn is_maker_cut_off(&self, view: &View) -> bool {
         self.is_cut_off(view, 1) && !mutants::on(Mutant::LinkOutlivesMakerCutoff)
+    }
+
+    /// Makes the link depend on the API token with this ID.
+    pub(super) fn with_api_token(mut self, id: Option<&str>) -> Letter {
+        if let Some(dependencies) = &mut self.dependencies {
+            dependencies.api_token = id.map(str::to_owned);
+        }
+        self
+    }
+
+    /// Checks that the API token that created the link is not revoked, and could still create it. The token's expiry does
+    /// not end the link, so that a short-lived token can invite users.
+    pub(super) fn check_api_token(&self, view: &View, now: Wall) -> Result<(), Stop<LinkFault>> {
+        let id = self.dependencies.as_ref().and_then(|dependencies| dependencies.api_token.as_deref());
+        let Some(id) = id.filter(|_| !mutants::on(Mutant::LinkOutlivesApiToken)) else { return Ok(()) };
+        let Some(access) = view.token_access(id) else {
+            return Err(Stop::Missing(view.newer(DataKey::ApiToken(id.to_owned())), LinkFault::Void));
+        };
+        let is_revoked = view.token_status(id, now) == Some(TokenStatus::Revoked);
+        if is_revoked || access.check_link_for(view, &self.user).is_err() {
+            Err(LinkFault::Void.into())
+        } else {
+            Ok(())
+        }
     }
 
     /// Whether the creator has had their role without interruption since the link was created.

@@ -32,7 +32,7 @@ use symbolon_core::time::Wall;
 use tokio::sync::watch;
 
 use self::account::ways_in;
-use self::admin::{input, operator, trail};
+use self::admin::{bearer, input, operator, trail};
 use self::login::{forgot, guesses, link, people, second_step, session, upstream};
 use self::middleware::routing::Routes;
 use self::middleware::{cors, error, front, limit, origin};
@@ -85,6 +85,8 @@ struct App {
     callers: Arc<Callers>,
     devices: device::Devices,
     proofs: operator::Proofs,
+    /// Limits the rejected API tokens of one address.
+    token_failures: limit::Limiter<IpAddr>,
     refusals: trail::RefusalLimits,
     uploads: uploads::Uploads,
     signing_queue: signing_queue::SigningQueue,
@@ -173,6 +175,7 @@ impl Responder {
             callers,
             devices: device::Devices::new(key),
             proofs: operator::Proofs::default(),
+            token_failures: limit::Limiter::new(bearer::FAILURES, key),
             refusals: trail::RefusalLimits::new(key),
             uploads: uploads::Uploads::default(),
             signing_queue: signing_queue::SigningQueue::of_this_machine(),
@@ -256,7 +259,10 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(password_login::routes())
         .merge(device::routes())
         .merge(admin::routes().merge(trail::routes()).wrap(app, |routes, app| {
-            routes.layer(from_fn(input::inspect)).layer(from_fn_with_state(app, operator::admit))
+            routes
+                .layer(from_fn(input::inspect))
+                .layer(from_fn_with_state(app.clone(), bearer::admit))
+                .layer(from_fn_with_state(app, operator::admit))
         }))
         .merge(gossip::routes())
         .merge(

@@ -359,6 +359,17 @@ texts! {
         node_left(node), cluster_founded, roster_changed, key_replaced, key_withdrawn, session_key_added,
         administered(page), saved(thing), removed(thing), turned_away(person, app)
     }
+    api_tokens: ApiTokens {
+        lead, none, none_lead, name, name_help, owned_by(user), role, expires, status, active, limited, expired,
+        revoked, create, create_lead, days, days_help, read_only, read_only_help, help_desk, help_desk_help, admin,
+        admin_help, grants, nodes, nodes_help, settings, settings_help, administrators, administrators_help,
+        created(name), shown_once, usage, revoke, revoke_question(name), revoke_lead, revoked_now, transfer,
+        transfer_title(name), transfer_lead(user), new_owner, new_owner_help, owner_warning(names, link)
+    }
+    api_token_events: ApiTokenEvents {
+        actor(name), created(name), not_created(name), saved(name), not_changed(name), revoked(name), all_revoked,
+        transferred(name, person), rejected(name), unknown_rejected
+    }
     my_apps: MyApps {
         lead, find, none, none_lead, welcome(name), welcome_by_passkey(name)
     }

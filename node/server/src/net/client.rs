@@ -85,6 +85,15 @@ impl Client {
         Ok(Client { dialler: Dialler::new(Arc::new(TcpDial), trust), knows_nodes: ca.is_some(), is_open: false })
     }
 
+    /// A client for API tokens. It trusts the certificates in this file, or else the system's trust store.
+    ///
+    /// # Errors
+    /// If the file contains no certificate.
+    pub fn for_api_token(ca: Option<&Path>) -> Result<Client, String> {
+        let trust = tls::for_api_token(ca).map_err(|e| e.to_string())?;
+        Ok(Client { dialler: Dialler::new(Arc::new(TcpDial), trust), knows_nodes: true, is_open: false })
+    }
+
     /// Checks that the client can tell the node at this origin from an impostor. Nothing is sent.
     ///
     /// # Errors

@@ -230,7 +230,7 @@ async fn expel(
     Expulsion { nodes, keep, compromised, since, wait }: Expulsion,
 ) -> Result<(), Failure> {
     if compromised && node.is_known_elsewhere() {
-        let why = "--compromised revokes all sessions, including the one that --url uses: run the command on a \
+        let why = "--compromised revokes all sessions and API tokens, including the one that --url uses: run the command on a \
          member's host";
         return Err(Failure::Usage(why.into()));
     }

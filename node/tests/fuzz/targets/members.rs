@@ -46,6 +46,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<AppRule>,
     same::<AppDenial>,
     same::<FactorResets>,
+    same::<ApiToken>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -131,8 +132,25 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&AppRule { groups: crew.clone(), second_factor: Some(SecondFactor::Required), former_groups: crew }),
         of(&AppDenial { user: "eva".into(), by: "user ada".into() }),
         of(&FactorResets { sub, resets: minicbor::decode(&[0x40]).expect("an empty byte string") }),
+        of(&api_token(sub)),
     ];
     values.into_iter().zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+}
+
+fn api_token(sub: Sub) -> ApiToken {
+    let owner = TokenOwner { user: "eva".into(), sub, status: KnownWrites::default() };
+    ApiToken {
+        name: "deploy".into(),
+        hash: [9; 32],
+        role: TokenRole::Admin,
+        grants: TokenGrant::ALL.into(),
+        created: Wall(7),
+        expires: Wall(9),
+        former_owners: vec![owner.clone()],
+        owner,
+        resets: KnownWrites::default(),
+        cutoffs: String::new(),
+    }
 }
 
 /// A member of a plain collection, as administrators send it: the first byte chooses the collection, the rest is JSON.

@@ -52,6 +52,7 @@ impl HttpNode {
             NewRecoveryCodes renew_recovery_codes, NewPasskey begin_passkey, ReadLink read_link, MakeLink make_link,
             AddUser add_user, CreateGiven create_client, RotateSecret rotate_secret, TakeBack revoke_consent,
             Allow consent, ManageRegistration manage_registration,
+            CreateApiToken create_api_token,
         }
         accepted! {
             ChangePassword change_password, StopSecondFactor stop_second_factor, AddPasskey add_passkey,
@@ -60,6 +61,7 @@ impl HttpNode {
             EditUser edit_user, DeleteUser delete_user, SetDisabled set_disabled, ResetFactors reset_factors,
             SetMembership set_membership, EditGroup edit_group, DeleteGroup delete_group, EditClient edit_client,
             DeleteClient delete_client, SetDenial set_denial, PutPlain put_plain, RemovePlain remove_plain,
+            RevokeApiToken revoke_api_token, TransferApiToken transfer_api_token,
             EndSession end_session, SetWrappingKey set_wrapping_key,
         }
         Ok(None)

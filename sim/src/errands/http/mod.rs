@@ -6,6 +6,7 @@
 
 mod account;
 mod admin;
+mod api_tokens;
 mod browser;
 mod console;
 mod dispatch;

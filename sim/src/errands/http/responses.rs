@@ -17,7 +17,8 @@ const CROSS_ORIGIN: [&str; 9] = [
     "/.well-known/",
 ];
 /// Parts of a JSON response that mark it as containing a secret or a user's claims.
-const SECRETS: [&str; 8] = [
+const SECRETS: [&str; 9] = [
+    "\"symbolon_api_",
     "\"access_token\":",
     "\"refresh\":",
     "\"client_secret\":\"",
@@ -27,8 +28,9 @@ const SECRETS: [&str; 8] = [
     "\"active\":",
     "\"challenge\":",
 ];
-/// The HTML that surrounds a secret on a page: a link, recovery codes, a TOTP key, and a client secret.
-const SECRETS_ON_PAGES: [&str; 4] = ["issuer.example/ui/link/", "id=\"codes\"", "otpauth:", "Client secret</dt>"];
+/// The HTML that surrounds a secret on a page: a link, recovery codes, a TOTP key, a client secret, and an API token.
+const SECRETS_ON_PAGES: [&str; 5] =
+    ["symbolon_api_", "issuer.example/ui/link/", "id=\"codes\"", "otpauth:", "Client secret</dt>"];
 
 pub(super) fn check(request: &HttpRequest, page: &Page, probe: &Probe) -> Result<()> {
     ensure!(page.status < 500 || page.status == 503, "the node returned a server error");

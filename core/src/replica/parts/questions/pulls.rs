@@ -179,6 +179,7 @@ impl Questions {
                 DataKey::Client(id)
                 | DataKey::User(id)
                 | DataKey::Passkey(id)
+                | DataKey::ApiToken(id)
                 | DataKey::Consent(id)
                 | DataKey::Identity(id) => born.iter().all(|cell| *cell.id != **id),
                 DataKey::Use { user, client } => {

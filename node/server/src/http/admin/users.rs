@@ -15,7 +15,7 @@ use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink};
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::state::name::new_login_name;
-use symbolon_core::state::{Profile, View};
+use symbolon_core::state::{Permission, Profile, View};
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
@@ -252,7 +252,10 @@ pub(in crate::http) async fn link_for(
     let subject = question().subject();
     let (link, _) = change(app, admin, question(), &Wait::default()).await?;
     let link = link.ok_or(LoginFault::NotReady)?;
-    let is_helper = matches!(&actor, Actor::User(maker) if !app.handle.view().is_admin(maker));
+    let is_helper = match &actor {
+        Actor::ApiToken(token) => token.check(Permission::Change).is_err(),
+        other => other.user().is_some_and(|maker| !app.handle.view().is_admin(maker)),
+    };
     let mailed_to = match app.address_for_links(user) {
         Some(email) if is_helper => {
             let sent = app.mail_link_of_helper(question(), &email).await;

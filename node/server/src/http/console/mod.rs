@@ -6,6 +6,7 @@
 
 mod address;
 mod advanced;
+mod api_tokens;
 mod apps;
 mod audit;
 mod audit_export;
@@ -57,6 +58,7 @@ pub(super) fn routes() -> Routes {
         .merge(audit_export::routes())
         .merge(advanced::routes())
         .merge(address::routes())
+        .merge(api_tokens::routes())
         .merge(people::routes())
         .merge(groups::routes())
         .merge(group::routes())
@@ -192,6 +194,7 @@ impl Console {
     pub(super) async fn change<Q, T>(&self, question: Q, wait: &Wait) -> Result<(T, Receipt), super::ApiError>
     where
         Q: Question<Answer = Result<T, Refusal>>,
+        T: Send + 'static,
     {
         let admin = Admin::judged(&self.app, &self.session, &self.path)?;
         let changed = admin::change(&self.app, admin, question, &wait.or_a_moment()).await;

@@ -4,7 +4,7 @@
 use serde_json::Value;
 use symbolon_core::ask::{Actor, Context, Details, Outcome, Question};
 use symbolon_core::login::{AddPasskeyByLink, LogInWithPasskey, LoginFault, ShowSecondFactor, UseLink};
-use symbolon_core::state::View;
+use symbolon_core::state::{ApiToken, View};
 
 /// The actions, other than opening a session, in which an anonymous caller authenticates as the entry's subject.
 const AS_SUBJECT: [&str; 4] = [UseLink::NAME, AddPasskeyByLink::NAME, ShowSecondFactor::NAME, LogInWithPasskey::NAME];
@@ -43,12 +43,22 @@ pub(in crate::http) fn reason(view: &View, typed: &str, fault: LoginFault) -> St
 
 /// The actor to search for, and the login name if the actor is a user. A user's name alone stands for `user NAME`.
 pub(in crate::http) fn actor_filter(view: &View, actor: Option<String>) -> (Option<String>, Option<String>) {
+    if let Some(token) = actor.as_deref().and_then(|actor| token_actor(view, actor)) {
+        return (Some(token), None);
+    }
     let user = actor.as_deref().and_then(|actor| match actor.strip_prefix("user ") {
         Some(name) => Some(name.to_owned()),
         None if actor == Actor::Operator.to_string() => None,
         None => view.find_user(actor).map(|name| name.to_string()),
     });
     (user.clone().map(|name| Actor::User(name).to_string()).or(actor), user)
+}
+
+/// The full actor for `token ID`, or for `token NAME`, which refers to the newest API token with that name.
+fn token_actor(view: &View, actor: &str) -> Option<String> {
+    let name = actor.strip_prefix("token ")?;
+    let named = view.all::<ApiToken>("").filter(|(id, token)| ***id == *name || token.name == name);
+    Some(view.token_access(named.max_by_key(|(_, token)| token.created)?.0)?.to_string())
 }
 
 /// Adds `authenticated_as` to the audit entries in which an anonymous caller proved to be a user.

@@ -53,6 +53,7 @@ impl From<Refusal> for ApiError {
             Refusal::NotFound { .. } => ApiError::new(404, "not_found", message),
             Refusal::Exists { .. } => ApiError::new(409, "exists", message),
             Refusal::Protected { .. } => ApiError::new(409, "protected", message),
+            Refusal::Forbidden(_) => ApiError::new(403, "insufficient_permission", message),
             Refusal::Invalid(_) => ApiError::new(400, "invalid", message),
         }
     }

@@ -27,7 +27,7 @@ pub(super) fn operations() -> Vec<Operation> {
         collection(kind.name, "{id}", &plain.noun.replace('-', " "), &names.0, &names.1, (plain.sample)(1))
     });
     let parts = [sessions(), clients(), users(), groups(), plain.collect(), keys(), nodes(), directory(), mail()];
-    parts.into_iter().flatten().collect()
+    parts.into_iter().flatten().chain(super::api_tokens::operations()).collect()
 }
 
 fn sessions() -> Vec<Operation> {

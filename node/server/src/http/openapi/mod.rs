@@ -2,6 +2,7 @@
 //! those that follow from tables of the core; a test compares them with what the router answers.
 
 mod admin;
+mod api_tokens;
 mod apps;
 mod derived;
 mod operation;
@@ -49,7 +50,7 @@ fn document(app: &App) -> Value {
         ("Resource servers", "Validate the tokens that clients present.", apps::resource_servers()),
         (
             "Administrators",
-            "Manage the cluster. Sign in first, and send the session cookie with each request.",
+            "Manage the cluster. Send an API token with each request, or sign in first and send the session cookie.",
             admin::operations(),
         ),
         ("Well-known URIs", "Resources that clients look up at standard locations.", ops::well_known()),
@@ -71,6 +72,7 @@ fn document(app: &App) -> Value {
             "securitySchemes": {
                 "client": { "type": "http", "scheme": "basic", "description": "The client ID and client secret." },
                 "token": { "type": "http", "scheme": "bearer" },
+                "api_token": { "type": "http", "scheme": "bearer", "description": "An API token. Its role and grants determine which operations it can use." },
                 "session": { "type": "apiKey", "in": "cookie", "name": cookie_name(app.over_tls) },
             },
         },

@@ -106,7 +106,7 @@ impl Operation {
             }
             AllowedCaller::Session if changes => operation.fails(&[401, 403, 503]),
             AllowedCaller::Session => operation.fails(&[401, 503]),
-            AllowedCaller::Admin => operation.fails(&[400, 401, 403, 503]),
+            AllowedCaller::Admin => operation.fails(&[400, 401, 403, 429, 503]),
         }
     }
 
@@ -280,7 +280,7 @@ fn who(caller: AllowedCaller) -> &'static str {
             "Requires an access token with the scope `register_clients`, unless registration is open."
         }
         AllowedCaller::Session => "Requires a user session.",
-        AllowedCaller::Admin => "Requires an administrator session.",
+        AllowedCaller::Admin => "Requires an administrator session, or an API token that may use this operation.",
     }
 }
 
@@ -291,6 +291,7 @@ fn security(caller: AllowedCaller) -> Value {
         AllowedCaller::Client => json!([{ "client": [] }, {}]),
         AllowedCaller::Token => json!([{ "token": [] }]),
         AllowedCaller::TokenOrAnybody => json!([{ "token": [] }, {}]),
-        AllowedCaller::Session | AllowedCaller::Admin => json!([{ "session": [] }]),
+        AllowedCaller::Session => json!([{ "session": [] }]),
+        AllowedCaller::Admin => json!([{ "session": [] }, { "api_token": [] }]),
     }
 }

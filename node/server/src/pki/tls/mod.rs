@@ -208,6 +208,11 @@ pub fn for_directory(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     for_others("directory.ca", ca).map(Arc::new)
 }
 
+/// The TLS configuration for commands that send an API token.
+pub fn for_api_token(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+    for_others("SYMBOLON_CA", ca).map(Arc::new)
+}
+
 /// The TLS configuration for the mail server.
 pub fn for_mail(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     for_others("mail.ca", ca).map(Arc::new)

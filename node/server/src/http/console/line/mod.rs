@@ -1,6 +1,7 @@
 //! Lines of the audit trail in words: who did what to whom. The subject of a line appears under its current name, with
 //! a link to its page.
 
+mod api_tokens;
 mod apps;
 
 use std::sync::Arc;
@@ -94,6 +95,7 @@ impl Teller<'_> {
     /// The sentence that describes an action or its refusal.
     fn sentence(&self, deed: &Deed<'_>, is_refused: bool) -> Words<'static> {
         let told = self.of_person(deed).or_else(|| self.of_access(deed)).or_else(|| self.of_app(deed));
+        let told = told.or_else(|| self.of_api_token(deed));
         let told = told.or_else(|| self.of_group(deed)).or_else(|| self.of_cluster(deed));
         let [done, refused] = told.unwrap_or_else(|| {
             let thing = Words::of(&format!("{} {}", deed.action, deed.subject));
@@ -311,6 +313,9 @@ impl Teller<'_> {
         match actor.split_once(' ') {
             Some(("user" | "node", name)) => name.to_owned(),
             Some(("client", id)) => self.view.get::<Client>(id).map_or(id, |client| &client.name).to_owned(),
+            Some(("token", token)) => {
+                self.text.api_token_events.actor(token.rsplit_once(" (").map_or(token, |(name, _)| name)).plain()
+            }
             Some(("anonymous", place)) => place.trim_start_matches("at ").to_owned(),
             None if actor == "operator" => self.text.trail.operator().plain(),
             Some(_) | None => actor.to_owned(),

@@ -100,6 +100,9 @@ fn page(console: &Console, user: &str, act: Act, problem: String) -> Result<impl
         return Err(nobody(user));
     }
     let (headline, mut points, last, button) = act.words(console, &view, user);
+    if matches!(act, Act::Disable | Act::Delete) {
+        points.extend(super::super::api_tokens::owner_warning(console, &view, user));
+    }
     if act.shuts_out() && is_last_administrator(console, &view, user) {
         points.insert(0, console.app.text.person_questions.last_administrator());
     }
