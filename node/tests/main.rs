@@ -8,6 +8,7 @@ mod software_key;
 mod acme;
 mod admin_api;
 mod admin_cli;
+mod api_tokens;
 mod app_access;
 mod app_logos;
 mod app_trial;

@@ -11,6 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::access::{AppDenial, AppRule};
+use super::api_token::ApiToken;
 use super::app_logo::AppLogo;
 use super::client::Client;
 use super::client_auth::{ClientSecret, SharedSecrets};
@@ -54,6 +55,8 @@ pub const TABLE: &[Kind] = &[
     held::<Membership>(),
     held::<Group>(),
     held::<Origin>(),
+    held::<ApiToken>(),
+    denials(status::API_TOKENS, "api_token_statuses"),
     held::<Consent>(),
     plain::<ExchangeRule>(),
     held::<SubjectSalt>(),

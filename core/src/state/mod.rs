@@ -4,6 +4,7 @@
 //! nothing here knows messages or peers.
 
 mod access;
+mod api_token;
 mod app_index;
 mod app_logo;
 mod capability;
@@ -44,6 +45,7 @@ mod settings_merge;
 pub mod status;
 mod subject_salt;
 pub mod text;
+mod token_access;
 mod upstream_identity;
 mod user;
 mod user_code;
@@ -53,6 +55,7 @@ mod wanted;
 mod wrapping;
 
 pub use access::{AppDenial, AppRule, DenialReason, RESTRICTIONS, SecondFactor};
+pub use api_token::{ApiToken, KnownWrites, MAX_TOKEN_OWNERS, TokenOwner, TokenStatus};
 pub use app_index::AppIndex;
 pub use app_logo::{AppLogo, MAX_APP_LOGO_BYTES};
 pub use capability::Capability;
@@ -92,6 +95,7 @@ pub use settings::{
 pub use settings_index::SettingsIndex;
 pub use settings_merge::MergedSection;
 pub use subject_salt::SubjectSalt;
+pub use token_access::{Permission, TokenAccess, TokenDenial, TokenGrant, TokenRole};
 pub use upstream_identity::UpstreamIdentity;
 pub use user::{Address, Credential, Origin, Profile, Sub};
 pub use user_code::{DeviceRequest, UserCode};

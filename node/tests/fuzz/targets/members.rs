@@ -52,6 +52,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<FilePolicyStart>,
     same::<Enrolments>,
     same::<AppLogo>,
+    same::<ApiToken>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -134,6 +135,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&stored_section()),
         of(&SiteLogo { bytes: vec![7; 16] }),
         of(&AppLogo { media_type: "image/png".into(), image: vec![7; 16], version: 1, creation: Some([8; 16]) }),
+        of(&api_token(sub)),
     ];
     values.into_iter().chain(policies()).zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }
@@ -170,6 +172,22 @@ fn stored_section() -> StoredSection {
     let values = values.map(|(key, value)| (key.to_owned(), value)).into();
     let settings = SectionSettings { values, secrets: [("client_secret".into(), "secret".into())].into() };
     StoredSection { settings, is_removed: false, removals: 1, original_issuer: Some("https://old.example".into()) }
+}
+
+fn api_token(sub: Sub) -> ApiToken {
+    let owner = TokenOwner { user: "eva".into(), sub, status: KnownWrites::default() };
+    ApiToken {
+        name: "deploy".into(),
+        hash: [9; 32],
+        role: TokenRole::Admin,
+        grants: TokenGrant::ALL.into(),
+        created: Wall(7),
+        expires: Wall(9),
+        former_owners: vec![owner.clone()],
+        owner,
+        resets: KnownWrites::default(),
+        cutoffs: String::new(),
+    }
 }
 
 /// A member of a plain collection, as administrators send it: the first byte chooses the collection, the rest is JSON.
