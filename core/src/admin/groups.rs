@@ -6,7 +6,7 @@ use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
-use crate::state::{Group, Membership};
+use crate::state::{Group, Membership, Namespace};
 
 /// Creates a group, or changes the named fields of one.
 #[derive(Debug)]
@@ -53,7 +53,12 @@ impl Decision for EditGroup {
             let change = Change::edit(on.state, &self.name, &group)?;
             return Ok((group, change.into_iter().collect()));
         }
+        if on.state.is_reserved_for_group(&self.name) {
+            return Err(Refusal::Exists { what: "group", name: self.name.clone() }.into());
+        }
         let mut changes = vec![Change::put(self.name.as_str(), &group)?];
+        // A former group of this name may have been renamed on another node while it was deleted.
+        changes.extend(on.state.alias_cells(Namespace::Groups, &self.name).into_iter().map(Change::Remove));
         // A former group of this name may have left members: those who were added on another node while it was deleted.
         if !mutants::on(Mutant::FormerMembersReturn) {
             changes.extend(on.state.memberships_in(&[&self.name]).map(Change::remove::<Membership>));
@@ -80,6 +85,7 @@ impl Decision for DeleteGroup {
             }
             Some(_) => {
                 let mut changes = vec![Change::remove::<Group>(&self.name)];
+                changes.extend(on.state.alias_cells(Namespace::Groups, &self.name).into_iter().map(Change::Remove));
                 changes.extend(on.state.memberships_in(&[&self.name]).map(Change::remove::<Membership>));
                 return Ok(((), changes));
             }

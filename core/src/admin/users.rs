@@ -12,8 +12,8 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
-    Credential, FactorResets, Group, Member, Membership, Origin, Profile, Sub, Subject, UpstreamIdentity, View, name,
-    status,
+    Credential, EmailChange, FactorResets, Group, Member, Membership, Namespace, Origin, Profile, Sub, Subject,
+    UpstreamIdentity, View, name, status,
 };
 use crate::time::Wall;
 
@@ -28,7 +28,7 @@ pub enum Password {
 /// Adds a user. One who exists already is left as they are.
 #[derive(Debug)]
 pub struct AddUser {
-    /// The login name as it was typed. Its [form](name::form) is the login name for ever.
+    /// The login name as it was typed. Its [form](name::form) is the user's permanent key.
     pub name: String,
     /// The fields of the profile.
     pub profile: Json,
@@ -87,7 +87,9 @@ impl Decision for AddUser {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Sub> {
         if let Some(known) = on.state.namesake(&self.name) {
-            return Err(Refusal::Exists { what: "user", name: known.to_string() }.into());
+            let is_alias = name::form(&known) != name::form(&self.name);
+            let name = if is_alias { name::form(&self.name) } else { known.to_string() };
+            return Err(Refusal::Exists { what: "user", name }.into());
         }
         let hash = hashed(self.password.as_ref(), on)?;
         let login_name = name::new_login_name(&self.name)?;
@@ -224,6 +226,9 @@ impl Decision for DeleteUser {
         let memberships = on.state.ids(Membership::COLLECTION, &prefix).take_while(|id| id.starts_with(&prefix));
         let mut changes: Vec<Change> = memberships.map(|id| Change::remove::<Membership>(id)).collect();
         changes.extend(on.state.factor_cells(&self.name).into_iter().map(Change::Remove));
+        changes.extend(on.state.alias_cells(Namespace::Users, &self.name).into_iter().map(Change::Remove));
+        let pending = on.state.value(EmailChange::COLLECTION, &self.name);
+        changes.extend(pending.map(|_| Change::remove::<EmailChange>(&self.name)));
         let accounts = on.state.listed_accounts(&self.name).into_iter();
         changes.extend(accounts.map(|account| Change::Remove(UpstreamIdentity::listing(&self.name, &account))));
         changes.extend([
@@ -263,9 +268,14 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
             changes.extend(person(&user.name, profile, sub, Some(user.password_hash.clone()), now)?);
             for group in &user.groups {
                 check_name("group", group)?;
-                if state.get::<Group>(group).is_none() && groups.insert(group.clone()) {
-                    let protected = (*group == state.config.admin_group).then_some(true);
-                    changes.push(Change::put(group.as_str(), &Group { protected, ..Group::default() })?);
+                let group = state.group_key(group);
+                let is_missing = state.get::<Group>(group).is_none();
+                if is_missing && state.is_reserved_for_group(group) {
+                    continue;
+                }
+                if is_missing && groups.insert(group.to_owned()) {
+                    let protected = (group == state.config.admin_group).then_some(true);
+                    changes.push(Change::put(group, &Group { protected, ..Group::default() })?);
                 }
                 changes.push(Change::put(Membership::id(&user.name, group), &Membership { sub: Some(sub) })?);
             }
@@ -281,6 +291,7 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
 /// addresses that are already stored stay. A new address or phone number is unverified, unless `fields` sets the flag.
 fn changed(former: &Profile, fields: &Json) -> Result<Profile, Invalid> {
     let mut profile = Profile { sub: former.sub, ..patched("user", former, fields)? };
+    profile.chosen_name = former.chosen_name.clone().filter(|_| profile.name == former.name);
     if profile.email != former.email {
         profile.email = profile.email.as_deref().map(name::email_address).transpose()?;
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value};
 
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, Member, Profile, TOKEN_CLAIMS, User, View};
+use crate::state::{Client, Member, Namespace, Profile, TOKEN_CLAIMS, User, View};
 
 /// The scope that lets an app refresh its tokens after the person has signed out.
 pub(super) const OFFLINE_ACCESS: &str = "offline_access";
@@ -120,7 +120,10 @@ impl ClaimsFor<'_> {
             claims.insert("updated_at".into(), written.seconds().into());
         }
         if self.tells("profile", "preferred_username") {
-            claims.insert("preferred_username".into(), name.into());
+            claims.insert(
+                "preferred_username".into(),
+                self.view.name_for_app(self.client, Namespace::Users, name).into(),
+            );
         }
         claims
     }
@@ -128,10 +131,17 @@ impl ClaimsFor<'_> {
     /// The names of a user's groups, and the values of the custom claim `groups` that these groups have. The user's own
     /// custom claim `groups` does not count.
     fn groups(&self, client: &Client, user: &str) -> BTreeSet<String> {
-        let own = self.view.own_claims(user).filter(|own| own.group.is_some_and(|group| client.hears_of(group)));
+        let own =
+            self.view.own_claims(user).filter(|own| own.group.is_some_and(|group| self.receives(client, group)));
         let own = own.filter_map(|own| own.values.get(GROUPS)).flatten().cloned();
-        let names = self.view.groups_of(user).filter(|group| client.hears_of(group)).map(str::to_owned);
+        let names = self.view.groups_of(user).filter(|group| self.receives(client, group));
+        let names = names.map(|group| self.view.name_for_app(Some(client), Namespace::Groups, group).to_owned());
         names.chain(own).collect()
+    }
+
+    /// Whether the client's filter matches a group, by its key or by the name under which the client knows it.
+    fn receives(&self, client: &Client, group: &str) -> bool {
+        client.hears_of(group) || client.hears_of(self.view.name_for_app(Some(client), Namespace::Groups, group))
     }
 
     /// Adds custom claims: those of the user, and those of their groups. Lists are merged. Of a claim with a single value the first one counts, so
@@ -167,6 +177,6 @@ impl ClaimsFor<'_> {
     /// Whether a client that did not ask for the names of groups gets the custom claim `groups`: that of this group, or of the user for `None`.
     fn hears_own_groups(&self, group: Option<&str>) -> bool {
         let Some(client) = self.client else { return true };
-        group.map_or(client.token_groups.is_none(), |group| client.hears_of(group))
+        group.map_or(client.token_groups.is_none(), |group| self.receives(client, group))
     }
 }

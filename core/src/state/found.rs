@@ -1,5 +1,5 @@
-//! Finds the user whom somebody means by what they typed: by the exact login name, by a login name with the same normalized form, or by a
-//! verified e-mail address that only one user has.
+//! Finds the user whom somebody means by what they typed: by the exact login name, by a login name with the same normalized form, by an
+//! alias, or by a verified e-mail address that only one user has.
 //!
 //! Login names are looked up among the cells. This index holds the other names: e-mail addresses, verified or not, and the normalized forms of
 //! login names that are not normalized themselves.
@@ -12,8 +12,9 @@ use imbl::OrdMap;
 use minicbor::Decoder;
 
 use super::name::{form, is_address, is_plain, spelled};
-use super::{CellId, Member, Profile, User, Value, View};
+use super::{CellId, Member, Namespace, Profile, User, Value, View};
 use crate::crdt::{Cell, DottedStore};
+use crate::mutants::{self, Mutant};
 
 /// An index from normalized names to users, for all names except normalized login names. It is derived from the cells. With a million
 /// users, it takes about 20 bytes for each name.
@@ -85,9 +86,17 @@ impl View {
         self.find_user(typed).unwrap_or_else(|| form(typed).into())
     }
 
-    /// The same as [`View::find_user`], for login names only. If several users have names with the same form, each is found only by their
-    /// exact name.
+    /// The same as [`View::find_user`], for login names and aliases only. If several users have names with the same form, each is found
+    /// only by their exact name.
     pub fn find_named(&self, typed: &str) -> Option<Arc<str>> {
+        let by_alias = || self.find_by_alias(Namespace::Users, typed).map(Arc::from);
+        if mutants::on(Mutant::AliasBeatsKey) {
+            return by_alias().or_else(|| self.find_by_key(typed));
+        }
+        self.find_by_key(typed).or_else(by_alias)
+    }
+
+    fn find_by_key(&self, typed: &str) -> Option<Arc<str>> {
         let (spelled, form) = (spelled(typed), form(typed));
         let exact = [typed, &spelled, &form].into_iter().find(|name| self.user(name).is_some());
         exact.map(Arc::from).or_else(|| alone(self.namesakes(&form)))
@@ -122,19 +131,25 @@ impl View {
         self.aliases.at(&address).iter().any(|other| **other != *user && self.user(other).is_some_and(has_it))
     }
 
-    /// A user whose login name has the same normalized form as `name`.
+    /// A user whose login name or alias has the same normalized form as `name`.
     pub fn namesake(&self, name: &str) -> Option<Arc<str>> {
-        self.find_named(name).or_else(|| self.namesakes(&form(name)).next().cloned())
+        self.key_namesake(name).or_else(|| Some(self.alias_owners(Namespace::Users, name).first()?.0.into()))
     }
 
-    /// Returns true if a name is free in any form: no user has it as login name or verified e-mail address, and it is not in the users
+    /// Like [`View::namesake`], without aliases.
+    pub(crate) fn key_namesake(&self, name: &str) -> Option<Arc<str>> {
+        self.find_by_key(name).or_else(|| self.namesakes(&form(name)).next().cloned())
+    }
+
+    /// Returns true if a name is free in any form: no user has it as login name, alias or verified e-mail address, and it is not in the users
     /// file.
     pub fn is_unheard_of(&self, name: &str) -> bool {
         let wanted = form(name);
         let in_file = self.config.users.iter().any(|user| form(&user.name) == wanted);
         let answers =
             |user: &Arc<str>| is_called(&self.cells, user, |name| name == wanted) && self.user(user).is_some();
-        !in_file && self.user(&wanted).is_none() && !self.aliases.at(&wanted).iter().any(answers)
+        let is_alias = !self.alias_owners(Namespace::Users, name).is_empty();
+        !in_file && !is_alias && self.user(&wanted).is_none() && !self.aliases.at(&wanted).iter().any(answers)
     }
 
     /// Users whose login names are not normalized, and have this normalized form.

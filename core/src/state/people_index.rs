@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::name::form;
 use super::search::{from_words, names};
-use super::{CellId, Member, Membership, PeopleSlice, Profile, Value, View};
+use super::{Alias, CellId, Member, Membership, Namespace, PeopleSlice, Profile, Value, View};
 use crate::crdt::{Cell, VersionVector};
 
 /// People of one block.
@@ -84,6 +84,11 @@ impl PeopleIndex {
             }
             (Membership::COLLECTION, Some((user, group))) => {
                 marks.push(mark_of_group(group));
+                user
+            }
+            (Alias::COLLECTION, _) => {
+                let Some((user, alias)) = Namespace::Users.parse(&changed.id) else { return };
+                mark_name(alias, &mut marks);
                 user
             }
             _ => return,
@@ -178,7 +183,9 @@ fn read(view: &View, part: &PeopleSlice) -> Vec<Block> {
         }
         let next = last.filter(|_| people.peek().is_some()).cloned();
         let until = next.clone().or_else(|| part.until.clone());
-        let sizes: Box<[_]> = view.sizes_in(&PeopleSlice { after, until: until.clone() }).into_iter().collect();
+        let slice = PeopleSlice { after, until: until.clone() };
+        view.user_aliases(&slice).for_each(|(_, alias)| mark_name(alias, &mut marks));
+        let sizes: Box<[_]> = view.sizes_in(&slice).into_iter().collect();
         marks.extend(sizes.iter().map(|(group, _)| mark_of_group(group)));
         marks.sort_unstable();
         marks.dedup();
@@ -192,10 +199,12 @@ fn read(view: &View, part: &PeopleSlice) -> Vec<Block> {
 }
 
 fn mark_names(user: &str, cell: &Cell<Value>, marks: &mut Vec<ShortHash>) {
-    for name in names(user, cell) {
-        let folded = if name.is_ascii() { name.to_ascii_lowercase() } else { form(name) };
-        from_words(&folded).for_each(|rest| marks.extend(marks_of(rest.as_bytes())));
-    }
+    names(user, cell).for_each(|name| mark_name(name, marks));
+}
+
+fn mark_name(name: &str, marks: &mut Vec<ShortHash>) {
+    let folded = if name.is_ascii() { name.to_ascii_lowercase() } else { form(name) };
+    from_words(&folded).for_each(|rest| marks.extend(marks_of(rest.as_bytes())));
 }
 
 /// The hashes of the beginnings of a text, from the shortest to the longest.

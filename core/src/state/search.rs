@@ -2,13 +2,13 @@
 //! so a search needs little memory even with a million users. A [`PeopleIndex`](super::PeopleIndex) tells which parts of the list are worth
 //! reading.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use minicbor::Decoder;
 
 use super::name::form;
-use super::{CellId, Member, Membership, Profile, Value, View, status};
+use super::{CellId, Member, Membership, Namespace, Profile, Value, View, status};
 use crate::crdt::Cell;
 
 /// The CBOR keys of two fields of [`Profile`].
@@ -30,16 +30,21 @@ impl PeopleSlice {
         PeopleSlice { after: name.into(), until: None }
     }
 
-    fn ends_before(&self, name: &str) -> bool {
+    pub(super) fn ends_before(&self, name: &str) -> bool {
         self.until.as_ref().is_some_and(|until| **until < *name)
     }
 }
 
 impl View {
-    /// The login names of users in a part of the list whose login name, e-mail address, or a word of whose name begins with the typed text.
+    /// The login names of users in a part of the list whose login name, alias, e-mail address, or a word of whose name begins with the typed text.
     pub fn users_called<'a>(&'a self, typed: &str, part: &PeopleSlice) -> impl Iterator<Item = &'a str> + use<'a> {
         let wanted = form(typed);
-        let called = self.profiles(part).filter(move |(user, cell)| is_called(user, cell, &wanted));
+        let aliases = self.user_aliases(part).take_while(|_| !wanted.is_empty());
+        let renamed: BTreeSet<&str> =
+            aliases.filter(|(_, alias)| begins(alias, &wanted)).map(|(user, _)| user).collect();
+        let called = self
+            .profiles(part)
+            .filter(move |(user, cell)| renamed.contains(&***user) || is_called(user, cell, &wanted));
         called.map(|(user, _)| &**user).filter(|user| self.user(user).is_some())
     }
 
@@ -62,7 +67,9 @@ impl View {
 
     /// Whether a user is among [`View::users_called`].
     pub fn answers_to(&self, user: &str, typed: &str) -> bool {
-        self.cell(Profile::COLLECTION, user).is_some_and(|cell| is_called(user, cell, &form(typed)))
+        let wanted = form(typed);
+        self.cell(Profile::COLLECTION, user).is_some_and(|cell| is_called(user, cell, &wanted))
+            || self.aliases_of(Namespace::Users, user).iter().any(|alias| begins(&alias.name, &wanted))
     }
 
     /// Login names of the users of a group in a part of the list, in order.

@@ -1,5 +1,6 @@
 //! Users. What belongs to one person lies in several cells, so that an edit of a profile never undoes a disabling or a new password:
-//! profile, subject identifier, credential, status, memberships. All of them are found by the login name, which never changes.
+//! profile, subject identifier, credential, status, memberships. All of them are found by the original login name, which a rename
+//! does not change.
 
 use std::fmt;
 
@@ -90,6 +91,10 @@ pub struct Profile {
     #[n(20)]
     #[serde(skip)]
     pub sub: Option<Sub>,
+    /// The display name that the user last chose for themselves. While it equals `name`, no administrator has checked it.
+    #[n(69)]
+    #[serde(skip)]
+    pub chosen_name: Option<String>,
 }
 
 /// A postal address (OpenID Connect Core, section 5.1.1).

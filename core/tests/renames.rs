@@ -1,0 +1,272 @@
+//! Renamed users and groups: which names find them, which names are reserved, and what apps receive.
+
+use std::sync::Arc;
+
+use serde_json::json;
+use symbolon_core::admin::*;
+use symbolon_core::ask::{Attested, Change, Context, Inquiry, Known, Outcome, Question, Refusal, Work, Worked};
+use symbolon_core::config::{Config, Upstream, Without};
+use symbolon_core::login::LogIn;
+use symbolon_core::state::{
+    Capability, Client, Group, MAX_ALIASES, Membership, Namespace, PeopleIndex, PeopleSlice, ProfileSource, View,
+};
+
+use crate::common::cluster::Cluster;
+use crate::oauth_fixture::flow::Flow;
+use crate::oauth_fixture::{SECRET, Verdict, basic, claims};
+
+fn add(cluster: &mut Cluster, place: usize, name: &str) -> Result<(), Refusal> {
+    let password = Some(Password::Plain(format!("of {name}").into()));
+    cluster
+        .ask(place, AddUser { name: name.into(), profile: json!({}), groups: Default::default(), password })
+        .map(drop)
+}
+
+fn add_group(cluster: &mut Cluster, place: usize, name: &str) -> Result<(), Refusal> {
+    cluster.ask(place, EditGroup { name: name.into(), fields: json!({}) }).map(drop)
+}
+
+fn user(user: &str, name: &str) -> RenameUser {
+    RenameUser { user: user.into(), name: name.into() }
+}
+
+fn group(group: &str, name: &str) -> RenameGroup {
+    RenameGroup { group: group.into(), name: name.into() }
+}
+
+fn view(cluster: &Cluster) -> Arc<View> {
+    cluster.nodes[0].view.clone()
+}
+
+/// Two nodes with the users eva and tom, and the groups staff and guests.
+fn cluster() -> Cluster {
+    let mut cluster = Cluster::of(2);
+    for (user, group) in [("eva", "staff"), ("tom", "guests")] {
+        add(&mut cluster, 0, user).expect("a new user");
+        add_group(&mut cluster, 0, group).expect("a new group");
+    }
+    cluster.run_ms(5_000);
+    cluster
+}
+
+fn partitioned(cluster: &mut Cluster, changes: impl FnOnce(&mut Cluster)) {
+    cluster.split(0, 1, true);
+    changes(cluster);
+    cluster.split(0, 1, false);
+    cluster.run_ms(20_000);
+    cluster.assert_converged();
+}
+
+#[test]
+fn every_name_finds_its_user_and_stays_reserved_until_deletion() {
+    let mut cluster = cluster();
+    let mut index = PeopleIndex::of(&view(&cluster));
+    for name in ["Anna ", "berta"] {
+        cluster.ask(0, user("eva", name)).expect("a free name");
+    }
+    let renamed = view(&cluster);
+    index.keep_up(&renamed);
+    assert_eq!(renamed.user_name("eva"), "berta");
+    for name in ["eva", "ANNA", "berta"] {
+        assert_eq!(&*renamed.meant_user(name), "eva", "{name} shares the rate limit");
+        let passed = cluster.ask(0, LogIn { username: name.into(), password: "of eva".to_owned().into() });
+        assert_eq!(passed.expect("her password").signed_in().expect("one factor").session.user, "eva");
+        assert!(matches!(add(&mut cluster, 0, name), Err(Refusal::Exists { .. })), "{name}");
+        assert!(matches!(cluster.ask(0, user("tom", name)), Err(Refusal::Exists { .. })), "{name}");
+        assert!(!renamed.is_unheard_of(name), "a provider could assign {name}");
+    }
+    for index in [index, PeopleIndex::of(&renamed)] {
+        assert_eq!(index.worth_reading("ber", "", ""), [PeopleSlice::after("")]);
+    }
+    assert_eq!(renamed.users_called("ber", &PeopleSlice::after("")).collect::<Vec<_>>(), ["eva"]);
+
+    cluster.ask(0, user("eva", "eva")).expect("her original name");
+    assert_eq!(view(&cluster).user_name("eva"), "eva");
+    cluster.ask(0, DeleteUser { name: "eva".into() }).expect("she exists");
+    assert!(!view(&cluster).has_aliases());
+    add(&mut cluster, 0, "anna").expect("the name is free again");
+}
+
+#[test]
+fn invalid_names_and_names_beyond_the_limit_are_refused() {
+    let mut cluster = cluster();
+    for name in ["", " ", "an\u{200b}na", "an\u{1f}na", &"x".repeat(121)] {
+        assert!(matches!(cluster.ask(0, user("eva", name)), Err(Refusal::Invalid(_))), "{name:?}");
+        assert!(matches!(cluster.ask(0, group("staff", name)), Err(Refusal::Invalid(_))), "{name:?}");
+    }
+    for number in 0..=MAX_ALIASES {
+        assert_eq!(cluster.ask(0, user("eva", &format!("eva{number}"))).is_ok(), number < MAX_ALIASES);
+    }
+    for name in ["eva0", "eva"] {
+        cluster.ask(0, user("eva", name)).expect("a former name");
+    }
+}
+
+#[test]
+fn group_cannot_take_a_name_that_grants_or_names_something_else() {
+    let mut cluster = cluster();
+    let id = cluster.create_client(0);
+    let restrict = |groups: &[&str]| EditClient { id: id.clone(), profile: json!({ "for": groups }) };
+    cluster.ask(0, restrict(&["future"])).expect("a rule may name a missing group");
+    cluster.ask(0, group("staff", "Employees")).expect("a free name");
+    let admins = view(&cluster).config.admin_group.clone();
+    for name in [&*admins, &admins.to_uppercase(), "future", "Staff", "employees"] {
+        assert!(cluster.ask(0, group("guests", name)).is_err(), "{name}");
+    }
+    assert!(matches!(add_group(&mut cluster, 0, "employees"), Err(Refusal::Exists { .. })));
+
+    cluster.ask(0, SetMembership { user: "eva".into(), group: "staff".into(), belongs: true }).expect("both exist");
+    cluster.ask(0, restrict(&["Employees"])).expect("a rule may use the new name");
+    cluster.ask(0, group("staff", "crew")).expect("a free name");
+    assert!(view(&cluster).may_use("eva", &id).is_ok() && view(&cluster).may_use("tom", &id).is_err());
+}
+
+#[test]
+fn conflicting_names_find_the_key_or_no_one_until_they_are_released() {
+    let mut cluster = cluster();
+    partitioned(&mut cluster, |cluster| {
+        cluster.ask(0, user("eva", "kim")).expect("free on this side");
+        cluster.ask(1, user("tom", "kim")).expect("free on this side");
+        cluster.ask(0, group("staff", "crew")).expect("free on this side");
+        add_group(cluster, 1, "crew").expect("free on this side");
+    });
+    let merged = view(&cluster);
+    assert_eq!((merged.find_user("kim"), merged.group_key("crew")), (None, "crew"));
+    assert_eq!(
+        [merged.user_name("eva"), merged.user_name("tom"), merged.group_name("staff")],
+        ["eva", "tom", "staff"]
+    );
+    let conflicts =
+        [(Namespace::Groups, "staff", "crew"), (Namespace::Users, "eva", "kim"), (Namespace::Users, "tom", "kim")];
+    assert_eq!(merged.name_conflicts().collect::<Vec<_>>(), conflicts);
+    assert!(add(&mut cluster, 0, "kim").is_err(), "a contested name stays reserved");
+
+    cluster.ask(0, user("tom", "tom")).expect("his original name");
+    cluster.ask(0, group("staff", "team")).expect("a free name");
+    assert_eq!(view(&cluster).name_conflicts().count(), 0);
+    assert_eq!(view(&cluster).user_name("eva"), "kim");
+}
+
+#[test]
+fn recreated_user_or_group_inherits_no_concurrent_rename() {
+    let mut cluster = cluster();
+    partitioned(&mut cluster, |cluster| {
+        cluster.ask(0, DeleteUser { name: "eva".into() }).expect("she exists");
+        cluster.ask(0, DeleteGroup { name: "staff".into() }).expect("it exists");
+        cluster.ask(1, user("eva", "anna")).expect("she exists on this side");
+        cluster.ask(1, group("staff", "crew")).expect("it exists on this side");
+    });
+    add(&mut cluster, 0, "eva").expect("the name is free");
+    add_group(&mut cluster, 0, "staff").expect("the name is free");
+    let view = view(&cluster);
+    assert_eq!((view.find_user("anna"), view.user_name("eva"), view.group_name("staff")), (None, "eva", "staff"));
+}
+
+#[test]
+fn renames_are_refused_while_a_member_lacks_the_capability() {
+    let mut cluster = cluster();
+    let id = cluster.create_client(0);
+    cluster.kill(1);
+    let without = Without { capabilities: [Capability::RENAMES.0].into(), ..Without::default() };
+    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
+    cluster.boot(1).expect("an intact disk");
+    cluster.run_ms(5_000);
+    let switch = EditClient { id, profile: json!({ "current_names": true }) };
+    let answers = [
+        cluster.ask(0, user("eva", "anna")),
+        cluster.ask(0, group("staff", "crew")),
+        cluster.ask(0, switch).map(drop),
+    ];
+    for answer in answers {
+        let Err(Refusal::Invalid(invalid)) = answer else { panic!("{answer:?}") };
+        assert!(invalid.field == "nodes" && invalid.problem.contains(&cluster.nodes[1].config.name), "{invalid}");
+    }
+}
+
+fn apply(flow: &mut Flow, question: &impl Question) {
+    let Outcome::Done { changes, .. } = flow.world.decide(question) else { panic!("it needs no work") };
+    store(flow, changes);
+}
+
+fn store(flow: &mut Flow, changes: Vec<Change>) {
+    for change in changes {
+        let Change::Put(cell, value) = change else { panic!("{change:?}") };
+        flow.world.put_value(cell.collection, &cell.id, value);
+    }
+}
+
+#[test]
+fn apps_receive_original_names_unless_they_are_switched() {
+    let mut flow = Flow::new();
+    flow.world.put("staff", &Group::default());
+    flow.world.put(&Membership::id("eva", "staff"), &Membership::default());
+    apply(&mut flow, &user("eva", "anna"));
+    apply(&mut flow, &group("staff", "crew"));
+    for (current_names, name, group) in
+        [(None, "eva", "staff"), (Some(true), "anna", "crew"), (Some(false), "eva", "staff")]
+    {
+        let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
+        let (is_on, token_groups) = (Some(true), Some(vec!["staff".to_owned()]));
+        let web = Client { current_names, access_token_claims: is_on, id_token_claims: is_on, token_groups, ..web };
+        flow.world.register("web", web);
+        let query = flow.query("").replace("openid+email+read", "openid+profile+groups");
+        let code = flow.back(&query, true)[0].1.clone();
+        let tokens = flow.redeem(&code, "").expect("her session continues");
+        let form = format!("token={}", tokens.access_token);
+        let Verdict::Done(active) = flow.world.introspect(Some(&basic("web", SECRET)), &form) else { panic!() };
+        let (active, id_token) = (json!(active), tokens.id_token.as_deref().expect("the scope openid"));
+        assert_eq!(active["username"], name);
+        for all in [claims(&tokens.access_token), claims(id_token), flow.userinfo(&tokens).expect("valid"), active] {
+            assert_eq!(json!([all["preferred_username"], all["groups"]]), json!([name, [group]]), "{all}");
+        }
+    }
+}
+
+/// Signs in while the directory has one person, with this name and ID, in the group crew. Returns the user's key.
+fn directory_sign_in(flow: &mut Flow, typed: &str, (name, id): (&str, &str)) -> Option<String> {
+    let (question, mut known) =
+        (LogIn { username: typed.into(), password: "hers".to_owned().into() }, Known::default());
+    let claims = json!({ "preferred_username": name, "symbolon:groups": ["crew"] });
+    let person = Attested::Person { subject: id.into(), claims: claims.as_object().expect("an object").clone() };
+    loop {
+        let world = &flow.world;
+        let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+        match question.decide(&on) {
+            Outcome::Done { answer, changes } => {
+                store(flow, changes);
+                return Some(answer.ok()?.signed_in()?.session.user);
+            }
+            Outcome::Missing(wanted, _) if known.is_nowhere(&wanted) => return None,
+            Outcome::Missing(wanted, _) => known.learn_nowhere(wanted),
+            Outcome::Work(Work::AskDirectory(Inquiry::Password { username, .. })) => {
+                known.learn(Worked::Attested(if username == name { person.clone() } else { Attested::Nobody }));
+            }
+            Outcome::Work(work) => panic!("{work:?}"),
+        }
+    }
+}
+
+#[test]
+fn directory_user_signs_in_with_the_new_name_and_the_directory_takes_no_alias() {
+    let mut flow = Flow::new();
+    let directory =
+        Upstream { name: "directory".into(), issuer: "directory".into(), adds_users: true, ..Upstream::default() };
+    Arc::make_mut(&mut flow.world.view.config).directory = Some(directory);
+    flow.world.put("staff", &Group::default());
+    apply(&mut flow, &group("staff", "crew"));
+    directory_sign_in(&mut flow, "ada", ("ada", "1")).expect("her first sign-in");
+    apply(&mut flow, &user("ada", "grace"));
+    for (in_directory, expected) in [
+        (("ada", "1"), Some("ada")),
+        (("grace", "1"), Some("ada")),
+        (("ada", "2"), None),
+        (("grace", "3"), Some("grace-2")),
+    ] {
+        assert_eq!(directory_sign_in(&mut flow, "grace", in_directory).as_deref(), expected, "{in_directory:?}");
+    }
+    let view = &flow.world.view;
+    assert!(view.groups_of("ada").next().is_none() && view.get::<Group>("crew").is_none());
+    assert!(
+        matches!(view.profile_source("ada"), Some(ProfileSource::Directory)) && view.profile_source("eva").is_none()
+    );
+}
