@@ -1,0 +1,271 @@
+//! What users change about their own profile: the display name, and the email address. A new address stays pending
+//! until a link that was mailed to it confirms it.
+
+use minicbor::{Decode, Encode};
+use serde_json::json;
+use zeroize::Zeroizing;
+
+use super::account::AccountFault;
+use super::link::Link;
+use super::password::LoginFault;
+use super::sealed::{self, UnsealFault};
+use super::session::{self, Session};
+use crate::ask::{Change, Context, Decided, Decision, Details, Stop};
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+use crate::state::name::{email_address, is_invisible, spelled};
+use crate::state::{DataKey, EmailChange, Member, Profile, Sub, Subject, User, View};
+use crate::time::Wall;
+
+const LABEL: &[u8] = b"symbolon email change v1";
+/// The lifetime of a confirmation link.
+const LINK_TTL_MS: u64 = 24 * 3600 * 1000;
+
+/// Sets the display name of a session's user.
+pub struct SetDisplayName {
+    /// The session of the user.
+    pub session: Session,
+    /// The name as it was typed. An empty one removes the display name.
+    pub name: String,
+}
+
+/// Starts to change the email address of a session's user, or to verify the current one. The result does not depend on
+/// whether another user has the address.
+pub struct RequestEmailChange {
+    /// The session of the user, from a recent sign-in with all factors.
+    pub session: Session,
+    /// The address as it was typed.
+    pub address: String,
+}
+
+/// A confirmation link, which only the owner of the address may see.
+#[derive(Debug)]
+pub struct EmailConfirmation {
+    /// The address to which the link must be mailed.
+    pub address: String,
+    /// The link.
+    pub link: Link,
+}
+
+/// Cancels a pending email change, which invalidates its link.
+pub struct CancelEmailChange {
+    /// The session of the user.
+    pub session: Session,
+}
+
+/// Asks what a confirmation link would change. The link stays valid.
+pub struct ReadEmailLink {
+    /// The encrypted value at the end of the link.
+    pub link: Zeroizing<String>,
+}
+
+/// Makes the address of a confirmation link its user's verified address.
+pub struct ConfirmEmailChange {
+    /// The encrypted value at the end of the link.
+    pub link: Zeroizing<String>,
+    /// [`EmailLink::user`].
+    pub user: String,
+}
+
+/// What a valid confirmation link changes.
+#[derive(Clone, Debug)]
+pub struct EmailLink {
+    /// The user's key.
+    pub user: String,
+    /// The address that the link confirms.
+    pub address: String,
+    /// The address that it replaces, if any.
+    pub replaced: Option<String>,
+    /// Whether the replaced address is verified.
+    pub was_verified: bool,
+}
+
+/// Why a confirmation link changes nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum EmailLinkFault {
+    /// The link is incomplete, has expired, was used, or its request was invalidated.
+    #[error("the link is incomplete or no longer valid")]
+    Invalid,
+    /// Another user signs in with this address.
+    #[error("another user already has this email address")]
+    Taken,
+    /// This node does not yet have the state that it needs to check the link.
+    #[error("this node is not ready")]
+    NotReady,
+}
+
+/// The encrypted content of a link. The stored request with this ID has the expiry and the cutoffs.
+#[derive(Encode, Decode)]
+struct Content {
+    #[n(0)]
+    user: String,
+    #[n(1)]
+    sub: Sub,
+    #[n(2)]
+    address: String,
+    #[n(3)]
+    #[cbor(with = "minicbor::bytes")]
+    id: [u8; 16],
+}
+
+/// The user of a session that is still valid on the newest state.
+fn user_of<'a>(on: &Context<'a>, session: &Session) -> Result<User<'a>, AccountFault> {
+    let is_open = session::flaw(on.state, session, on.now.wall).is_none() && !session.is_only_for_link();
+    let user = on.state.user(&session.user).filter(|user| is_open && user.sub == session.sub && !user.is_disabled);
+    user.ok_or(AccountFault::SignInAgain)
+}
+
+fn check_unmanaged(state: &View, user: &str, field: &'static str) -> Result<(), Invalid> {
+    let problem = "your profile is managed by a directory or another provider: change it there";
+    state.profile_source(user).map_or(Ok(()), |_| Err(Invalid::new(field, problem)))
+}
+
+impl Decision for SetDisplayName {
+    type Value = ();
+    type Fault = AccountFault;
+
+    const NAME: &'static str = "set_display_name";
+
+    fn subject(&self) -> String {
+        self.session.user.clone()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
+        let (user, key) = (user_of(on, &self.session)?, &self.session.user);
+        check_unmanaged(on.state, key, "name")?;
+        let name = Some(display_name(&self.name)).filter(|name| !name.is_empty());
+        if name == user.profile.name {
+            return Ok(((), Vec::new()));
+        }
+        let profile = Profile { chosen_name: name.clone(), name, sub: Some(user.sub), ..user.profile.clone() };
+        profile.check()?;
+        let change = Change::edit_profile(on.state, key, &profile);
+        Ok(((), change.map_err(|refusal| Invalid::new("name", refusal.to_string()))?.into_iter().collect()))
+    }
+}
+
+/// Removes invisible characters, which could reorder or disguise a name. Joiners stay, because several scripts need
+/// them.
+fn display_name(typed: &str) -> String {
+    const JOINERS: [char; 2] = ['\u{200c}', '\u{200d}'];
+    let is_kept = |char: &char| JOINERS.contains(char) || !is_invisible(*char);
+    let name: String = typed.chars().filter(is_kept).collect();
+    if spelled(&name).is_empty() { String::new() } else { name.split_whitespace().collect::<Vec<_>>().join(" ") }
+}
+
+impl Decision for RequestEmailChange {
+    type Value = EmailConfirmation;
+    type Fault = AccountFault;
+
+    const NAME: &'static str = "request_email_change";
+
+    fn subject(&self) -> String {
+        self.session.user.clone()
+    }
+
+    fn details(&self, _: &View) -> Details {
+        email_address(&self.address).into_iter().map(|address| ("email".to_owned(), json!(address))).collect()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<EmailConfirmation, AccountFault> {
+        self.session.permit(on)?;
+        let (user, key) = (user_of(on, &self.session)?, &self.session.user);
+        check_unmanaged(on.state, key, "email")?;
+        let address = email_address(&self.address)?;
+        if user.profile.verified_address() == Some(&address) {
+            return Err(Invalid::new("email", "this is already your verified email address").into());
+        }
+        let (id, expires) = (*on.crypto.bytes(), Wall(on.now.wall.0.saturating_add(LINK_TTL_MS)));
+        let content = Content { user: key.clone(), sub: user.sub, address: address.clone(), id };
+        let value = sealed::hide_value(on, LABEL, &content).ok_or(LoginFault::NotReady)?;
+        let url = format!("{}/ui/confirm-email/{}", on.state.config.issuer.trim_end_matches('/'), *value);
+        let known = on.state.cutoffs(&EmailChange::subjects(key)).to_text();
+        let former = user.profile.email.clone();
+        let pending = EmailChange { sub: user.sub, address: address.clone(), former, id, expires, known };
+        let confirmation = EmailConfirmation { address, link: Link { address: url.into(), expires } };
+        Ok((confirmation, vec![Change::put(key.as_str(), &pending)?]))
+    }
+}
+
+impl Decision for CancelEmailChange {
+    type Value = ();
+    type Fault = AccountFault;
+
+    const NAME: &'static str = "cancel_email_change";
+
+    fn subject(&self) -> String {
+        self.session.user.clone()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<(), AccountFault> {
+        user_of(on, &self.session)?;
+        let key = &self.session.user;
+        let stored = on.state.value(EmailChange::COLLECTION, key);
+        Ok(((), stored.map(|_| Change::remove::<EmailChange>(key)).into_iter().collect()))
+    }
+}
+
+/// Decrypts a link, and validates it against its user's pending request.
+fn open<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, User<'a>), Stop<EmailLinkFault>> {
+    let view = on.state;
+    if !view.is_caught_up {
+        return Err(EmailLinkFault::NotReady.into());
+    }
+    let content: Content = sealed::show_value(on, LABEL, link).map_err(|fault| match fault {
+        UnsealFault::Void => EmailLinkFault::Invalid.into(),
+        UnsealFault::Missing(key) => Stop::Missing(view.newer(key), EmailLinkFault::Invalid),
+    })?;
+    let Content { user: key, sub, address, id } = content;
+    let pending = view.pending_email(&key, on.now.wall);
+    let is_pending = pending.is_some_and(|pending| (pending.id, &pending.address) == (id, &address));
+    let is_valid = |user: &User<'_>| {
+        let is_reused = mutants::on(Mutant::EmailLinkReusable) && user.profile.verified_address() == Some(&address);
+        user.sub == sub && (is_pending || is_reused) && view.profile_source(&key).is_none()
+    };
+    let Some(user) = view.user(&key).filter(is_valid) else {
+        // The request may have been made on another node a moment ago.
+        return Err(Stop::Missing(view.newer(DataKey::User(key)), EmailLinkFault::Invalid));
+    };
+    let replaced = user.profile.email.clone().filter(|former| *former != address);
+    Ok((EmailLink { user: key, address, replaced, was_verified: user.profile.verified_address().is_some() }, user))
+}
+
+impl Decision for ReadEmailLink {
+    type Value = EmailLink;
+    type Fault = EmailLinkFault;
+
+    const NAME: &'static str = "read_email_link";
+
+    fn judge(&self, on: &Context<'_>) -> Decided<EmailLink, EmailLinkFault> {
+        Ok((open(on, &self.link)?.0, Vec::new()))
+    }
+}
+
+impl Decision for ConfirmEmailChange {
+    type Value = EmailLink;
+    type Fault = EmailLinkFault;
+
+    const NAME: &'static str = "confirm_email_change";
+
+    fn subject(&self) -> String {
+        self.user.clone()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<EmailLink, EmailLinkFault> {
+        let (link, user) = open(on, &self.link)?;
+        let (key, address) = (link.user.as_str(), link.address.as_str());
+        if key != self.user {
+            return Err(EmailLinkFault::Invalid.into());
+        }
+        let is_name_of_another = on.state.find_named(address).is_some_and(|other| *other != *key);
+        if is_name_of_another || on.state.is_address_of_another(address, key) {
+            return Err(EmailLinkFault::Taken.into());
+        }
+        let email = Some(address.to_owned());
+        let profile = Profile { email, email_verified: Some(true), sub: Some(user.sub), ..user.profile.clone() };
+        let edit = Change::edit_profile(on.state, key, &profile).map_err(|_| EmailLinkFault::Invalid)?;
+        let mut changes: Vec<Change> = edit.into_iter().chain([Change::remove::<EmailChange>(key)]).collect();
+        changes.extend(link.replaced.as_ref().map(|_| Change::cut_off(Subject::Mailbox(key))));
+        Ok((link, changes))
+    }
+}

@@ -1,0 +1,93 @@
+//! A user's pending change of their own email address, and the sources that manage a profile instead of its user.
+
+use minicbor::{Decode, Encode};
+
+use super::text::check_text;
+use super::{Collection, Credential, KnownCutoffs, Member, Sub, Subject, View};
+use crate::config::Upstream;
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+use crate::time::Wall;
+
+/// An address that awaits confirmation, stored under the user's key. Only the latest request is stored, so it
+/// invalidates the links of earlier ones.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct EmailChange {
+    /// The user who made the request.
+    #[n(0)]
+    pub sub: Sub,
+    /// The address to confirm.
+    #[n(1)]
+    pub address: String,
+    /// The address in the profile at the time of the request.
+    #[n(2)]
+    pub former: Option<String>,
+    /// A random ID, which the link repeats.
+    #[n(3)]
+    #[cbor(with = "minicbor::bytes")]
+    pub id: [u8; 16],
+    /// When the link expires.
+    #[n(4)]
+    pub expires: Wall,
+    /// The known cutoffs of [`EmailChange::subjects`], as text.
+    #[n(5)]
+    pub known: String,
+}
+
+/// What overwrites a user's display name and email address at each sign-in.
+#[derive(Clone, Copy, Debug)]
+pub enum ProfileSource<'a> {
+    /// The LDAP directory.
+    Directory,
+    /// The upstream provider that created the user.
+    Provider(&'a Upstream),
+}
+
+impl EmailChange {
+    /// The subjects whose cutoffs invalidate a user's request.
+    pub fn subjects(user: &str) -> [Subject<'_>; 3] {
+        [Subject::Everybody, Subject::User(user), Subject::Mailbox(user)]
+    }
+}
+
+impl Member for EmailChange {
+    const COLLECTION: Collection = Collection(43);
+    const NAME: &'static str = "email_changes";
+
+    fn check(&self) -> Result<(), Invalid> {
+        check_text("email", &self.address, 256)
+    }
+
+    fn person(&self) -> Option<Sub> {
+        Some(self.sub)
+    }
+}
+
+impl View {
+    /// The user's pending email change, if it can still be confirmed.
+    pub fn pending_email(&self, name: &str, now: Wall) -> Option<&EmailChange> {
+        let user = self.user(name).filter(|user| !user.is_disabled)?;
+        let pending = self.of_user::<EmailChange>(name, name)?;
+        let is_cut_off = self.voids(&EmailChange::subjects(name), &KnownCutoffs::parse(&pending.known)?)
+            && !mutants::on(Mutant::EmailLinkOutlivesCutoff);
+        // A first address is set without a cutoff, and older builds never write one.
+        let is_superseded = user.profile.email != pending.former;
+        (!is_cut_off && !is_superseded && !self.has_expired(pending.expires, now)).then_some(pending)
+    }
+
+    /// The source that manages a user's profile; `None` if the user may edit it.
+    pub fn profile_source(&self, name: &str) -> Option<ProfileSource<'_>> {
+        if self.credential(name).is_some_and(Credential::is_in_directory) {
+            return Some(ProfileSource::Directory);
+        }
+        let sub = self.user(name)?.sub;
+        // Older builds wrote no source record, but the subject derives from the account that created the user.
+        let is_source = |account: &str| {
+            !self.source_records(account, name, sub).is_empty()
+                || sub == Sub::of_upstream(&self.config.cluster, account, None)
+        };
+        let (_, identity) = self.upstream_identities(name).into_iter().find(|(account, _)| is_source(account))?;
+        self.config.upstreams.iter().find(|upstream| upstream.issuer == identity.issuer).map(ProfileSource::Provider)
+    }
+}

@@ -1,0 +1,130 @@
+//! Users edit their own display name, and change their email address with a confirmation link.
+
+use serde_json::{Value, json};
+use symbolon_core::admin::{AddUser, EditUser, EndSessions, Password, SetDisabled};
+use symbolon_core::login::*;
+use symbolon_core::state::Profile;
+
+use crate::common::cluster::Cluster;
+
+const PASSWORD: &str = "a long enough password";
+const NEW: &str = "new@example.org";
+
+fn add(cluster: &mut Cluster, name: &str, profile: Value) {
+    let password = Some(Password::Plain(PASSWORD.to_owned().into()));
+    cluster.ask(0, AddUser { name: name.into(), profile, groups: Default::default(), password }).expect("a new user");
+}
+
+/// Two nodes, and a fresh session of eva.
+fn signed_in(is_verified: bool) -> (Cluster, Session) {
+    let mut cluster = Cluster::of(2);
+    add(&mut cluster, "eva", json!({ "email": "old@example.org", "email_verified": is_verified }));
+    cluster.run_ms(2_000);
+    let passed = cluster.ask(0, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() });
+    (cluster, passed.expect("her password").signed_in().expect("one factor").session)
+}
+
+fn value(link: &Link) -> String {
+    link.address.rsplit('/').next().expect("a path").to_owned()
+}
+
+fn request(cluster: &mut Cluster, session: &Session, address: &str) -> Result<String, AccountFault> {
+    let request = RequestEmailChange { session: session.clone(), address: address.into() };
+    cluster.ask(0, request).map(|confirmation| value(&confirmation.link))
+}
+
+fn confirm(cluster: &mut Cluster, place: usize, link: &str) -> Result<Option<String>, EmailLinkFault> {
+    let confirmed = cluster.ask(place, ConfirmEmailChange { link: link.to_owned().into(), user: "eva".into() });
+    confirmed.map(|link| link.replaced)
+}
+
+fn edit(cluster: &mut Cluster, profile: Value) {
+    cluster.ask(0, EditUser { name: "eva".into(), profile, password: None }).expect("she exists");
+}
+
+fn profile(cluster: &Cluster) -> Profile {
+    cluster.nodes[0].view.user("eva").expect("she exists").profile.clone()
+}
+
+#[test]
+fn link_changes_the_address_once_on_any_node_and_ends_links_to_the_old_one() {
+    let (mut cluster, session) = signed_in(true);
+    let reset = value(&cluster.ask(0, ForgotPassword { typed: "eva".into() }).expect("a verified address").link);
+    let link = request(&mut cluster, &session, NEW).expect("a fresh session");
+    assert_eq!(cluster.ask(1, ReadEmailLink { link: link.clone().into() }).expect("a peer has it").address, NEW);
+    assert_eq!(profile(&cluster).verified_address(), Some("old@example.org"));
+    assert_eq!(confirm(&mut cluster, 1, &link), Ok(Some("old@example.org".into())));
+    cluster.run_ms(2_000);
+    assert_eq!(profile(&cluster).verified_address(), Some(NEW));
+    assert_eq!(confirm(&mut cluster, 0, &link), Err(EmailLinkFault::Invalid));
+
+    let back = request(&mut cluster, &session, "old@example.org").expect("her session continues");
+    confirm(&mut cluster, 0, &back).expect("a valid link");
+    assert!(cluster.ask(0, ReadLink { link: reset.into(), session: None }).is_err());
+}
+
+#[test]
+fn account_changes_invalidate_a_link() {
+    type Event = fn(&mut Cluster, Session);
+    let events: [(&str, Event); 6] = [
+        ("newer request", |cluster, session| drop(request(cluster, &session, NEW).expect("a fresh session"))),
+        ("cancel", |cluster, session| cluster.ask(0, CancelEmailChange { session }).expect("a session")),
+        ("new password", |cluster, session| {
+            let password = "another long password".to_owned().into();
+            cluster.ask(0, ChangePassword { session, password }).expect("a fresh session");
+        }),
+        ("sign-out", |cluster, _| cluster.ask(0, EndSessions { user: "eva".into() }).expect("she exists")),
+        ("disabled for a while", |cluster, _| {
+            for disabled in [true, false] {
+                cluster.ask(0, SetDisabled { name: "eva".into(), disabled }).expect("she exists");
+            }
+        }),
+        ("address changed and restored", |cluster, _| {
+            edit(cluster, json!({ "email": "other@example.org" }));
+            edit(cluster, json!({ "email": "old@example.org" }));
+        }),
+    ];
+    for (name, event) in events {
+        let (mut cluster, session) = signed_in(true);
+        let link = request(&mut cluster, &session, NEW).expect("a fresh session");
+        event(&mut cluster, session);
+        assert_eq!(confirm(&mut cluster, 0, &link), Err(EmailLinkFault::Invalid), "{name}");
+    }
+}
+
+#[test]
+fn address_of_another_user_is_refused_only_at_confirmation() {
+    let (mut cluster, session) = signed_in(true);
+    add(&mut cluster, "tom", json!({ "email": NEW, "email_verified": true }));
+    let link = request(&mut cluster, &session, "New@example.org").expect("the request reveals nothing");
+    assert_eq!(confirm(&mut cluster, 0, &link), Err(EmailLinkFault::Taken));
+}
+
+#[test]
+fn current_address_is_verified_without_being_replaced() {
+    let (mut cluster, session) = signed_in(false);
+    let link = request(&mut cluster, &session, "old@example.org").expect("it is unverified");
+    assert_eq!(confirm(&mut cluster, 0, &link), Ok(None));
+    assert_eq!(profile(&cluster).verified_address(), Some("old@example.org"));
+    assert_eq!(confirm(&mut cluster, 0, &link), Err(EmailLinkFault::Invalid));
+    for address in ["old@example.org", "", "a@example.org, b@example.org"] {
+        assert!(matches!(request(&mut cluster, &session, address), Err(AccountFault::Invalid(_))), "{address}");
+    }
+}
+
+#[test]
+fn older_session_changes_the_display_name_but_not_the_address() {
+    let (mut cluster, session) = signed_in(true);
+    cluster.run_ms(301_000);
+    assert_eq!(request(&mut cluster, &session, NEW), Err(AccountFault::SignInAgain));
+    let set = |name: &str| SetDisplayName { session: session.clone(), name: name.into() };
+    for (typed, stored) in [("\u{200d} ", None), (" Eva \u{202e} Berg\n", Some("Eva Berg"))] {
+        cluster.ask(0, set(typed)).expect("a valid session");
+        assert_eq!(profile(&cluster).name.as_deref(), stored);
+    }
+    assert!(matches!(cluster.ask(0, set(&"x".repeat(257))), Err(AccountFault::Invalid(_))));
+    for (fields, chosen) in [(json!({ "locale": "de" }), Some("Eva Berg")), (json!({ "name": "E. Berg" }), None)] {
+        edit(&mut cluster, fields);
+        assert_eq!(profile(&cluster).chosen_name.as_deref(), chosen);
+    }
+}
